@@ -53,6 +53,7 @@ fn explorer_is_layered() {
         "report",
         "any",
         "page",
+        "subject",
         "real",
         "simulated",
     ];

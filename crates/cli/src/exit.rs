@@ -1,7 +1,7 @@
 //! Exit codes and the commands' error type. CI must be able to distinguish "found a bug" from "the
 //! tool broke".
 
-use explorer::ReproError;
+use explorer::{ReproError, subject};
 use std::io;
 use std::path::Path;
 
@@ -63,6 +63,17 @@ impl From<ReproError> for Failure {
         match error {
             ReproError::File { .. } => Self::file(error.to_string()),
             ReproError::Text { .. } => Self::bad_input(error.to_string()),
+        }
+    }
+}
+
+impl From<subject::Error> for Failure {
+    fn from(error: subject::Error) -> Self {
+        match error {
+            subject::Error::File(message) => Self::file(message),
+            subject::Error::Invalid(message) => Self::bad_input(message),
+            subject::Error::Unsupported(message) => Self::usage(message),
+            subject::Error::Internal(message) => Self::internal(message),
         }
     }
 }

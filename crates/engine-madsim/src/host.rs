@@ -3,12 +3,11 @@
 use crate::profile::Profile;
 use crate::request::{Request, WORKER};
 use explorer::{Engine, Outcome, Record};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use worker::build::Program;
-use worker::{Answer, Worker};
+use worker::{Answer, Exit, Hello, Pool, Worker};
 use world::Faults;
 
 /// How long a case may take in real time. Most take a few milliseconds.
@@ -16,9 +15,6 @@ const DEADLINE: Duration = Duration::from_secs(60);
 
 /// The variable that tells a user's program to act as a worker.
 const ROLE: &str = "TRIBUNAL_MADSIM_WORKER";
-
-/// How many lines a user's program may print before it reaches Tribunal's command line.
-const MAX_PREAMBLE: usize = 1_000;
 
 /// Returns whether this process was started as a worker.
 pub fn is_worker() -> bool {
@@ -44,12 +40,9 @@ pub struct StartError {
 #[derive(Debug)]
 pub struct Madsim {
     profile: Profile,
-    program: PathBuf,
-    /// Whether `program` is another build of this process's own program.
-    is_own: bool,
     /// How long a case may take in real time.
     pub deadline: Duration,
-    idle: Mutex<Vec<Worker>>,
+    workers: Pool,
 }
 
 impl Madsim {
@@ -70,16 +63,18 @@ impl Madsim {
     }
 
     fn new(profile: Profile, program: PathBuf, is_own: bool) -> Result<Self, StartError> {
-        match start(&program, is_own) {
-            Ok(first) => {
-                Ok(Self { profile, program, is_own, deadline: DEADLINE, idle: vec![first].into() })
-            }
-            Err(reason) => Err(StartError { program, reason }),
+        let path = program.clone();
+        let workers = Pool::new(move || {
+            let mut command = Command::new(&path);
+            // A user's `main` may need its arguments to reach Tribunal's command line.
+            command.args(std::env::args_os().skip(1)).env(ROLE, "1");
+            Worker::start(&mut command, &Hello { madsim: true, ..Hello::ours(WORKER) }, is_own)
+        });
+        match workers.warm_up() {
+            Ok(()) => Ok(Self { profile, deadline: DEADLINE, workers }),
+            Err(Exit::NotStarted(reason)) => Err(StartError { program, reason }),
+            Err(exit) => Err(StartError { program, reason: format!("it {exit}") }),
         }
-    }
-
-    fn idle(&self) -> std::sync::MutexGuard<'_, Vec<Worker>> {
-        self.idle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -97,37 +92,15 @@ impl Engine for Madsim {
     }
 
     fn judge(&self, scenario: &str, case: &str, recording: bool) -> (Outcome, Record) {
-        let idle = self.idle().pop();
-        let mut worker = match idle.map_or_else(|| start(&self.program, self.is_own), Ok) {
-            Ok(worker) => worker,
-            Err(reason) => {
-                let why = format!("no worker can be started: {reason}");
-                return (Outcome::unknown(why), Record::default());
-            }
-        };
         let request = Request {
             scenario: scenario.to_owned(),
             case: case.to_owned(),
             streams: self.profile == Profile::Tcp,
             recording,
         };
-        match worker.ask(&request, self.deadline) {
-            Ok(Answer { outcome, record }) => {
-                self.idle().push(worker);
-                (outcome, record)
-            }
-            // This worker ends here, and the next case gets another one.
+        match self.workers.ask(&request, &[], self.deadline) {
+            Ok((Answer { outcome, record }, _)) => (outcome, record),
             Err(exit) => (exit.outcome(), Record::default()),
         }
     }
-}
-
-/// Starts a worker and checks its identity.
-fn start(program: &Path, is_own: bool) -> Result<Worker, String> {
-    let mut command = Command::new(program);
-    // A user's `main` may need its arguments to reach Tribunal's command line.
-    command.args(std::env::args_os().skip(1)).env(ROLE, "1");
-    let mut worker = Worker::start(&mut command).map_err(|error| error.to_string())?;
-    let skip = if is_own { MAX_PREAMBLE } else { 0 };
-    worker.greet(WORKER, true, skip).map(|()| worker)
 }

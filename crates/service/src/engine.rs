@@ -2,24 +2,21 @@
 //! a new process, forked from a fork server that runs the same test binary.
 
 use crate::report::PROGRAM;
-use crate::roles::{BEFORE, CASE, open, role};
 use crate::scenario::{AnyService, ServiceCase};
-use crate::trial::{Judgement, Trial};
+use crate::trial::Body;
 use crate::{KINDS, NAME, stage};
 use checkers::Verdict;
 use explorer::{AnyScenario, Engine, Outcome, Record};
 use serde::{Deserialize, Serialize};
-use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::future::Future;
-use std::io::{self, BufRead as _, Read as _};
-use std::path::{Path, PathBuf};
+use std::io;
+use std::path::Path;
 use std::process::Stdio;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
-use worker::protocol::MAX_LINE;
-use worker::{Answer, Exit, Worker};
+use worker::test_program::{Role, TestProgram};
+use worker::{Answer, Exit, Pool};
 use world::{Faults, Place, TraceEvent};
 
 pub use crate::scenario::Service;
@@ -76,13 +73,10 @@ struct Request {
 /// The engine for services. It keeps one fork server for each concurrently running case.
 #[derive(Debug)]
 struct Processes {
-    program: PathBuf,
-    /// The package's folder, in which tests run.
-    home: PathBuf,
-    /// The test's module path and name.
-    name: String,
     limits: Limits,
-    idle: Mutex<Vec<Worker>>,
+    /// The fork servers whose output is discarded, and those whose output is shown.
+    quiet: Pool,
+    loud: Pool,
     /// The number of consecutive cases that have halted, and the last one's outcome.
     halts: Mutex<(u32, Option<Outcome>)>,
     /// Whether a case has failed. If so, halts are not counted, so that shrinking can continue.
@@ -95,39 +89,34 @@ struct Processes {
 ///
 /// # Errors
 /// If the body never starts its clients.
-pub fn campaign<F, Fut>(
+pub fn campaign(
     name: &str,
-    body: &F,
+    body: Body<'_>,
     limits: Limits,
-) -> Result<(Service, Arc<dyn Engine>), String>
-where
-    F: Fn(Trial) -> Fut + Sync,
-    Fut: Future<Output: Judgement>,
-{
-    let program = std::env::current_exe().map_err(|error| error.to_string())?;
-    let home = std::env::current_dir().map_err(|error| error.to_string())?;
+) -> Result<(Service, Arc<dyn Engine>), String> {
+    // A released command line changes the directory later.
+    let test = TestProgram { package: std::env::current_dir().ok(), ..TestProgram::own(name) };
     let service = stage::declare(name, body, Some(limits.deadline));
     let service = service.map_err(|why| format!("{name}: {why}"))?;
-    let (name, idle, halts) = (name.to_owned(), Mutex::default(), Mutex::default());
-    let (has_failed, has_programs) = Default::default();
-    let engine = Processes { program, home, name, limits, idle, halts, has_failed, has_programs };
-    Ok((service, Arc::new(engine)))
+    let [quiet, loud] = [Stdio::null, Stdio::inherit].map(|stderr| {
+        let test = test.clone();
+        Pool::new(move || {
+            test.start(Role::ForkServer, |it| stage::disable_aslr(it.stderr(stderr())))
+        })
+    });
+    let (halts, has_failed, has_programs) = Default::default();
+    Ok((service, Arc::new(Processes { limits, quiet, loud, halts, has_failed, has_programs })))
 }
 
 /// Reads cases from the parent process until it hangs up, and runs each in a forked process.
 ///
 /// # Errors
 /// If a process cannot be forked, or a result cannot be sent.
-pub fn answer<F, Fut>(body: &F) -> io::Result<()>
-where
-    F: Fn(Trial) -> Fut + Sync,
-    Fut: Future<Output: Judgement>,
-{
-    let host = RefCell::new(open(CASE)?);
+pub fn answer(body: Body<'_>) -> io::Result<()> {
+    let host = Role::ForkServer.connect()?;
     let answer_one = || {
-        let mut line = String::new();
-        io::stdin().lock().take(MAX_LINE as u64).read_line(&mut line)?;
-        let Request { case, deadline, detail, logs, echo } = serde_json::from_str(&line)?;
+        let request = host.receive()?.ok_or(io::ErrorKind::UnexpectedEof)?;
+        let (Request { case, deadline, detail, logs, echo }, _) = request;
         if logs {
             stage::capture_logs();
         }
@@ -142,7 +131,7 @@ where
             }
             Err(error) => unknown(format!("the case cannot be read: {}", error.message())),
         };
-        host.borrow_mut().send(&Answer { outcome, record })
+        host.send(&Answer { outcome, record }, &[])
     };
     loop {
         let status = stage::fork_each(|| answer_one().is_ok())?;
@@ -150,7 +139,7 @@ where
             return Ok(());
         }
         let outcome = Exit::from(status).outcome();
-        host.borrow_mut().send(&Answer { outcome, record: Record::default() })?;
+        host.send(&Answer { outcome, record: Record::default() }, &[])?;
     }
 }
 
@@ -170,45 +159,34 @@ fn unknown(why: String) -> (Outcome, Record) {
 ///
 /// # Errors
 /// If the file is not a saved case of a service.
-pub fn run_in_process<F, Fut>(body: &F, path: &Path) -> Result<Verdict, String>
-where
-    F: Fn(Trial) -> Fut + Sync,
-    Fut: Future<Output: Judgement>,
-{
+pub fn run_in_process(body: Body<'_>, path: &Path) -> Result<Verdict, String> {
     let text = explorer::repro::read(path).map_err(|error| error.to_string())?;
     let saved = explorer::repro::parse(&AnyService, path, &text);
     let saved = saved.map_err(|error| error.to_string())?;
     Ok(stage::run(body, &saved.case, Detail::Outcome, None, true).0.verdict)
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Processes {
-    fn start(&self, loud: bool) -> Result<Worker, String> {
-        let mut command = role(&self.program, &self.name, CASE);
-        command.current_dir(&self.home);
-        command.stderr(if loud { Stdio::inherit() } else { Stdio::null() });
-        stage::disable_aslr(&mut command);
-        let mut worker = Worker::start(&mut command).map_err(|error| error.to_string())?;
-        worker.greet(CASE, false, BEFORE)?;
-        Ok(worker)
-    }
-
     fn run_case(&self, case: &str, detail: Detail, logs: bool) -> (Outcome, Record) {
-        if let (MAX_HALTS.., Some(outcome)) = &*lock(&self.halts) {
+        let halts = || self.halts.lock().unwrap_or_else(PoisonError::into_inner);
+        if let (MAX_HALTS.., Some(outcome)) = &*halts() {
             return (outcome.clone(), Record::default());
         }
         let (deadline, echo) =
             (self.limits.deadline, self.limits.loud && detail == Detail::Sources);
         let request = Request { case: case.to_owned(), deadline, detail, logs, echo };
-        let (outcome, record) = self.run(&request).unwrap_or_else(unknown);
+        // A run that captures logs is a rerun, so its output has already been shown.
+        let servers = if self.limits.loud && !logs { &self.loud } else { &self.quiet };
+        let timeout = deadline.saturating_mul(MAX_DEADLINES).saturating_add(REPORT_TIME);
+        let (outcome, record) = match servers.ask(&request, &[], timeout) {
+            Ok((Answer { outcome, record }, _)) => (outcome, record),
+            Err(exit) => unknown(format!("the fork server {exit}")),
+        };
         let ran_program = outcome.marks.iter().any(|(mark, _)| mark == PROGRAM);
         self.has_programs.fetch_or(ran_program, Ordering::Relaxed);
         let failed = outcome.verdict.is_violated();
         let has_failed = self.has_failed.fetch_or(failed, Ordering::Relaxed);
-        let mut halts = lock(&self.halts);
+        let mut halts = halts();
         *halts = match outcome.verdict {
             Verdict::Unknown(_) if outcome.steps == 0 && !has_failed => {
                 (halts.0 + 1, Some(outcome.clone()))
@@ -216,22 +194,6 @@ impl Processes {
             _ => (0, None),
         };
         (outcome, record)
-    }
-
-    fn run(&self, request: &Request) -> Result<(Outcome, Record), String> {
-        // A run that captures logs is a rerun, so its output has already been shown.
-        let muted = request.logs && self.limits.loud;
-        let idle = if muted { None } else { lock(&self.idle).pop() };
-        let worker = idle.map_or_else(|| self.start(self.limits.loud && !muted), Ok);
-        let mut worker = worker.map_err(|why| format!("cannot start a case's process: {why}"))?;
-        let longest = request.deadline.saturating_mul(MAX_DEADLINES);
-        let answer = worker.ask(request, longest.saturating_add(REPORT_TIME));
-        let Answer { outcome, record } =
-            answer.map_err(|exit| format!("the fork server {exit}"))?;
-        if !muted {
-            lock(&self.idle).push(worker);
-        }
-        Ok((outcome, record))
     }
 }
 

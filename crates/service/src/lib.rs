@@ -6,24 +6,19 @@
 //!
 //! # Processes
 //!
-//! With `#[tribunal::test]`, one test binary has four [`roles`]:
-//!
-//! 1. The test that cargo runs. Other tests run beside it, so it starts the binary again in the
-//!    trial role, to get a process of its own.
-//! 2. The trial. It runs the body without faults until the clients start, to learn which nodes and
-//!    operations the body declares. Those become a [`scenario`], whose cases `engine` runs.
-//! 3. A fork server, which runs each case in a child process (`stage`). Statics, hasher seeds and
-//!    heap addresses therefore start out the same in every run.
-//! 4. The command line for the test's saved cases.
+//! The test program is started again in the roles of [`worker::test_program`]. As the subject, it
+//! runs the body without faults until the clients start, to learn which nodes and operations the
+//! body declares. Those become a [`scenario`], whose cases `engine` sends to fork servers. A fork
+//! server runs each case in a child process (`stage`), so statics, hasher seeds and heap addresses
+//! start out the same in every run.
 //!
 //! The body uses the API in [`trial`]. There, operations have the test's own type; cases store them
 //! in a type-erased form.
 
 mod engine;
 mod options;
-pub mod report;
+mod report;
 mod request;
-pub mod roles;
 pub mod scenario;
 #[cfg(not(all(
     target_os = "linux",
@@ -35,6 +30,7 @@ pub mod scenario;
 mod stage;
 #[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64", not(madsim)))]
 mod stage;
+mod subject;
 pub mod trial;
 
 /// The type-erased form in which cases store a test's operations.
@@ -45,7 +41,9 @@ pub mod data {
 pub use engine::{Limits, Service, answer, campaign, run_in_process};
 pub use options::{Options, configure};
 pub use request::Request;
-pub use trial::{Client, Ending, Failure, Judgement, Machine, Trial};
+pub use stage::exit;
+pub use subject::Trials;
+pub use trial::{Body, Client, Ending, Failure, Judgement, Machine, Trial};
 pub use world::parts::DiskModel;
 
 use world::{FaultKind, Faults};

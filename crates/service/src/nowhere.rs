@@ -4,7 +4,7 @@ use crate::engine::Detail;
 use crate::scenario::config::{Choices, Firing};
 use crate::scenario::timing::recovery_time;
 use crate::scenario::{Service, ServiceCase};
-use crate::trial::{Judgement, Life, Lines, Trial, Workload};
+use crate::trial::{Body, Life, Lines, Trial, Workload};
 use explorer::{Outcome, Record};
 use node::NodeId;
 use std::net::SocketAddr;
@@ -15,7 +15,7 @@ use std::time::Duration;
 
 const WHY: &str = "trials of services need Linux with glibc: use a container";
 
-pub(crate) use std::process::exit;
+pub use std::process::exit;
 
 pub(crate) fn capture_logs() {}
 
@@ -29,25 +29,17 @@ pub(crate) fn fork_each(_: impl Fn() -> bool) -> std::io::Result<ExitStatus> {
     Err(std::io::Error::other(WHY))
 }
 
-pub(crate) fn declare<F, Fut>(_: &str, _: &F, _: Option<Duration>) -> Result<Service, String>
-where
-    F: Fn(Trial) -> Fut,
-    Fut: Future<Output: Judgement>,
-{
+pub(crate) fn declare(_: &str, _: Body<'_>, _: Option<Duration>) -> Result<Service, String> {
     Err(WHY.to_owned())
 }
 
-pub(crate) fn run<F, Fut>(
-    body: &F,
+pub(crate) fn run(
+    body: Body<'_>,
     _: &ServiceCase,
     _: Detail,
     _: Option<Duration>,
     _: bool,
-) -> (Outcome, Record)
-where
-    F: Fn(Trial) -> Fut,
-    Fut: Future<Output: Judgement>,
-{
+) -> (Outcome, Record) {
     let _never = |stage: SharedRun| body(Trial::on(stage));
     let _never = (Firing::describe, Choices::fires, recovery_time);
     (Outcome::unknown(WHY.to_owned()), Record::default())

@@ -54,7 +54,7 @@ const MUST_HIT: [(FaultKind, u64); 7] = [
 ];
 
 /// Returns the reasons why a campaign without a violation proves nothing.
-pub fn vacuous(report: &Report) -> Vec<String> {
+pub(crate) fn vacuous(report: &Report) -> Vec<String> {
     let mut reasons = Vec::new();
     if let Some(warning) = stray_writes(report)
         && !report.marks.contains_key(DISK_WRITE)
@@ -113,17 +113,32 @@ fn untested_restarts(report: &Report) -> Option<String> {
     })
 }
 
-/// Adds advice to the reason why no operation succeeded, if the clients could not connect.
-pub fn explain_refused(reason: &mut String) {
-    if reason.contains("Connection refused") {
+/// Adds advice to the reason why no operation succeeded, if the clients could not connect. Their
+/// errors are the user's own text, so there is no error code to test.
+pub(crate) fn advise(report: &mut Report) {
+    for reason in report.vacuous.iter_mut().filter(|it| it.contains("Connection refused")) {
         *reason += ". A server must listen on its machine's address and port, not on 127.0.0.1. \
                     If it is slow to start, set `startup_time`";
     }
 }
 
+/// Formats the number of cases, and how often each kind of fault hit a call.
+pub(crate) fn tried(report: &Report) -> String {
+    let faults = report.faults.iter();
+    let faults: Vec<String> =
+        faults.map(|(kind, tally)| format!("{kind} {}/{}", tally.effective, tally.drawn)).collect();
+    let (begun, ok) = report.operations;
+    format!(
+        "  tried    {}, {ok} of {begun} operations ok · cases in which each fault hit a \
+         call: {}",
+        explorer::story::plural(report.cases as usize, "case"),
+        if faults.is_empty() { "no fault".to_owned() } else { faults.join(", ") },
+    )
+}
+
 /// Returns report lines that say in how many cases each mark was reached, and in how many each
 /// `buggify` site fired.
-pub fn coverage(report: &Report) -> Vec<String> {
+pub(crate) fn coverage(report: &Report) -> Vec<String> {
     let (mut marks, mut sites) = (Vec::new(), Vec::new());
     for (label, cases) in &report.marks {
         match label.strip_prefix(BUGGIFY) {
@@ -150,13 +165,13 @@ pub(crate) fn stray_warning<'a>(paths: impl Iterator<Item = &'a str>) -> Option<
 }
 
 /// Returns a warning if nodes changed paths outside their disks in some case.
-pub fn stray_writes(report: &Report) -> Option<String> {
+pub(crate) fn stray_writes(report: &Report) -> Option<String> {
     stray_warning(report.marks.keys().filter_map(|label| label.strip_prefix(STRAY_WRITE)))
 }
 
 /// Returns report lines that list what a campaign has not tested, either because trials never test
 /// it or because this host cannot.
-pub fn limits(report: &Report) -> Vec<String> {
+pub(crate) fn limits(report: &Report) -> Vec<String> {
     let stray = stray_writes(report).map(|warning| format!("  warning  nodes wrote {warning}"));
     let has_closures = report.marks.contains_key(CLOSURE);
     let disk = options::current().disk_model();
@@ -179,7 +194,7 @@ pub fn limits(report: &Report) -> Vec<String> {
 
 /// Returns a warning to print with a violation that may be an artifact of running nodes as
 /// closures, which share their statics and keep them across restarts.
-pub fn note(exhibit: &Exhibit) -> Option<String> {
+pub(crate) fn note(exhibit: &Exhibit) -> Option<String> {
     let boots = exhibit.events.iter().filter(|event| event.what == Happening::Boot);
     let boots: Vec<_> = boots.filter(|event| !event.text.ends_with(AS_PROGRAM)).collect();
     let (cause, effect) = match boots.iter().any(|event| event.incarnation > 1) {

@@ -124,6 +124,9 @@ impl Judgement for Verdict {
     }
 }
 
+/// A test's body with its type erased, so that each test does not compile the runner again.
+pub type Body<'a> = &'a (dyn Fn(Trial) -> Pin<Box<dyn Future<Output = Verdict> + 'a>> + Sync);
+
 pub(crate) type Task<T> = Pin<Box<dyn Future<Output = T>>>;
 
 /// A function that starts one incarnation of a node. Its future returns why the node exited.

@@ -31,32 +31,7 @@ mod sweep;
 
 pub use adapter::{Batch, KeyValue, Log, Result};
 pub use options::Sweep;
-pub use sweep::{command, serve, test};
+pub use sweep::{debug, exit, serve, with_subject};
 
-use std::path::PathBuf;
-use std::time::Duration;
-
-/// The engine's name in repros, and the role of a test program that runs incarnations.
+/// The engine's name in repros.
 pub const NAME: &str = "store";
-
-/// The environment variable that holds a test program's role.
-pub const ROLE: &str = "TRIBUNAL_ROLE";
-
-/// A test, and the settings that its environment adds.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Test {
-    /// The test's path, starting with the crate's name.
-    pub name: &'static str,
-    /// The directory with the package's saved cases.
-    pub saved: PathBuf,
-    /// The directory for new cases.
-    pub repros: PathBuf,
-    /// The directory for pages.
-    pub pages: PathBuf,
-    /// Selects the workloads.
-    pub campaign: u64,
-    /// If set, further workloads are swept until this time has passed.
-    pub budget: Option<Duration>,
-    /// If set, the directory on which the store failed is written here.
-    pub export: Option<PathBuf>,
-}

@@ -1,23 +1,40 @@
 //! The entry points on systems other than Linux with the GNU C library.
 
-use crate::{Sweep, Test};
+use crate::Sweep;
+use explorer::subject::Subject;
+use explorer::{Budget, Verdict};
+use std::io;
+use std::path::Path;
+
+pub use std::process::exit;
 
 const WHY: &str = "sweeps of stores need 64-bit Linux with glibc: use a container";
 
-/// Runs a sweep, on Linux.
+/// Prepares a sweep, on Linux.
 ///
 /// # Errors
 /// Always, on this platform.
-pub fn test(test: &Test, _: &Sweep) -> Result<String, String> {
-    Err(format!("{}: {WHY}", test.name))
+pub fn with_subject(
+    _: &'static str,
+    _: &Sweep,
+    _: &Budget,
+    _: &mut dyn FnMut(&dyn Subject),
+) -> Result<(), String> {
+    Err(WHY.to_owned())
 }
 
-/// Runs a command on a saved case, on Linux.
-pub fn command(_: &Test, _: &Sweep, _: &str) -> (u8, String) {
-    (64, WHY.to_owned())
+/// Runs a saved case for a debugger, on Linux.
+///
+/// # Errors
+/// Always, on this platform.
+pub fn debug(_: &'static str, _: &Sweep, _: &Path) -> Result<Verdict, String> {
+    Err(WHY.to_owned())
 }
 
-/// Runs incarnations, on Linux.
-pub fn serve(_: &Sweep) -> ! {
-    std::process::exit(64)
+/// Runs a store's processes, on Linux.
+///
+/// # Errors
+/// Always, on this platform.
+pub fn serve(_: &Sweep) -> io::Result<()> {
+    Err(io::Error::other(WHY))
 }

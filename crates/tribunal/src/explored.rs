@@ -1,23 +1,17 @@
 //! The entry points for tests: search a scenario, then shrink, save and report a failure.
 
-use crate::saved::{
-    Owner, check_saved, check_unclaimed, package, regression, repro_dir, saved, shown, warn,
-};
+use crate::saved::{Owner, check_saved, check_unclaimed, package, repro_dir, saved, shown, warn};
 use crate::watch::Watch;
 use explorer::printable;
+use explorer::subject::{OnEngine, SavedCase, Subject};
 use explorer::{
-    AnyScenario, Budget, Drafts, Effort, Exhibit, Expected, Progress, Report, ReproError, Scenario,
-    SeedToken, Swept, Verdict, invocation, page, repro,
+    Budget, Effort, Exhibit, Expected, Progress, Report, ReproError, Scenario, SeedToken, Swept,
+    Verdict, invocation, page, repro,
 };
 use std::cell::Cell;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
-
-/// The time limit for shrinking an expected failure.
-const EXPECTED_SHRINK_TIME: Duration = Duration::from_secs(10);
-
-/// A service's test with fewer cases runs more, until a fault takes effect or it has run this many.
-const MIN_CASES_WITHOUT_EFFECT: u64 = 32;
 
 /// A finished campaign, with its first failure shrunk.
 pub struct Explored {
@@ -30,158 +24,140 @@ pub struct Explored {
     /// A line for each open case that still fails.
     pub(crate) open: Vec<String>,
     repros: PathBuf,
-    /// How the user can replay the failure.
-    again: Again,
+    /// libtest's name for the `#[tribunal::test]` that ran the campaign, if it was one.
+    test: Option<String>,
     /// Which of its test's campaigns this was, counted from 1.
     call: u32,
     /// The page's details beyond the trace.
     inside: page::Inside,
-    /// The [`repro::origin`] of each finding.
-    origins: Vec<Vec<String>>,
+    /// The seed and the unshrunk repro of each finding after the first.
+    later: Vec<(Option<SeedToken>, Result<String, String>)>,
 }
 
-/// How a failure is shown.
-pub(crate) struct Show {
-    /// Whether to shrink the failure.
-    pub(crate) shrinking: bool,
-    /// Whether cases take so long that an expected failure needs the usual time for shrinking.
-    pub(crate) slow: bool,
-    pub(crate) again: Again,
+/// How a campaign runs, and what happens to its failure.
+pub(crate) struct Plan {
+    pub(crate) budget: Budget,
+    pub(crate) expects_pass: bool,
+    /// The time limit for shrinking. `None` leaves a failure as it is.
+    pub(crate) shrink_time: Option<Duration>,
+    /// The directory with the committed cases.
+    pub(crate) saved: PathBuf,
+    /// The directory for new cases.
+    pub(crate) repros: PathBuf,
     /// If set, only this seed runs, once.
     pub(crate) alone: Option<SeedToken>,
-    /// Which of its test's campaigns this is, counted from 1.
+    /// See [`Explored::test`].
+    pub(crate) test: Option<String>,
+    /// See [`Explored::call`].
     pub(crate) call: u32,
-}
-
-impl Show {
-    /// Returns the settings for a test that calls [`explore`].
-    fn called() -> Self {
-        thread_local!(static CALLS: Cell<u32> = const { Cell::new(0) });
-        let call = CALLS.get() + 1;
-        CALLS.set(call);
-        Self { shrinking: true, slow: false, again: Again::Call, alone: alone(call), call }
-    }
-}
-
-/// How the user can replay a failure.
-pub(crate) enum Again {
-    /// By calling [`replay`] in a test.
-    Call,
-    /// By rerunning the test with this name.
-    #[cfg(feature = "services")]
-    Test(String),
 }
 
 /// Replays the scenario's saved cases from the package's `tests/repros`, then searches for new
 /// failures. Call [`Explored::assert_holds`] on the result.
 pub fn explore<S: Scenario>(scenario: &S, budget: Budget) -> Explored {
-    trial(scenario, &budget, &repro_dir(), root(), Show::called())
+    explore_scenario(scenario, budget, repro_dir(), root())
 }
 
 /// Like [`explore`], with repros in a directory other than `tests/repros`.
 pub fn explore_with<S: Scenario>(scenario: &S, budget: Budget, repros: &Path) -> Explored {
-    trial(scenario, &budget, repros, repros.to_owned(), Show::called())
+    explore_scenario(scenario, budget, repros.to_owned(), repros.to_owned())
 }
 
-pub(crate) fn trial<S: Scenario>(
-    scenario: &S,
-    budget: &Budget,
-    repro_dir: &Path,
+fn explore_scenario(
+    scenario: &dyn explorer::AnyScenario,
+    budget: Budget,
+    saved: PathBuf,
     repros: PathBuf,
-    show: Show,
 ) -> Explored {
+    thread_local!(static CALLS: Cell<u32> = const { Cell::new(0) });
+    let call = CALLS.get() + 1;
+    CALLS.set(call);
     let expects_pass =
         budget.narrow.mutant.is_none() && scenario.shape().expected == Expected::Holds;
-    let budget = crate::overrides::apply(budget.clone(), expects_pass);
-    let budget = &budget;
-    let Show { shrinking, slow, again, alone, call } = show;
+    let subject = OnEngine { scenario, narrow: budget.narrow.clone() };
+    let plan = Plan {
+        budget: crate::overrides::apply(budget, expects_pass),
+        expects_pass,
+        shrink_time: Some(subject.shrink_time(expects_pass)),
+        saved,
+        repros,
+        alone: alone(call),
+        test: None,
+        call,
+    };
+    run(&subject, plan, &AtomicBool::new(false)).unwrap_or_else(|why| panic!("{why}"))
+}
+
+/// Replays a subject's saved cases, searches it until `stop` is set, and shrinks the first failure.
+///
+/// # Errors
+/// If the plan names a seed that the subject does not have.
+pub(crate) fn run(
+    subject: &dyn Subject,
+    plan: Plan,
+    stop: &AtomicBool,
+) -> Result<Explored, String> {
+    let Plan { budget, expects_pass, shrink_time, saved, mut repros, alone, test, call } = plan;
     if let Err(why) = explorer::logs::filter() {
         eprintln!("{why}");
     }
+    // A single seed's case is not shrunk. In the source tree, it would keep a smaller one from
+    // being saved.
+    if alone.is_some() && repros == repro_dir() {
+        repros = target().join("tribunal/repros");
+    }
+    let (name, drafts) = (subject.name(), subject.drafts(&repros, &budget));
+    let (mut contradicted, mut open, mut inside) = (Vec::new(), Vec::new(), Default::default());
     if let Some(seed) = alone {
-        let rerun = AnyScenario::rerun(scenario, seed, budget);
-        let rerun = rerun.unwrap_or_else(|why| panic!("TRIBUNAL_SEED: {why}"));
+        let rerun = subject.rerun(seed, &budget).map_err(|why| format!("TRIBUNAL_SEED: {why}"))?;
         if rerun.exhibit.is_none() {
             println!("{}", printable(&rerun.story.join("\n")));
         }
         let (report, exhibit) = (rerun.report, rerun.exhibit);
-        let (contradicted, open, inside, origins) = Default::default();
-        // The case is not shrunk. In the source tree, it would keep a smaller one from being saved.
-        let is_default = repros == crate::saved::repro_dir();
-        let repros = if is_default { target().join("tribunal/repros") } else { repros };
-        return Explored {
+        return Ok(Explored {
             report,
             exhibit,
             contradicted,
             open,
             repros,
-            again,
+            test,
             call,
             inside,
-            origins,
-        };
+            later: Vec::new(),
+        });
     }
-    let engine = budget.narrow.engine.as_ref();
-    let (name, is_test) = (Scenario::name(scenario), !matches!(again, Again::Call));
-    let (mut contradicted, mut open) = (Vec::new(), Vec::new());
     // A planted bug would change the verdicts of the saved cases.
     if budget.narrow.mutant.is_none() {
-        for path in saved(scenario, repro_dir) {
-            match check_saved(scenario, engine, &path) {
+        for path in self::saved(&name, &saved) {
+            match check_saved(subject.cases(), &path) {
                 Ok(failure) => open.extend(failure),
                 Err(why) => contradicted.push(why),
             }
         }
-        let owner = if is_test { Owner::Test(&name) } else { Owner::Scenario(&name) };
-        let regression = |path: &Path| regression(scenario, engine, path);
-        contradicted.extend(check_unclaimed(owner, repro_dir, &regression));
+        let owner = if test.is_some() { Owner::Test(&name) } else { Owner::Scenario(&name) };
+        contradicted.extend(check_unclaimed(owner, &saved, subject.cases()));
     }
-    let drafts = Drafts::for_campaign(&repros, &Scenario::name(scenario), budget);
-    // An expected failure gets less time for shrinking.
-    let usual = Effort::default();
-    let time = if expects_pass || slow { usual.time } else { usual.time.min(EXPECTED_SHRINK_TIME) };
-    let effort = Effort { time, ..usual };
-    let watch = Watch { scenario: Scenario::name(scenario), drafts: &drafts, effort: &effort };
-    let progress = Progress::default();
-    let (report, exhibit) = watch.during(expects_pass.then_some(&progress), || {
-        let mut report = explorer::explore(scenario, budget, &progress);
-        while is_test && budget.time.is_none() && needs_more_cases(&report) {
-            let more = Budget { seeds: 2 * report.cases, ..budget.clone() };
-            report = explorer::explore(scenario, &more, &progress);
-        }
+    let effort = &Effort { time: shrink_time.unwrap_or_default(), ..Effort::default() };
+    let (progress, live_drafts) = (&Progress::default(), Some(&drafts).filter(|_| expects_pass));
+    let watch = Watch { name: &name, drafts: live_drafts, progress, effort, stop };
+    let (report, exhibit) = watch.during(|| {
+        let mut report = subject.search(&budget, progress);
         let first = report.findings.first().filter(|_| report.broken.is_none());
-        let exhibit = first.map(|finding| {
-            // On other engines each livelocked run lasts until its deadline, too slow to shrink.
-            let ends = engine.is_none() || finding.anomaly.class != "livelock";
-            let effort = Some(&effort).filter(|_| shrinking && ends);
-            scenario.try_exhibit(&report, finding, &budget.narrow, effort)
-        });
+        let exhibit = first.map(|it| subject.explain(&report, it, shrink_time.map(|_| effort)));
         let exhibit = exhibit.transpose().unwrap_or_else(|broken| {
-            // Real processes are not expected to repeat a failure.
-            report.broken = engine.is_none_or(|engine| engine.is_deterministic()).then_some(broken);
+            report.broken = Some(broken);
             None
         });
-        (report, exhibit)
+        (report, exhibit.flatten())
     });
     drafts.clear();
-    let inside = exhibit
-        .as_ref()
-        .filter(|_| expects_pass)
-        .map(|exhibit| page::Inside::of(scenario, Path::new("case"), &exhibit.repro));
-    let inside = inside.unwrap_or_default();
-    let origins = report.findings.iter().map(|it| report.token(it).flags(&budget.narrow)).collect();
-    Explored { report, exhibit, contradicted, open, repros, again, call, inside, origins }
-}
-
-/// Returns whether a short campaign is inconclusive only because no fault has taken effect yet.
-fn needs_more_cases(report: &Report) -> bool {
-    (1..MIN_CASES_WITHOUT_EFFECT).contains(&report.cases)
-        && report.findings.is_empty()
-        && !report.vacuous.is_empty()
-        && report.operations.1 > 0
-        && report.unknown == 0
-        && report.broken.is_none()
-        && !report.interrupted
+    if let Some(exhibit) = exhibit.as_ref().filter(|_| expects_pass) {
+        inside =
+            subject.cases().inside(&SavedCase { path: "case".into(), text: exhibit.repro.clone() });
+    }
+    let later = report.findings.iter().skip(1).map(|it| (drafts.origin(it), drafts.text(it)));
+    let later = later.collect();
+    Ok(Explored { report, exhibit, contradicted, open, repros, test, call, inside, later })
 }
 
 /// Reads `TRIBUNAL_SEED`, which selects a single case to run. If a test has several campaigns,
@@ -263,20 +239,18 @@ impl Explored {
     pub(crate) fn save_later_findings(&self) -> Vec<String> {
         let Report { scenario, mutant, findings, .. } = &self.report;
         let folder = repro::folder(&self.repros, scenario, mutant.as_deref());
-        let header = self.exhibit.as_ref().and_then(|it| repro::header(&folder, &it.repro).ok());
-        let engine = header.and_then(|header| header.engine);
-        let save = |finding: &explorer::Finding, origin| {
-            let text = repro::with_origin(&finding.repro(engine.as_deref())?, origin);
-            repro::keep(&folder, &text).map_err(|error| error.to_string())
-        };
-        let reports = findings.iter().zip(&self.origins).skip(1).map(|(finding, origin)| {
-            let saved = match save(finding, origin) {
-                Ok(path) => format!("saved    {}, not shrunk", shown(&path)),
-                Err(error) => format!("unsaved  {error}"),
-            };
-            let rerun = self.rerun_line(self.report.token(finding));
-            format!("{scenario}   VIOLATED   {}\n{rerun}\n  {saved}", finding.anomaly)
-        });
+        let reports =
+            findings.iter().skip(1).zip(self.later.clone()).map(|(finding, (seed, text))| {
+                let saved = match text
+                    .and_then(|it| repro::keep(&folder, &it).map_err(|e| e.to_string()))
+                {
+                    Ok(path) => format!("saved    {}, not shrunk", shown(&path)),
+                    Err(error) => format!("unsaved  {error}"),
+                };
+                let rerun = seed.map(|seed| self.rerun_line(seed) + "\n");
+                let rerun = rerun.unwrap_or_default();
+                format!("{scenario}   VIOLATED   {}\n{rerun}  {saved}", finding.anomaly)
+            });
         reports.collect()
     }
 
@@ -319,14 +293,9 @@ impl Explored {
 
     /// Returns the command that runs this test again.
     fn test_command(&self) -> String {
-        match &self.again {
-            // libtest names each thread after its test.
-            Again::Call => {
-                invocation::cargo_test(std::thread::current().name().filter(|name| *name != "main"))
-            }
-            #[cfg(feature = "services")]
-            Again::Test(name) => invocation::cargo_test(Some(name)),
-        }
+        // libtest names each thread after its test.
+        let thread = std::thread::current();
+        invocation::cargo_test(self.test.as_deref().or(thread.name().filter(|it| *it != "main")))
     }
 
     /// Formats the command that runs this seed alone.
@@ -349,13 +318,12 @@ impl Explored {
                 // An earlier case with the same signature is kept instead.
                 let same = exhibit.is_saved_as(&path);
                 let path = shown(&path);
-                again = match &self.again {
-                    Again::Call if package().join("src/main.rs").is_file() => {
+                again = match self.test {
+                    Some(_) => self.test_command(),
+                    None if package().join("src/main.rs").is_file() => {
                         format!("{run} -- replay {path}")
                     }
-                    Again::Call => format!("tribunal::replay(&scenario, {path:?})"),
-                    #[cfg(feature = "services")]
-                    Again::Test(_) => self.test_command(),
+                    None => format!("tribunal::replay(&scenario, {path:?})"),
                 };
                 lines.push(match same {
                     true => format!("  saved    {path}"),

@@ -1,12 +1,14 @@
 //! The environment variables with which a nightly job extends every trial's search.
 
 use explorer::Budget;
+use std::num::NonZero;
 use std::time::Duration;
 
 /// The number of cases that stands for "no limit", as on the command line.
-const UNLIMITED: u64 = u64::MAX / 64;
+pub(crate) const UNLIMITED: u64 = u64::MAX / 64;
 
-/// Applies `TRIBUNAL_CAMPAIGN`, `TRIBUNAL_SEEDS`, `TRIBUNAL_BUDGET` and `TRIBUNAL_STRATEGY`.
+/// Applies `TRIBUNAL_CAMPAIGN`, `TRIBUNAL_JOBS`, `TRIBUNAL_SEEDS`, `TRIBUNAL_BUDGET` and
+/// `TRIBUNAL_STRATEGY`.
 ///
 /// The last two apply only if the trial `expects_pass`: more time would only make a trial that
 /// expects a failure find it again.
@@ -36,6 +38,7 @@ fn apply_from(mut budget: Budget, expects_pass: bool, env: Lookup<'_>) -> Result
     budget.campaign = budget.campaign.or(read(env, "TRIBUNAL_CAMPAIGN", parse_number)?);
     budget.seeds = seeds.or(time.map(|_| UNLIMITED)).unwrap_or(budget.seeds);
     budget.time = time.or(budget.time);
+    budget.jobs = read(env, "TRIBUNAL_JOBS", parse_jobs)?.or(budget.jobs);
     budget.strategy = strategy.unwrap_or(budget.strategy);
     Ok(budget)
 }
@@ -51,6 +54,10 @@ fn read<T>(
 
 fn parse_number(text: &str) -> Result<u64, String> {
     text.parse().map_err(|_| "expected a number".into())
+}
+
+fn parse_jobs(text: &str) -> Result<NonZero<usize>, String> {
+    text.parse().map_err(|_| "expected a number from 1".into())
 }
 
 /// Parses a time like `explore --budget` does. `1M`, a month, is rejected as a typo for `1m`.
@@ -99,6 +106,7 @@ mod tests {
             ("TRIBUNAL_BUDGET", "soon"),
             ("TRIBUNAL_STRATEGY", "best"),
             ("TRIBUNAL_SEEDS", "many"),
+            ("TRIBUNAL_JOBS", "0"),
         ] {
             let error = with(&[(name, value)], true).expect_err("invalid");
             assert!(error.starts_with(&format!("{name}={value:?}: ")), "{error}");

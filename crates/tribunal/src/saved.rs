@@ -1,11 +1,10 @@
 //! Replays saved cases in tests, and notices those that no test runs.
 
-use explorer::any::On;
 use explorer::printable;
+use explorer::subject::{Cases, OnEngine, SavedCase};
 use explorer::unclaimed::{self, Sources};
-use explorer::{Anomaly, AnyScenario, Scenario, Status, repro};
+use explorer::{Anomaly, AnyScenario, Narrow, Replay, Scenario, Status, repro};
 use std::collections::BTreeSet;
-use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::{LazyLock, Mutex, PoisonError};
@@ -27,8 +26,8 @@ pub(crate) fn shown(path: &Path) -> String {
 }
 
 /// Returns a scenario's saved cases, without those of its planted bugs.
-pub(crate) fn saved(scenario: &dyn AnyScenario, root: &Path) -> Vec<PathBuf> {
-    let folder = repro::folder(root, &scenario.name(), None);
+pub(crate) fn saved(name: &str, root: &Path) -> Vec<PathBuf> {
+    let folder = repro::folder(root, name, None);
     let mut paths = repro::below(&folder);
     paths.retain(|path| path.parent() == Some(&folder));
     paths
@@ -36,27 +35,26 @@ pub(crate) fn saved(scenario: &dyn AnyScenario, root: &Path) -> Vec<PathBuf> {
 
 /// Replays a saved case, and checks the result against its status. If it is open, returns a line
 /// that names its failure.
-pub(crate) fn check_saved(
-    scenario: &dyn AnyScenario,
-    engine: On<'_>,
-    path: &Path,
-) -> Result<Option<String>, String> {
-    let replay = repro::read(path)
-        .and_then(|text| scenario.replay_on(engine, path, &text))
-        .map_err(|error| error.to_string())?;
+pub(crate) fn check_saved(cases: &dyn Cases, path: &Path) -> Result<Option<String>, String> {
+    let replay = replay_file(cases, path, false)?;
     let stands = replay.stands(shown(path).as_ref());
     stands.map_err(|why| format!("{why}\n{}", replay.story.join("\n")))?;
-    Ok(replay.outcome.verdict.anomaly().map(|anomaly| describe_open(path, anomaly)))
+    let describe = |anomaly| format!("the open case {} still fails: {anomaly}", shown(path));
+    Ok(replay.outcome.verdict.anomaly().map(describe))
 }
 
-/// Describes an open case that still fails.
-pub(crate) fn describe_open(path: &Path, anomaly: &Anomaly) -> String {
-    format!("the open case {} still fails: {anomaly}", shown(path))
+fn replay_file(cases: &dyn Cases, path: &Path, once: bool) -> Result<Replay, String> {
+    let case = SavedCase::read(path).map_err(|error| error.to_string())?;
+    cases.replay(&case, once).map_err(|error| error.to_string())
+}
+
+fn on_heap(scenario: &dyn AnyScenario) -> OnEngine<'_> {
+    OnEngine { scenario, narrow: Narrow::default() }
 }
 
 /// Prints a warning. The test harness would hide `eprintln!` in a test that passes.
 pub(crate) fn warn(warning: &str) {
-    let _shown = writeln!(std::io::stderr(), "warning: {}", printable(warning));
+    crate::watch::print(&format!("warning: {warning}"));
 }
 
 /// The owner of a folder of saved cases.
@@ -93,12 +91,8 @@ static TESTS: LazyLock<Option<BTreeSet<String>>> = LazyLock::new(|| {
 });
 
 /// Warns, once per process, about each saved case that nothing in the package runs. Returns those
-/// that were fixed and for which `regression` returns a failure: `owner` was probably renamed.
-pub(crate) fn check_unclaimed(
-    owner: Owner<'_>,
-    root: &Path,
-    regression: &dyn Fn(&Path) -> Option<Anomaly>,
-) -> Vec<String> {
+/// that were fixed, and fail as one of `cases`: its `owner` was probably renamed.
+pub(crate) fn check_unclaimed(owner: Owner<'_>, root: &Path, cases: &dyn Cases) -> Vec<String> {
     static WARNED: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
     let (Owner::Scenario(own) | Owner::Test(own)) = owner;
     let mut regressions = Vec::new();
@@ -123,7 +117,7 @@ pub(crate) fn check_unclaimed(
         };
         // A test that is still in the source may only be left out of this build, by a feature.
         let was_own = !SOURCES.name(name) || name.rsplit("::").next() == own.rsplit("::").next();
-        if let Some(anomaly) = was_own.then(|| regression(&path)).flatten() {
+        if let Some(anomaly) = was_own.then(|| regression(cases, &path)).flatten() {
             regressions.push(format!("{warning}\nas {own:?}, it fails again: {anomaly}"));
         } else if WARNED.lock().unwrap_or_else(PoisonError::into_inner).insert(path) {
             warn(&warning);
@@ -132,13 +126,9 @@ pub(crate) fn check_unclaimed(
     regressions
 }
 
-/// Returns the failure of a saved case on `scenario`, if its status is `fixed`.
-pub(crate) fn regression(
-    scenario: &dyn AnyScenario,
-    engine: On<'_>,
-    path: &Path,
-) -> Option<Anomaly> {
-    let replay = scenario.replay_once(engine, path, &repro::read(path).ok()?).ok()?;
+/// Returns the failure of a saved case, if its status is `fixed`.
+fn regression(cases: &dyn Cases, path: &Path) -> Option<Anomaly> {
+    let replay = replay_file(cases, path, true).ok()?;
     replay.outcome.verdict.anomaly().filter(|_| replay.status == Status::Fixed).cloned()
 }
 
@@ -150,7 +140,7 @@ pub(crate) fn regression(
 /// nothing.
 #[track_caller]
 pub fn replay<S: Scenario>(scenario: &S, path: impl AsRef<Path>) {
-    if let Err(why) = check_saved(scenario, None, path.as_ref()) {
+    if let Err(why) = check_saved(&on_heap(scenario), path.as_ref()) {
         panic!("{}", printable(&why));
     }
 }
@@ -162,13 +152,12 @@ pub fn replay<S: Scenario>(scenario: &S, path: impl AsRef<Path>) {
 /// See [`replay`].
 #[track_caller]
 pub fn replay_all<S: Scenario>(scenario: &S) -> usize {
-    let paths = saved(scenario, &repro_dir());
+    let paths = saved(&Scenario::name(scenario), &repro_dir());
     for path in &paths {
         replay(scenario, path);
     }
-    let (name, regression) =
-        (Scenario::name(scenario), |path: &Path| regression(scenario, None, path));
-    let regressions = check_unclaimed(Owner::Scenario(&name), &repro_dir(), &regression);
+    let name = Scenario::name(scenario);
+    let regressions = check_unclaimed(Owner::Scenario(&name), &repro_dir(), &on_heap(scenario));
     assert!(regressions.is_empty(), "{}", printable(&regressions.join("\n\n")));
     paths.len()
 }
@@ -190,7 +179,7 @@ pub fn replay_saved(scenarios: &[Box<dyn AnyScenario>]) -> usize {
         let header = header.map_err(|error| error.to_string())?;
         let name = &header.case.scenario;
         match scenarios.iter().find(|scenario| scenario.name() == *name) {
-            Some(scenario) => check_saved(&**scenario, None, path).map(|_| 1),
+            Some(scenario) => check_saved(&on_heap(&**scenario), path).map(|_| 1),
             None if matches!(header.engine.as_deref(), Some("service" | "store")) => Ok(0),
             None => Err(unclaimed::describe(shown(path).as_ref(), name)),
         }

@@ -44,10 +44,16 @@
 
 pub use store::{Batch, KeyValue, Log, Result, Sweep};
 
-use crate::explored::{root, target};
-use explorer::{Budget, printable, repro};
+use crate::overrides::{self, UNLIMITED};
+use crate::runner::{self, Settings};
+use crate::watch::print;
+use explorer::page::{Inside, Run};
+use explorer::serde::Deserialize;
+use explorer::subject::{Cases, Error, SavedCase, Subject};
+use explorer::{Budget, Replayed, Verdict, repro};
+use std::io;
 use std::path::{Path, PathBuf};
-use store::Test;
+use std::result::Result as StdResult;
 
 /// Runs the sweep of the test `name`, in the package at `manifest`. `#[tribunal::test]` calls this.
 ///
@@ -56,10 +62,7 @@ use store::Test;
 #[doc(hidden)]
 #[track_caller]
 pub fn test(name: &'static str, manifest: &str, sweep: Sweep) {
-    match report(name, Path::new(manifest), &sweep) {
-        Ok(text) => println!("{}", printable(&text)),
-        Err(text) => panic!("{}", printable(&text)),
-    }
+    runner::conclude(report(name, Path::new(manifest), &sweep));
 }
 
 /// Like [`test()`], but returns the report.
@@ -67,33 +70,100 @@ pub fn test(name: &'static str, manifest: &str, sweep: Sweep) {
 /// # Errors
 /// The report, if the test fails.
 #[doc(hidden)]
-#[expect(clippy::disallowed_methods, reason = "a test entry point may read the environment")]
-pub fn report(
+pub fn report(name: &'static str, manifest: &Path, sweep: &Sweep) -> StdResult<String, String> {
+    runner::run(&StoreTest { name, manifest, sweep })
+}
+
+struct StoreTest<'a> {
     name: &'static str,
-    manifest: &Path,
-    sweep: &Sweep,
-) -> std::result::Result<String, String> {
-    let role = std::env::var(store::ROLE).unwrap_or_default();
-    if role == store::NAME {
-        store::serve(sweep);
+    manifest: &'a Path,
+    sweep: &'a Sweep,
+}
+
+impl runner::Test for StoreTest<'_> {
+    fn name(&self) -> &'static str {
+        self.name
     }
-    let Budget { campaign, time, .. } = crate::overrides::apply(Budget::seeds(1), true);
-    let saved = manifest.join("tests/repros");
-    let test = Test {
-        name,
-        repros: if repro::in_ci() { root() } else { saved.clone() },
-        saved,
-        pages: target().join("tribunal/view"),
-        campaign: campaign.unwrap_or_default(),
-        budget: time,
-        export: std::env::var_os("TRIBUNAL_EXPORT").map(PathBuf::from),
-    };
-    if role == "command" {
-        let command = std::env::var("TRIBUNAL_ARGUMENTS").unwrap_or_default();
-        let (code, text) = store::command(&test, sweep, &command);
-        // Standard output has libtest's lines.
-        eprintln!("{}", printable(&text));
-        std::process::exit(code.into());
+
+    fn settings(&self) -> Settings {
+        let (workloads, expects_pass) = self.sweep.plan();
+        // `TRIBUNAL_SEEDS` and `TRIBUNAL_SEED` are meant for cases, which cost far less than
+        // workloads.
+        let budget = overrides::apply(Budget::seeds(0), expects_pass);
+        let seeds = if budget.time.is_some() { UNLIMITED } else { workloads.into() };
+        let (budget, saved) = (Budget { seeds, ..budget }, self.manifest.join("tests/repros"));
+        Settings { budget, expects_pass, shrinks: true, seed: None, saved, package: None }
     }
-    store::test(&test, sweep)
+
+    fn with_subject(
+        &self,
+        budget: Budget,
+        _: bool,
+        work: &mut dyn FnMut(&dyn Subject, Budget),
+    ) -> StdResult<(), String> {
+        store::with_subject(self.name, self.sweep, &budget, &mut |it| work(it, budget.clone()))
+    }
+
+    fn serve_cases(&self) -> io::Result<()> {
+        store::serve(self.sweep)
+    }
+
+    fn debug(&self, path: &Path) -> StdResult<Verdict, String> {
+        store::debug(self.name, self.sweep, path)
+    }
+
+    fn legacy_command(&self, command: &str) -> StdResult<u8, String> {
+        let command: LegacyCommand = serde_json::from_str(command).map_err(|it| it.to_string())?;
+        let mut result = Ok((0, String::new()));
+        store::with_subject(self.name, self.sweep, &Budget::seeds(0), &mut |subject| {
+            result = command.run(self.name, subject.cases());
+        })?;
+        let (code, text) = result.unwrap_or_else(|error| match error {
+            Error::File(text) => (74, text),
+            _ => (65, error.to_string()),
+        });
+        print(&text);
+        Ok(code)
+    }
+
+    fn exit(&self) -> fn(i32) -> ! {
+        store::exit
+    }
+}
+
+/// A command of an earlier release's command line, which expects the output on standard error.
+#[derive(Deserialize)]
+#[serde(crate = "explorer::serde", rename_all = "snake_case")]
+enum LegacyCommand {
+    Replay { path: PathBuf },
+    View { path: PathBuf, out: PathBuf },
+    Export { path: PathBuf, out: PathBuf },
+}
+
+impl LegacyCommand {
+    /// Returns the exit code and the output.
+    fn run(&self, name: &str, cases: &dyn Cases) -> StdResult<(u8, String), Error> {
+        let (Self::Replay { path } | Self::View { path, .. } | Self::Export { path, .. }) = self;
+        let case = &SavedCase::read(path)?;
+        if let Self::Export { out, .. } = self {
+            return Ok((0, cases.export(case, None, out)?));
+        }
+        let replay = cases.replay(case, true)?;
+        let (verdict, names, events) = (&replay.outcome.verdict, &replay.names, &replay.events);
+        if let Self::View { out, .. } = self {
+            let (title, command) = (name.to_owned(), format!("tribunal replay {}", path.display()));
+            let inside = &Inside::default();
+            let page = Run { title, verdict, command, facts: Vec::new(), names, events, inside };
+            return Ok((0, repro::write(out, &page.html())?.display().to_string()));
+        }
+        let (code, result) = match &replay.replayed {
+            Replayed::Passes => (0, "passes".to_owned()),
+            Replayed::Reproduces => (1, "reproduces".to_owned()),
+            Replayed::Drifted(why) => (2, format!("drifted: {why}")),
+        };
+        Ok((
+            code,
+            format!("{}\n  verdict  {verdict}\n  replay   {result}", replay.story.join("\n")),
+        ))
+    }
 }

@@ -1,7 +1,8 @@
 //! The worker's end of the protocol. Workers run only on Unix; elsewhere these calls fail.
 
-use crate::protocol::Hello;
+use crate::protocol::{Frame, Hello};
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 use std::fs::File;
 use std::io::{self, Write as _};
 
@@ -16,28 +17,36 @@ impl Host {
     /// # Errors
     /// If standard output cannot be duplicated or written.
     pub fn connect(worker: &str) -> io::Result<Self> {
-        let mut host = Self(os::take_stdout()?);
-        host.send(&Hello::ours(worker))?;
+        let host = Self(os::take_stdout()?);
+        host.send(&Hello::ours(worker), &[])?;
         Ok(host)
+    }
+
+    /// Waits for the next request, and returns it with its attachment. Returns `None` once the
+    /// host has hung up.
+    ///
+    /// # Errors
+    /// If the request is invalid.
+    pub fn receive<T: DeserializeOwned>(&self) -> io::Result<Option<(T, Vec<u8>)>> {
+        let frame = Frame::read(&mut io::stdin().lock())?;
+        frame.map(|frame| frame.parse().map_err(io::Error::other)).transpose()
     }
 
     /// Sends one message.
     ///
     /// # Errors
     /// If the host has gone.
-    pub fn send(&mut self, message: &impl Serialize) -> io::Result<()> {
-        let mut line = serde_json::to_vec(message)?;
-        line.push(b'\n');
-        self.0.write_all(&line)
+    pub fn send(&self, message: &impl Serialize, attachment: &[u8]) -> io::Result<()> {
+        (&self.0).write_all(&Frame::encode(message, attachment)?)
     }
 }
 
-/// Calls `exit` once the host has closed our standard input, however the host ends.
+/// Calls `action` once the host has closed our standard input, however the host ends.
 #[expect(clippy::disallowed_methods, reason = "the thread is no part of a run")]
-pub fn exit_with_host(exit: fn(i32) -> !) {
+pub fn on_hangup(action: impl FnOnce() + Send + 'static) {
     std::thread::spawn(move || {
         if os::wait_for_hangup().is_ok() {
-            exit(1);
+            action();
         }
     });
 }

@@ -1,13 +1,19 @@
-//! Helper programs: how they are built, and how they run cases for another process.
+//! Helper processes: how they are built, and how they run cases for another process.
 //!
-//! - [`build`] builds the parts of Tribunal that an ordinary build leaves out.
 //! - [`protocol`] has the messages between a host and its worker.
-//! - [`Worker`] is the host's end of that protocol, and [`child`] the worker's.
+//! - [`Worker`] and [`Pool`] are the host's end of that protocol, and [`child`] is the worker's.
+//! - [`test_program`] drives a user's `#[tribunal::test]` from another process.
+//! - `build`, behind the feature of that name, builds the parts of Tribunal that an ordinary build
+//!   leaves out.
 
+#[cfg(feature = "build")]
 pub mod build;
 pub mod child;
+mod pool;
 mod process;
 pub mod protocol;
+pub mod test_program;
 
+pub use pool::Pool;
 pub use process::{Exit, Worker};
 pub use protocol::{Answer, Hello};

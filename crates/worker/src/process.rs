@@ -1,28 +1,34 @@
 //! The host's end of the protocol: a worker process that gets one request at a time.
 
-use crate::protocol::{Answer, Hello, MAX_LINE};
+use crate::protocol::{Frame, Hello};
 use explorer::Outcome;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
+use std::io::{BufReader, Write as _};
 use std::process::{Child, ChildStdin, ChildStdout, Command, ExitStatus, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::time::Duration;
 
 /// How long a worker may take to start.
-const STARTUP_TIMEOUT: Duration = Duration::from_secs(30);
+const STARTUP_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// How many lines a user's program may print before its greeting.
+const MAX_PREAMBLE: usize = 1_000;
 
 /// A running worker. Dropping it kills the process.
 #[derive(Debug)]
 pub struct Worker {
     child: Child,
-    input: ChildStdin,
-    lines: Receiver<Vec<u8>>,
+    input: Option<ChildStdin>,
+    frames: Receiver<Frame>,
 }
 
 /// The reason why a worker did not answer. The worker cannot be used again.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Exit {
+    /// The process cannot be started, or is not the expected worker.
+    #[error("did not start: {0}")]
+    NotStarted(String),
     /// The process got a signal that a program causes itself, such as `SIGSEGV`.
     #[error("crashed with {0}")]
     Crashed(&'static str),
@@ -63,62 +69,64 @@ fn crash_signal(_: ExitStatus) -> Option<&'static str> {
 }
 
 impl Worker {
-    /// Starts a worker. Call [`greet`](Self::greet) next.
+    /// Starts a worker, and checks its greeting. With `is_users`, the program may print other lines
+    /// first.
     ///
     /// # Errors
-    /// If the process cannot be spawned.
-    pub fn start(command: &mut Command) -> io::Result<Self> {
+    /// If the process cannot be spawned, or is not a worker of this kind and version.
+    pub fn start(command: &mut Command, expected: &Hello, is_users: bool) -> Result<Self, Exit> {
         // Ctrl-C is for the host. In the host's process group it would kill the worker mid-case.
         #[cfg(unix)]
         std::os::unix::process::CommandExt::process_group(command, 0);
-        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
-        let input = child.stdin.take().expect("standard input is piped");
+        let failed = |error: std::io::Error| Exit::NotStarted(error.to_string());
+        let mut child =
+            command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().map_err(failed)?;
         let output = child.stdout.take().expect("standard output is piped");
-        let (send, lines) = sync_channel(1);
-        let worker = Self { child, input, lines };
-        std::thread::Builder::new().spawn(move || forward_lines(output, &send))?;
+        let (send, frames) = sync_channel(1);
+        let mut worker = Self { input: child.stdin.take(), child, frames };
+        std::thread::Builder::new().spawn(move || forward(output, &send)).map_err(failed)?;
+        let mut preamble = 0..if is_users { MAX_PREAMBLE } else { 0 };
+        let hello: Hello = loop {
+            match worker.receive(STARTUP_TIMEOUT) {
+                Ok((hello, _)) => break hello,
+                Err(Exit::Protocol(_)) if preamble.next().is_some() => {}
+                Err(exit) => {
+                    return Err(Exit::NotStarted(format!(
+                        "it did not identify itself, but {exit}"
+                    )));
+                }
+            }
+        };
+        hello.check(expected).map_err(Exit::NotStarted)?;
         Ok(worker)
     }
 
-    /// Waits for the worker's greeting and checks it, skipping up to `skip` other lines.
+    /// Sends a request.
     ///
     /// # Errors
-    /// Explains why the process is not the expected worker.
-    pub fn greet(&mut self, worker: &str, madsim: bool, skip: usize) -> Result<(), String> {
-        let mut greeting = self.receive::<Hello>(STARTUP_TIMEOUT);
-        for _ in 0..skip {
-            if !matches!(greeting, Err(Exit::Protocol(_))) {
-                break;
-            }
-            greeting = self.receive(STARTUP_TIMEOUT);
-        }
-        let hello = greeting.map_err(|exit| format!("it did not identify itself, but {exit}"))?;
-        hello.check(worker, madsim)
+    /// If the worker has ended.
+    pub fn send(&mut self, request: &impl Serialize, attachment: &[u8]) -> Result<(), Exit> {
+        let bytes = Frame::encode(request, attachment);
+        let bytes = bytes.map_err(|error| Exit::NotStarted(error.to_string()))?;
+        let sent = self.input.as_mut().is_some_and(|input| input.write_all(&bytes).is_ok());
+        if sent { Ok(()) } else { Err(self.reap()) }
     }
 
-    /// Sends a request and waits for its answer.
-    ///
-    /// # Errors
-    /// If no valid answer arrives in time.
-    pub fn ask(&mut self, request: &impl Serialize, timeout: Duration) -> Result<Answer, Exit> {
-        let mut line = serde_json::to_vec(request).map_err(|e| Exit::Protocol(e.to_string()))?;
-        line.push(b'\n');
-        if self.input.write_all(&line).is_err() {
-            return Err(self.reap());
-        }
-        self.receive(timeout)
+    /// Closes the worker's input, which asks it to stop. It may still answer.
+    pub fn hang_up(&mut self) {
+        self.input = None;
     }
 
-    /// Waits for the next message.
+    /// Waits for the next message, and returns it with its attachment.
     ///
     /// # Errors
     /// If no valid message arrives in time.
-    pub fn receive<T: DeserializeOwned>(&mut self, timeout: Duration) -> Result<T, Exit> {
-        match self.lines.recv_timeout(timeout) {
-            Ok(line) => serde_json::from_slice(&line).map_err(|error| {
-                let start = String::from_utf8_lossy(&line[..line.len().min(80)]);
-                Exit::Protocol(format!("{:?}: {error}", start.trim_end()))
-            }),
+    pub fn receive<T: DeserializeOwned>(
+        &mut self,
+        timeout: Duration,
+    ) -> Result<(T, Vec<u8>), Exit> {
+        match self.frames.recv_timeout(timeout) {
+            Ok(frame) => frame.parse().map_err(Exit::Protocol),
             Err(RecvTimeoutError::Timeout) => Err(Exit::Timeout(timeout)),
             Err(RecvTimeoutError::Disconnected) => Err(self.reap()),
         }
@@ -131,15 +139,11 @@ impl Worker {
 }
 
 /// Reads on a thread of its own, because the standard library cannot read a pipe with a timeout.
-fn forward_lines(output: ChildStdout, lines: &SyncSender<Vec<u8>>) {
+fn forward(output: ChildStdout, frames: &SyncSender<Frame>) {
     let mut output = BufReader::new(output);
-    loop {
-        let mut line = Vec::new();
-        let read = output.by_ref().take(MAX_LINE as u64).read_until(b'\n', &mut line);
-        if !matches!(read, Ok(1..)) || lines.send(line).is_err() {
-            return;
-        }
-    }
+    while let Ok(Some(frame)) = Frame::read(&mut output)
+        && frames.send(frame).is_ok()
+    {}
 }
 
 impl Drop for Worker {
@@ -160,7 +164,7 @@ impl Exit {
             Self::Timeout(_) => Outcome::unknown(
                 text + " of real time: a handler never returns, or the machine is overloaded",
             ),
-            Self::Killed(_) | Self::Protocol(_) => Outcome::unknown(text),
+            Self::NotStarted(_) | Self::Killed(_) | Self::Protocol(_) => Outcome::unknown(text),
         }
     }
 }

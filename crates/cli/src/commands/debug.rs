@@ -3,14 +3,15 @@
 
 use crate::exit::Failure;
 use crate::resolve::scenarios::Registry;
-use crate::resolve::{rebuild, repros, services};
+use crate::resolve::{cases, rebuild, repros, tests};
 use crate::terminal::progress;
 use clap::Args;
-use explorer::{invocation, repro};
+use explorer::invocation;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use worker::build::cargo;
+use worker::test_program::{ARGUMENT, Role};
 
 /// The debuggers to look for, in order. The wrappers add Rust's pretty-printers.
 const DEBUGGERS: [(&str, &str); 2] = [("gdb", "rust-gdb"), ("lldb", "rust-lldb")];
@@ -21,7 +22,7 @@ const DEBUGGERS: [(&str, &str); 2] = [("gdb", "rust-gdb"), ("lldb", "rust-lldb")
     tribunal debug 4f1c --with raft -- -ex 'break lib.rs:42' -ex run")]
 pub(crate) struct Arguments {
     /// A saved case: its path, or a prefix of its file name
-    pub(crate) repro: String,
+    repro: String,
     /// The debugger to start [default: gdb, or else lldb]
     #[arg(long, value_name = "PROGRAM")]
     debugger: Option<String>,
@@ -34,15 +35,14 @@ pub(crate) struct Arguments {
 }
 
 pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
-    let path = repros::resolve(&arguments.repro)?;
-    let text = repro::read(&path)?;
-    let header = repro::header(&path, &text)?;
-    let name = &header.case.scenario;
+    let (saved, header) = cases::read(&arguments.repro)?;
+    let (path, name) = (saved.path, &header.case.scenario);
+    let is_test = tests::is_test_engine(header.engine.as_deref());
     let absolute = path.canonicalize().map_err(|error| Failure::unreadable(&path, &error))?;
     let debugger = arguments.debugger.clone().map_or_else(find_debugger, Ok)?;
     let mut command = Command::new(&debugger);
     let is_lldb = debugger.contains("lldb");
-    if header.engine.as_deref() == Some(services::ENGINE) {
+    if is_test {
         // The simulated kernel catches system calls with SIGSYS, so the debugger must pass that
         // signal on to the program.
         command.args(match is_lldb {
@@ -61,19 +61,16 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
             command.arg(build_program(&package, &arguments.with)?);
             command.args(["replay", "--once"]).arg(absolute);
         }
-        Some(services::ENGINE) => {
-            let package = services::package_of(&path, name)?;
-            let test = name.split_once("::").map_or("", |(_, test)| test);
-            let flags = debug_flags(&package, &arguments.with)?;
-            command.arg(services::build_service_test(&path, name, &flags)?);
-            command
-                .args([test, "--exact", "--include-ignored", "--nocapture"])
-                .current_dir(package);
-            command.env("TRIBUNAL_ROLE", "debug").env("TRIBUNAL_ARGUMENTS", absolute);
+        Some(_) if is_test => {
+            let test = cases::test_of(&path, name, |it| debug_flags(it, &arguments.with))?;
+            let debugged = test.command(Role::Debug);
+            command.arg(debugged.get_program()).args(debugged.get_args());
+            command.envs(debugged.get_envs().filter_map(|(name, value)| Some((name, value?))));
+            command.env(ARGUMENT, absolute).current_dir(test.package.unwrap_or_default());
         }
         Some(engine) => {
             return Err(Failure::usage(format!(
-                "{} runs on {engine}: `debug` works for the heap engine and for services",
+                "{} runs on {engine}: `debug` works for the heap engine, services and stores",
                 path.display()
             )));
         }

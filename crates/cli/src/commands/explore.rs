@@ -1,6 +1,7 @@
 //! `tribunal explore`: runs a campaign for each scenario, and reports and saves its failures.
 
 mod arguments;
+mod test;
 
 use crate::exit::{self, Failure};
 use crate::report::html::Pages;
@@ -53,6 +54,9 @@ pub(crate) fn merge(
 }
 
 pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
+    if let Some(package) = test::package(registry, arguments) {
+        return test::run(&package, arguments);
+    }
     let mut chosen: Vec<&dyn AnyScenario> = if arguments.scenarios.is_empty() {
         registry.iter().map(|scenario| &**scenario).collect()
     } else {

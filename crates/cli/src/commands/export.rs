@@ -1,11 +1,12 @@
 //! `tribunal export`: writes out the files that a storage engine leaves on disk after the crash in
 //! a saved case.
 
-use crate::exit::Failure;
-use crate::resolve::repros;
-use crate::resolve::stores::StoreCase;
+use crate::exit::{self, Failure};
+use crate::resolve::cases;
+use crate::resolve::scenarios::Registry;
+use crate::terminal::print::print_line;
 use clap::Args;
-use explorer::repro;
+use std::num::NonZero;
 use std::path::PathBuf;
 
 /// Write the files that a store's saved case leaves after its crash, to open them without Tribunal
@@ -18,13 +19,14 @@ pub(crate) struct Arguments {
     /// The directory to create; if it exists, it must be empty
     #[arg(value_name = "DIR")]
     directory: PathBuf,
+    /// Export the files after the case's Nth crash, counted from 1 [default: the last]
+    #[arg(long, value_name = "N", allow_negative_numbers = true)]
+    crash: Option<NonZero<usize>>,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<u8, Failure> {
-    if let Some(case) = StoreCase::find(&arguments.repro) {
-        return case.run("export", Some(&arguments.directory));
-    }
-    let path = repros::resolve(&arguments.repro)?;
-    repro::header(&path, &repro::read(&path)?)?;
-    Err(Failure::usage(format!("{}: expected the case of a store's sweep", path.display())))
+pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
+    let case = cases::open(registry, &arguments.repro)?;
+    let crash = arguments.crash.map(NonZero::get);
+    print_line(case.cases.export(&case.saved, crash, &arguments.directory)?)?;
+    Ok(exit::HOLDS)
 }

@@ -23,8 +23,6 @@ mod why;
 
 use crate::exit::{self, Failure};
 use crate::resolve::scenarios::Registry;
-use crate::resolve::services;
-use crate::resolve::stores::StoreCase;
 use clap::{CommandFactory as _, Parser, Subcommand};
 use std::ffi::OsString;
 
@@ -78,37 +76,7 @@ pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Com
 }
 
 impl Command {
-    /// Returns the argument that names a saved case, if a service's test program can run this
-    /// command.
-    fn repro(&self) -> Option<&str> {
-        match self {
-            Self::Replay(arguments) => Some(&arguments.repro),
-            Self::Shrink(arguments) => Some(&arguments.repro),
-            Self::View(arguments) => Some(&arguments.input),
-            _ => None,
-        }
-    }
-
-    /// Runs this command if it names the saved case of a store.
-    fn run_on_store(&self) -> Option<Result<u8, Failure>> {
-        let refuse = |repro, verb| Some(Err(StoreCase::find(repro)?.unsupported(verb)));
-        match self {
-            Self::Replay(it) => Some(replay::run_on_store(&StoreCase::find(&it.repro)?, it)),
-            Self::View(it) => Some(view::run_on_store(&StoreCase::find(&it.input)?, it)),
-            Self::Shrink(it) => refuse(&it.repro, "`shrink`"),
-            Self::Why(it) => refuse(&it.repro, "`why`"),
-            Self::Debug(it) => refuse(&it.repro, "`debug`"),
-            _ => None,
-        }
-    }
-
     pub(crate) fn run(&self, registry: &Registry) -> Result<u8, Failure> {
-        if let Some(result) = self.run_on_store() {
-            return result;
-        }
-        if let Some(repro) = self.repro() {
-            services::delegate(registry, repro)?;
-        }
         match self {
             Self::Explore(arguments) => explore::run(registry, arguments),
             Self::Merge(arguments) => merge::run(registry, arguments),
@@ -117,7 +85,7 @@ impl Command {
             Self::View(arguments) => view::run(registry, arguments),
             Self::Why(arguments) => why::run(registry, arguments),
             Self::Debug(arguments) => debug::run(registry, arguments),
-            Self::Export(arguments) => export::run(arguments),
+            Self::Export(arguments) => export::run(registry, arguments),
             Self::Check(arguments) => check::run(arguments),
             Self::Power(arguments) => power::run(registry, arguments),
             #[cfg(feature = "built-in")]

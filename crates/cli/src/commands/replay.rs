@@ -2,11 +2,10 @@
 
 use crate::exit::{self, Failure};
 use crate::resolve::scenarios::Registry;
-use crate::resolve::stores::StoreCase;
-use crate::resolve::{engines, repros};
+use crate::resolve::{cases, repros};
 use crate::terminal::print::{note, print_line};
 use clap::Args;
-use explorer::{Replay, Replayed, repro, story};
+use explorer::{Replay, Replayed, story};
 use std::io::IsTerminal as _;
 use std::path::Path;
 use tracing_subscriber::filter::Targets;
@@ -19,7 +18,7 @@ use world::{Happening, TraceEvent};
     RUST_LOG=tribunal=debug tribunal replay tests/repros/bank/4f1c2a90.toml --until 120")]
 pub(crate) struct Arguments {
     /// A saved case: its path, or a prefix of its file name
-    pub(crate) repro: String,
+    repro: String,
     /// Print every event, not only the story
     #[arg(long)]
     trace: bool,
@@ -36,11 +35,11 @@ pub(crate) struct Arguments {
 }
 
 pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
-    let path = repros::resolve(&arguments.repro)?;
-    let replay = load_with(registry, &path, arguments.once)?;
+    let case = cases::open(registry, &arguments.repro)?;
+    let (path, replay) = (&case.saved.path, case.replay(arguments.once)?);
     log(&replay, arguments.until);
     if let Some(other) = &arguments.diff {
-        let other = load(registry, &repros::resolve(other)?)?;
+        let other = cases::open(registry, other)?.replay(false)?;
         print_line(first_difference(&replay, &other))?;
         return Ok(exit::HOLDS);
     }
@@ -67,44 +66,11 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
         }
         Replayed::Drifted(why) => {
             print_line(format!("  replay   drifted: {why}"))?;
-            print_line(format!("  refit    {}", repros::command(&["shrink", "--refit"], &path)))?;
+            print_line(format!("  refit    {}", repros::command(&["shrink", "--refit"], path)))?;
             exit::UNKNOWN
         }
     };
     Ok(code)
-}
-
-pub(crate) fn run_on_store(case: &StoreCase, arguments: &Arguments) -> Result<u8, Failure> {
-    match arguments.trace || arguments.until.is_some() || arguments.diff.is_some() {
-        true => Err(case.unsupported("a trace")),
-        false => case.run("replay", None),
-    }
-}
-
-/// Reads a saved case and replays it on its engine.
-pub(crate) fn load(registry: &Registry, path: &Path) -> Result<Replay, Failure> {
-    load_with(registry, path, false)
-}
-
-fn load_with(registry: &Registry, path: &Path, once: bool) -> Result<Replay, Failure> {
-    let text = repro::read(path)?;
-    let header = repro::header(path, &text)?;
-    let scenario = repros::scenario(registry, &header.case.scenario, path)?;
-    let engine = engines::for_case(scenario, &header, &text)?;
-    match once {
-        true => Ok(scenario.replay_once(engine.as_ref(), path, &text)?),
-        false => deterministic(scenario.replay_on(engine.as_ref(), path, &text)?, path),
-    }
-}
-
-/// Returns the replay, or a nondeterminism error if its repeated runs differed.
-pub(crate) fn deterministic(replay: Replay, path: &Path) -> Result<Replay, Failure> {
-    match replay.stands(path) {
-        Err(message) if replay.is_nondeterministic() => {
-            Err(Failure { code: exit::NONDETERMINISM, message })
-        }
-        _ => Ok(replay),
-    }
 }
 
 /// Reports that a command has no failure to work on, and returns the exit code. A case that has

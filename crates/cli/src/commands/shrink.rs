@@ -1,11 +1,11 @@
 //! `tribunal shrink`: makes a saved case smaller.
 
-use super::replay::{deterministic, report_no_failure};
+use super::replay::report_no_failure;
 use super::values;
 use crate::exit::{self, Failure};
 use crate::report::text;
 use crate::resolve::scenarios::Registry;
-use crate::resolve::{engines, repros};
+use crate::resolve::{cases, repros};
 use crate::terminal::print::print_line;
 use crate::terminal::progress;
 use clap::Args;
@@ -18,7 +18,7 @@ use std::time::Duration;
 #[command(after_help = "Examples:\n  tribunal shrink 4f1c\n  tribunal shrink --refit 4f1c")]
 pub(crate) struct Arguments {
     /// A saved case: its path, or a prefix of its file name
-    pub(crate) repro: String,
+    repro: String,
     /// First move faults whose events no longer happen, such as after a change of the protocol
     #[arg(long)]
     refit: bool,
@@ -34,22 +34,18 @@ pub(crate) struct Arguments {
 }
 
 pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
-    let path = repros::resolve(&arguments.repro)?;
-    let mut text = repro::read(&path)?;
-    let header = repro::header(&path, &text)?;
-    let scenario = repros::scenario(registry, &header.case.scenario, &path)?;
-    let engine = engines::for_case(scenario, &header, &text)?;
+    let mut case = cases::open(registry, &arguments.repro)?;
+    let path = case.saved.path.clone();
     let parent = path.parent().unwrap_or(Path::new(""));
-    let replay = deterministic(scenario.replay_on(engine.as_ref(), &path, &text)?, &path)?;
+    let replay = case.replay(false)?;
     if !arguments.refit && !replay.outcome.verdict.is_violated() {
         return report_no_failure(&replay, &path, "shrink");
     }
     if arguments.refit {
-        let refitted = scenario.refit(engine.as_ref(), &path, &text)?;
-        let replay = scenario.replay_on(engine.as_ref(), &path, &refitted)?;
-        match &replay.replayed {
-            Replayed::Reproduces => text = refitted,
-            Replayed::Passes => return save_refitted(&path, &refitted, arguments),
+        case.saved.text = case.cases.refit(&case.saved)?;
+        match &case.replay(false)?.replayed {
+            Replayed::Reproduces => {}
+            Replayed::Passes => return save_refitted(&path, &case.saved.text, arguments),
             Replayed::Drifted(why) => {
                 print_line(format!(
                     "  refit    moving the faults did not restore the case: {why}"
@@ -60,8 +56,8 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     }
     let effort = Effort { time: arguments.budget, ..Effort::default() };
     let stop = progress::stop_on_interrupt()?;
-    let exhibit = progress::track_shrinking(&header.case.scenario, &stop, &effort, || {
-        scenario.shrink_with(engine.as_ref(), &path, &text, &effort)
+    let exhibit = progress::track_shrinking(&case.header.case.scenario, &stop, &effort, || {
+        case.cases.shrink(&case.saved, &effort)
     })?;
     let Some(exhibit) = exhibit else {
         print_line("  shrink   the case failed once, but not when it ran again")?;

@@ -9,11 +9,10 @@ mod shiviz;
 mod tests;
 
 use super::check::{self, Against};
-use super::replay::load;
 use crate::exit::{self, Failure};
+use crate::resolve::cases::{self, Opened};
 use crate::resolve::repros;
-use crate::resolve::scenarios::{Registry, find};
-use crate::resolve::stores::StoreCase;
+use crate::resolve::scenarios::Registry;
 use crate::terminal::paste;
 use crate::terminal::print::print_line;
 use clap::{Args, ValueEnum};
@@ -31,7 +30,7 @@ const DIRECTORY: &str = "tribunal/view";
 pub(crate) struct Arguments {
     /// A saved case (its path, or a prefix of its file name), or a recorded history
     #[arg(value_name = "REPRO|HISTORY")]
-    pub(crate) input: String,
+    input: String,
     /// The output format
     #[arg(long = "as", value_name = "FORMAT", default_value = "html")]
     output_format: Format,
@@ -83,38 +82,22 @@ impl Format {
     }
 }
 
-impl Arguments {
-    /// Returns the output file for this input.
-    fn output(&self, input: &Path) -> PathBuf {
-        let name = input.file_stem().unwrap_or_default().to_string_lossy();
-        let name = format!("{name}.{}", self.output_format.extension());
-        self.out.clone().unwrap_or_else(|| paste::target().join(DIRECTORY).join(name))
-    }
-}
-
-pub(crate) fn run_on_store(case: &StoreCase, arguments: &Arguments) -> Result<u8, Failure> {
-    match arguments.output_format != Format::Html || arguments.against.is_named() {
-        true => Err(case.unsupported("anything but the HTML page")),
-        false => case.run("view", Some(&arguments.output(&case.path))),
-    }
-}
-
 pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
-    let (path, text) = if is_history(&arguments.input) {
-        (PathBuf::from(&arguments.input), render_history(arguments)?)
+    let (path, target, text) = if is_history(&arguments.input) {
+        (PathBuf::from(&arguments.input), paste::target(), render_history(arguments)?)
+    } else if arguments.against.is_named() {
+        return Err(Failure::usage(format!(
+            "{} is a saved case, which its scenario checks: leave out --model, --txn and --checker",
+            repros::resolve(&arguments.input)?.display()
+        )));
     } else {
-        let path = repros::resolve(&arguments.input)?;
-        if arguments.against.is_named() {
-            let shown = path.display();
-            return Err(Failure::usage(format!(
-                "{shown} is a saved case, which its scenario checks: leave out --model, --txn and \
-                 --checker"
-            )));
-        }
-        let text = render_case(registry, arguments, &path)?;
-        (path, text)
+        let case = cases::open(registry, &arguments.input)?;
+        let text = render_case(&case, arguments.output_format)?;
+        (case.saved.path, case.target, text)
     };
-    let out = arguments.output(&path);
+    let name = path.file_stem().unwrap_or_default().to_string_lossy();
+    let name = format!("{name}.{}", arguments.output_format.extension());
+    let out = arguments.out.clone().unwrap_or_else(|| target.join(DIRECTORY).join(name));
     page::write(&out, &text).map_err(|error| Failure::file(error.to_string()))?;
     print_line(out.display().to_string())?;
     Ok(exit::HOLDS)
@@ -135,30 +118,28 @@ fn render_history(arguments: &Arguments) -> Result<String, Failure> {
     check::html(&arguments.input, &arguments.against)
 }
 
-fn render_case(registry: &Registry, arguments: &Arguments, path: &Path) -> Result<String, Failure> {
-    let text = repro::read(path)?;
-    let name = repro::header(path, &text)?.case.scenario;
-    let replay = load(registry, path)?;
-    let needs_details = matches!(arguments.output_format, Format::Html | Format::Json);
-    let inside = match needs_details {
-        true => Inside::of(find(registry, &name)?, path, &text),
-        false => Inside::default(),
+fn render_case(case: &Opened<'_>, format: Format) -> Result<String, Failure> {
+    let (path, text, name) = (&case.saved.path, &case.saved.text, &case.header.case.scenario);
+    let replay = case.replay(false)?;
+    let inside = match format {
+        Format::Html | Format::Json => case.cases.inside(&case.saved),
+        _ => Inside::default(),
     };
-    let mutant = repros::mutant(&text).map(|mutant| mutant.to_string());
+    let mutant = repros::mutant(text).map(|mutant| mutant.to_string());
     let run = Run {
-        title: story::title(&name, mutant.as_deref()),
+        title: story::title(name, mutant.as_deref()),
         verdict: &replay.outcome.verdict,
         command: repros::command(&["replay"], path),
         // Omit the seed if the replay differs from the saved run, because the seed may no longer
         // produce this case.
         facts: [("saved", path.display().to_string())]
             .into_iter()
-            .chain(origin_facts(&text).filter(|_| replay.note().is_none()))
+            .chain(origin_facts(text).filter(|_| replay.note().is_none()))
             .chain([("digest", repro::hex(replay.outcome.digest))])
             .collect(),
         names: &replay.names,
         events: &replay.events,
         inside: &inside,
     };
-    Ok(arguments.output_format.render(&run, &replay))
+    Ok(format.render(&run, &replay))
 }

@@ -4,12 +4,13 @@
 use super::replay::{describe, report_no_failure};
 use crate::exit::{self, Failure};
 use crate::resolve::scenarios::Registry;
-use crate::resolve::{engines, repros};
+use crate::resolve::{cases, engines, repros};
 use crate::terminal::print::print_line;
 use crate::terminal::width::wrap;
 use clap::Args;
+use explorer::story;
+use explorer::subject::SavedCase;
 use explorer::why::{Part, Why, Without};
-use explorer::{repro, story};
 
 /// Explain a saved failure: the operations and faults it needs, and its point of no return
 #[derive(Args)]
@@ -17,13 +18,11 @@ use explorer::{repro, story};
     tribunal why tests/repros/bank/4f1c2a90.toml")]
 pub(crate) struct Arguments {
     /// A saved case: its path, or a prefix of its file name
-    pub(crate) repro: String,
+    repro: String,
 }
 
 pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
-    let path = repros::resolve(&arguments.repro)?;
-    let text = repro::read(&path)?;
-    let header = repro::header(&path, &text)?;
+    let (SavedCase { path, text }, header) = cases::read(&arguments.repro)?;
     if let Some(engine) = &header.engine {
         let shown = path.display();
         return Err(Failure::usage(format!(

@@ -1,6 +1,6 @@
 //! A campaign's results as text: the table, the details and each failure.
 
-use crate::resolve::{repros, services};
+use crate::resolve::repros;
 use crate::terminal::paste;
 use crate::terminal::width::{truncate, width};
 use explorer::story::{size, title};
@@ -209,13 +209,13 @@ fn format_list(head: &str, items: &[String]) -> String {
     text
 }
 
-/// Returns the command that reproduces a failure from its seed. Returns `None` if there is no seed,
-/// or if the scenario is a service, which only its own test can run.
+/// Returns the command that reproduces a failure from its seed, if it has one.
 pub(crate) fn rerun_command(exhibit: &Exhibit) -> Option<String> {
     let flags = repro::origin(&exhibit.repro)?;
     let mut words = vec!["explore", &exhibit.scenario];
     words.extend(flags.iter().map(String::as_str));
-    (!words.ends_with(&["--engine", services::ENGINE])).then(|| paste::line(&words))
+    // A test's name implies its engine.
+    Some(paste::line(words.strip_suffix(&["--engine", "service"]).unwrap_or(&words)))
 }
 
 /// Formats a failure: the verdict, the story, and the commands to run next.
@@ -248,7 +248,9 @@ pub(crate) fn failure(exhibit: &Exhibit, saved: Option<&Path>) -> String {
         });
         text.push_str(&format!("  replay   {}\n", repros::command(&["replay"], saved)));
         text.push_str(&format!("  view     {}\n", repros::command(&["view"], saved)));
-        text.push_str(&format!("  why      {}\n", repros::command(&["why"], saved)));
+        if repro::header(saved, &exhibit.repro).is_ok_and(|header| header.engine.is_none()) {
+            text.push_str(&format!("  why      {}\n", repros::command(&["why"], saved)));
+        }
     }
     text
 }

@@ -52,12 +52,23 @@ fn program() -> String {
     }
 }
 
-/// Returns cargo's target directory, relative to the current one if possible. For an installed
-/// program this is `target`.
+/// Returns the target directory for files that this program writes. That is the one that it was
+/// built in only if it runs for that package. Anywhere else, such as in a user's package with a
+/// program from Tribunal's checkout, it is `target`.
 pub(crate) fn target() -> PathBuf {
     let here = std::env::current_dir().unwrap_or_default();
-    let target = worker::build::target_directory().unwrap_or_else(|| "target".into());
-    target.strip_prefix(&here).unwrap_or(&target).into()
+    let is_home = |target: &PathBuf| match std::env::var_os("CARGO_MANIFEST_DIR") {
+        Some(package) if here.starts_with(&package) || Path::new(&package).starts_with(&here) => {
+            true
+        }
+        _ => target.parent().is_some_and(|workspace| here.starts_with(workspace)),
+    };
+    worker::build::target_directory().filter(is_home).map_or("target".into(), |it| relative(&it))
+}
+
+/// Returns a path relative to the current directory, if it is inside that.
+pub(crate) fn relative(path: &Path) -> PathBuf {
+    path.strip_prefix(std::env::current_dir().unwrap_or_default()).unwrap_or(path).into()
 }
 
 /// Returns whether cargo is running this program from the package in `directory`.

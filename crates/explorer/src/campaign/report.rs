@@ -139,6 +139,36 @@ pub struct Report {
 }
 
 impl Report {
+    /// Returns the report of a campaign that has run no case.
+    #[doc(hidden)]
+    pub fn empty(scenario: &str) -> Self {
+        Self {
+            scenario: scenario.to_owned(),
+            mutant: None,
+            campaign: 0,
+            strategy: Strategy::default(),
+            cases: 0,
+            digest: 0,
+            steps: 0,
+            deliveries: 0,
+            operations: (0, 0),
+            faults: BTreeMap::new(),
+            marks: BTreeMap::new(),
+            late: Vec::new(),
+            swept: None,
+            metrics: BTreeMap::new(),
+            unknown: 0,
+            reason: None,
+            findings: Vec::new(),
+            known: Vec::new(),
+            vacuous: Vec::new(),
+            broken: None,
+            interrupted: false,
+            elapsed: Duration::ZERO,
+            expected: Expected::Holds,
+        }
+    }
+
     /// Returns the verdict on the scenario.
     pub fn verdict(&self) -> Verdict {
         if let Some(finding) = self.findings.first() {

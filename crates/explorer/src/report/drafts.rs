@@ -18,6 +18,7 @@ pub struct Drafts {
     root: PathBuf,
     folder: PathBuf,
     narrow: Narrow,
+    engine: Option<&'static str>,
     /// The campaign's scenario name, campaign number and search strategy. They are needed to
     /// compute the seed that reruns a finding.
     campaign: Option<(String, u64, Strategy)>,
@@ -33,6 +34,7 @@ impl Drafts {
             root: root.to_owned(),
             folder: repro::folder(root, scenario, mutant.as_deref()),
             narrow: narrow.clone(),
+            engine: narrow.engine.as_deref().map(Engine::name),
             campaign: None,
             saved: Mutex::default(),
         }
@@ -43,6 +45,12 @@ impl Drafts {
         let number = budget.campaign.unwrap_or_else(|| campaign_of(scenario));
         let campaign = Some((scenario.to_owned(), number, budget.effective_strategy()));
         Self { campaign, ..Self::new(root, scenario, &budget.narrow) }
+    }
+
+    /// Sets the engine that the drafts name, for a subject that has no [`Engine`].
+    #[must_use]
+    pub fn on(self, engine: &'static str) -> Self {
+        Self { engine: Some(engine), ..self }
     }
 
     /// Returns the seed that runs a finding of the campaign again.
@@ -57,17 +65,30 @@ impl Drafts {
         self.saved.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Returns the seed that finds a finding again, if the campaign's cases have seeds.
+    pub fn origin(&self, finding: &Finding) -> Option<SeedToken> {
+        self.campaign.as_ref().map(|_| self.token(finding))
+    }
+
+    /// Returns the text of a finding's repro.
+    ///
+    /// # Errors
+    /// If the finding's case was not kept.
+    pub fn text(&self, finding: &Finding) -> Result<String, String> {
+        let text = finding.repro(self.engine)?;
+        Ok(match self.origin(finding) {
+            Some(seed) => repro::with_origin(&text, &seed.flags(&self.narrow)),
+            None => text,
+        })
+    }
+
     /// Saves a finding, unless a case with its signature is already saved. Returns the path.
     ///
     /// # Errors
     /// If the file cannot be written.
     pub fn save(&self, finding: &Finding) -> Result<PathBuf, ReproError> {
-        let text = finding.repro(self.narrow.engine.as_deref().map(Engine::name));
+        let text = self.text(finding);
         let text = text.map_err(|reason| ReproError::Text { path: self.folder.clone(), reason })?;
-        let text = match self.campaign {
-            Some(_) => repro::with_origin(&text, &self.token(finding).flags(&self.narrow)),
-            None => text,
-        };
         let path = self.folder.join(format!("{}.toml", repro::id(&text)));
         let was_there = path.exists();
         let kept = repro::keep(&self.folder, &text)?;

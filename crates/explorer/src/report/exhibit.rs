@@ -11,12 +11,13 @@ use crate::run::outcome::{Outcome, Record};
 use crate::search::case_of;
 use crate::shrink::{Deadline, Effort, Shrunk, shrink_case};
 use checkers::Anomaly;
+use serde::{Deserialize, Serialize};
 use std::path::Path;
 use world::{Seed, TraceEvent};
 
 /// A shrunk failing case, with its story and the text of its repro.
 #[doc(alias = "counterexample")]
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Exhibit {
     /// The scenario's name.
     pub scenario: String,

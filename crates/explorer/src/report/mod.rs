@@ -3,6 +3,7 @@
 pub mod drafts;
 pub(crate) mod exhibit;
 pub mod invocation;
+pub mod json;
 pub(crate) mod refit;
 pub(crate) mod replay;
 pub mod story;

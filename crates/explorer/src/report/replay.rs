@@ -8,11 +8,12 @@ use crate::case::repro::{self, Repro, ReproError, Status};
 use crate::case::runner::Runner;
 use crate::run::outcome::{Outcome, Record};
 use checkers::Verdict;
+use serde::{Deserialize, Serialize};
 use std::path::Path;
 use world::{Edge, Fault, Place, TraceEvent};
 
 /// How a replay compares with its file.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Replayed {
     /// The case fails with the saved signature.
     Reproduces,
@@ -23,7 +24,7 @@ pub enum Replayed {
 }
 
 /// The result of replaying a repro.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Replay {
     /// The status in the file.
     pub status: Status,
@@ -134,31 +135,39 @@ pub(crate) fn replay(
     })
 }
 
-fn compare(repro: &Repro<AnyCase>, outcome: &Outcome, record: &Record) -> Replayed {
-    let expected = &repro.signature;
-    match &outcome.verdict {
-        Verdict::Violated(anomaly) if repro.matches(anomaly) => Replayed::Reproduces,
-        Verdict::Violated(anomaly) => Replayed::Drifted(format!(
-            "different signature: {}, expected {expected}",
-            anomaly.signature()
-        )),
-        Verdict::Unknown(why) => Replayed::Drifted(format!("undecided: {why}")),
-        Verdict::Holds if repro.status == Status::Open && repro.predates_engine() => {
-            Replayed::Drifted(
-                "it was saved under an earlier simulated kernel, so its pass does not show that \
-                 the bug is fixed"
-                    .into(),
-            )
-        }
-        Verdict::Holds => match record.missed.first() {
-            None => Replayed::Passes,
-            Some(fault) => Replayed::Drifted(format!(
-                "fault {} ({}) finds no event at {}",
-                fault.id,
-                fault.kind.kind(),
-                place(fault)
+impl Replayed {
+    /// Compares a verdict with the failure that a repro was saved for.
+    #[doc(hidden)]
+    pub fn of<C>(repro: &Repro<C>, verdict: &Verdict) -> Self {
+        match verdict {
+            Verdict::Violated(anomaly) if repro.matches(anomaly) => Self::Reproduces,
+            Verdict::Violated(anomaly) => Self::Drifted(format!(
+                "different signature: {}, expected {}",
+                anomaly.signature(),
+                repro.signature
             )),
-        },
+            Verdict::Unknown(why) => Self::Drifted(format!("undecided: {why}")),
+            Verdict::Holds if repro.status == Status::Open && repro.predates_engine() => {
+                Self::Drifted(
+                    "it was saved under an earlier simulated kernel, so its pass does not show \
+                     that the bug is fixed"
+                        .into(),
+                )
+            }
+            Verdict::Holds => Self::Passes,
+        }
+    }
+}
+
+fn compare(repro: &Repro<AnyCase>, outcome: &Outcome, record: &Record) -> Replayed {
+    match (Replayed::of(repro, &outcome.verdict), record.missed.first()) {
+        (Replayed::Passes, Some(fault)) => Replayed::Drifted(format!(
+            "fault {} ({}) finds no event at {}",
+            fault.id,
+            fault.kind.kind(),
+            place(fault)
+        )),
+        (replayed, _) => replayed,
     }
 }
 

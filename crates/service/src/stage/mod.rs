@@ -32,7 +32,8 @@ mod schedule;
 mod state;
 mod trace;
 
-pub(crate) use kernel::{disable_aslr, exit, fork_each, gaps};
+pub use kernel::exit;
+pub(crate) use kernel::{disable_aslr, fork_each, gaps};
 pub(crate) use logs::capture_logs;
 pub(crate) use run::{declare, run};
 pub(crate) use state::SharedRun;

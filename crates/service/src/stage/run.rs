@@ -8,11 +8,11 @@ use super::{logs, panics, probes, programs};
 use crate::engine::Detail;
 use crate::report::PROGRAM;
 use crate::scenario::{Service, ServiceCase};
-use crate::trial::{Judgement, Trial};
+use crate::trial::{Body, Trial};
 use checkers::Verdict;
 use explorer::{Expected, Outcome, Record};
 use kernel::{Config, control};
-use std::future::{Future, poll_fn};
+use std::future::poll_fn;
 use std::hash::Hash as _;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::pin;
@@ -29,15 +29,11 @@ const MAX_OVERTIME_WAKEUPS: u32 = 10_000;
 ///
 /// # Errors
 /// If the body ends or fails before that.
-pub(crate) fn declare<F, Fut>(
+pub(crate) fn declare(
     name: &str,
-    body: &F,
+    body: Body<'_>,
     deadline: Option<Duration>,
-) -> Result<Service, String>
-where
-    F: Fn(Trial) -> Fut + Sync,
-    Fut: Future<Output: Judgement>,
-{
+) -> Result<Service, String> {
     let declared = kernel::simulate(Config { deadline, ..Config::default() }, || {
         let stage = SharedRun::new(None);
         let verdict = play(&stage, body, |stage| {
@@ -68,17 +64,13 @@ where
 }
 
 /// Runs a case and judges it.
-pub(crate) fn run<F, Fut>(
-    body: &F,
+pub(crate) fn run(
+    body: Body<'_>,
     case: &ServiceCase,
     detail: Detail,
     deadline: Option<Duration>,
     echo: bool,
-) -> (Outcome, Record)
-where
-    F: Fn(Trial) -> Fut + Sync,
-    Fut: Future<Output: Judgement>,
-{
+) -> (Outcome, Record) {
     let sources = detail == Detail::Sources;
     let (seed, network, sync) = (case.seed.0, case.network.clone(), case.sync);
     let config = Config { seed, network, sync, deadline, echo, ..Config::default() };
@@ -151,11 +143,7 @@ fn conclude(state: &mut State, verdict: Verdict, stacks: bool) -> Outcome {
 }
 
 /// Runs the test's body and the adversary until the body ends, or `enough` returns true.
-fn play<F, Fut>(stage: &SharedRun, body: &F, enough: impl Fn(&SharedRun) -> bool) -> Verdict
-where
-    F: Fn(Trial) -> Fut,
-    Fut: Future<Output: Judgement>,
-{
+fn play(stage: &SharedRun, body: Body<'_>, enough: fn(&SharedRun) -> bool) -> Verdict {
     SharedRun::set_current(Some(stage.clone()));
     panics::install();
     probes::install();
@@ -173,7 +161,7 @@ where
         }
     });
     let main = async {
-        let mut body = pin!(async { body(Trial::on(stage.clone())).await.verdict() });
+        let mut body = pin!(async { body(Trial::on(stage.clone())).await });
         poll_fn(|cx| {
             if let Poll::Ready(verdict) = body.as_mut().poll(cx) {
                 return Poll::Ready(verdict);

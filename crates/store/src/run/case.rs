@@ -101,10 +101,13 @@ impl Case {
         problems.next().map_or(Ok(()), |(nth, problem)| Err(format!("process {nth}: {problem}")))
     }
 
-    /// Returns the number of batches.
-    pub(crate) fn batches(&self) -> usize {
+    /// Returns the numbers of batches and of faults.
+    pub(crate) fn size(&self) -> (usize, usize) {
         let ops = self.processes.iter().flat_map(|process| &process.ops);
-        ops.filter(|op| matches!(op, Op::Apply { .. })).count()
+        let errors = self.processes.iter().filter(|it| it.error.is_some()).count();
+        let earlier = self.processes.iter().rev().skip(1);
+        let crashes = earlier.filter(|process| !process.is_clean()).count();
+        (ops.filter(|op| matches!(op, Op::Apply { .. })).count(), errors + crashes)
     }
 }
 
@@ -116,6 +119,11 @@ impl Process {
     /// Returns the operation of a step, or `None` for the opening.
     pub(crate) fn op(&self, step: usize) -> Option<&Op> {
         self.ops.get(step.checked_sub(1)?)
+    }
+
+    /// Returns whether it closes the store and exits.
+    pub(crate) fn is_clean(&self) -> bool {
+        self.end.is_none() && self.ops.last() == Some(&Op::Close)
     }
 
     /// Describes a step.

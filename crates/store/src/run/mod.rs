@@ -10,39 +10,41 @@ mod record;
 mod values;
 
 use crate::Sweep;
+use kernel::Image;
 use protocol::{Reply, Request, StepResult};
 use std::io;
-use std::os::fd::AsFd as _;
-use std::os::unix::net::UnixStream;
+use worker::Exit;
+use worker::test_program::Role;
 
-/// The signals that a program brings upon itself. Any other comes from outside.
-const FAULT_SIGNALS: [&str; 5] = ["SIGSEGV", "SIGBUS", "SIGILL", "SIGFPE", "SIGABRT"];
-
-/// Answers the requests on standard input, each in a new process, until the test hangs up.
-pub(crate) fn serve(sweep: &Sweep) -> io::Result<()> {
-    let test = &UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
+/// Answers the test's requests, each in a new process, until the test hangs up.
+///
+/// # Errors
+/// If a process cannot be forked, or a result cannot be sent.
+pub fn serve(sweep: &Sweep) -> io::Result<()> {
+    let host = Role::ForkServer.connect()?;
+    let answer = || {
+        let (request, image) = host.receive()?.ok_or(io::ErrorKind::UnexpectedEof)?;
+        let image = Image::decode(&image).and_then(|mut images| images.pop());
+        let (reply, images) = run(sweep, &request, &image.ok_or(io::ErrorKind::InvalidData)?);
+        host.send(&reply, &Image::encode(&images))
+    };
     loop {
-        let status = kernel::fork_each(|| answer(sweep, test).is_ok())?;
+        let status = kernel::fork_each(|| answer().is_ok())?;
         if status.success() {
             return Ok(());
         }
-        let status = status.to_string();
-        let outcome = match FAULT_SIGNALS.iter().find(|signal| status.contains(*signal)) {
-            Some(signal) => StepResult::Killed((*signal).to_owned()),
-            None => StepResult::Unknown(format!("the store's process died ({status})")),
+        let outcome = match Exit::from(status) {
+            Exit::Crashed(signal) => StepResult::Killed(signal.to_owned()),
+            exit => StepResult::Unknown(format!("the store's process {exit}")),
         };
-        protocol::send(test, &Reply::only(outcome), &[])?;
+        host.send(&Reply::only(outcome), &Image::encode(&[]))?;
     }
 }
 
-fn answer(sweep: &Sweep, test: &UnixStream) -> io::Result<()> {
-    let (request, images) = protocol::receive::<Request>(test)?;
-    let image = images.first().ok_or(io::ErrorKind::InvalidData)?;
-    match record::record(sweep, &request, image) {
-        Ok(recording) => {
-            let (reply, images) = ends::reply(&request, &recording);
-            protocol::send(test, &reply, &images)
-        }
-        Err(halt) => protocol::send(test, &Reply::only(StepResult::Unknown(halt.to_string())), &[]),
+/// Simulates one process of the store in this process, and returns the images that it can leave.
+pub(crate) fn run(sweep: &Sweep, request: &Request, image: &Image) -> (Reply, Vec<Image>) {
+    match record::record(sweep, request, image) {
+        Ok(recording) => ends::reply(request, &recording),
+        Err(halt) => (Reply::only(StepResult::Unknown(halt.to_string())), Vec::new()),
     }
 }

@@ -1,13 +1,8 @@
 //! The messages between a test and the processes that run its store.
-//!
-//! A message is two frames, each behind its length: JSON, and then disk images.
+//! Their attachments are disk images.
 
 use super::case::{End, Process};
-use kernel::Image;
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use std::io::{self, Read as _, Write as _};
-use std::os::unix::net::UnixStream;
 use world::parts::{DiskModel, Syscall};
 
 /// The contents of a store: for each key or entry in order, its key's number and its batch.
@@ -136,25 +131,4 @@ impl Reply {
     pub(crate) fn only(outcome: StepResult) -> Self {
         Self { steps: vec![Step { outcome, calls: Vec::new(), changes: 0 }], ..Self::default() }
     }
-}
-
-pub(crate) fn send(
-    mut to: &UnixStream,
-    message: &impl Serialize,
-    images: &[Image],
-) -> io::Result<()> {
-    let frames = [serde_json::to_vec(message)?, Image::encode(images)];
-    let lengths = frames.each_ref().map(|frame| (frame.len() as u64).to_le_bytes());
-    to.write_all(&[&lengths[0][..], &frames[0], &lengths[1], &frames[1]].concat())
-}
-
-pub(crate) fn receive<T: DeserializeOwned>(mut from: &UnixStream) -> io::Result<(T, Vec<Image>)> {
-    let mut frame = || {
-        let mut length = [0; 8];
-        from.read_exact(&mut length)?;
-        let mut frame = Vec::new();
-        from.take(u64::from_le_bytes(length)).read_to_end(&mut frame).map(|_| frame)
-    };
-    let message = serde_json::from_slice(&frame()?)?;
-    Ok((message, Image::decode(&frame()?).ok_or(io::ErrorKind::InvalidData)?))
 }

@@ -2,7 +2,8 @@
 //!
 //! - `search`: tries the faults of a `workload`
 //! - `replay`: runs a case's processes in the `pool`, and checks them against the `model`
-//! - `shrink`, `story`, `saved`: turn a finding into a small case, an explanation and files
+//! - `shrink`, `story`: turn a finding into a small case and an explanation
+//! - `saved`: the commands on saved cases
 //! - `report`: says what was covered
 
 mod model;
@@ -15,203 +16,197 @@ mod shrink;
 mod story;
 mod workload;
 
+pub use crate::run::serve;
+pub use kernel::exit;
+
+use crate::Sweep;
 use crate::run::case::{Case, VERSION};
-use crate::{Sweep, Test};
-use explorer::story::plural;
-use explorer::{ReproError, Verdict, invocation, repro};
+use crate::run::protocol::Want;
+use explorer::subject::{Cases, SavedCase, Subject, Summary};
+use explorer::{
+    Broken, Budget, Drafts, Effort, Exhibit, Progress, Report, Repro, Rerun, SeedToken, Verdict,
+    invocation,
+};
 use pool::Pool;
 use replay::{Finding, Start, Stop};
 use search::Search;
-use serde::Deserialize;
-use std::path::{Path, PathBuf};
-use std::time::Instant;
-use story::Story;
+use std::path::Path;
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
+use story::{LANES, Story};
+use worker::test_program::libtest_name;
 use world::Seed;
 
-/// Runs the processes that the test asks for, and exits.
-pub fn serve(sweep: &Sweep) -> ! {
-    kernel::exit(i32::from(crate::run::serve(sweep).is_err()))
+/// A sweep as the subject of a test.
+struct Store<'a> {
+    /// The test's path.
+    name: &'static str,
+    sweep: &'a Sweep,
+    pool: Pool,
+    /// The lines that end the report of the latest search.
+    coverage: Mutex<Vec<String>>,
 }
 
-/// Replays a test's saved cases, runs its sweep, and returns the report.
+/// Passes the sweep of the test `name` to `work`.
 ///
 /// # Errors
-/// The report, if the test fails.
-pub fn test(test: &Test, sweep: &Sweep) -> Result<String, String> {
-    let pool = &Pool::new(libtest_name(test), sweep.deadline);
-    let directory = repro::folder(&test.saved, test.name, None);
-    for path in repro::below(&directory).iter().filter(|path| path.parent() == Some(&directory)) {
-        saved::check(pool, sweep.is_log, path)?;
-    }
-    let search = search(test, sweep, pool);
-    let mut others: Vec<_> = search.findings.iter().filter(|(it, _)| !sweep.is_aside(it)).collect();
-    others.sort_by_key(|(it, _)| (!sweep.is_expected(it), it.is_unknown()));
-    let headline = |text: &str| vec![format!("{}   {text}", test.name)];
-    let (passes, mut lines) = match (others.first(), &sweep.expected) {
-        (Some((first, _)), _) if first.is_unknown() => {
-            let story = Story::of(pool, sweep.is_log, &first.case).lines();
-            (false, [headline(&format!("UNKNOWN   {}", first.anomaly.message)), story].concat())
-        }
-        (Some((first, _)), expected) if expected.is_none() || sweep.is_expected(first) => {
-            let lines = exhibit(test, sweep, pool, others.remove(0).0.clone());
-            (expected.is_some() && lines.is_ok(), lines.unwrap_or_else(|why| headline(&why)))
-        }
-        _ if search.coverage.crash_points == 0 && search.findings.is_empty() => {
-            (false, headline("UNKNOWN   the store never wrote to the directory that it was given"))
-        }
-        (_, Some(expected)) => (false, headline(&format!("no failure matches {expected:?}"))),
-        (_, None) if search.coverage.images.is_empty() => (
-            false,
-            headline("UNKNOWN   the workload itself fails, with a signature that is ignored"),
-        ),
-        (_, None) => (true, headline("holds")),
-    };
-    for (finding, count) in others {
-        let count = plural(*count, "failure");
-        lines.push(format!("  also     {} ({count})", finding.anomaly.signature()));
-    }
-    lines.extend(report::coverage(sweep, &search));
-    if passes { Ok(lines.join("\n")) } else { Err(lines.join("\n")) }
+/// On a platform without the simulated kernel.
+pub fn with_subject(
+    name: &'static str,
+    sweep: &Sweep,
+    budget: &Budget,
+    work: &mut dyn FnMut(&dyn Subject),
+) -> Result<(), String> {
+    let pool = Pool::new(name, sweep.deadline, budget.jobs);
+    work(&Store { name, sweep, pool, coverage: Mutex::default() });
+    Ok(())
 }
 
-fn libtest_name(test: &Test) -> &'static str {
-    test.name.split_once("::").map_or(test.name, |(_, rest)| rest)
+/// Runs a saved case for a debugger: its last process in this process, without a time limit.
+///
+/// # Errors
+/// If the file is not a case of this store.
+pub fn debug(name: &'static str, sweep: &Sweep, path: &Path) -> Result<Verdict, String> {
+    let saved = SavedCase::read(path).map_err(|error| error.to_string())?;
+    let case = saved::parse(&saved).map_err(|error| error.to_string())?.case;
+    let (last, earlier) = case.processes.split_last().expect("a valid case has a process");
+    let pool = &Pool::new(name, sweep.deadline, None);
+    let finding = match Start::first(&case, sweep.is_log).follow(pool, earlier) {
+        Ok(start) => {
+            let sweep = &sweep.clone().deadline(Duration::from_secs(u32::MAX.into()));
+            let reply = crate::run::run(sweep, &start.request(last, Want::Own), &start.image).0;
+            start.judge(last, &reply).err()
+        }
+        Err(Stop::Failed(finding)) => Some(finding),
+        Err(Stop::Missed) => {
+            return Err("a fault finds no call: move it with `tribunal shrink --refit`".into());
+        }
+    };
+    Ok(saved::verdict(finding.as_deref()))
 }
 
-/// Sweeps workloads until one has a failure, or the budget is used up.
-#[expect(clippy::disallowed_methods, reason = "the time limits only the number of workloads")]
-fn search<'a>(test: &Test, sweep: &'a Sweep, pool: &'a Pool) -> Search<'a> {
-    let (mut search, began) = (Search::new(sweep, pool), Instant::now());
-    for nth in 0.. {
-        let seed = node::mix(test.campaign, nth);
-        let (scenario, processes) = (test.name.to_owned(), workload::generate(sweep, seed));
-        search.workload(&Case {
-            version: VERSION,
-            scenario,
-            seed: Seed(seed),
-            disk: Some(sweep.disk),
-            posix: false,
-            processes,
-        });
-        let has_failed = search.findings.iter().any(|(finding, _)| !sweep.is_aside(finding));
-        let has_time = test.budget.is_some_and(|budget| began.elapsed() < budget);
-        let has_more = nth + 1 < sweep.workloads.into() || has_time && sweep.expected.is_none();
-        if search.is_over() || has_failed && sweep.expected.is_none() || !has_more {
-            break;
-        }
+impl Store<'_> {
+    fn story(&self, case: &Case) -> Story {
+        Story::of(&self.pool, self.sweep.is_log, case)
     }
-    search
-}
 
-/// Shrinks and explains a finding, and saves it unless it was expected. Fails if it is flaky.
-fn exhibit(test: &Test, sweep: &Sweep, pool: &Pool, found: Finding) -> Result<Vec<String>, String> {
-    let signature = found.anomaly.signature();
-    let repeats = |case: &Case| {
-        let again = Start::first(case, sweep.is_log).follow(pool, &case.processes);
-        matches!(again, Err(Stop::Failed(again)) if again.anomaly.signature() == signature)
-    };
-    let before = pool.runs();
-    let small = repeats(&found.case).then(|| shrink::shrink(pool, sweep.is_log, found.clone()));
-    let Some(small) = small.filter(|small| repeats(&small.case)) else {
-        return Err(format!(
-            "NONDETERMINISM   {}, but not when the case runs again",
-            found.anomaly
-        ));
-    };
-    let story = Story::of(pool, sweep.is_log, &small.case);
-    let mut lines = vec![format!("{}   VIOLATED   {}", test.name, small.anomaly)];
-    lines.extend(story.lines());
-    let (count, runs) = (small.case.batches(), plural((pool.runs() - before) as usize, "run"));
-    let batches = if count == 1 { "batch" } else { "batches" };
-    lines.push(format!("  shrunk   to {count} {batches}, in {runs}"));
-    lines.push(format!("  signature   {signature}"));
-    let command = invocation::cargo_test(Some(libtest_name(test)));
-    match &test.export {
-        Some(directory) => {
-            let result = saved::export(&story, directory);
-            lines.push(format!(
-                "  export   {}",
-                result.unwrap_or_else(|why| format!("failed: {why}"))
-            ));
-        }
-        None if story.image.is_empty() => {}
-        None => lines.push(format!("  export   TRIBUNAL_EXPORT=crashed {command}")),
+    /// Explains a finding, after shrinking it if there is an `effort`. Fails if it is flaky.
+    fn exhibit(&self, found: Finding, effort: Option<&Effort>) -> Result<Exhibit, Broken> {
+        let (pool, is_log, seed) = (&self.pool, self.sweep.is_log, found.case.seed);
+        let (signature, before) = (found.anomaly.signature(), found.case.size());
+        let check_repeats = |Finding { case, anomaly }: &Finding| match Start::first(case, is_log)
+            .follow(pool, &case.processes)
+        {
+            Err(Stop::Failed(again)) if again.anomaly.signature() == signature => Ok(()),
+            _ => {
+                let event = format!("a failure that does not repeat ({anomaly})");
+                Err(Broken::Nondeterminism { seed, event })
+            }
+        };
+        check_repeats(&found)?;
+        let earlier_runs = pool.runs();
+        let (small, cut_short) = match effort {
+            Some(effort) => shrink::shrink(pool, is_log, found, effort),
+            None => (found, false),
+        };
+        let runs = pool.runs() - earlier_runs;
+        check_repeats(&small)?;
+        let story = self.story(&small.case);
+        let repro = Repro::open(&small.anomaly, story.digest(), &small.case).on(Some(crate::NAME));
+        Ok(Exhibit {
+            scenario: self.name(),
+            mutant: None,
+            seed,
+            digest: story.digest(),
+            nodes: 1,
+            before,
+            after: small.case.size(),
+            runs,
+            cut_short,
+            small_seed: seed,
+            small_digest: story.digest(),
+            story: story.lines(),
+            events: story.events(),
+            names: LANES.map(str::to_owned).into(),
+            repro: repro.to_text().map_err(|reason| Broken::File { seed, reason })?,
+            anomaly: small.anomaly,
+        })
     }
-    if sweep.expected.is_none() {
-        lines.extend(save(test, &small, &story, command));
+}
+
+impl Subject for Store<'_> {
+    fn name(&self) -> String {
+        self.name.to_owned()
     }
-    Ok(lines)
-}
 
-/// Saves a finding and its page, and returns the lines that say where.
-fn save(test: &Test, finding: &Finding, story: &Story, command: String) -> Vec<String> {
-    let text = match saved::to_text(finding, story) {
-        Ok(text) => text,
-        Err(why) => return vec![format!("  unsaved  {why}")],
-    };
-    let here = std::env::current_dir().unwrap_or_default();
-    let shown = |path: &Path| path.strip_prefix(&here).unwrap_or(path).display().to_string();
-    let mut lines = vec![match repro::keep(&repro::folder(&test.repros, test.name, None), &text) {
-        Ok(path) if repro::read(&path).is_ok_and(|known| known == text) => {
-            format!("  saved    {}", shown(&path))
-        }
-        Ok(path) => format!("  known    {}, another case of this signature", shown(&path)),
-        Err(error) => format!("  unsaved  {error}"),
-    }];
-    let page = test.pages.join(format!("{}.html", repro::id(&text)));
-    let verdict = Verdict::Violated(finding.anomaly.clone());
-    // Failing to write the page is not a second failure.
-    if saved::write_page(&page, test.name, &verdict, story, command).is_ok() {
-        lines.push(format!("  view     {}", shown(&page)));
+    fn cases(&self) -> &dyn Cases {
+        self
     }
-    // Files saved in CI are discarded, so print the repro too.
-    lines.extend(repro::in_ci().then_some(text));
-    lines
-}
 
-/// A command on a saved case, as the command line passes it on.
-#[derive(Deserialize)]
-#[serde(rename_all = "snake_case")]
-enum Command {
-    Replay { path: PathBuf },
-    View { path: PathBuf, out: PathBuf },
-    Export { path: PathBuf, out: PathBuf },
-}
+    fn drafts(&self, root: &Path, budget: &Budget) -> Drafts {
+        Drafts::new(root, self.name, &budget.narrow).on(crate::NAME)
+    }
 
-/// Runs a command, given as JSON. Returns its exit code and its output.
-pub fn command(test: &Test, sweep: &Sweep, command: &str) -> (u8, String) {
-    let command: Command = match serde_json::from_str(command) {
-        Ok(command) => command,
-        Err(error) => return (70, format!("the test program does not know this command: {error}")),
-    };
-    let (Command::Replay { path } | Command::View { path, .. } | Command::Export { path, .. }) =
-        &command;
-    let saved = match saved::load(path) {
-        Ok(saved) => saved,
-        Err(error @ ReproError::File { .. }) => return (74, error.to_string()),
-        Err(error) => return (65, error.to_string()),
-    };
-    let pool = &Pool::new(libtest_name(test), sweep.deadline);
-    let finding = saved::replay(pool, sweep.is_log, &saved);
-    let story = Story::of(pool, sweep.is_log, finding.as_ref().map_or(&saved.case, |it| &it.case));
-    let (code, result, verdict) = match finding {
-        None if story.is_corrected() => (2, saved::DRIFTED, Verdict::Holds),
-        None => (0, "passes", Verdict::Holds),
-        Some(it) if it.is_unknown() => (2, "unknown", Verdict::Unknown(it.anomaly.message)),
-        Some(it) if saved.matches(&it.anomaly) => (1, "reproduces", Verdict::Violated(it.anomaly)),
-        Some(it) => (2, "drifted: it fails with another signature", Verdict::Violated(it.anomaly)),
-    };
-    let written = match &command {
-        Command::Replay { .. } => {
-            let story = story.lines().join("\n");
-            return (code, format!("{story}\n  verdict  {verdict}\n  replay   {result}"));
+    /// Sweeps `budget.seeds` workloads. A time limit never cuts the sweep's own ones short.
+    #[expect(clippy::disallowed_methods, reason = "the time limits only the number of workloads")]
+    fn search(&self, budget: &Budget, progress: &Progress) -> Report {
+        let (sweep, began) = (self.sweep, Instant::now());
+        let mut search = Search::new(sweep, &self.pool, progress);
+        for nth in 0..budget.seeds {
+            let has_failed = search.findings.iter().any(|(finding, _)| !sweep.is_aside(finding));
+            let is_late = budget.time.is_some_and(|time| began.elapsed() >= time);
+            if search.is_over()
+                || has_failed && budget.first && sweep.expected.is_none()
+                || is_late && nth >= sweep.workloads.into()
+            {
+                break;
+            }
+            let seed = node::mix(budget.campaign.unwrap_or_default(), nth);
+            search.workload(&Case {
+                version: VERSION,
+                scenario: self.name(),
+                seed: Seed(seed),
+                disk: Some(sweep.disk),
+                posix: false,
+                processes: workload::generate(sweep, seed),
+            });
         }
-        Command::View { out, .. } => {
-            let again = invocation::cargo_test(Some(libtest_name(test)));
-            let written = saved::write_page(out, test.name, &verdict, &story, again);
-            written.map(|()| out.display().to_string()).map_err(|error| error.to_string())
+        let (report, lines) = self.report(&search, budget, progress);
+        *self.coverage.lock().unwrap_or_else(PoisonError::into_inner) = lines;
+        Report { elapsed: began.elapsed(), ..report }
+    }
+
+    fn rerun(&self, _: SeedToken, _: &Budget) -> Result<Rerun, String> {
+        Err("a store's cases have no seeds: replay a saved one".into())
+    }
+
+    fn explain(
+        &self,
+        _: &Report,
+        finding: &explorer::Finding,
+        effort: Option<&Effort>,
+    ) -> Result<Option<Exhibit>, Broken> {
+        let case = toml::from_str(&finding.case)
+            .map_err(|error| Broken::File { seed: finding.seed, reason: error.to_string() })?;
+        self.exhibit(Finding { case, anomaly: finding.anomaly.clone() }, effort).map(Some)
+    }
+
+    /// A store's runs are slow, and its shrinker has its own limit on their number.
+    fn shrink_time(&self, _: bool) -> Duration {
+        10 * Effort::default().time
+    }
+
+    fn summary(&self, _: &Report, failure: Option<&Exhibit>) -> Summary {
+        let mut lines = Vec::new();
+        if let Some(Exhibit { after: (count, _), runs, anomaly, .. }) = failure {
+            let batches = if *count == 1 { "batch" } else { "batches" };
+            let runs = explorer::story::plural(*runs as usize, "run");
+            let command = invocation::cargo_test(Some(libtest_name(self.name)));
+            lines.push(format!("  shrunk   to {count} {batches}, in {runs}"));
+            lines.push(format!("  signature   {}", anomaly.signature()));
+            lines.push(format!("  files    TRIBUNAL_EXPORT=crashed {command}"));
         }
-        Command::Export { out, .. } => saved::export(&story, out),
-    };
-    written.map_or_else(|why| (74, why), |text| (0, text))
+        lines.append(&mut self.coverage.lock().unwrap_or_else(PoisonError::into_inner));
+        Summary { lines, warnings: Vec::new() }
+    }
 }

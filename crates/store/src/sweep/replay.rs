@@ -2,7 +2,7 @@
 
 use super::model::{Failure, Model, UNKNOWN};
 use super::pool::Pool;
-use crate::run::case::{Case, End, Op, PlacedError, Process};
+use crate::run::case::{Case, End, PlacedError, Process};
 use crate::run::protocol::{Ending, Reply, Request, Want};
 use explorer::Anomaly;
 use kernel::Image;
@@ -47,6 +47,14 @@ impl Finding {
     pub(super) fn is_unknown(&self) -> bool {
         self.anomaly.class.starts_with(UNKNOWN)
     }
+
+    /// Converts this to the finding of a report, which stands for `count` failures. Only a story
+    /// has the digest.
+    pub(super) fn to_report(&self, count: usize) -> explorer::Finding {
+        let (seed, anomaly) = (self.case.seed, self.anomaly.clone());
+        let case = toml::to_string(&self.case).unwrap_or_default();
+        explorer::Finding { index: 0, seed, digest: 0, anomaly, count: count as u64, case }
+    }
 }
 
 impl Start {
@@ -57,11 +65,15 @@ impl Start {
         Self { case, digest: image.digest(), image, model }
     }
 
-    pub(super) fn run(&self, pool: &Pool, process: &Process, want: Want) -> Ran {
+    /// Returns the request that runs a process from here.
+    pub(super) fn request(&self, process: &Process, want: Want) -> Request {
         let Case { seed, disk, posix, ref processes, .. } = self.case;
         let (seed, depth) = (seed.0, processes.len());
-        let request = Request { seed, disk, posix, depth, process: process.clone(), want };
-        let (reply, images) = pool.run(&request, &self.image);
+        Request { seed, disk, posix, depth, process: process.clone(), want }
+    }
+
+    pub(super) fn run(&self, pool: &Pool, process: &Process, want: Want) -> Ran {
+        let (reply, images) = pool.run(&self.request(process, want), &self.image);
         Ran { reply, images }
     }
 
@@ -174,7 +186,6 @@ fn finding(mut case: Case, Failure { step, class, detail, message }: Failure) ->
 /// Names the worst fault of a case.
 fn cause(Case { processes, .. }: &Case) -> &'static str {
     let earlier = &processes[..processes.len().saturating_sub(1)];
-    let is_clean = |it: &Process| it.end.is_none() && it.ops.last() == Some(&Op::Close);
     match processes.iter().find_map(|process| process.error) {
         Some(PlacedError { error: IoError::Short, syscall: Syscall::Read, .. }) => {
             "after a short read"
@@ -184,7 +195,7 @@ fn cause(Case { processes, .. }: &Case) -> &'static str {
         None if earlier.iter().flat_map(|it| &it.end).any(|end| end.lost.is_some()) => {
             "after a power loss"
         }
-        None if earlier.iter().all(is_clean) => "without a fault",
+        None if earlier.iter().all(Process::is_clean) => "without a fault",
         None => "after a crash",
     }
 }

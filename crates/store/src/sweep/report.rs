@@ -1,8 +1,13 @@
 //! Says what a sweep has covered, and what it has not.
 
+use super::Store;
+use super::replay::Finding;
 use super::search::Search;
 use crate::Sweep;
+use explorer::campaign::Tally;
 use explorer::story::plural;
+use explorer::{Budget, Expected, Progress, Report, Strategy};
+use std::sync::atomic::Ordering;
 use world::parts::DiskModel;
 
 /// What no sweep tests.
@@ -12,8 +17,67 @@ const NOT_EXERCISED: [&str; 3] = [
     "data corruption, and I/O errors in mapped reads, `stat` and directory listings",
 ];
 
+impl Store<'_> {
+    /// Returns the report of a search, and the lines that follow its verdict.
+    pub(super) fn report(
+        &self,
+        search: &Search<'_>,
+        budget: &Budget,
+        progress: &Progress,
+    ) -> (Report, Vec<String>) {
+        let (sweep, covered) = (self.sweep, &search.coverage);
+        let counts = |it: &Finding| match sweep.expected {
+            Some(_) => sweep.is_expected(it),
+            None => !it.is_unknown() && !sweep.is_aside(it),
+        };
+        let (violations, rest): (Vec<_>, Vec<_>) =
+            search.findings.iter().partition(|(finding, _)| counts(finding));
+        let others = || rest.iter().filter(|(finding, _)| !sweep.is_aside(finding));
+        let unknown = others().find(|(it, _)| it.is_unknown()).filter(|_| violations.is_empty());
+        let interrupted = progress.stop.load(Ordering::Relaxed);
+        let vacuous = match &sweep.expected {
+            _ if interrupted || unknown.is_some() || !violations.is_empty() => None,
+            _ if covered.crash_points == 0 && search.findings.is_empty() => {
+                Some("the store never wrote to the directory that it was given".to_owned())
+            }
+            Some(expected) => Some(format!("no failure matches {expected:?}")),
+            None if covered.images.is_empty() => {
+                Some("the workload itself fails, with a signature that is ignored".to_owned())
+            }
+            None => None,
+        };
+        let mut lines = unknown.map(|(it, _)| self.story(&it.case).lines()).unwrap_or_default();
+        for (finding, count) in violations.iter().skip(1).chain(others()) {
+            let count = plural(*count, "failure");
+            lines.push(format!("  also     {} ({count})", finding.anomaly.signature()));
+        }
+        lines.extend(coverage(sweep, search));
+        let convert = |(finding, count): &&(Finding, usize)| finding.to_report(*count);
+        let tally = |count: usize| Tally { drawn: count as u64, effective: count as u64 };
+        let crashes = covered.crash_points + covered.second_crash_points;
+        let faults =
+            [("crash", crashes), ("power_loss", covered.states), ("io_error", covered.errors)];
+        let report = Report {
+            campaign: budget.campaign.unwrap_or_default(),
+            strategy: Strategy::Sweep,
+            cases: self.pool.runs(),
+            digest: covered.images.iter().copied().fold(0, node::mix),
+            faults: faults.into_iter().map(|(kind, count)| (kind, tally(count))).collect(),
+            unknown: unknown.map_or(0, |(_, count)| *count as u64),
+            reason: unknown.map(|(finding, _)| finding.anomaly.message.clone()),
+            findings: violations.iter().map(convert).collect(),
+            known: rest.iter().filter(|(it, _)| !it.is_unknown()).map(convert).collect(),
+            vacuous: vacuous.into_iter().collect(),
+            interrupted,
+            expected: if sweep.expected.is_some() { Expected::Violated } else { Expected::Holds },
+            ..Report::empty(self.name)
+        };
+        (report, lines)
+    }
+}
+
 /// Returns the lines that end every report.
-pub(super) fn coverage(sweep: &Sweep, search: &Search<'_>) -> Vec<String> {
+fn coverage(sweep: &Sweep, search: &Search<'_>) -> Vec<String> {
     let it = &search.coverage;
     let extent = if search.is_over() { " until it stopped early" } else { "" };
     let profile = sweep.disk;

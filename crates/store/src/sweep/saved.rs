@@ -1,99 +1,113 @@
-//! Saved cases: replays them, and writes their pages and their crashed directories.
+//! The commands on a store's saved cases.
 
-use super::pool::Pool;
+use super::Store;
 use super::replay::{Finding, Start, Stop};
 use super::story::{LANES, Story};
 use crate::run::case::Case;
-use explorer::page::{Inside, Run};
-use explorer::{Repro, ReproError, Status, Verdict, repro};
+use explorer::subject::{Cases, Error, SavedCase};
+use explorer::{Effort, Exhibit, Outcome, Replay, Replayed, Repro, Status, Verdict, repro};
+use std::fs;
 use std::path::Path;
-use std::{fs, io};
 
 /// Why a case that loses such a write says nothing about a fix.
-pub(super) const DRIFTED: &str = "drifted: it was saved when the simulated disk could lose an \
+const DRIFTED: &str = "it was saved when the simulated disk could lose an \
     unlink after a sync of the same file, which ext4, XFS and Btrfs do not. Its result says \
     nothing about the store: delete it";
 
-/// Returns the text of a finding's repro.
-pub(super) fn to_text(finding: &Finding, story: &Story) -> Result<String, String> {
-    Repro::open(&finding.anomaly, story.image.digest(), &finding.case)
-        .on(Some(crate::NAME))
-        .to_text()
-}
-
-pub(super) fn load(path: &Path) -> Result<Repro<Case>, ReproError> {
-    let invalid = |reason| ReproError::Text { path: path.to_owned(), reason };
-    let text = repro::read(path)?;
-    repro::header(path, &text)?;
-    let saved: Repro<Case> = toml::from_str(&text).map_err(|error| invalid(error.to_string()))?;
+pub(super) fn parse(SavedCase { path, text }: &SavedCase) -> Result<Repro<Case>, Error> {
+    let invalid = |reason| Error::Invalid(format!("{}: {reason}", path.display()));
+    repro::header(path, text)?;
+    let saved: Repro<Case> = toml::from_str(text).map_err(|error| invalid(error.to_string()))?;
     saved.case.check().map_err(invalid)?;
     Ok(saved)
 }
 
-/// Runs a saved case, and returns its failure. A change to the store can move the call at which
-/// the fault strikes, so the case passes only if every place in the fault's step does.
-pub(super) fn replay(pool: &Pool, is_log: bool, saved: &Repro<Case>) -> Option<Finding> {
-    let (first, processes) = (Start::first(&saved.case, is_log), &saved.case.processes);
-    if let Err(Stop::Failed(finding)) = first.follow(pool, processes) {
-        return Some(*finding);
+/// Converts the result of a case to a verdict.
+pub(super) fn verdict(finding: Option<&Finding>) -> Verdict {
+    match finding {
+        None => Verdict::Holds,
+        Some(it) if it.is_unknown() => Verdict::Unknown(it.anomaly.message.clone()),
+        Some(it) => Verdict::Violated(it.anomaly.clone()),
     }
-    let faulty = processes.iter().position(|it| it.error.is_some() || it.end.is_some())?;
-    let start = first.follow(pool, &processes[..faulty]).ok()?;
-    let is_same = |finding: &Finding| saved.matches(&finding.anomaly);
-    start.refit(pool, &processes[faulty..], &is_same, &mut { usize::MAX })
 }
 
-/// Replays a saved case, and checks the result against its status.
-pub(super) fn check(pool: &Pool, is_log: bool, path: &Path) -> Result<(), String> {
-    let saved = load(path).map_err(|error| error.to_string())?;
-    let (shown, signature) = (path.display(), &saved.signature);
-    let has_drifted = || Story::of(pool, is_log, &saved.case).is_corrected();
-    let (problem, finding) = match (saved.status, replay(pool, is_log, &saved)) {
-        (Status::Fixed, None) => return Ok(()),
-        (Status::Open, Some(finding)) if saved.matches(&finding.anomaly) => return Ok(()),
-        (Status::Open, None) if has_drifted() => return Err(format!("{shown}: {DRIFTED}")),
-        (Status::Open, None) => {
-            return Err(format!("{shown}: this open case passes now: set `status = \"fixed\"`"));
-        }
-        (Status::Open, Some(finding)) => {
-            (format!("it no longer fails as {signature:?}, but"), finding)
-        }
-        (Status::Fixed, Some(finding)) if has_drifted() => {
-            ("drifted: an unlink that it lost now survives, and it fails:".to_owned(), finding)
-        }
-        (Status::Fixed, Some(finding)) => ("this fixed case fails:".to_owned(), finding),
-    };
-    let story = Story::of(pool, is_log, &finding.case).lines().join("\n");
-    Err(format!("{shown}: {problem} {}\n{story}", finding.anomaly))
+impl Store<'_> {
+    /// Runs a saved case, and returns its failure and its story. A change to the store can move the
+    /// call at which the fault strikes, so the case passes only if every place in that step does.
+    fn run_saved(&self, saved: &Repro<Case>) -> (Option<Finding>, Story) {
+        let (pool, processes) = (&self.pool, &saved.case.processes);
+        let first = Start::first(&saved.case, self.sweep.is_log);
+        let elsewhere = || {
+            let faulty = processes.iter().position(|it| it.error.is_some() || it.end.is_some())?;
+            let start = first.follow(pool, &processes[..faulty]).ok()?;
+            let is_same = |finding: &Finding| saved.matches(&finding.anomaly);
+            start.refit(pool, &processes[faulty..], &is_same, &mut { usize::MAX })
+        };
+        let finding = match first.follow(pool, processes) {
+            Err(Stop::Failed(finding)) => Some(*finding),
+            _ => elsewhere(),
+        };
+        let story = self.story(finding.as_ref().map_or(&saved.case, |it| &it.case));
+        (finding, story)
+    }
 }
 
-/// Writes the page of a case.
-pub(super) fn write_page(
-    path: &Path,
-    title: &str,
-    verdict: &Verdict,
-    story: &Story,
-    command: String,
-) -> io::Result<()> {
-    let (names, events) = (&LANES.map(str::to_owned), &story.events());
-    let (title, inside) = (title.to_owned(), &Inside::default());
-    page::write(
-        path,
-        &Run { title, verdict, command, facts: Vec::new(), names, events, inside }.html(),
-    )
-}
+impl Cases for Store<'_> {
+    fn replay(&self, case: &SavedCase, _: bool) -> Result<Replay, Error> {
+        let saved = parse(case)?;
+        let (finding, story) = self.run_saved(&saved);
+        let (verdict, is_open) = (verdict(finding.as_ref()), saved.status == Status::Open);
+        let replayed = match Replayed::of(&saved, &verdict) {
+            Replayed::Reproduces if is_open => Replayed::Reproduces,
+            Replayed::Passes if !is_open => Replayed::Passes,
+            _ if story.is_corrected() => Replayed::Drifted(DRIFTED.to_owned()),
+            replayed => replayed,
+        };
+        Ok(Replay {
+            status: saved.status,
+            replayed,
+            outcome: Outcome { verdict, digest: story.digest(), ..Outcome::unknown(String::new()) },
+            expected_digest: saved.digest,
+            story: story.lines(),
+            events: story.events(),
+            names: LANES.map(str::to_owned).into(),
+        })
+    }
 
-/// Writes the files on which a case's last process started into a new or empty directory.
-pub(super) fn export(story: &Story, directory: &Path) -> Result<String, String> {
-    let shown = directory.display();
-    if story.image.is_empty() {
-        return Err("this case fails on an empty directory, so there is nothing to export".into());
+    fn shrink(&self, case: &SavedCase, effort: &Effort) -> Result<Option<Exhibit>, Error> {
+        let finding = self.run_saved(&parse(case)?).0.filter(|it| !it.is_unknown());
+        let exhibit = finding.map(|finding| self.exhibit(finding, Some(effort))).transpose();
+        exhibit.map_err(|broken| Error::Invalid(format!("{}: {broken}", case.path.display())))
     }
-    if directory.read_dir().is_ok_and(|mut entries| entries.next().is_some()) || directory.is_file()
-    {
-        return Err(format!("{shown} already exists: expected a new or empty directory"));
+
+    fn refit(&self, case: &SavedCase) -> Result<String, Error> {
+        let saved = parse(case)?;
+        match self.run_saved(&saved) {
+            (Some(finding), story) if saved.matches(&finding.anomaly) => {
+                let digest = repro::hex(story.digest());
+                Repro { case: finding.case, digest, ..saved }.to_text().map_err(Error::Internal)
+            }
+            _ => Ok(case.text.clone()),
+        }
     }
-    let written = fs::create_dir_all(directory).and_then(|()| story.image.export(directory));
-    written.map_err(|error| format!("{shown}: {error}"))?;
-    Ok(format!("wrote the files that the case's last process started with to {shown}"))
+
+    fn export(&self, case: &SavedCase, crash: Option<usize>, to: &Path) -> Result<String, Error> {
+        let (images, shown) = (self.run_saved(&parse(case)?).1.images, to.display());
+        // Every process but the first starts on the files that the one before it has left.
+        let crashes = images.len().saturating_sub(1);
+        let nth = crash.unwrap_or(crashes);
+        let Some(image) = images.get(nth) else {
+            return Err(Error::Unsupported(format!("--crash {nth}: this case has only {crashes}")));
+        };
+        if image.is_empty() {
+            return Err(Error::File("the store's directory is empty: nothing to export".into()));
+        }
+        if to.read_dir().is_ok_and(|mut entries| entries.next().is_some()) || to.is_file() {
+            let message = format!("{shown} already exists: expected a new or empty directory");
+            return Err(Error::File(message));
+        }
+        let written = fs::create_dir_all(to).and_then(|()| image.export(to));
+        written.map_err(|error| Error::File(format!("{shown}: {error}")))?;
+        Ok(format!("wrote the files after crash {nth} of {crashes} to {shown}"))
+    }
 }

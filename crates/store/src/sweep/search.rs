@@ -6,8 +6,11 @@ use super::workload::probe;
 use crate::Sweep;
 use crate::run::case::{Case, End, Op, PlacedError, Process};
 use crate::run::protocol::{Reply, StepResult, Want};
+use explorer::Progress;
 use kernel::spread;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::PoisonError;
+use std::sync::atomic::Ordering;
 use world::parts::{IoError, Syscall};
 
 /// The most recoveries to crash again, for each process of a workload.
@@ -44,6 +47,7 @@ struct Recovery {
 pub(super) struct Search<'a> {
     sweep: &'a Sweep,
     pool: &'a Pool,
+    progress: &'a Progress,
     pub(super) coverage: Coverage,
     /// The first finding of each signature, in order, and the number of all.
     pub(super) findings: Vec<(Finding, usize)>,
@@ -66,17 +70,20 @@ impl Sweep {
 }
 
 impl<'a> Search<'a> {
-    pub(super) fn new(sweep: &'a Sweep, pool: &'a Pool) -> Self {
+    pub(super) fn new(sweep: &'a Sweep, pool: &'a Pool, progress: &'a Progress) -> Self {
         let (coverage, findings, recoveries, failed) = Default::default();
-        Self { sweep, pool, coverage, findings, recoveries, failed }
+        Self { sweep, pool, progress, coverage, findings, recoveries, failed }
     }
 
-    /// Returns whether to stop at once. An unknown run can take as long as its deadline.
+    /// Publishes the progress, and returns whether to stop at once. An unknown run can take as long
+    /// as its deadline.
     pub(super) fn is_over(&self) -> bool {
         let ends = |it: &Finding| {
             self.sweep.is_expected(it) || it.is_unknown() && !self.sweep.is_aside(it)
         };
-        self.findings.iter().any(|(finding, _)| ends(finding))
+        self.progress.cases.store(self.pool.runs(), Ordering::Relaxed);
+        self.progress.stop.load(Ordering::Relaxed)
+            || self.findings.iter().any(|(finding, _)| ends(finding))
     }
 
     /// Sweeps a workload, which is a case without faults.
@@ -105,9 +112,15 @@ impl<'a> Search<'a> {
 
     fn add(&mut self, finding: Finding) {
         let signature = finding.anomaly.signature();
+        let is_violation = !finding.is_unknown() && !self.sweep.is_aside(&finding);
+        self.progress.violations.fetch_add(is_violation.into(), Ordering::Relaxed);
         match self.findings.iter_mut().find(|(known, _)| known.anomaly.signature() == signature) {
             Some((_, count)) => *count += 1,
-            None => self.findings.push((finding, 1)),
+            None => {
+                let mut found = self.progress.found.lock().unwrap_or_else(PoisonError::into_inner);
+                found.extend(is_violation.then(|| finding.to_report(1)));
+                self.findings.push((finding, 1));
+            }
         }
     }
 

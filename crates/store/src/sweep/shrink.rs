@@ -7,6 +7,9 @@ use super::pool::Pool;
 use super::replay::{Finding, Start, Stop};
 use crate::options::MIN_VALUE;
 use crate::run::case::{Case, Entries, Op, Process};
+use explorer::Effort;
+use std::sync::atomic::Ordering;
+use std::time::Instant;
 
 /// The most candidates to run, including other places of their faults.
 const MAX_CANDIDATES: usize = 1500;
@@ -18,11 +21,19 @@ struct Shrinker<'a> {
     is_log: bool,
     best: Finding,
     budget: usize,
+    effort: &'a Effort,
+    deadline: Option<Instant>,
+    /// The pool's number of runs before the first candidate.
+    earlier_runs: u64,
 }
 
-/// Returns a smaller case with the same signature, and with the fewest lost writes.
-pub(super) fn shrink(pool: &Pool, is_log: bool, finding: Finding) -> Finding {
-    let mut shrinker = Shrinker { pool, is_log, best: finding, budget: MAX_CANDIDATES };
+/// Returns a smaller case with the same signature, and with the fewest lost writes. Also returns
+/// whether `effort` cut the work short.
+#[expect(clippy::disallowed_methods, reason = "the time limit")]
+pub(super) fn shrink(pool: &Pool, is_log: bool, best: Finding, effort: &Effort) -> (Finding, bool) {
+    let (deadline, earlier_runs) = (Instant::now().checked_add(effort.time), pool.runs());
+    let mut shrinker =
+        Shrinker { pool, is_log, best, budget: MAX_CANDIDATES, effort, deadline, earlier_runs };
     loop {
         let before = shrinker.best.case.clone();
         shrinker.drop_processes();
@@ -33,7 +44,8 @@ pub(super) fn shrink(pool: &Pool, is_log: bool, finding: Finding) -> Finding {
         }
     }
     shrinker.keep_more_writes();
-    shrinker.best
+    let cut_short = shrinker.is_over();
+    (shrinker.best, cut_short)
 }
 
 impl Shrinker<'_> {
@@ -41,8 +53,22 @@ impl Shrinker<'_> {
         &self.best.case.processes
     }
 
+    /// Publishes the progress, and returns whether the time is up or a stop was requested.
+    #[expect(clippy::disallowed_methods, reason = "the time limit")]
+    fn is_over(&self) -> bool {
+        let ((batches, faults), effort) = (self.best.case.size(), self.effort);
+        effort.runs.store(self.pool.runs() - self.earlier_runs, Ordering::Relaxed);
+        effort.calls.store(batches as u64, Ordering::Relaxed);
+        effort.faults.store(faults as u64, Ordering::Relaxed);
+        effort.stop.load(Ordering::Relaxed)
+            || self.deadline.is_some_and(|end| Instant::now() >= end)
+    }
+
     /// Keeps a case if it fails with the signature as it is.
     fn offer_exactly(&mut self, case: &Case) -> bool {
+        if self.is_over() {
+            return false;
+        }
         match Start::first(case, self.is_log).follow(self.pool, &case.processes) {
             Err(Stop::Failed(finding))
                 if finding.anomaly.signature() == self.best.anomaly.signature() =>
@@ -59,7 +85,7 @@ impl Shrinker<'_> {
     fn offer(&mut self, index: usize, edit: impl FnOnce(&mut Vec<Process>)) -> bool {
         let mut case = self.best.case.clone();
         edit(&mut case.processes);
-        if self.budget == 0 || case == self.best.case || case.check().is_err() {
+        if self.budget == 0 || self.is_over() || case == self.best.case || case.check().is_err() {
             return false;
         }
         self.budget -= 1;

@@ -3,7 +3,7 @@
 use super::model::describe;
 use super::pool::Pool;
 use super::replay::Start;
-use crate::run::case::{Case, Op, Process};
+use crate::run::case::{Case, Process};
 use crate::run::protocol::{Change, ChangeKind, Reply, StepResult, Want, Write};
 use kernel::Image;
 use node::NodeId;
@@ -21,23 +21,29 @@ pub(super) const LANES: [&str; 2] = ["store", "client 0"];
 /// A case, run once more with all details.
 pub(super) struct Story {
     processes: Vec<(Process, Reply)>,
-    /// The image on which the last process started.
-    pub(super) image: Image,
+    /// The image on which each process started.
+    pub(super) images: Vec<Image>,
 }
 
 impl Story {
     pub(super) fn of(pool: &Pool, is_log: bool, case: &Case) -> Self {
-        let (mut start, mut processes) = (Start::first(case, is_log), Vec::new());
+        let (mut start, mut processes, mut images) = (Start::first(case, is_log), vec![], vec![]);
         for (nth, process) in (1..).zip(&case.processes) {
             let ran = start.run(pool, process, Want::Story);
             let next = ran.reply.ends.first().and_then(|end| start.after(process, &ran, end).ok());
             processes.push((process.clone(), ran.reply));
+            images.push(start.image.clone());
             match next.filter(|_| nth < case.processes.len()) {
                 Some(next) => start = next,
                 None => break,
             }
         }
-        Self { processes, image: start.image }
+        Self { processes, images }
+    }
+
+    /// Returns the digest of the image on which the last process started.
+    pub(super) fn digest(&self) -> u64 {
+        self.images.last().map_or(0, Image::digest)
     }
 
     /// Returns whether the case loses a write that the disk now keeps.
@@ -84,7 +90,7 @@ impl Story {
         match &process.end {
             _ if nth == self.processes.len() => None,
             Some(end) if end.lost.is_some() => Some("power loss"),
-            None if process.ops.last() == Some(&Op::Close) => None,
+            None if process.is_clean() => None,
             _ => Some("crash"),
         }
     }

@@ -6,6 +6,7 @@ use std::fs;
 use std::io;
 use std::path::Path;
 use std::process::{Command, Output};
+use tribunal::explorer::repro;
 
 reports!(
     one_failure_does_not_hide_the_next,
@@ -96,10 +97,44 @@ fn a_case_is_saved_replayed_exported_and_fixed() {
     assert_eq!(fs::read(package.join("crashed-2/data")).expect("a file"), exported);
 
     let fixed = [("FIXED", "1")];
-    assert!(again(&fixed).1.contains("this open case passes now"));
+    assert!(again(&fixed).1.contains("open, but it passes"));
     fs::write(saved, text.replace("\"open\"", "\"fixed\"")).expect("a repro");
     assert_eq!(again(&fixed).0, Some(0));
-    assert!(again(&[]).1.contains("this fixed case fails"));
+    assert!(again(&[]).1.contains("fixed, but it fails"));
     fs::write(saved, text.replace("step = ", "step = 9")).expect("a repro");
     assert_eq!(command("replay", "").0, Some(65));
+}
+
+const RENAMED: &str = "store::findings::saved_cases_are_named_unless_they_pass";
+
+#[test]
+fn saved_cases_are_named_unless_they_pass() {
+    if let Some(ignored) = std::env::var_os("IGNORE") {
+        let sweep = sweep::<SyncedAfterRename>().workloads(1).batches(2).io_errors(false);
+        let (passes, text) = run(RENAMED, &sweep.set_aside(&ignored.to_string_lossy()));
+        return assert!(passes, "{text}");
+    }
+    let root = package(RENAMED).join("tests/repros");
+    let _absent = fs::remove_dir_all(&root);
+    let again = |ignored| {
+        let mut command = Command::new(std::env::current_exe().expect("a path"));
+        command.args([&RENAMED["store::".len()..], "--exact"]).env_remove("CI");
+        let output = command.env("IGNORE", ignored).output().expect("it runs");
+        let text = [output.stdout, output.stderr].concat();
+        (output.status.success(), String::from_utf8_lossy(&text).into_owned())
+    };
+    assert!(!again("nothing").0);
+    let [saved] = &repro::below(&root)[..] else { panic!("expected one saved case") };
+    let (passes, text) = again("store");
+    assert!(passes && text.contains("still fails"), "{text}");
+
+    let old = "store::findings::an_earlier_name".replace("earlier", "older");
+    let case = fs::read_to_string(saved).expect("a case").replace(RENAMED, &old);
+    fs::remove_file(saved).expect("a case");
+    let moved = repro::write(&repro::folder(&root, &old, None).join("old.toml"), &case);
+    let (passes, text) = again("store");
+    assert!(passes && text.contains("old.toml: no test runs this saved case"), "{text}");
+    fs::write(moved.expect("a file"), case.replace("\"open\"", "\"fixed\"")).expect("a file");
+    let (passes, text) = again("store");
+    assert!(!passes && text.contains("it fails again"), "{text}");
 }

@@ -14,9 +14,11 @@ use world::{FaultKind, Faults, Mutant, Seed};
 /// Search scenarios for failures; without a name, search all of them
 #[derive(Args, Clone, Default)]
 #[command(after_help = "Examples:\n  tribunal explore bank --seeds 100000\n  \
-    tribunal explore two_phase_commit --mutant send_before_force")]
+    tribunal explore two_phase_commit --mutant send_before_force\n  \
+    tribunal explore trial::no_write_is_lost --budget 10m --json")]
 pub(crate) struct Arguments {
-    /// Scenarios by name; `tribunal list` shows them
+    /// Scenarios by name, which `tribunal list` shows; or this package's tests of services and
+    /// stores, as FILE::TEST
     pub(super) scenarios: Vec<String>,
     /// How many cases to run per scenario [default: 20000, or fewer with more than ten scenarios]
     #[arg(long, allow_negative_numbers = true, value_name = "N")]

@@ -1,0 +1,94 @@
+//! `tribunal explore FILE::TEST`: searches a service or a store, in its package's test program.
+
+use super::{Arguments, worse};
+use crate::exit::{self, Failure};
+use crate::report::json;
+use crate::report::results::Results;
+use crate::resolve::scenarios::{Registry, find};
+use crate::resolve::tests;
+use crate::terminal::print::print_line;
+use crate::terminal::progress;
+use explorer::{Verdict, unclaimed};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::Ordering;
+use worker::test_program::{Search, Searched};
+
+/// Returns the current package, if every name is not a scenario and could be one of its tests.
+pub(super) fn package(registry: &Registry, arguments: &Arguments) -> Option<PathBuf> {
+    let package = tests::package_of(Path::new("."))?;
+    let is_test = |name: &String| {
+        let program = name.split_once("::").filter(|_| find(registry, name).is_err());
+        program.is_some_and(|(program, _)| unclaimed::has_test_program(&package, program))
+    };
+    (!arguments.scenarios.is_empty() && arguments.scenarios.iter().all(is_test)).then_some(package)
+}
+
+pub(super) fn run(package: &Path, arguments: &Arguments) -> Result<u8, Failure> {
+    let search = settings(arguments)?;
+    let find = |name: &String| {
+        let missing = || format!("{}: no #[tribunal::test] is called {name:?}", package.display());
+        tests::build(package, name, &[])?.ok_or_else(|| Failure::usage(missing()))
+    };
+    let tests: Vec<_> = arguments.scenarios.iter().map(find).collect::<Result<_, _>>()?;
+    let mut results = Results::open(arguments.output.json, arguments.output.out.as_deref())?;
+    let (stop, mut code) = (progress::stop_on_interrupt()?, exit::HOLDS);
+    for (index, test) in tests.iter().enumerate() {
+        if stop.load(Ordering::Relaxed) {
+            results.report_not_run(arguments.scenarios[index..].to_vec())?;
+            code = worse(code, exit::UNKNOWN);
+            break;
+        }
+        let searched = test.search(search.clone(), &stop)?;
+        results.write_line(&searched.json)?;
+        if let Some((exhibit, saved)) = &searched.failure {
+            results.write_line(&json::failure_json(exhibit, saved.as_deref()))?;
+        }
+        if !arguments.output.json {
+            print_line(&searched.text)?;
+        }
+        code = worse(code, exit_code(&searched));
+    }
+    results.close().map(|()| code)
+}
+
+fn exit_code(searched: &Searched) -> u8 {
+    match searched.verdict {
+        _ if searched.is_nondeterministic => exit::NONDETERMINISM,
+        Verdict::Violated(_) => exit::VIOLATED,
+        // A test also fails for a saved case that contradicts its status, or a missed failure.
+        Verdict::Holds if searched.passes => exit::HOLDS,
+        _ => exit::UNKNOWN,
+    }
+}
+
+/// Converts the flags, and refuses those that a test sets in its source.
+fn settings(arguments: &Arguments) -> Result<Search, Failure> {
+    let Arguments { output, .. } = arguments;
+    let unsupported = [
+        ("--shrink", arguments.shrink),
+        ("--max-calls", arguments.max_calls.is_some()),
+        ("--max-faults", arguments.max_faults.is_some()),
+        ("--faults", arguments.faults.is_some()),
+        ("--engine", arguments.engine.is_some()),
+        ("--mutant", arguments.mutant.is_some()),
+        ("--strategy", arguments.strategy.is_some()),
+        ("--except", !arguments.except.is_empty()),
+        ("--shard", arguments.shard.is_some()),
+        ("--report", output.report.is_some()),
+    ];
+    if let Some((flag, _)) = unsupported.iter().find(|(_, is_given)| *is_given) {
+        return Err(Failure::usage(format!("{flag} is not available for a service or a store")));
+    }
+    // The test runs in its package's directory.
+    let repros = output.repros.as_deref().map(std::path::absolute).transpose();
+    Ok(Search {
+        seeds: arguments.seeds,
+        time: arguments.budget,
+        seed: arguments.seed.map(|seed| seed.to_string()),
+        campaign: arguments.campaign.map(|campaign| campaign.0),
+        jobs: arguments.jobs,
+        first: arguments.first,
+        no_shrink: output.no_shrink,
+        repros: repros.map_err(|error| Failure::file(format!("--repros: {error}")))?,
+    })
+}

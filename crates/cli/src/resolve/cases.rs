@@ -1,0 +1,72 @@
+//! Opens a saved case, together with whatever can run it: a scenario of this program, or a test of
+//! the case's package.
+
+use crate::exit::{self, Failure};
+use crate::resolve::scenarios::{Registry, find};
+use crate::resolve::{engines, repros, tests};
+use crate::terminal::paste;
+use explorer::repro::{self, Header};
+use explorer::subject::{Cases, OnEngine, SavedCase};
+use explorer::{Narrow, Replay, unclaimed};
+use std::path::{Path, PathBuf};
+use worker::test_program::TestProgram;
+
+/// A saved case that is ready to run.
+pub(crate) struct Opened<'a> {
+    pub(crate) saved: SavedCase,
+    pub(crate) header: Header,
+    pub(crate) cases: Box<dyn Cases + 'a>,
+    /// The target directory of the package that runs it.
+    pub(crate) target: PathBuf,
+}
+
+/// Reads the saved case that a path or an id names.
+pub(crate) fn read(name: &str) -> Result<(SavedCase, Header), Failure> {
+    let saved = SavedCase::read(&repros::resolve(name)?)?;
+    let header = repro::header(&saved.path, &saved.text)?;
+    Ok((saved, header))
+}
+
+/// Reads a saved case, and builds and starts what it needs.
+pub(crate) fn open<'a>(registry: &'a Registry, name: &str) -> Result<Opened<'a>, Failure> {
+    let (saved, header) = read(name)?;
+    let scenario = &header.case.scenario;
+    if tests::is_test_engine(header.engine.as_deref()) && find(registry, scenario).is_err() {
+        let test = test_of(&saved.path, scenario, |_| Ok(Vec::new()))?;
+        let target = test.program.ancestors().find(|it| it.join("CACHEDIR.TAG").is_file());
+        let target = paste::relative(target.unwrap_or(Path::new("target")));
+        return Ok(Opened { saved, header, cases: Box::new(test), target });
+    }
+    let scenario = repros::scenario(registry, scenario, &saved.path)?;
+    let engine = engines::for_case(scenario, &header, &saved.text)?;
+    let cases = Box::new(OnEngine { scenario, narrow: Narrow { engine, ..Narrow::default() } });
+    Ok(Opened { saved, header, cases, target: paste::target() })
+}
+
+/// Builds the test `name`, which saved the case at `path`. `flags` returns cargo's flags for its
+/// package.
+pub(crate) fn test_of(
+    path: &Path,
+    name: &str,
+    flags: impl FnOnce(&Path) -> Result<Vec<String>, Failure>,
+) -> Result<TestProgram, Failure> {
+    let package = tests::package_of(path).ok_or_else(|| {
+        let shown = path.display();
+        Failure::file(format!("{shown}: {name} is a test: move the file into that test's package"))
+    })?;
+    let test = tests::build(&package, name, &flags(&package)?)?;
+    test.ok_or_else(|| Failure::bad_input(unclaimed::describe(path, name)))
+}
+
+impl Opened<'_> {
+    /// Replays the case. Unless `once` is set, fails if repeated runs differ.
+    pub(crate) fn replay(&self, once: bool) -> Result<Replay, Failure> {
+        let replay = self.cases.replay(&self.saved, once)?;
+        match replay.stands(&self.saved.path) {
+            Err(message) if replay.is_nondeterministic() => {
+                Err(Failure { code: exit::NONDETERMINISM, message })
+            }
+            _ => Ok(replay),
+        }
+    }
+}

@@ -1,0 +1,46 @@
+//! Finds a package's `#[tribunal::test]`. Only its test program can run a service or a store.
+
+use crate::exit::Failure;
+use crate::terminal::progress;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use worker::build::{Error, cargo};
+use worker::test_program::{Role, TestProgram};
+
+/// Returns whether the saved cases of this engine belong to a test.
+pub(crate) fn is_test_engine(engine: Option<&str>) -> bool {
+    matches!(engine, Some("service" | "store"))
+}
+
+/// Returns the package that contains `path`.
+pub(crate) fn package_of(path: &Path) -> Option<PathBuf> {
+    let absolute = path.canonicalize().ok()?;
+    absolute.ancestors().find(|it| it.join("Cargo.toml").is_file()).map(Path::to_owned)
+}
+
+/// Builds a package's tests with these cargo flags, and returns the one with this path, if it
+/// answers as a test of Tribunal.
+pub(crate) fn build(
+    package: &Path,
+    name: &str,
+    flags: &[String],
+) -> Result<Option<TestProgram>, Failure> {
+    let shown = package.display();
+    if cfg!(not(target_os = "linux")) {
+        return Err(Failure::usage(format!("{name}: services and stores run only on Linux")));
+    }
+    let mut command = Command::new("cargo");
+    command.args(["test", "--no-run"]).args(flags).current_dir(package);
+    let built = cargo::run(&mut command, &mut progress::build_logger("the package's tests"));
+    let built = built.map_err(|error| match error {
+        Error::Failed(_) => Failure::bad_input(format!("{shown}: {error}")),
+        _ => Failure::file(error.to_string()),
+    })?;
+    // A library and a binary can have the same name.
+    let target = name.split("::").next().unwrap_or(name);
+    let named = built.into_iter().filter(|it| it.target.name.replace('-', "_") == target);
+    let mut tests = named.filter(|it| it.profile.test).filter_map(|it| it.executable).map(|it| {
+        TestProgram { program: it.into(), name: name.to_owned(), package: Some(package.to_owned()) }
+    });
+    Ok(tests.find(|test| test.start(Role::Subject, |it| _ = it.stderr(Stdio::null())).is_ok()))
+}

@@ -1,0 +1,202 @@
+//! The interface between a subject under test and the code that drives it. A protocol, a service
+//! and a store implement it, so they share one test runner and one set of commands.
+
+use crate::any::{AnyScenario, Exhibit, Replay, Rerun};
+use crate::campaign::{Broken, Budget, Finding, Progress, Report, SeedToken};
+use crate::case::repro::ReproError;
+use crate::generate::Narrow;
+use crate::page::Inside;
+use crate::report::drafts::Drafts;
+use crate::run::engine::Engine;
+use crate::shrink::Effort;
+use serde::{Deserialize, Serialize};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// A saved case.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct SavedCase {
+    /// The file, for messages.
+    pub path: PathBuf,
+    /// The file's contents.
+    pub text: String,
+}
+
+impl SavedCase {
+    /// Reads a saved case.
+    ///
+    /// # Errors
+    /// If the file cannot be read, or is not text.
+    pub fn read(path: &Path) -> Result<Self, ReproError> {
+        Ok(Self { path: path.to_owned(), text: crate::case::repro::read(path)? })
+    }
+}
+
+/// The reason why a subject cannot carry out a command.
+#[derive(Clone, Debug, thiserror::Error, Serialize, Deserialize)]
+pub enum Error {
+    /// A file cannot be read or written.
+    #[error("{0}")]
+    File(String),
+    /// A saved case is invalid.
+    #[error("{0}")]
+    Invalid(String),
+    /// The command does not apply to this subject.
+    #[error("{0}")]
+    Unsupported(String),
+    /// The subject cannot run.
+    #[error("{0}")]
+    Internal(String),
+}
+
+impl From<ReproError> for Error {
+    fn from(error: ReproError) -> Self {
+        match error {
+            ReproError::File { .. } => Self::File(error.to_string()),
+            ReproError::Text { .. } => Self::Invalid(error.to_string()),
+        }
+    }
+}
+
+/// The commands on a subject's saved cases. Each fails if the case is not one of this subject.
+pub trait Cases: Sync {
+    /// Runs a case, and compares the result with its file. Unless `once` is set, a run that differs
+    /// from the saved one is repeated, to detect nondeterminism.
+    fn replay(&self, case: &SavedCase, once: bool) -> Result<Replay, Error>;
+
+    /// Shrinks a case. Returns `None` if it does not fail.
+    fn shrink(&self, case: &SavedCase, effort: &Effort) -> Result<Option<Exhibit>, Error>;
+
+    /// Moves the faults whose events no longer happen, and returns the case's new text.
+    fn refit(&self, case: &SavedCase) -> Result<String, Error>;
+
+    /// Writes the files that a crash leaves into a new directory, and describes them. Crashes are
+    /// counted from 1, and the default is the last one.
+    fn export(&self, case: &SavedCase, _crash: Option<usize>, _to: &Path) -> Result<String, Error> {
+        let path = case.path.display();
+        Err(Error::Unsupported(format!("{path}: expected the case of a store's sweep")))
+    }
+
+    /// Returns what a case's page shows besides its trace.
+    fn inside(&self, _case: &SavedCase) -> Inside {
+        Inside::default()
+    }
+}
+
+/// Something that can be searched for failures.
+pub trait Subject: Sync {
+    /// Returns the name under which its cases are saved.
+    fn name(&self) -> String;
+
+    /// Returns the commands on its saved cases.
+    fn cases(&self) -> &dyn Cases;
+
+    /// Returns the place for a search's failures until they are shrunk, below `root`.
+    fn drafts(&self, root: &Path, budget: &Budget) -> Drafts;
+
+    /// Searches for failures.
+    fn search(&self, budget: &Budget, progress: &Progress) -> Report;
+
+    /// Runs the case of one seed. Fails if the subject has no such case.
+    fn rerun(&self, seed: SeedToken, budget: &Budget) -> Result<Rerun, String>;
+
+    /// Describes a finding of `report`, after shrinking it if there is an `effort`. Returns `None`
+    /// if it does not repeat, on an engine that makes no such promise.
+    fn explain(
+        &self,
+        report: &Report,
+        finding: &Finding,
+        effort: Option<&Effort>,
+    ) -> Result<Option<Exhibit>, Broken>;
+
+    /// Returns how long a test shrinks a failure. One that is expected gets less time.
+    fn shrink_time(&self, is_unexpected: bool) -> Duration {
+        if is_unexpected { Effort::default().time } else { Duration::from_secs(10) }
+    }
+
+    /// Returns what to print below the verdict of a search.
+    fn summary(&self, _report: &Report, _failure: Option<&Exhibit>) -> Summary {
+        Summary::default()
+    }
+}
+
+/// The end of a test's report.
+#[derive(Clone, Debug, Default)]
+pub struct Summary {
+    /// What the search covered, and what it did not.
+    pub lines: Vec<String>,
+    /// The warnings that the user must see even if the test passes.
+    pub warnings: Vec<String>,
+}
+
+/// A scenario on an engine.
+pub struct OnEngine<'a> {
+    /// The scenario.
+    pub scenario: &'a dyn AnyScenario,
+    /// The engine, and the restrictions on the cases.
+    pub narrow: Narrow,
+}
+
+impl OnEngine<'_> {
+    fn engine(&self) -> Option<&Arc<dyn Engine>> {
+        self.narrow.engine.as_ref()
+    }
+}
+
+impl Cases for OnEngine<'_> {
+    fn replay(&self, SavedCase { path, text }: &SavedCase, once: bool) -> Result<Replay, Error> {
+        Ok(match once {
+            true => self.scenario.replay_once(self.engine(), path, text)?,
+            false => self.scenario.replay_on(self.engine(), path, text)?,
+        })
+    }
+
+    fn shrink(&self, case: &SavedCase, effort: &Effort) -> Result<Option<Exhibit>, Error> {
+        Ok(self.scenario.shrink_with(self.engine(), &case.path, &case.text, effort)?)
+    }
+
+    fn refit(&self, case: &SavedCase) -> Result<String, Error> {
+        Ok(self.scenario.refit(self.engine(), &case.path, &case.text)?)
+    }
+
+    fn inside(&self, case: &SavedCase) -> Inside {
+        Inside::of(self.scenario, &case.path, &case.text)
+    }
+}
+
+impl Subject for OnEngine<'_> {
+    fn name(&self) -> String {
+        self.scenario.name()
+    }
+
+    fn cases(&self) -> &dyn Cases {
+        self
+    }
+
+    fn drafts(&self, root: &Path, budget: &Budget) -> Drafts {
+        Drafts::for_campaign(root, &self.name(), budget)
+    }
+
+    fn search(&self, budget: &Budget, progress: &Progress) -> Report {
+        self.scenario.explore(budget, progress)
+    }
+
+    fn rerun(&self, seed: SeedToken, budget: &Budget) -> Result<Rerun, String> {
+        self.scenario.rerun(seed, budget)
+    }
+
+    fn explain(
+        &self,
+        report: &Report,
+        finding: &Finding,
+        effort: Option<&Effort>,
+    ) -> Result<Option<Exhibit>, Broken> {
+        // On other engines each livelocked run lasts until its deadline, too slow to shrink.
+        let ends = self.engine().is_none() || finding.anomaly.class != "livelock";
+        match self.scenario.try_exhibit(report, finding, &self.narrow, effort.filter(|_| ends)) {
+            Err(_) if self.engine().is_some_and(|engine| !engine.is_deterministic()) => Ok(None),
+            result => result.map(Some),
+        }
+    }
+}

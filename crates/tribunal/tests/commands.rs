@@ -1,0 +1,276 @@
+//! Every command works on a saved case of each kind of subject: a protocol, a service, a program and
+//! a store. This program plays every part: the command line, the package's test program, and a
+//! stand-in for cargo points to it.
+
+#![cfg(all(target_os = "linux", target_env = "gnu", target_arch = "x86_64"))]
+#![expect(clippy::disallowed_methods, reason = "the environment selects the part")]
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::io::{BufRead as _, BufReader, Read as _};
+use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::process::CommandExt as _;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::{TcpListener, TcpStream};
+use tribunal::explorer::repro;
+use tribunal::prelude::*;
+use tribunal::service::{Target, Test};
+use tribunal::store::{Batch, KeyValue, Sweep};
+use tribunal::{Client, Trial};
+
+const TEST: &str = "every_command_works_on_every_subject";
+const NAME: &str = "commands::every_command_works_on_every_subject";
+
+/// Hands out numbers, and forgets them in a crash.
+struct Counter(u8);
+
+impl Node for Counter {
+    type Config = ();
+    type Op = u8;
+    type Ret = u8;
+    type Msg = ();
+    type Record = ();
+    type Timer = ();
+
+    fn new(_: NodeId, (): &()) -> Self {
+        Self(0)
+    }
+    fn on_start(&mut self, _: &[()], _: &mut Cx<Self>) {}
+    fn on_request(&mut self, request: RequestId, _: u8, cx: &mut Cx<Self>) {
+        self.0 += 1;
+        cx.reply(request, self.0);
+    }
+    fn on_message(&mut self, _: NodeId, (): (), _: &mut Cx<Self>) {}
+    fn on_timer(&mut self, (): (), _: &mut Cx<Self>) {}
+}
+
+impl Scenario for Counter {
+    type Node = Self;
+
+    fn name(&self) -> String {
+        "counter".into()
+    }
+    fn shape(&self) -> Shape {
+        Shape { faults: Faults::of(&[FaultKind::Crash]), ..Shape::default() }
+    }
+    fn op(&self) -> impl Strategy<Value = u8> {
+        Just(0)
+    }
+    fn cluster(&self, _: &Shape) -> impl Strategy<Value = Vec<()>> {
+        Just(vec![()])
+    }
+    fn check(&self, run: &Run<Self>) -> Verdict {
+        unique(run.history())
+    }
+}
+
+fn unique(history: &History<u8, u8>) -> Verdict {
+    let (mut seen, operations) = (BTreeSet::new(), history.operations());
+    match operations.iter().any(|it| matches!(it.outcome, Outcome::Ok(n) if !seen.insert(*n))) {
+        true => Verdict::violated("counter", "given twice", "a number"),
+        false => Verdict::Holds,
+    }
+}
+
+async fn service(trial: Trial) -> Verdict {
+    trial.node("server").serve(async |address| {
+        let listener = TcpListener::bind(address).await?;
+        for number in 0..=u8::MAX {
+            let _gone = listener.accept().await?.0.write_u8(number).await;
+        }
+        std::io::Result::Ok(())
+    });
+    let ask =
+        async |client: Client, _| Ok(TcpStream::connect(client.server).await?.read_u8().await?);
+    unique(&trial.clients(1, || Just(0), ask).await)
+}
+
+/// Refuses to start again after a crash, because of its stale lock.
+async fn program(trial: Trial) -> Verdict {
+    trial.node("server").run(Command::new("sh").args(["-c", "mkdir lock && exec sleep 9999"]));
+    trial.clients(1, || Just(0_u8), async |_, _| Ok(())).await;
+    trial.heal().await;
+    Verdict::Holds
+}
+
+/// Overwrites a file for each key, and never syncs it.
+struct Files(PathBuf);
+
+impl KeyValue for Files {
+    fn open(directory: &Path) -> tribunal::store::Result<Self> {
+        fs::write(directory.join("format"), "1")?;
+        [directory.join("format"), directory.into()]
+            .iter()
+            .try_for_each(|it| fs::File::open(it)?.sync_all())?;
+        Ok(Self(directory.to_owned()))
+    }
+    fn apply(&mut self, batch: &Batch) -> tribunal::store::Result {
+        for (key, value) in batch {
+            fs::write(self.0.join(str::from_utf8(key)?), value.as_deref().unwrap_or_default())?;
+        }
+        Ok(())
+    }
+    fn sync(&mut self) -> tribunal::store::Result {
+        Ok(())
+    }
+    fn read(&mut self, key: &[u8]) -> tribunal::store::Result<Option<Vec<u8>>> {
+        Ok(fs::read(self.0.join(str::from_utf8(key)?)).ok().filter(|value| !value.is_empty()))
+    }
+}
+
+/// Acts as the package's test.
+fn play_test(subject: &str, package: &'static str) {
+    let test = Test {
+        name: NAME,
+        package: "package",
+        manifest: package,
+        target: Target::Test("commands"),
+        seeds: 50,
+        calls: 4,
+        deadline_s: 20,
+        faults: "crash",
+        features: "",
+        repros: "tests/repros",
+        violated: false,
+        shrink: true,
+    };
+    let sweep = Sweep::key_value::<Files>().max_batch(1).batches(3).io_errors(false);
+    match subject {
+        "service" => tribunal::service::test(&test, service),
+        "program" => tribunal::service::test(&test, program),
+        _ => tribunal::store::test(NAME, package, sweep),
+    }
+}
+
+/// A directory that looks like a user's package.
+struct Package {
+    subject: &'static str,
+    home: PathBuf,
+}
+
+impl Package {
+    fn new(test: &str, subject: &'static str) -> Self {
+        let home = Path::new(env!("CARGO_TARGET_TMPDIR")).join(test).join(subject);
+        let _absent = fs::remove_dir_all(&home);
+        let program = home.join("target/commands");
+        let artifact = format!(
+            r#"{{"reason":"compiler-artifact","package_id":"p","manifest_path":"Cargo.toml",
+            "target":{{"kind":["test"],"name":"commands","src_path":"tests/commands.rs"}},
+            "profile":{{"opt_level":"0","debug_assertions":true,"overflow_checks":true,"test":true}},
+            "features":[],"filenames":[],"executable":{program:?},"fresh":true}}"#
+        );
+        for (name, text) in [
+            ("Cargo.toml", String::new()),
+            ("tests/commands.rs", String::new()),
+            ("target/CACHEDIR.TAG", String::new()),
+            ("bin/cargo", format!("#!/bin/sh\necho '{}'\n", artifact.replace('\n', ""))),
+            ("bin/gdb", "#!/bin/sh\nwhile [ \"$1\" != --args ]; do shift; done\nshift\necho \"$@\"\nexec \"$@\"".into()),
+        ] {
+            let path = repro::write(&home.join(name), &text).expect("a file");
+            fs::set_permissions(path, fs::Permissions::from_mode(0o755)).expect("a file");
+        }
+        fs::hard_link(std::env::current_exe().expect("a path"), program).expect("a link");
+        Self { subject, home }
+    }
+
+    /// Returns the command that runs the package's test, or with `words` the command line.
+    fn command(&self, words: &str) -> Command {
+        let mut command = Command::new(self.home.join("target/commands"));
+        let path = format!("{}/bin:/usr/bin:/bin", self.home.display());
+        command.args([TEST, "--exact", "--nocapture"]).current_dir(&self.home).env_remove("CI");
+        command.env("SUBJECT", self.subject).env("WORDS", words).env("PATH", path);
+        command.env("CARGO_MANIFEST_DIR", &self.home);
+        command
+    }
+
+    /// Runs the command line, checks its exit code, and returns its output.
+    #[track_caller]
+    fn run(&self, words: &str, code: i32, expected: &str) -> String {
+        let output = self.command(words).output().expect("it runs");
+        let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        let is_right = output.status.code() == Some(code) && text.contains(expected);
+        assert!(
+            is_right,
+            "{}: `{words}`: expected {code} and {expected:?}, got {}:\n{text}",
+            self.subject, output.status
+        );
+        text
+    }
+
+    fn saved(&self) -> Vec<PathBuf> {
+        repro::below(&self.home.join("tests/repros"))
+    }
+}
+
+#[test]
+fn every_command_works_on_every_subject() {
+    if let Ok(subject) = std::env::var("SUBJECT") {
+        let words = std::env::var("WORDS").unwrap_or_default();
+        if words.is_empty() || std::env::var_os("TRIBUNAL_ROLE").is_some() {
+            return play_test(&subject, std::env::var("CARGO_MANIFEST_DIR").expect("set").leak());
+        }
+        let words = ["tribunal"].into_iter().chain(words.split(' ')).map(Into::into);
+        std::process::exit(tribunal::run_from(&vec![Box::new(Counter(0))], words).into());
+    }
+    for subject in ["protocol", "service", "program", "store"] {
+        let package = Package::new("commands", subject);
+        let name = if subject == "protocol" { "counter" } else { NAME };
+        let explore = format!("explore {name} --first --no-shrink --jobs 1 --json");
+        let json = package.run(&explore, 1, r#""verdict":"violated""#);
+        assert!(json.contains(r#""kind":"repro""#), "{json}");
+        let [found] = &package.saved()[..] else { panic!("{subject}: expected one case") };
+        let id = found.file_stem().expect("a name").to_string_lossy();
+
+        package.run(&format!("replay {id}"), 1, "reproduces");
+        package.run(&format!("replay {id} --trace"), 1, " fault ");
+        package.run(&format!("replay {id} --diff {id}"), 0, "no event differs");
+        for (format, extension) in [("html", "html"), ("story", "txt"), ("mermaid", "mmd")] {
+            let page = format!("target/tribunal/view/{id}.{extension}");
+            package.run(&format!("view {id} --as {format}"), 0, &page);
+            assert!(package.home.join(page).is_file(), "{subject}");
+        }
+        match subject {
+            "protocol" => package.run(&format!("debug {id} --debugger gdb"), 101, "replay --once"),
+            _ => package.run(&format!("debug {id} --debugger gdb"), 1, "verdict  VIOLATED"),
+        };
+        if subject == "store" {
+            package.run(&format!("export {id} last"), 0, "after crash");
+            package.run(&format!("export {id} first --crash 1"), 0, "after crash 1 of");
+            package.run(&format!("export {id} none --crash 9"), 64, "this case has only");
+            assert!(package.home.join("first/format").is_file());
+        } else {
+            package.run(&format!("export {id} last"), 64, "a store's sweep");
+        }
+        package.run(&format!("why {id}"), if subject == "protocol" { 1 } else { 64 }, "");
+        package.run(&format!("shrink {id} --refit --budget 5s --repros small"), 1, "  shrunk ");
+        let [small] = &repro::below(&package.home.join("small"))[..] else { panic!("one case") };
+        package.run(&format!("replay {}", small.display()), 1, "as saved");
+    }
+}
+
+/// Ctrl-C ends cargo and the test at once, but the search still reports and saves what it has.
+#[test]
+fn an_interrupted_test_keeps_its_failure() {
+    for subject in ["service", "store"] {
+        let package = Package::new("interrupted", subject);
+        let mut command = package.command("");
+        command.env("TRIBUNAL_BUDGET", "1h").env("TRIBUNAL_JOBS", "1").process_group(0);
+        let mut test =
+            command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("a test");
+        let mut errors = BufReader::new(test.stderr.take().expect("a pipe"));
+        let mut lines = errors.by_ref().lines().map_while(Result::ok);
+        assert!(lines.any(|line| line.contains("not shrunk yet")), "{subject}");
+        assert!(!package.saved().is_empty(), "{subject}: a failure is saved before it is shrunk");
+        let group = format!("-{}", test.id());
+        assert!(
+            Command::new("kill").args(["-INT", "--", &group]).status().expect("kill").success()
+        );
+        let mut report = String::new();
+        errors.read_to_string(&mut report).expect("text");
+        assert!(!test.wait().expect("a status").success());
+        assert!(report.contains("   VIOLATED   ") && report.contains("  saved    "), "{report}");
+        assert!(!package.saved().is_empty(), "{subject}");
+    }
+}

@@ -1,0 +1,259 @@
+//! Drives a user's `#[tribunal::test]` from another process.
+//!
+//! Only the user's test program has the code under test, so it is started again in one of several
+//! [`Role`]s. The test that cargo runs, and the command line, both send a [`Request`] to the role
+//! [`Role::Subject`]. That process has no other tests beside it, and starts the fork servers that
+//! run the cases.
+
+use crate::child::Host;
+use crate::process::{Exit, Worker};
+use crate::protocol::Hello;
+use explorer::subject::{Cases, Error, SavedCase};
+use explorer::{Effort, Exhibit, Replay, Verdict};
+use serde::{Deserialize, Serialize};
+use std::io::{self, Write as _};
+use std::num::NonZero;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+/// The environment variable that holds the role. It is unset in the process that cargo starts.
+const ROLE: &str = "TRIBUNAL_ROLE";
+/// The environment variable that holds the argument of a role that has no handshake.
+pub const ARGUMENT: &str = "TRIBUNAL_ARGUMENTS";
+
+/// How often a waiting host checks whether it was asked to stop.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// What a test program does instead of running its test.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Role {
+    /// Answers one [`Request`].
+    Subject,
+    /// Runs cases, each in a forked process.
+    ForkServer,
+    /// Runs the saved case at the path in [`ARGUMENT`] without forking, for a debugger.
+    Debug,
+    /// Runs the command in [`ARGUMENT`], which the command line of an earlier release has sent.
+    LegacyCommand,
+}
+
+impl Role {
+    fn name(self) -> &'static str {
+        match self {
+            Self::Subject => "subject",
+            Self::ForkServer => "fork server",
+            Self::Debug => "debug",
+            Self::LegacyCommand => "command",
+        }
+    }
+
+    /// Returns this process's role.
+    pub fn current() -> Option<Self> {
+        let name = std::env::var_os(ROLE)?;
+        let all = [Self::Subject, Self::ForkServer, Self::Debug, Self::LegacyCommand];
+        all.into_iter().find(|role| name == role.name())
+    }
+
+    /// Connects to the process that started this one, and announces the role.
+    ///
+    /// # Errors
+    /// If standard output cannot be written.
+    pub fn connect(self) -> io::Result<Host> {
+        // libtest may have printed the test's name without a newline.
+        io::stdout().write_all(b"\n")?;
+        Host::connect(self.name())
+    }
+}
+
+/// A request to a test in the role [`Role::Subject`]. The host hangs up to stop it early.
+#[derive(Debug, Serialize, Deserialize)]
+pub enum Request {
+    /// Replays the test's saved cases, searches for failures, and saves one.
+    Search(Search),
+    /// [`Cases::replay`]
+    Replay(SavedCase, bool),
+    /// [`Cases::shrink`], with a time limit.
+    Shrink(SavedCase, Duration),
+    /// [`Cases::refit`]
+    Refit(SavedCase),
+    /// [`Cases::export`]
+    Export(SavedCase, Option<usize>, PathBuf),
+}
+
+/// Settings that override those of the test and of the environment.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Search {
+    /// The number of cases, or of a store's workloads.
+    pub seeds: Option<u64>,
+    /// The time limit.
+    pub time: Option<Duration>,
+    /// The only case to run.
+    pub seed: Option<String>,
+    /// The number from which the seeds derive.
+    pub campaign: Option<u64>,
+    /// The number of cases that run at once.
+    pub jobs: Option<NonZero<usize>>,
+    /// Whether to stop at the first failure, even with a time limit.
+    pub first: bool,
+    /// Whether to leave a failure unshrunk.
+    pub no_shrink: bool,
+    /// The directory for new cases.
+    pub repros: Option<PathBuf>,
+}
+
+/// A message from a test in the role [`Role::Subject`]. All but `Shrinking` end the request.
+#[derive(Debug, Serialize, Deserialize)]
+pub enum Response {
+    /// The runs so far, and the calls and the faults of the smallest case.
+    Shrinking([u64; 3]),
+    /// The result of a search.
+    Searched(Box<Searched>),
+    /// The result of a replay.
+    Replayed(Box<Replay>),
+    /// The shrunk case, if it fails.
+    Shrunk(Option<Box<Exhibit>>),
+    /// A refitted case, or the description of an export.
+    Text(String),
+    /// The request has failed.
+    Failed(Error),
+}
+
+/// The result of a test's search.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Searched {
+    /// Whether the test passes.
+    pub passes: bool,
+    /// The search's verdict.
+    pub verdict: Verdict,
+    /// Whether two runs of a case differed.
+    pub is_nondeterministic: bool,
+    /// The report as text.
+    pub text: String,
+    /// The report as a line of JSON.
+    pub json: serde_json::Value,
+    /// The first failure without its events, and the file that it is saved in.
+    pub failure: Option<(Exhibit, Option<PathBuf>)>,
+}
+
+/// One test of a test program.
+#[derive(Clone, Debug)]
+pub struct TestProgram {
+    /// The executable.
+    pub program: PathBuf,
+    /// The test's path, starting with the crate's name.
+    pub name: String,
+    /// The package's directory, unless this process already runs as one of its tests.
+    pub package: Option<PathBuf>,
+}
+
+/// Returns libtest's name for a test, which is the test's path without the crate's name.
+pub fn libtest_name(name: &str) -> &str {
+    name.split_once("::").map_or(name, |(_, rest)| rest)
+}
+
+impl TestProgram {
+    /// Returns a test of the running program.
+    pub fn own(name: &str) -> Self {
+        let program = std::env::current_exe().unwrap_or_default();
+        Self { program, name: name.to_owned(), package: None }
+    }
+
+    /// Returns the command that runs the test in a role.
+    pub fn command(&self, role: Role) -> Command {
+        let mut command = Command::new(&self.program);
+        command.args([libtest_name(&self.name), "--exact", "--include-ignored", "--nocapture"]);
+        if let Some(package) = &self.package {
+            command.current_dir(package).env("CARGO_MANIFEST_DIR", package);
+        }
+        command.env(ROLE, role.name());
+        command
+    }
+
+    /// Starts the test in a role, after `configure` has adjusted the command. libtest exits with 0
+    /// if no test has this name, so only the handshake shows that the test exists.
+    ///
+    /// # Errors
+    /// If the program has no such test, or the test is not one of Tribunal's.
+    pub fn start(&self, role: Role, configure: impl FnOnce(&mut Command)) -> Result<Worker, Exit> {
+        let mut command = self.command(role);
+        configure(&mut command);
+        Worker::start(&mut command, &Hello::ours(role.name()), true)
+    }
+
+    /// Runs the test's search. Once `stop` is set, the test reports what it has so far.
+    ///
+    /// # Errors
+    /// If the test cannot run.
+    pub fn search(&self, search: Search, stop: &AtomicBool) -> Result<Searched, Error> {
+        match self.ask(&Request::Search(search), stop, &|_| {})? {
+            Response::Searched(searched) => Ok(*searched),
+            _ => Err(self.mismatch()),
+        }
+    }
+
+    fn ask(
+        &self,
+        request: &Request,
+        stop: &AtomicBool,
+        on_progress: &dyn Fn([u64; 3]),
+    ) -> Result<Response, Error> {
+        let failed = |exit| Error::Internal(format!("{}: the test process {exit}", self.name));
+        let mut worker = self.start(Role::Subject, |_| {}).map_err(failed)?;
+        worker.send(request, &[]).map_err(failed)?;
+        loop {
+            match worker.receive(POLL_INTERVAL).map(|(response, _)| response) {
+                Ok(Response::Shrinking(progress)) => on_progress(progress),
+                Ok(Response::Failed(error)) => return Err(error),
+                Ok(response) => return Ok(response),
+                Err(Exit::Timeout(_)) => {}
+                Err(exit) => return Err(failed(exit)),
+            }
+            if stop.load(Ordering::Relaxed) {
+                worker.hang_up();
+            }
+        }
+    }
+
+    fn ask_for_text(&self, request: &Request) -> Result<String, Error> {
+        match self.ask(request, &AtomicBool::new(false), &|_| {})? {
+            Response::Text(text) => Ok(text),
+            _ => Err(self.mismatch()),
+        }
+    }
+
+    fn mismatch(&self) -> Error {
+        Error::Internal(format!("{}: the test process answered another request", self.name))
+    }
+}
+
+impl Cases for TestProgram {
+    fn replay(&self, case: &SavedCase, once: bool) -> Result<Replay, Error> {
+        match self.ask(&Request::Replay(case.clone(), once), &AtomicBool::new(false), &|_| {})? {
+            Response::Replayed(replay) => Ok(*replay),
+            _ => Err(self.mismatch()),
+        }
+    }
+
+    fn shrink(&self, case: &SavedCase, effort: &Effort) -> Result<Option<Exhibit>, Error> {
+        let show = |progress: [u64; 3]| {
+            let counters = [&effort.runs, &effort.calls, &effort.faults].into_iter();
+            counters.zip(progress).for_each(|(counter, n)| counter.store(n, Ordering::Relaxed));
+        };
+        match self.ask(&Request::Shrink(case.clone(), effort.time), &effort.stop, &show)? {
+            Response::Shrunk(exhibit) => Ok(exhibit.map(|exhibit| *exhibit)),
+            _ => Err(self.mismatch()),
+        }
+    }
+
+    fn refit(&self, case: &SavedCase) -> Result<String, Error> {
+        self.ask_for_text(&Request::Refit(case.clone()))
+    }
+
+    fn export(&self, case: &SavedCase, crash: Option<usize>, to: &Path) -> Result<String, Error> {
+        // The test runs in its package's directory.
+        let to = std::path::absolute(to).map_err(|error| Error::File(error.to_string()))?;
+        self.ask_for_text(&Request::Export(case.clone(), crash, to))
+    }
+}
