@@ -13,7 +13,7 @@ use checkers::progress::Progress;
 use checkers::{Judged, Verdict};
 use cpu_time::ProcessTime;
 use history::{Actor, Event, History, What};
-use node::{Dice, Map};
+use node::{Map, Rng};
 use std::time::Duration;
 
 /// Feeds a checker the facts of each key, and returns the CPU time of that and of its verdict.
@@ -39,8 +39,8 @@ const ROWS: [(&str, Row); 15] = [
 
 fn main() {
     let words: Vec<String> = std::env::args().skip(1).filter(|w| !w.starts_with("--")).collect();
-    let mut dice = Dice::new(1);
-    let random: Vec<u64> = (0..1_000_000).map(|_| dice.below(u64::MAX)).collect();
+    let mut rng = Rng::new(1);
+    let random: Vec<u64> = (0..1_000_000).map(|_| rng.below(u64::MAX)).collect();
     let ascending: Vec<u64> = (0..1_000_000).collect();
     println!("{:18} {:>12} {:>12} {:>12}", "ns per key", "1k random", "1M random", "1M ascending");
     for (name, row) in ROWS {

@@ -6,7 +6,7 @@
 //! client sends its next request as soon as it has a reply.
 
 use bytes::{Buf, Bytes, BytesMut};
-use node::{Context, Cx, Dice, Effect, EffectKind, Incarnation, Node, NodeId, RequestId};
+use node::{Context, Cx, Effect, EffectKind, Incarnation, Node, NodeId, RequestId, Rng};
 use protocols::commit::{Config, Key, Op, Role};
 use protocols::two_phase_commit::TwoPhaseCommit;
 use shell::tcp::{Limits, Tcp};
@@ -147,9 +147,9 @@ fn request(call: u32, op: &Op) -> Bytes {
 }
 
 /// A transfer between two participants.
-fn transfer(dice: &mut Dice) -> Op {
-    let account = |dice: &mut Dice| Key(dice.below(ACCOUNTS.into()) as u16);
-    Op::transfer((0, account(dice)), (1, account(dice)), 1)
+fn transfer(rng: &mut Rng) -> Op {
+    let account = |rng: &mut Rng| Key(rng.below(ACCOUNTS.into()) as u16);
+    Op::transfer((0, account(rng)), (1, account(rng)), 1)
 }
 
 /// Measures an echo server, whose clients send it an encoded transfer.
@@ -185,10 +185,10 @@ fn echo(runtime: &Runtime, clients: u16, lasts: Duration) -> Calls {
     let client = |me: u16| async move {
         let mut stream = TcpStream::connect(address).await.expect("it listens");
         stream.set_nodelay(true).expect("a socket");
-        let (mut dice, mut buffer) = (Dice::new(me.into()), BytesMut::new());
+        let (mut rng, mut buffer) = (Rng::new(me.into()), BytesMut::new());
         let mut laps = Laps::new(lasts);
         while laps.lap() {
-            let content = request(7, &transfer(&mut dice));
+            let content = request(7, &transfer(&mut rng));
             let mut frame = BytesMut::from(&(content.len() as u32).to_be_bytes()[..]);
             frame.extend_from_slice(&content);
             stream.write_all(&frame).await.expect("it listens");
@@ -264,10 +264,10 @@ fn answers(runtime: &Runtime, place: &Place, clients: u16, lasts: Duration) -> C
     let server = runtime.spawn(server.run(std::future::pending()));
     let one = |me: u16| async move {
         let mut client = client::<Answers>(me, address);
-        let (mut dice, mut number) = (Dice::new(me.into()), 0);
+        let (mut rng, mut number) = (Rng::new(me.into()), 0);
         let mut laps = Laps::new(lasts);
         while laps.lap() {
-            let op = transfer(&mut dice);
+            let op = transfer(&mut rng);
             number += 1;
             let outcome = client.call(number, NodeId(0), &op).await;
             assert_eq!(outcome, Outcome::Ok(op));
@@ -437,11 +437,11 @@ fn bank(
     let address = addresses[0];
     let one = |me: u16| async move {
         let mut client = client::<TwoPhaseCommit>(me, address);
-        let (mut dice, mut number) = (Dice::new(me.into()), 0);
+        let (mut rng, mut number) = (Rng::new(me.into()), 0);
         let mut laps = Laps::new(lasts);
         while laps.lap() {
             number += 1;
-            let outcome = client.call(number, NodeId(0), &transfer(&mut dice)).await;
+            let outcome = client.call(number, NodeId(0), &transfer(&mut rng)).await;
             assert_ne!(outcome, Outcome::Info, "an answer");
         }
         laps.calls
