@@ -70,8 +70,8 @@ impl Membership for Member {
             ..Config::simple()
         };
         let name = Name(boot.me.0, u32::from(boot.life) * 1000);
-        let dice = SmallRng::seed_from_u64(boot.seed);
-        Self { foca: Foca::new(name, config, dice, PostcardCodec), others: boot.others }
+        let rng = SmallRng::seed_from_u64(boot.seed);
+        Self { foca: Foca::new(name, config, rng, PostcardCodec), others: boot.others }
     }
     /// Announces this member to the addresses that it was given.
     fn tick(&mut self, out: &mut Out<'_, Self>) {

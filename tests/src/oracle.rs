@@ -6,7 +6,7 @@
 
 use mutants::Bug;
 use std::collections::{BTreeMap, BTreeSet};
-use world::{Happening, TraceEvent};
+use world::{EventKind, TraceEvent};
 
 /// Timers that are no timeouts: work that takes its time, and asking now and again.
 const NO_TIMEOUTS: [(&str, &str); 4] =
@@ -53,7 +53,7 @@ fn crashes(repro: &str) -> usize {
 fn copies(events: &[TraceEvent]) -> usize {
     let mut seen = BTreeMap::new();
     let arrives =
-        |event: &&TraceEvent| matches!(event.what, Happening::Receive | Happening::Request);
+        |event: &&TraceEvent| matches!(event.what, EventKind::Receive | EventKind::Request);
     for event in events.iter().filter(arrives) {
         let message = (event.node, event.peer, &*event.text);
         *seen.entry(message).or_insert(0u32) += 1;
@@ -69,29 +69,29 @@ fn timeouts(protocol: &str, events: &[TraceEvent]) -> usize {
     let mut sent = BTreeSet::new();
     let mut rang = BTreeSet::new();
     for (index, event) in events.iter().enumerate() {
-        if event.what == Happening::Timer && is_timeout(&event.text) {
+        if event.what == EventKind::Timer && is_timeout(&event.text) {
             // What a handler does follows it on the same node, up to what happens to it next.
             let did = events[index + 1..].iter().filter(|later| later.node == event.node);
             let did = did.take_while(|later| is_effect(later.what));
             let changes = |effect: &TraceEvent| match effect.what {
-                Happening::SetTimer | Happening::Mark => false,
+                EventKind::SetTimer | EventKind::Mark => false,
                 // To send what has been sent before changes nothing.
-                Happening::Send => !sent.contains(&(effect.node, effect.peer, &*effect.text)),
+                EventKind::Send => !sent.contains(&(effect.node, effect.peer, &*effect.text)),
                 _ => true,
             };
             if did.into_iter().any(changes) {
                 rang.insert((event.node, event.incarnation, &*event.text));
             }
         }
-        if event.what == Happening::Send {
+        if event.what == EventKind::Send {
             sent.insert((event.node, event.peer, &*event.text));
         }
     }
     rang.len()
 }
 
-fn is_effect(what: Happening) -> bool {
-    use Happening as H;
+fn is_effect(what: EventKind) -> bool {
+    use EventKind as H;
     matches!(
         what,
         H::Persist
@@ -114,7 +114,7 @@ mod tests {
     use super::*;
     use node::NodeId;
 
-    fn event(what: Happening, text: &str) -> TraceEvent {
+    fn event(what: EventKind, text: &str) -> TraceEvent {
         TraceEvent {
             at: 0,
             node: NodeId(1),
@@ -141,14 +141,14 @@ mod tests {
     #[test]
     fn a_copy_counts_once_if_it_arrives() {
         let sent = |what| event(what, "Decision");
-        let lost = [sent(Happening::Send), sent(Happening::Send), sent(Happening::Receive)];
+        let lost = [sent(EventKind::Send), sent(EventKind::Send), sent(EventKind::Receive)];
         assert_eq!(copies(&lost), 0);
-        assert_eq!(copies(&[sent(Happening::Receive), sent(Happening::Receive)]), 1);
+        assert_eq!(copies(&[sent(EventKind::Receive), sent(EventKind::Receive)]), 1);
     }
 
     #[test]
     fn timeouts_count_that_change_something() {
-        use Happening::{Receive, Send, SetTimer, Timer};
+        use EventKind::{Receive, Send, SetTimer, Timer};
         let asked = [
             event(Send, "Inquiry"),
             event(Timer, "Inquire"),

@@ -1,6 +1,8 @@
 //! How well campaigns find the planted bugs.
 
-use explorer::{AnyScenario, Budget, Finding, Narrow, Progress, Strategy, Verdict, campaign_of};
+use explorer::{
+    AnyScenario, Budget, CaseOptions, Finding, Progress, Strategy, Verdict, campaign_of,
+};
 use mutants::{Bug, Class};
 use std::collections::{BTreeMap, BTreeSet};
 use world::Mutant;
@@ -61,8 +63,8 @@ pub fn is_of(named: &[&str], signature: &str) -> bool {
 }
 
 /// What plants the bug into a campaign's cases.
-pub fn narrow(bug: &Bug) -> Narrow {
-    Narrow { mutant: Some(Mutant::Own(bug.id.to_owned())), ..Narrow::default() }
+pub fn narrow(bug: &Bug) -> CaseOptions {
+    CaseOptions { mutant: Some(Mutant::Own(bug.id.to_owned())), ..CaseOptions::default() }
 }
 
 /// Runs so many campaigns, each with seeds of its own, within the budget of the bug's class.
@@ -103,7 +105,7 @@ pub fn alone(scenario: &dyn AnyScenario, bug: &Bug, power: &Power, cases: u64) -
     checkers.into_iter().find(|checker| {
         let budget = Budget {
             campaign: Some(campaign_of(&format!("{} without {checker}", bug.id))),
-            narrow: Narrow { deaf_to: Some(checker.clone()), ..narrow(bug) },
+            narrow: CaseOptions { deaf_to: Some(checker.clone()), ..narrow(bug) },
             first: true,
             ..Budget::seeds(cases)
         };

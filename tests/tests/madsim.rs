@@ -5,7 +5,7 @@
 
 use engine_madsim::{Madsim, Profile, StartError};
 use explorer::{
-    AnyScenario, Budget, Engine, Expected, Narrow, Progress, Replayed, Report, Verdict, repro,
+    AnyScenario, Budget, CaseOptions, Engine, Expected, Progress, Replayed, Report, Verdict, repro,
     seed_of,
 };
 use libtest_mimic::{Arguments, Failed, Trial};
@@ -76,7 +76,7 @@ fn explore(
     mutant: Option<Mutation>,
 ) -> Result<Report, Failed> {
     let engine = profile.map(tests::madsim).transpose()?;
-    let narrow = Narrow { mutant: mutant.map(Into::into), engine, ..Narrow::default() };
+    let narrow = CaseOptions { mutant: mutant.map(Into::into), engine, ..CaseOptions::default() };
     let budget = Budget {
         narrow,
         first: true,
@@ -185,7 +185,7 @@ fn passes(verb: &str, arguments: &[&str]) -> Result<(), Failed> {
 
 fn case(index: u64) -> String {
     let scenario = scenarios::two_phase_commit::two_phase_commit();
-    AnyScenario::case_text(&scenario, seed_of(7, index), &Narrow::default())
+    AnyScenario::case_text(&scenario, seed_of(7, index), &CaseOptions::default())
 }
 
 /// Checks that a case has the same digest in another process, in another order, and when recorded.

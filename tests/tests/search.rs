@@ -7,7 +7,7 @@ mod scenario;
 #[path = "../search/tuning/src/store.rs"]
 mod store;
 
-use explorer::{Budget, Narrow, Progress};
+use explorer::{Budget, CaseOptions, Progress};
 
 /// The search needs about 1,500 cases for either bug. The budget leaves room for bad luck.
 #[test]
@@ -17,7 +17,8 @@ fn a_test_finds_rare_bugs_with_scheduled_cases_and_their_seeds_repeat_them() {
         let report = bug.explore(&budget, &Progress::default());
         let finding = report.findings.first().unwrap_or_else(|| panic!("{}", report.scenario));
         assert!(finding.seed.to_string().starts_with("0x5ced"), "{} is random", finding.seed);
-        let again = bug.exhibit(finding.seed, &Narrow::default(), false).expect("it fails again");
+        let again =
+            bug.exhibit(finding.seed, &CaseOptions::default(), false).expect("it fails again");
         assert_eq!(again.digest, finding.digest);
     }
 }

@@ -9,7 +9,7 @@ use tokio::time::{sleep, timeout};
 use tribunal::checkers::models::{Register, RegisterOp, RegisterRet};
 use tribunal::checkers::{Keyed, linearizable};
 use tribunal::history::{Actor, Event, History, What};
-use tribunal::node::Dice;
+use tribunal::node::Rng;
 
 // The template's `src/lib.rs`, with turmoil's sockets and files.
 mod ported {
@@ -40,15 +40,12 @@ fn run(seed: u64, calls: u64) {
         let folder = Path::new("/");
         Ok(ported::serve(([0, 0, 0, 0], 7000).into(), folder, ported::Writes::First).await?)
     });
-    let (mut dice, events) = (Dice::new(seed), Events::default());
+    let (mut rng, events) = (Rng::new(seed), Events::default());
     for id in 0..CLIENTS {
         let calls = (u32::from(id)..calls as u32).step_by(CLIENTS.into()).collect();
-        sim.client(
-            format!("client-{id}"),
-            client(id, calls, Dice::new(dice.bits()), events.clone()),
-        );
+        sim.client(format!("client-{id}"), client(id, calls, Rng::new(rng.bits()), events.clone()));
     }
-    let (crash, cut) = (dice.below(1800), dice.below(1800));
+    let (crash, cut) = (rng.below(1800), rng.below(1800));
     for tick in 0.. {
         match tick {
             _ if tick == crash => sim.crash("server"),
@@ -66,10 +63,10 @@ fn run(seed: u64, calls: u64) {
     assert!(verdict.holds(), "seed {seed}: {verdict}");
 }
 
-async fn client(id: u16, calls: Vec<u32>, mut dice: Dice, events: Events) -> turmoil::Result {
+async fn client(id: u16, calls: Vec<u32>, mut rng: Rng, events: Events) -> turmoil::Result {
     let server = (turmoil::lookup("server"), 7000).into();
     for &call in &calls {
-        sleep(Duration::from_millis(dice.below(4000 / (calls.len() as u64 + 1)))).await;
+        sleep(Duration::from_millis(rng.below(4000 / (calls.len() as u64 + 1)))).await;
         // Operations are numbered in the order of their invocation.
         let invoked = |event: &&Event<_, _>| matches!(event.what, What::Invoke(_));
         let op = events.borrow().iter().filter(invoked).count() as u32;
@@ -78,8 +75,8 @@ async fn client(id: u16, calls: Vec<u32>, mut dice: Dice, events: Events) -> tur
             let event = Event { at, op, actor: Actor::Client(id), process: call, call, what };
             events.borrow_mut().push(event);
         };
-        let key = dice.below(2);
-        let (op, request) = match dice.below(2) {
+        let key = rng.below(2);
+        let (op, request) = match rng.below(2) {
             0 => (RegisterOp::Read, format!("get {key}")),
             _ => (RegisterOp::Write(Some(call)), format!("put {key} {call}")),
         };

@@ -5,7 +5,7 @@
 use engine_madsim::{Madsim, Profile};
 use explorer::real::Real;
 use explorer::{
-    Anomaly, AnyScenario, Budget, Engine, Expected, Narrow, Outcome, Progress, Record, Report,
+    Anomaly, AnyScenario, Budget, CaseOptions, Engine, Expected, Outcome, Progress, Record, Report,
     Repro, Shape,
 };
 use libtest_mimic::{Arguments, Failed, Trial};
@@ -54,7 +54,7 @@ fn holds_everywhere(scenario: &dyn AnyScenario) -> Result<(), Failed> {
 }
 
 fn explore(scenario: &dyn AnyScenario, engine: Arc<dyn Engine>) -> Report {
-    let narrow = Narrow { engine: Some(engine), ..Narrow::default() };
+    let narrow = CaseOptions { engine: Some(engine), ..CaseOptions::default() };
     scenario.explore(&Budget { narrow, ..Budget::seeds(CASES) }, &Progress::default())
 }
 

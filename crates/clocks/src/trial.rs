@@ -217,9 +217,9 @@ impl Trial {
         let config = Config { cases: self.cases, failure_persistence: None, ..Config::default() };
         let mut seed = [0; 32];
         seed[..8].copy_from_slice(&self.seed.to_le_bytes());
-        let dice = TestRng::from_seed(RngAlgorithm::ChaCha, &seed);
+        let rng = TestRng::from_seed(RngAlgorithm::ChaCha, &seed);
         let traces = proptest::collection::vec(any_step(), 1..=STEPS);
-        let found = TestRunner::new_with_rng(config, dice).run(&traces, |steps| {
+        let found = TestRunner::new_with_rng(config, rng).run(&traces, |steps| {
             let events = run::<C>(&steps);
             let judged = match property {
                 Property::Condition => condition::<C>(&events),

@@ -1,7 +1,9 @@
 //! The object-safe interface to a scenario, which the command line, the registry and the fuzzer
 //! use.
 
-pub use crate::report::exhibit::{Exhibit, Rerun};
+#[doc(hidden)]
+pub use crate::report::counterexample::Counterexample as Exhibit;
+pub use crate::report::counterexample::{Counterexample, Rerun};
 pub use crate::report::replay::{Replay, Replayed};
 
 use crate::campaign::{self, Broken, Budget, Finding, Progress, Report, SeedToken};
@@ -9,8 +11,8 @@ use crate::case::erased::{Erased, erase};
 use crate::case::repro::{self, ReproError};
 use crate::case::runner::Runner;
 use crate::case::text;
-use crate::generate::{Narrow, from_bytes};
-use crate::report::exhibit::{self, exhibit_case};
+use crate::generate::{CaseOptions, from_bytes};
+use crate::report::counterexample::{self, exhibit_case};
 use crate::report::refit::refit;
 use crate::report::replay::replay;
 use crate::report::why::{self, Why};
@@ -72,12 +74,12 @@ pub trait AnyScenario: Send + Sync {
     /// # Errors
     /// If no campaign with this `narrow` has such a case.
     fn rerun(&self, seed: SeedToken, budget: &Budget) -> Result<Rerun, String> {
-        exhibit::rerun(self.erased(), seed, budget)
+        counterexample::rerun(self.erased(), seed, budget)
     }
 
     /// Runs the case that `seed` generates and describes its failure, after shrinking it if
     /// `shrinking` is set. Returns `None` if the case does not fail.
-    fn exhibit(&self, seed: Seed, narrow: &Narrow, shrinking: bool) -> Option<Exhibit> {
+    fn exhibit(&self, seed: Seed, narrow: &CaseOptions, shrinking: bool) -> Option<Counterexample> {
         let runner = Runner::new(self.erased(), narrow.engine.as_ref());
         let case = case_of(self.erased(), seed, narrow);
         let exhibit =
@@ -90,10 +92,10 @@ pub trait AnyScenario: Send + Sync {
     fn exhibit_finding(
         &self,
         finding: &Finding,
-        narrow: &Narrow,
+        narrow: &CaseOptions,
         effort: Option<&Effort>,
-    ) -> Option<Exhibit> {
-        exhibit::exhibit_finding(self.erased(), finding, narrow, effort).ok()
+    ) -> Option<Counterexample> {
+        counterexample::exhibit_finding(self.erased(), finding, narrow, effort).ok()
     }
 
     /// Like [`AnyScenario::exhibit_finding`], for a finding of `report`. The repro records the seed
@@ -105,10 +107,10 @@ pub trait AnyScenario: Send + Sync {
         &self,
         report: &Report,
         finding: &Finding,
-        narrow: &Narrow,
+        narrow: &CaseOptions,
         effort: Option<&Effort>,
-    ) -> Result<Exhibit, Broken> {
-        let exhibit = exhibit::exhibit_finding(self.erased(), finding, narrow, effort)?;
+    ) -> Result<Counterexample, Broken> {
+        let exhibit = counterexample::exhibit_finding(self.erased(), finding, narrow, effort)?;
         Ok(exhibit.with_origin(&report.token(finding).flags(narrow)))
     }
 
@@ -153,7 +155,7 @@ pub trait AnyScenario: Send + Sync {
         engine: On<'_>,
         path: &Path,
         text: &str,
-    ) -> Result<Option<Exhibit>, ReproError> {
+    ) -> Result<Option<Counterexample>, ReproError> {
         self.shrink_with(engine, path, text, &Effort::default())
     }
 
@@ -167,7 +169,7 @@ pub trait AnyScenario: Send + Sync {
         path: &Path,
         text: &str,
         effort: &Effort,
-    ) -> Result<Option<Exhibit>, ReproError> {
+    ) -> Result<Option<Counterexample>, ReproError> {
         let saved = repro::parse_any(self.erased(), path, text)?;
         let exhibit = exhibit_case(Runner::new(self.erased(), engine), saved.case, Some(effort));
         let invalid = |why: Broken| ReproError::Text { path: path.into(), reason: why.to_string() };
@@ -215,14 +217,14 @@ pub trait AnyScenario: Send + Sync {
     }
 
     /// Decodes a case from a fuzzer's bytes, and runs it.
-    fn fuzz(&self, bytes: &[u8], narrow: &Narrow) -> Outcome {
+    fn fuzz(&self, bytes: &[u8], narrow: &CaseOptions) -> Outcome {
         Runner::new(self.erased(), None).judge(&from_bytes(self.erased(), bytes, narrow))
     }
 
     /// Decodes a case from a fuzzer's bytes, runs it, and shrinks and describes its failure.
     /// Returns `None` if it does not fail. Save the resulting repro rather than the bytes, which
     /// decode to a different case once the generator changes.
-    fn exhibit_bytes(&self, bytes: &[u8], narrow: &Narrow) -> Option<Exhibit> {
+    fn exhibit_bytes(&self, bytes: &[u8], narrow: &CaseOptions) -> Option<Counterexample> {
         exhibit_case(
             Runner::new(self.erased(), None),
             from_bytes(self.erased(), bytes, narrow),
@@ -236,7 +238,7 @@ pub trait AnyScenario: Send + Sync {
     /// # Errors
     /// If the engine or the scenario rejects the case. That is a bug in the generator, or in a
     /// scenario whose `valid` rejects its own cluster.
-    fn bytes_text(&self, bytes: &[u8], narrow: &Narrow) -> Result<String, String> {
+    fn bytes_text(&self, bytes: &[u8], narrow: &CaseOptions) -> Result<String, String> {
         let case = from_bytes(self.erased(), bytes, narrow);
         case.check()?;
         if !self.erased().valid(&case) {
@@ -246,7 +248,7 @@ pub trait AnyScenario: Send + Sync {
     }
 
     /// Returns the case that a seed generates, as TOML.
-    fn case_text(&self, seed: Seed, narrow: &Narrow) -> String {
+    fn case_text(&self, seed: Seed, narrow: &CaseOptions) -> String {
         text::to_toml(&case_of(self.erased(), seed, narrow))
             .unwrap_or_else(|error| format!("# {error}"))
     }
@@ -271,7 +273,11 @@ impl AnyScenario for &dyn Erased {
 }
 
 /// Shrinks and describes a failing case. `None` if it does not fail.
-pub fn exhibit<S: Scenario>(scenario: &S, case: CaseFor<S>, shrinking: bool) -> Option<Exhibit> {
+pub fn exhibit<S: Scenario>(
+    scenario: &S,
+    case: CaseFor<S>,
+    shrinking: bool,
+) -> Option<Counterexample> {
     exhibit_case(
         Runner::new(scenario, None),
         erase::<S::Node>(&case),

@@ -1,10 +1,10 @@
 //! The interface between a subject under test and the code that drives it. A protocol, a service
 //! and a store implement it, so they share one test runner and one set of commands.
 
-use crate::any::{AnyScenario, Exhibit, Replay, Rerun};
+use crate::any::{AnyScenario, Counterexample, Replay, Rerun};
 use crate::campaign::{Broken, Budget, Finding, Progress, Report, SeedToken};
 use crate::case::repro::ReproError;
-use crate::generate::Narrow;
+use crate::generate::CaseOptions;
 use crate::page::Inside;
 use crate::report::drafts::Drafts;
 use crate::run::engine::Engine;
@@ -66,7 +66,7 @@ pub trait Cases: Sync {
     fn replay(&self, case: &SavedCase, once: bool) -> Result<Replay, Error>;
 
     /// Shrinks a case. Returns `None` if it does not fail.
-    fn shrink(&self, case: &SavedCase, effort: &Effort) -> Result<Option<Exhibit>, Error>;
+    fn shrink(&self, case: &SavedCase, effort: &Effort) -> Result<Option<Counterexample>, Error>;
 
     /// Moves the faults whose events no longer happen, and returns the case's new text.
     fn refit(&self, case: &SavedCase) -> Result<String, Error>;
@@ -108,7 +108,7 @@ pub trait Subject: Sync {
         report: &Report,
         finding: &Finding,
         effort: Option<&Effort>,
-    ) -> Result<Option<Exhibit>, Broken>;
+    ) -> Result<Option<Counterexample>, Broken>;
 
     /// Returns how long a test shrinks a failure. One that is expected gets less time.
     fn shrink_time(&self, is_unexpected: bool) -> Duration {
@@ -116,7 +116,7 @@ pub trait Subject: Sync {
     }
 
     /// Returns what to print below the verdict of a search.
-    fn summary(&self, _report: &Report, _failure: Option<&Exhibit>) -> Summary {
+    fn summary(&self, _report: &Report, _failure: Option<&Counterexample>) -> Summary {
         Summary::default()
     }
 }
@@ -135,7 +135,7 @@ pub struct OnEngine<'a> {
     /// The scenario.
     pub scenario: &'a dyn AnyScenario,
     /// The engine, and the restrictions on the cases.
-    pub narrow: Narrow,
+    pub narrow: CaseOptions,
 }
 
 impl OnEngine<'_> {
@@ -152,7 +152,7 @@ impl Cases for OnEngine<'_> {
         })
     }
 
-    fn shrink(&self, case: &SavedCase, effort: &Effort) -> Result<Option<Exhibit>, Error> {
+    fn shrink(&self, case: &SavedCase, effort: &Effort) -> Result<Option<Counterexample>, Error> {
         Ok(self.scenario.shrink_with(self.engine(), &case.path, &case.text, effort)?)
     }
 
@@ -191,7 +191,7 @@ impl Subject for OnEngine<'_> {
         report: &Report,
         finding: &Finding,
         effort: Option<&Effort>,
-    ) -> Result<Option<Exhibit>, Broken> {
+    ) -> Result<Option<Counterexample>, Broken> {
         // On other engines each livelocked run lasts until its deadline, too slow to shrink.
         let ends = self.engine().is_none() || finding.anomaly.class != "livelock";
         match self.scenario.try_exhibit(report, finding, &self.narrow, effort.filter(|_| ends)) {

@@ -17,6 +17,8 @@ pub struct Record {
     pub peer: Option<Id>,
     /// A description, such as `9 bytes to log`.
     pub text: String,
+    /// The file's name, for a write or a successful sync.
+    pub file: Option<String>,
     /// A hash of all the bytes that were written, sent or received.
     pub payload: u64,
     /// Its sequence number in the simulation, which is also its key in the result of
@@ -29,8 +31,12 @@ pub struct Record {
 pub enum Activity {
     /// A write to a file.
     Write,
-    /// The creation, removal or renaming of a file or directory.
-    Name,
+    /// The creation of a directory or a link.
+    Create,
+    /// A rename, or an exchange of two names.
+    Rename,
+    /// The removal of a file or directory.
+    Unlink,
     /// A sync of a file or directory.
     Sync,
     /// A send.
@@ -54,10 +60,11 @@ impl Kernel {
         peer: Option<Id>,
         text: String,
         payload: &[u8],
-    ) {
+    ) -> &mut Record {
         self.records += 1;
         let (at, number, payload) = (self.now, self.records, hash(payload));
-        self.log.push(Record { at, machine, activity, peer, text, payload, number });
+        self.log.push(Record { at, machine, activity, peer, text, file: None, payload, number });
+        self.log.last_mut().expect("it was just added")
     }
 }
 

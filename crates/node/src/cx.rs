@@ -1,6 +1,6 @@
 //! The context of a handler: its node, its clocks and the effects that it requests.
 
-use crate::{Answer, Dice, Effect, Incarnation, Node, NodeId, Reason, RequestId, Step, StepId};
+use crate::{Answer, Effect, Incarnation, Node, NodeId, Reason, RequestId, Rng, Step, StepId};
 use std::panic::Location;
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ pub struct Context {
     /// The node's wall clock, in nanoseconds since the Unix epoch.
     pub wall_nanos: u64,
     /// The RNG of this handler call.
-    pub dice: Dice,
+    pub dice: Rng,
     /// The sequence number of the next step in this incarnation.
     pub next_step: u32,
     /// Whether the handler read the monotonic clock.
@@ -32,7 +32,7 @@ impl Default for Context {
             incarnation: 1,
             now_nanos: 0,
             wall_nanos: 0,
-            dice: Dice::new(0),
+            dice: Rng::new(0),
             next_step: 0,
             read_now: false,
             read_wall: false,
@@ -85,8 +85,14 @@ impl<N: Node> Cx<N> {
     }
 
     /// Returns the RNG for the protocol's random choices, such as jitter and election timeouts.
-    pub fn dice(&mut self) -> &mut Dice {
+    pub fn rng(&mut self) -> &mut Rng {
         &mut self.context.dice
+    }
+
+    /// The earlier name of [`Cx::rng`].
+    #[doc(hidden)]
+    pub fn dice(&mut self) -> &mut Rng {
+        self.rng()
     }
 
     /// Appends a record to the log without syncing it. See [`Effect::Persist`].

@@ -92,6 +92,7 @@ impl FromStr for Fault {
     type Err = String;
 
     fn from_str(name: &str) -> Result<Self, String> {
+        let name = if name == "partition" { "cut" } else { name };
         let found = Self::ALL.into_iter().find(|fault| fault.name() == name);
         found.ok_or_else(|| {
             let all = Self::ALL.map(Self::name).join(", ");

@@ -4,7 +4,7 @@ use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::recorder::Recorder;
 use crate::{Fault, LEASE, Service};
-use node::Dice;
+use node::Rng;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::sleep;
@@ -20,12 +20,12 @@ pub(crate) struct Nemesis<'a, S> {
 
 impl<S: Service> Nemesis<'_, S> {
     /// Injects faults until the future is dropped, possibly mid-fault. Call [`Self::heal`] next.
-    pub(crate) async fn strike(&self, kinds: &[Fault], mut dice: Dice) -> Result<(), Error> {
+    pub(crate) async fn strike(&self, kinds: &[Fault], mut rng: Rng) -> Result<(), Error> {
         // Cycle through the kinds, so that each occurs before any repeats.
         for turn in 0.. {
-            self.rest(millis(&mut dice, 300..1200)).await?;
+            self.rest(millis(&mut rng, 300..1200)).await?;
             match kinds.get(turn % kinds.len().max(1)) {
-                Some(kind) => self.one(*kind, &mut dice).await?,
+                Some(kind) => self.one(*kind, &mut rng).await?,
                 None => continue,
             }
         }
@@ -54,16 +54,16 @@ impl<S: Service> Nemesis<'_, S> {
         self.cluster.all_answer().await
     }
 
-    async fn one(&self, kind: Fault, dice: &mut Dice) -> Result<(), Error> {
+    async fn one(&self, kind: Fault, rng: &mut Rng) -> Result<(), Error> {
         let Self { cluster, recorder, .. } = self;
         let all: Vec<u16> = (0..cluster.clients.len() as u16).collect();
-        let server = dice.below(cluster.len() as u64) as usize;
+        let server = rng.below(cluster.len() as u64) as usize;
         // Target the primary if there is one: all clients use it, and replicas only follow it.
         let server = if self.service.has_first() { cluster.first.get() } else { server };
-        let client = dice.below(all.len() as u64) as usize;
+        let client = rng.below(all.len() as u64) as usize;
         let clients = match kind {
             Fault::Crash | Fault::Pause | Fault::PowerLoss => cluster.clients_of(server),
-            Fault::Cut if dice.below(2) == 0 => all[client..].to_vec(),
+            Fault::Cut if rng.below(2) == 0 => all[client..].to_vec(),
             Fault::Cut | Fault::FailOver => all,
             // One client keeps running, to contend for the locks that the others hold.
             Fault::Stall => all.into_iter().filter(|one| usize::from(*one) != client).collect(),
@@ -73,7 +73,7 @@ impl<S: Service> Nemesis<'_, S> {
             Fault::Crash => {
                 recorder.fault(&format!("crash: server {server} is killed"));
                 cluster.kill(server);
-                sleep(millis(dice, 0..300)).await;
+                sleep(millis(rng, 0..300)).await;
                 self.start_again(server).await?;
             }
             Fault::PowerLoss => {
@@ -86,25 +86,25 @@ impl<S: Service> Nemesis<'_, S> {
             Fault::Pause => {
                 recorder.fault(&format!("pause: server {server} is paused"));
                 cluster.pause(server, true);
-                sleep(millis(dice, 300..1500)).await;
+                sleep(millis(rng, 300..1500)).await;
                 cluster.pause(server, false);
                 recorder.fault(&format!("pause: server {server} is resumed"));
             }
             Fault::Cut => {
                 recorder.fault(&format!("cut: traffic is held for {}", named(&clients)));
                 self.cut(&clients, true);
-                sleep(millis(dice, 300..1500)).await;
+                sleep(millis(rng, 300..1500)).await;
                 self.cut(&clients, false);
                 recorder.fault(&format!("cut: traffic is restored for {}", named(&clients)));
             }
             Fault::Stall => {
                 recorder.fault(&format!("stall: {} stalled", named(&clients)));
                 self.stall(&clients, true);
-                sleep(LEASE + millis(dice, 500..1500)).await;
+                sleep(LEASE + millis(rng, 500..1500)).await;
                 self.stall(&clients, false);
                 recorder.fault(&format!("stall: {} resumed", named(&clients)));
             }
-            Fault::FailOver => self.fail_over(server, dice).await?,
+            Fault::FailOver => self.fail_over(server, rng).await?,
         }
         recorder.struck(kind, &clients, mark);
         Ok(())
@@ -118,12 +118,12 @@ impl<S: Service> Nemesis<'_, S> {
     }
 
     /// Lets the primary's replica fall behind, then kills the primary and promotes the replica.
-    async fn fail_over(&self, old: usize, dice: &mut Dice) -> Result<(), Error> {
+    async fn fail_over(&self, old: usize, rng: &mut Rng) -> Result<(), Error> {
         let Self { cluster, recorder, service, .. } = self;
         let new = (old + 1) % cluster.len();
         recorder.fault(&format!("fail_over: server {new} is cut off from server {old}"));
         cluster.ways[old].cut(true);
-        sleep(millis(dice, 200..1000)).await;
+        sleep(millis(rng, 200..1000)).await;
         recorder.fault(&format!("fail_over: server {old} is killed, server {new} is promoted"));
         cluster.kill(old);
         service.promote(cluster.address(new)).await.map_err(Error::Unprepared)?;
@@ -158,6 +158,6 @@ fn named(clients: &[u16]) -> String {
     }
 }
 
-fn millis(dice: &mut Dice, range: std::ops::Range<u64>) -> Duration {
-    Duration::from_millis(range.start + dice.below(range.end - range.start))
+fn millis(rng: &mut Rng, range: std::ops::Range<u64>) -> Duration {
+    Duration::from_millis(range.start + rng.below(range.end - range.start))
 }

@@ -7,7 +7,7 @@ use crate::proxy::until;
 use crate::recorder::{Recorder, Tally};
 use crate::{Failure, Fault, Operation, Plan, Service};
 use check::Said;
-use node::{Dice, mix};
+use node::{Rng, mix};
 use std::cell::Cell;
 use std::future::Future;
 use std::io;
@@ -116,9 +116,9 @@ async fn run<S: Service>(
     });
     let faults = async {
         let kinds = plan.faults.clone().unwrap_or_else(|| service.faults());
-        let dice = Dice::new(mix(plan.seed, 0));
+        let rng = Rng::new(mix(plan.seed, 0));
         let interrupted = tokio::select! {
-            failed = nemesis.strike(&kinds, dice) => {
+            failed = nemesis.strike(&kinds, rng) => {
                 failed?;
                 false
             }
@@ -161,11 +161,11 @@ struct Client<'a, S> {
 impl<S: Service> Client<'_, S> {
     /// Runs operations one at a time until the run is over.
     async fn ask(self, mut stalled: watch::Receiver<bool>, over: &Cell<bool>) {
-        let mut dice = Dice::new(mix(self.plan.seed, 1 + u64::from(self.number)));
+        let mut rng = Rng::new(mix(self.plan.seed, 1 + u64::from(self.number)));
         let mut process = u32::from(self.number);
         let mut client = None;
         while !over.get() {
-            let mut one = pin!(self.one(&mut client, &mut dice, &mut process));
+            let mut one = pin!(self.one(&mut client, &mut rng, &mut process));
             loop {
                 tokio::select! {
                     biased;
@@ -178,7 +178,7 @@ impl<S: Service> Client<'_, S> {
         }
     }
 
-    async fn one(&self, client: &mut Option<S::Client>, dice: &mut Dice, process: &mut u32) {
+    async fn one(&self, client: &mut Option<S::Client>, rng: &mut Rng, process: &mut u32) {
         let Self { number, service, recorder, plan, .. } = self;
         let patience = service.patience();
         let Some(asked) = client else {
@@ -190,7 +190,7 @@ impl<S: Service> Client<'_, S> {
             return;
         };
         self.fresh.set(self.fresh.get() + 1);
-        let op = S::Op::draw(dice, self.fresh.get());
+        let op = S::Op::draw(rng, self.fresh.get());
         let open = recorder.invoke(*number, *process, &op);
         let told = timeout(patience, service.call(asked, &op)).await;
         let told = told.unwrap_or_else(|_| Err(Failure::Info("timed out".into())));
@@ -203,7 +203,7 @@ impl<S: Service> Client<'_, S> {
         }
         recorder.complete::<S::Op>(&open, told);
         let rest = Duration::from_secs(1) / plan.rate;
-        sleep(rest / 2 + rest.mul_f64(dice.below(1000) as f64 / 1000.0)).await;
+        sleep(rest / 2 + rest.mul_f64(rng.below(1000) as f64 / 1000.0)).await;
     }
 }
 

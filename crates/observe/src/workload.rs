@@ -1,6 +1,6 @@
 //! Workloads: operations in the format of `tribunal check`, and how to check them.
 
-use node::Dice;
+use node::Rng;
 use serde::{Deserialize, Serialize};
 
 /// An operation of a workload, which clients send to the server.
@@ -20,8 +20,8 @@ use serde::{Deserialize, Serialize};
 /// impl observe::Operation for ReadMostly {
 ///     const JUDGE: &'static str = "--model cas-register --initial nil";
 ///
-///     fn draw(dice: &mut node::Dice, fresh: i64) -> Self {
-///         if dice.per_mille(100) { Self::Write(fresh) } else { Self::Read }
+///     fn draw(rng: &mut node::Rng, fresh: i64) -> Self {
+///         if rng.per_mille(100) { Self::Write(fresh) } else { Self::Read }
 ///     }
 /// }
 /// ```
@@ -30,7 +30,7 @@ pub trait Operation: Serialize {
     const JUDGE: &'static str;
 
     /// Generates the next operation. `fresh` increases by at least 1 with every call.
-    fn draw(dice: &mut Dice, fresh: i64) -> Self;
+    fn draw(rng: &mut Rng, fresh: i64) -> Self;
 }
 
 /// An operation on a compare-and-set register.
@@ -49,12 +49,12 @@ impl Operation for Register {
     // With `--initial nil`, a null read means that the register is empty.
     const JUDGE: &'static str = "--model cas-register --initial nil";
 
-    fn draw(dice: &mut Dice, fresh: i64) -> Self {
-        match dice.below(8) {
+    fn draw(rng: &mut Rng, fresh: i64) -> Self {
+        match rng.below(8) {
             0..4 => Self::Read,
             4..7 => Self::Write(fresh),
             // Expect a recent value, so that the operation sometimes succeeds.
-            _ => Self::Cas(fresh - 1 - dice.below(6) as i64, fresh),
+            _ => Self::Cas(fresh - 1 - rng.below(6) as i64, fresh),
         }
     }
 }
@@ -70,7 +70,7 @@ pub enum Counter {
 impl Operation for Counter {
     const JUDGE: &'static str = "--model fetch-and-add";
 
-    fn draw(_: &mut Dice, _: i64) -> Self {
+    fn draw(_: &mut Rng, _: i64) -> Self {
         Self::FetchAndAdd(1)
     }
 }
@@ -86,7 +86,7 @@ pub enum Identifier {
 impl Operation for Identifier {
     const JUDGE: &'static str = "--checker unique-ids";
 
-    fn draw(_: &mut Dice, _: i64) -> Self {
+    fn draw(_: &mut Rng, _: i64) -> Self {
         Self::Generate
     }
 }
@@ -111,12 +111,12 @@ pub enum Bank {
 impl Operation for Bank {
     const JUDGE: &'static str = "--checker bank --total 400";
 
-    fn draw(dice: &mut Dice, _: i64) -> Self {
-        let from = dice.below(4) as u16;
-        let to = (from + 1 + dice.below(3) as u16) % 4;
-        match dice.below(4) {
+    fn draw(rng: &mut Rng, _: i64) -> Self {
+        let from = rng.below(4) as u16;
+        let to = (from + 1 + rng.below(3) as u16) % 4;
+        match rng.below(4) {
             0 => Self::Read,
-            _ => Self::Transfer { from, to, amount: 1 + dice.below(20) as i64 },
+            _ => Self::Transfer { from, to, amount: 1 + rng.below(20) as i64 },
         }
     }
 }
@@ -135,12 +135,12 @@ pub type Access = (&'static str, i64, Option<i64>);
 impl Operation for Lists {
     const JUDGE: &'static str = "--txn list-append --isolation strict-serializable";
 
-    fn draw(dice: &mut Dice, fresh: i64) -> Self {
+    fn draw(rng: &mut Rng, fresh: i64) -> Self {
         // Use three keys at a time, and move on before their lists grow long.
         let first = fresh / 100 * 3;
         let access = |place| {
-            let key = first + dice.below(3) as i64;
-            match dice.below(2) {
+            let key = first + rng.below(3) as i64;
+            match rng.below(2) {
                 0 => ("r", key, None),
                 _ => ("append", key, Some(fresh * 8 + place)),
             }

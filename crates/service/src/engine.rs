@@ -2,6 +2,7 @@
 //! a new process, forked from a fork server that runs the same test binary.
 
 use crate::report::PROGRAM;
+use crate::scenario::event::EventData;
 use crate::scenario::{AnyService, ServiceCase};
 use crate::trial::Body;
 use crate::{KINDS, NAME, stage};
@@ -45,8 +46,8 @@ pub struct Limits {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) enum Detail {
     Outcome,
-    /// Every trace event, without merging consecutive writes and syncs.
-    Events,
+    /// Every trace event, with its [`EventData`] in place of its text.
+    Data,
     /// The events, with source lines and stacks. Resolving their symbols takes longer than running
     /// most cases.
     Sources,
@@ -216,6 +217,10 @@ impl Engine for Processes {
         false
     }
 
+    fn sync_name(&self) -> &'static str {
+        "fsync"
+    }
+
     fn places_near(&self, events: &[TraceEvent], index: usize) -> Option<Vec<Place>> {
         Some(crate::scenario::places::near(events, index))
     }
@@ -225,7 +230,7 @@ impl Engine for Processes {
     }
 
     fn record_for_shrinking(&self, _: &dyn AnyScenario, case: &str) -> (Outcome, Record) {
-        self.run_case(case, Detail::Events, false)
+        self.run_case(case, Detail::Data, false)
     }
 
     fn record_for_comparing(&self, _: &dyn AnyScenario, case: &str) -> (Outcome, Record) {
@@ -238,8 +243,11 @@ impl Engine for Processes {
             return BTreeMap::new();
         }
         let events = self.run_case(case, Detail::Inputs, false).1.events;
-        let pairs = events.iter().filter_map(|event| event.text.split_once(' '));
-        pairs.map(|(hash, path)| (path.to_owned(), hash.to_owned())).collect()
+        let input = |event| match EventData::of(event)? {
+            EventData::Input { path, hash } => Some((path, format!("{hash:016x}"))),
+            _ => None,
+        };
+        events.iter().filter_map(input).collect()
     }
 
     /// Captures the logs in a second run. Capturing hides events from the service's own subscriber,

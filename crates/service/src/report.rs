@@ -1,8 +1,8 @@
 //! The parts of a trial's report that only services have.
 
 use crate::{DiskModel, NOT_EXERCISED, options, stage};
-use explorer::{Exhibit, Report};
-use world::{FaultKind, Happening};
+use explorer::{Counterexample, Report};
+use world::{EventKind, FaultKind};
 
 /// The prefix of the internal mark that records that a `buggify` site fired.
 pub(crate) const BUGGIFY: &str = "$buggify ";
@@ -15,8 +15,8 @@ pub(crate) const DISK_WRITE: &str = "$disk write";
 /// The internal marks that record that a program or a closure ran as a node.
 pub(crate) const PROGRAM: &str = "$program";
 pub(crate) const CLOSURE: &str = "$closure";
-/// The suffix of the text of a program's boot event.
-pub(crate) const AS_PROGRAM: &str = " (program)";
+/// The `nth` of a program's boot event. That of a closure is 0.
+pub(crate) const PROGRAM_BOOT: u32 = 1;
 
 /// The internal mark that records that a system call got an injected I/O error.
 pub(crate) const IO_ERROR: &str = "$I/O error";
@@ -194,9 +194,9 @@ pub(crate) fn limits(report: &Report) -> Vec<String> {
 
 /// Returns a warning to print with a violation that may be an artifact of running nodes as
 /// closures, which share their statics and keep them across restarts.
-pub(crate) fn note(exhibit: &Exhibit) -> Option<String> {
-    let boots = exhibit.events.iter().filter(|event| event.what == Happening::Boot);
-    let boots: Vec<_> = boots.filter(|event| !event.text.ends_with(AS_PROGRAM)).collect();
+pub(crate) fn note(exhibit: &Counterexample) -> Option<String> {
+    let boots = exhibit.events.iter().filter(|event| event.what == EventKind::Boot);
+    let boots: Vec<_> = boots.filter(|event| event.nth != PROGRAM_BOOT).collect();
     let (cause, effect) = match boots.iter().any(|event| event.incarnation > 1) {
         true => ("a node restarted", "its statics kept their values, unlike in a new process"),
         false if boots.len() > 1 => ("several nodes ran", "they shared all statics"),

@@ -4,8 +4,8 @@ use crate::report;
 use crate::scenario::Service;
 use explorer::subject::{Cases, OnEngine, Subject, Summary};
 use explorer::{
-    Broken, Budget, Drafts, Effort, Exhibit, Expected, Finding, Narrow, Progress, Report, Rerun,
-    SeedToken,
+    Broken, Budget, CaseOptions, Counterexample, Drafts, Effort, Expected, Finding, Progress,
+    Report, Rerun, SeedToken,
 };
 use std::path::Path;
 use std::time::Duration;
@@ -21,7 +21,7 @@ pub struct Trials<'a> {
 
 impl<'a> Trials<'a> {
     /// Creates the subject. `narrow` has the engine from [`campaign`](crate::campaign).
-    pub fn new(service: &'a Service, narrow: Narrow) -> Self {
+    pub fn new(service: &'a Service, narrow: CaseOptions) -> Self {
         Self { on: OnEngine { scenario: service, narrow }, runs_programs: service.runs_programs }
     }
 }
@@ -65,7 +65,7 @@ impl Subject for Trials<'_> {
         report: &Report,
         finding: &Finding,
         effort: Option<&Effort>,
-    ) -> Result<Option<Exhibit>, Broken> {
+    ) -> Result<Option<Counterexample>, Broken> {
         self.on.explain(report, finding, effort)
     }
 
@@ -74,7 +74,7 @@ impl Subject for Trials<'_> {
         self.on.shrink_time(is_unexpected || self.runs_programs)
     }
 
-    fn summary(&self, report: &Report, failure: Option<&Exhibit>) -> Summary {
+    fn summary(&self, report: &Report, failure: Option<&Counterexample>) -> Summary {
         let mut lines = Vec::from_iter(failure.and_then(report::note));
         lines.push(report::tried(report));
         lines.extend(report::coverage(report));

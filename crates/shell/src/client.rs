@@ -4,7 +4,7 @@ use crate::backoff::Backoff;
 use crate::clock::Clock;
 use crate::transport::Transport;
 use crate::wire::{Wire, WireOf, WireRef};
-use node::{Answer, Dice, Incarnation, Node, NodeId, Reason, mix};
+use node::{Answer, Incarnation, Node, NodeId, Reason, Rng, mix};
 use std::collections::{BTreeMap, BTreeSet};
 use std::marker::PhantomData;
 use std::time::Duration;
@@ -60,7 +60,7 @@ pub struct Client<N, T, C> {
     pub policy: Policy,
     me: NodeId,
     servers: u16,
-    dice: Dice,
+    rng: Rng,
     transport: T,
     clock: C,
     node: PhantomData<fn() -> N>,
@@ -107,8 +107,8 @@ impl<N: Node, T: Transport, C: Clock> Client<N, T, C> {
         clock: C,
         seed: u64,
     ) -> Self {
-        let dice = Dice::new(mix(seed, u64::from(me.0)));
-        Self { policy, me, servers, dice, transport, clock, node: PhantomData }
+        let rng = Rng::new(mix(seed, u64::from(me.0)));
+        Self { policy, me, servers, rng, transport, clock, node: PhantomData }
     }
 
     /// Returns the client's node ID.
@@ -184,7 +184,7 @@ impl<N: Node, T: Transport, C: Clock> Client<N, T, C> {
     /// Schedules the next attempt, if the policy uses backoff.
     fn plan_resend(&mut self, call: &mut Call) {
         if let Resend::After(backoff) = self.policy.resend {
-            let pause = backoff.pause(call.attempts, &mut self.dice);
+            let pause = backoff.pause(call.attempts, &mut self.rng);
             call.due.clear();
             call.due.push(self.clock.now().saturating_add(pause));
         }

@@ -9,9 +9,7 @@ use crate::timers::Timers;
 use crate::transport::Transport;
 use crate::wire::{Wire, WireOf, WireRef};
 use bytes::Bytes;
-use node::{
-    Answer, Context, Cx, Dice, Effect, Incarnation, Mutation, Node, NodeId, RequestId, mix,
-};
+use node::{Answer, Context, Cx, Effect, Incarnation, Mutation, Node, NodeId, RequestId, Rng, mix};
 use std::collections::VecDeque;
 use std::ops::ControlFlow;
 use std::panic::Location;
@@ -102,7 +100,7 @@ where
             me,
             servers,
             incarnation: boot.incarnation,
-            dice: mix(seed, u64::from(me.0) << 32 | u64::from(boot.incarnation)),
+            rng: mix(seed, u64::from(me.0) << 32 | u64::from(boot.incarnation)),
             mutant,
             node,
             cx: Cx::default(),
@@ -133,7 +131,7 @@ struct Running<N: Node, T, D, C, O> {
     servers: u16,
     incarnation: Incarnation,
     /// The key of the node's RNG.
-    dice: u64,
+    rng: u64,
     mutant: Option<Mutation>,
     /// Shared with the observer, and locked while a handler runs.
     node: Arc<Mutex<N>>,
@@ -245,7 +243,7 @@ where
             incarnation: self.incarnation,
             now_nanos: nanos(self.clock.now()),
             wall_nanos: nanos(self.clock.wall()),
-            dice: Dice::new(mix(self.dice, self.calls)),
+            dice: Rng::new(mix(self.rng, self.calls)),
             next_step: self.steps,
             read_now: false,
             read_wall: false,

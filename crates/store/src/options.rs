@@ -21,7 +21,7 @@ pub struct Sweep {
     pub(crate) max_value: u32,
     pub(crate) disk: DiskModel,
     pub(crate) io_errors: bool,
-    pub(crate) set_aside: Vec<String>,
+    pub(crate) ignored: Vec<String>,
     pub(crate) expected: Option<String>,
     pub(crate) deadline: Duration,
 }
@@ -47,7 +47,7 @@ impl Sweep {
             max_value: 12_000,
             disk: DiskModel::Default,
             io_errors: true,
-            set_aside: Vec::new(),
+            ignored: Vec::new(),
             expected: None,
             deadline: Duration::from_secs(20),
         }
@@ -123,12 +123,18 @@ impl Sweep {
         Self { io_errors, ..self }
     }
 
-    /// Sets aside the failures whose signature contains `text`, such as `"cannot create"`. The
+    /// Ignores the failures whose signature contains `text`, such as `"cannot create"`. The
     /// report still counts them. Call this once for each known failure.
-    #[doc(alias("except", "ignore"))]
-    pub fn set_aside(mut self, text: &str) -> Self {
-        self.set_aside.push(text.to_owned());
+    #[doc(alias = "except")]
+    pub fn ignore(mut self, text: &str) -> Self {
+        self.ignored.push(text.to_owned());
         self
+    }
+
+    /// The earlier name of [`Sweep::ignore`].
+    #[doc(hidden)]
+    pub fn set_aside(self, text: &str) -> Self {
+        self.ignore(text)
     }
 
     /// Makes the test pass only if it finds a failure whose signature contains `text`.

@@ -5,8 +5,8 @@ use crate::watch::Watch;
 use explorer::printable;
 use explorer::subject::{OnEngine, SavedCase, Subject};
 use explorer::{
-    Budget, Effort, Exhibit, Expected, Progress, Report, ReproError, Scenario, SeedToken, Swept,
-    Verdict, invocation, page, repro,
+    Budget, Counterexample, Effort, Expected, Progress, Report, ReproError, Scenario, SeedToken,
+    Swept, Verdict, invocation, page, repro,
 };
 use std::cell::Cell;
 use std::path::{Path, PathBuf};
@@ -18,7 +18,7 @@ pub struct Explored {
     /// The campaign's results.
     pub report: Report,
     /// The first failure, shrunk.
-    pub exhibit: Option<Exhibit>,
+    pub exhibit: Option<Counterexample>,
     /// Saved cases that contradict their status, each with its story.
     pub contradicted: Vec<String>,
     /// A line for each open case that still fails.
@@ -206,7 +206,7 @@ impl Explored {
             panic!("{}: {}", self.report.scenario, printable(&broken.to_string()));
         }
         // Report a saved case that fails again only once, and not also as a new failure.
-        let is_reported = |exhibit: &&Exhibit| {
+        let is_reported = |exhibit: &&Counterexample| {
             let id = repro::id(&exhibit.repro);
             self.contradicted.iter().any(|why| why.contains(&id))
         };
@@ -260,7 +260,7 @@ impl Explored {
     /// # Panics
     /// If no failure was found.
     #[track_caller]
-    pub fn assert_violated(&self) -> &Exhibit {
+    pub fn assert_violated(&self) -> &Counterexample {
         if let Some(broken) = &self.report.broken {
             panic!("{}: {}", self.report.scenario, printable(&broken.to_string()));
         }
@@ -287,7 +287,7 @@ impl Explored {
     }
 
     /// Formats the verdict and the story of a shrunk case.
-    pub(crate) fn show(exhibit: &Exhibit) -> Vec<String> {
+    pub(crate) fn show(exhibit: &Counterexample) -> Vec<String> {
         [exhibit.headline()].into_iter().chain(exhibit.story.iter().cloned()).collect()
     }
 
@@ -305,7 +305,7 @@ impl Explored {
         format!("  rerun    TRIBUNAL_SEED={seed} {call}{command}")
     }
 
-    pub(crate) fn tell(&self, exhibit: &Exhibit) -> String {
+    pub(crate) fn tell(&self, exhibit: &Counterexample) -> String {
         let mut lines = Self::show(exhibit);
         if let Some(seed) = exhibit.token() {
             lines.insert(1, self.rerun_line(seed));

@@ -1,7 +1,7 @@
 //! The entry points for `cargo fuzz`: run a fuzzer's input as a case, and save a failure as a
 //! repro.
 
-use explorer::{AnyScenario, Narrow, Replayed, Repro, Scenario, Verdict, repro, story};
+use explorer::{AnyScenario, CaseOptions, Replayed, Repro, Scenario, Verdict, repro, story};
 use std::borrow::Cow;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -15,7 +15,7 @@ const MAX_UNDECIDED: u32 = 1000;
 #[non_exhaustive]
 pub struct FuzzOptions {
     /// Restrictions on the cases, and the planted bug. Cases always run on the heap engine.
-    pub narrow: Narrow,
+    pub narrow: CaseOptions,
     /// Signatures of known failures to ignore, so that the fuzzer can look for others.
     pub except: Vec<String>,
     /// The directory for repros. The default is the package's `tests/repros`, or its

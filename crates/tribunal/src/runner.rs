@@ -217,7 +217,9 @@ fn search(
         is_nondeterministic: matches!(report.broken, Some(Broken::Nondeterminism { .. })),
         text: lines.join("\n"),
         json: explorer::json::report(report, passes),
-        failure: explored.exhibit.map(|it| (explorer::Exhibit { events: Vec::new(), ..it }, saved)),
+        failure: explored
+            .exhibit
+            .map(|it| (explorer::Counterexample { events: Vec::new(), ..it }, saved)),
     })
 }
 

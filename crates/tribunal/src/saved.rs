@@ -3,7 +3,7 @@
 use explorer::printable;
 use explorer::subject::{Cases, OnEngine, SavedCase};
 use explorer::unclaimed::{self, Sources};
-use explorer::{Anomaly, AnyScenario, Narrow, Replay, Scenario, Status, repro};
+use explorer::{Anomaly, AnyScenario, CaseOptions, Replay, Scenario, Status, repro};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -49,7 +49,7 @@ fn replay_file(cases: &dyn Cases, path: &Path, once: bool) -> Result<Replay, Str
 }
 
 fn on_heap(scenario: &dyn AnyScenario) -> OnEngine<'_> {
-    OnEngine { scenario, narrow: Narrow::default() }
+    OnEngine { scenario, narrow: CaseOptions::default() }
 }
 
 /// Prints a warning. The test harness would hide `eprintln!` in a test that passes.

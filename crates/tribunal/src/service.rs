@@ -55,7 +55,7 @@ pub use service::{DiskModel, Options, Request};
 
 use crate::runner::{self, Settings};
 use explorer::subject::Subject;
-use explorer::{Budget, Engine, Expected, Narrow, Verdict};
+use explorer::{Budget, CaseOptions, Engine, Expected, Verdict};
 use service::{Body, Limits, Service, Trials};
 use std::future::Future;
 use std::io;
@@ -235,7 +235,7 @@ impl runner::Test for ServiceTest<'_> {
         work: &mut dyn FnMut(&dyn Subject, Budget),
     ) -> Result<(), String> {
         let (service, engine) = self.declare(loud)?;
-        let narrow = Narrow { engine: Some(engine), ..Narrow::default() };
+        let narrow = CaseOptions { engine: Some(engine), ..CaseOptions::default() };
         work(&Trials::new(&service, narrow.clone()), Budget { narrow, ..budget });
         Ok(())
     }

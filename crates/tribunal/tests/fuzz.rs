@@ -24,7 +24,7 @@ fn inputs() -> impl Iterator<Item = Vec<u8>> {
 
 /// Returns the inputs on which `scenario` fails.
 fn failing(scenario: &dyn AnyScenario) -> impl Iterator<Item = Vec<u8>> {
-    inputs().filter(|bytes| scenario.fuzz(bytes, &Narrow::default()).verdict.is_violated())
+    inputs().filter(|bytes| scenario.fuzz(bytes, &CaseOptions::default()).verdict.is_violated())
 }
 
 fn first_failing(scenario: &dyn AnyScenario) -> Vec<u8> {
@@ -60,7 +60,7 @@ fn only_repro(root: &Path) -> (PathBuf, String) {
 fn a_correct_protocol_passes_with_operations_from_its_strategy() {
     for bytes in inputs().chain([vec![], vec![0; 999], vec![255; 999]]) {
         fuzz(&CAREFUL, &bytes);
-        for call in case_of_bytes(&CAREFUL, &bytes, &Narrow::default()).calls {
+        for call in case_of_bytes(&CAREFUL, &bytes, &CaseOptions::default()).calls {
             let Transfer(amount) = call.op;
             assert!((1..=INITIAL_BALANCE / 2).contains(&amount), "{amount}");
         }

@@ -1,7 +1,7 @@
 //! Every public path of the first release, which must keep compiling. The list was generated from
 //! rustdoc's JSON output, hidden items included. Never remove a name from it.
 
-#![expect(unused_imports, reason = "the test is that the imports resolve")]
+#![expect(deprecated, unused_imports, reason = "the test is that the imports resolve")]
 
 macro_rules! paths {
     ($($(#[$cfg:meta])? $($module:ident)::+: $($item:ident)*;)*) => {$(

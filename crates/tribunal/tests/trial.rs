@@ -251,7 +251,8 @@ fn what_cannot_be_read_names_the_file_and_what_was_expected() {
 #[test]
 fn a_planted_bug_is_found_and_nothing_is_written() {
     let root = folder("planted");
-    let narrow = Narrow { mutant: Some(MutationKind::DropForce.into()), ..Narrow::default() };
+    let narrow =
+        CaseOptions { mutant: Some(MutationKind::DropForce.into()), ..CaseOptions::default() };
     let budget = Budget { narrow, ..Budget::seeds(500) };
     let vault = Keeps { name: "planted", syncs: true };
     let trial = tribunal::explore_with(&vault, budget, &root);

@@ -9,7 +9,7 @@ use crate::child::Host;
 use crate::process::{Exit, Worker};
 use crate::protocol::Hello;
 use explorer::subject::{Cases, Error, SavedCase};
-use explorer::{Effort, Exhibit, Replay, Verdict};
+use explorer::{Counterexample, Effort, Replay, Verdict};
 use serde::{Deserialize, Serialize};
 use std::io::{self, Write as _};
 use std::num::NonZero;
@@ -113,7 +113,7 @@ pub enum Response {
     /// The result of a replay.
     Replayed(Box<Replay>),
     /// The shrunk case, if it fails.
-    Shrunk(Option<Box<Exhibit>>),
+    Shrunk(Option<Box<Counterexample>>),
     /// A refitted case, or the description of an export.
     Text(String),
     /// The request has failed.
@@ -134,7 +134,7 @@ pub struct Searched {
     /// The report as a line of JSON.
     pub json: serde_json::Value,
     /// The first failure without its events, and the file that it is saved in.
-    pub failure: Option<(Exhibit, Option<PathBuf>)>,
+    pub failure: Option<(Counterexample, Option<PathBuf>)>,
 }
 
 /// One test of a test program.
@@ -236,7 +236,7 @@ impl Cases for TestProgram {
         }
     }
 
-    fn shrink(&self, case: &SavedCase, effort: &Effort) -> Result<Option<Exhibit>, Error> {
+    fn shrink(&self, case: &SavedCase, effort: &Effort) -> Result<Option<Counterexample>, Error> {
         let show = |progress: [u64; 3]| {
             let counters = [&effort.runs, &effort.calls, &effort.faults].into_iter();
             counters.zip(progress).for_each(|(counter, n)| counter.store(n, Ordering::Relaxed));

@@ -22,7 +22,8 @@ fn a_careless_bank_makes_money() {
 /// Shows that the first test can fail: if its log writes are dropped, the careful bank fails too.
 #[test]
 fn a_forgotten_write_is_noticed() {
-    let narrow = Narrow { mutant: Some(MutationKind::DropForce.into()), ..Narrow::default() };
+    let narrow =
+        CaseOptions { mutant: Some(MutationKind::DropForce.into()), ..CaseOptions::default() };
     let budget = Budget { narrow, ..Budget::seeds(2_000) };
     explore(&Transfers { careful: true }, budget).assert_violated();
 }

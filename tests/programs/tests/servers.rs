@@ -13,7 +13,7 @@ use tokio::time::{sleep, timeout};
 use tribunal::checkers::recorded::{Terms, model};
 use tribunal::history::recorded::Format;
 use tribunal::history::{History, jsonl};
-use tribunal::node::Dice;
+use tribunal::node::Rng;
 use tribunal::prelude::{Strategy, Verdict, any};
 use tribunal::serde::de::DeserializeOwned;
 use tribunal::{Client, Failure, Machine, Trial};
@@ -131,7 +131,7 @@ async fn run<S>(
 where
     S: Service<Op: DeserializeOwned + Debug, Client: Send> + Send + Sync + 'static,
 {
-    let draw = |(seed, fresh)| S::Op::draw(&mut Dice::new(seed), fresh);
+    let draw = |(seed, fresh)| S::Op::draw(&mut Rng::new(seed), fresh);
     let shared = Arc::new((service, Mutex::new(BTreeMap::new())));
     let ask = move |client: Client, op: S::Op| {
         let (shared, server) = (shared.clone(), server(&client));

@@ -1,6 +1,6 @@
 //! Exponential backoff.
 
-use node::Dice;
+use node::Rng;
 use std::time::Duration;
 
 const MAX_DOUBLINGS: u32 = 10;
@@ -11,6 +11,6 @@ pub fn doubled(base: Duration, times: u32) -> Duration {
 }
 
 /// Returns a random delay of at most [`doubled`]`(base, times)`: backoff with full jitter.
-pub fn jittered(base: Duration, times: u32, dice: &mut Dice) -> Duration {
-    Duration::from_nanos(dice.below(doubled(base, times).as_nanos() as u64 + 1))
+pub fn jittered(base: Duration, times: u32, rng: &mut Rng) -> Duration {
+    Duration::from_nanos(rng.below(doubled(base, times).as_nanos() as u64 + 1))
 }

@@ -8,7 +8,7 @@ use checkers::Verdict;
 use checkers::conservation::Ledger;
 use explorer::{CaseFor, Run, Scenario, Shape};
 use history::Outcome;
-use node::{Dice, NodeId};
+use node::{NodeId, Rng};
 use proptest::prelude::*;
 use protocols::commit::{Action, Config, Item, Key, Locking, Op, Ret, Role};
 use protocols::naive::TwoPhaseLocking;
@@ -26,7 +26,7 @@ const OPENING: i64 = 10;
 pub struct Bank {
     locking: Locking,
     /// Draws the number of Paxos Commit acceptors.
-    acceptors: fn(&mut Dice) -> u16,
+    acceptors: fn(&mut Rng) -> u16,
 }
 
 /// The default setup: no acceptors, and no waiting for locks.
@@ -79,14 +79,14 @@ const WAITING: &[&str] = &[
 
 /// Draws an operation. A `read_all` is drawn as a single `Read`, which [`Scenario::fit`] later
 /// expands to every account.
-fn op(dice: &mut Dice) -> Op {
-    let amount = 1 + dice.below(9) as i64;
-    let account = |dice: &mut Dice| (dice.below(4) as u16, Key(dice.below(ACCOUNTS.into()) as u16));
-    match dice.below(100) {
+fn op(rng: &mut Rng) -> Op {
+    let amount = 1 + rng.below(9) as i64;
+    let account = |rng: &mut Rng| (rng.below(4) as u16, Key(rng.below(ACCOUNTS.into()) as u16));
+    match rng.below(100) {
         0..15 => Op::transfer((0, Key(0)), (1, Key(0)), amount),
         15..30 => Op::transfer((1, Key(0)), (0, Key(0)), amount),
         30..50 => Op::read_all([(0, Key(0))]),
-        _ => Op::transfer(account(dice), account(dice), amount),
+        _ => Op::transfer(account(rng), account(rng), amount),
     }
 }
 
@@ -112,18 +112,18 @@ impl<N: Commit> Scenario for Trial<N, Bank> {
     commit::commit_methods!();
 
     fn op(&self) -> impl Strategy<Value = Op> {
-        any::<u64>().prop_map(|key| op(&mut Dice::new(key)))
+        any::<u64>().prop_map(|key| op(&mut Rng::new(key)))
     }
 
     fn cluster(&self, _: &Shape) -> impl Strategy<Value = Vec<Config>> {
         any::<u64>().prop_map(|key| {
-            let dice = &mut Dice::new(key);
+            let rng = &mut Rng::new(key);
             let balances: Vec<_> = (0..ACCOUNTS).map(|key| (Key(key), OPENING)).collect();
-            let coordinators = 1 + u16::from(dice.below(3) == 0);
-            let participants = 2 + dice.below(3) as u16;
-            let timing = Config { locking: self.setup.locking, ..commit::timing(dice) };
+            let coordinators = 1 + u16::from(rng.below(3) == 0);
+            let participants = 2 + rng.below(3) as u16;
+            let timing = Config { locking: self.setup.locking, ..commit::timing(rng) };
             let nodes = commit::cluster(coordinators, participants, &balances, &timing);
-            commit::with_acceptors(nodes, (self.setup.acceptors)(dice))
+            commit::with_acceptors(nodes, (self.setup.acceptors)(rng))
         })
     }
 

@@ -16,11 +16,11 @@ pub use verdicts::{agreed, settled, verdicts};
 
 use crate::trial::NO_WALL_CLOCKS;
 use explorer::Pending;
-use node::{Dice, Node, NodeId, Observe, RequestId};
+use node::{Node, NodeId, Observe, RequestId, Rng};
 use protocols::commit::{Config, Durable, Key, Op, Ret, Role, TxId, View};
 use std::fmt;
 use std::time::Duration;
-use world::{Case, FaultKind, Faults, Scene};
+use world::{Case, ClusterView, FaultKind, Faults};
 
 /// A commit protocol, correct or naive.
 pub trait Commit:
@@ -48,15 +48,15 @@ pub const MARKS: &[&str] = &[
 ];
 
 /// Draws each timeout independently, since fixed ratios between them can hide bugs.
-pub fn timing(dice: &mut Dice) -> Config {
-    let mut time = || Duration::from_millis(20 + dice.below(381));
+pub fn timing(rng: &mut Rng) -> Config {
+    let mut time = || Duration::from_millis(20 + rng.below(381));
     Config {
         vote_timeout: time(),
         work_timeout: time(),
         inquiry_interval: time(),
         resend_interval: time(),
-        ask_peers: dice.below(4) != 0,
-        compact_after: [1, 2, 5, 1000][dice.below(4) as usize],
+        ask_peers: rng.below(4) != 0,
+        compact_after: [1, 2, 5, 1000][rng.below(4) as usize],
         ..Config::default()
     }
 }
@@ -92,7 +92,7 @@ pub fn with_acceptors(mut nodes: Vec<Config>, count: u16) -> Vec<Config> {
 }
 
 /// Returns the in-doubt transactions, reading the log of any node that is down.
-pub fn in_doubt<N: Commit>(scene: &dyn Scene<N>) -> Vec<Pending> {
+pub fn in_doubt<N: Commit>(scene: &dyn ClusterView<N>) -> Vec<Pending> {
     let at = |node| {
         let in_doubt: Vec<TxId> = match scene.state(node) {
             Some(state) => state.view().in_doubt,
@@ -299,12 +299,12 @@ macro_rules! commit_methods {
             Roles::of(nodes).coordinators
         }
 
-        fn invariant(&self) -> impl FnMut(&dyn world::Scene<Self::Node>) -> Verdict {
+        fn invariant(&self) -> impl FnMut(&dyn world::ClusterView<Self::Node>) -> Verdict {
             let mut judge = commit::Judge::default();
-            move |scene: &dyn world::Scene<Self::Node>| judge.step(scene)
+            move |scene: &dyn world::ClusterView<Self::Node>| judge.step(scene)
         }
 
-        fn pending(&self, scene: &dyn world::Scene<Self::Node>) -> Vec<explorer::Pending> {
+        fn pending(&self, scene: &dyn world::ClusterView<Self::Node>) -> Vec<explorer::Pending> {
             commit::in_doubt(scene)
         }
     };

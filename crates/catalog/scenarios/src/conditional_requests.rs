@@ -20,7 +20,7 @@ use protocols::ConditionalRequests;
 use protocols::conditional_requests::{Config, Durable, Entry, Op, Patient, Ret, Role, View};
 use protocols::naive::{EtagOnReads, EtagRetried};
 use std::time::Duration;
-use world::Scene;
+use world::ClusterView;
 
 const ORIGIN: NodeId = NodeId(0);
 
@@ -128,9 +128,9 @@ where
         }) && (case.nodes.len() > 2 || case.lost().next().is_none())
     }
 
-    fn invariant(&self) -> impl FnMut(&dyn Scene<N>) -> Verdict {
+    fn invariant(&self) -> impl FnMut(&dyn ClusterView<N>) -> Verdict {
         let mut seen = Observed::default();
-        move |scene: &dyn Scene<N>| {
+        move |scene: &dyn ClusterView<N>| {
             let judged =
                 seen.check_events(&scene.history().events).and_then(|()| match scene.changed() {
                     Some(ORIGIN) => seen.check_log(&N::durable(scene.durable(ORIGIN))),

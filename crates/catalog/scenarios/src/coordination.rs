@@ -21,7 +21,7 @@ use protocols::coordination::{
 };
 use protocols::replicated;
 use std::time::Duration;
-use world::Scene;
+use world::ClusterView;
 
 /// The size of the ensemble, which tolerates one failure.
 const SERVERS: u16 = 3;
@@ -193,10 +193,10 @@ where
             && (entries.len() > 1 || case.lost().all(|node| !entries.contains(&node)))
     }
 
-    fn invariant(&self) -> impl FnMut(&dyn Scene<N>) -> Verdict {
+    fn invariant(&self) -> impl FnMut(&dyn ClusterView<N>) -> Verdict {
         let (mut items, mut looked) = (Items::default(), LogCursor::default());
         let ephemeral = self.setup.ephemeral;
-        move |scene: &dyn Scene<N>| {
+        move |scene: &dyn ClusterView<N>| {
             let judged = match scene.changed() {
                 Some(STORE) => items.check_log(looked.news(scene, STORE)),
                 Some(server) if server < STORE => look_at_locks(scene, ephemeral),
@@ -240,7 +240,7 @@ where
 
     /// Returns the lock znodes that no worker claims, and the workers that still act as holders
     /// although their znode was deleted with their session.
-    fn pending(&self, scene: &dyn Scene<N>) -> Vec<Pending> {
+    fn pending(&self, scene: &dyn ClusterView<N>) -> Vec<Pending> {
         let Some((_, _, locks)) = newest_tree(scene) else { return Vec::new() };
         let mut orphans: Set<Zxid> = locks.keys().copied().collect();
         let mut pending = Vec::new();
@@ -301,7 +301,7 @@ impl Items {
 }
 
 /// Returns the volatile state of every running node.
-fn views<N>(scene: &dyn Scene<N>) -> impl Iterator<Item = (NodeId, View)>
+fn views<N>(scene: &dyn ClusterView<N>) -> impl Iterator<Item = (NodeId, View)>
 where
     N: Observe<View = View>,
 {
@@ -309,7 +309,7 @@ where
 }
 
 /// Returns the zxid, sessions and lock znodes of the most up-to-date server.
-fn newest_tree<N>(scene: &dyn Scene<N>) -> Option<(Zxid, Set<Zxid>, Map<Zxid, LockNode>)>
+fn newest_tree<N>(scene: &dyn ClusterView<N>) -> Option<(Zxid, Set<Zxid>, Map<Zxid, LockNode>)>
 where
     N: Observe<View = View>,
 {
@@ -321,7 +321,7 @@ where
 }
 
 /// Checks the workers' lock states against the newest tree.
-fn look_at_locks<N>(scene: &dyn Scene<N>, ephemeral: bool) -> Judged
+fn look_at_locks<N>(scene: &dyn ClusterView<N>, ephemeral: bool) -> Judged
 where
     N: Observe<Durable = Vec<Access>, View = View>,
 {

@@ -27,7 +27,7 @@ use protocols::data_sync::{
 };
 use protocols::naive::{SyncLamport, SyncWallClock};
 use std::time::Duration;
-use world::{FaultKind, Faults, Scene};
+use world::{ClusterView, FaultKind, Faults};
 
 /// The time within which all replicas converge, unless a message is rejected.
 const QUIET: Duration = Duration::from_secs(4);
@@ -119,10 +119,10 @@ where
         replicas >= 2 && is_well_formed(case, &all, told) && case.lost().next().is_none()
     }
 
-    fn invariant(&self) -> impl FnMut(&dyn Scene<N>) -> Verdict {
+    fn invariant(&self) -> impl FnMut(&dyn ClusterView<N>) -> Verdict {
         let mut facts = None;
         let mut shown = Shown::default();
-        move |scene: &dyn Scene<N>| {
+        move |scene: &dyn ClusterView<N>| {
             let facts = facts.get_or_insert_with(|| Facts::of(scene.ids()));
             let mut judged = Ok(());
             if let Some(node) = scene.changed() {

@@ -21,7 +21,7 @@ use protocols::idempotency::{Body, Config, Durable, Key, Op, Ret, Role, View};
 use protocols::naive::{IdempotencyCheckThenAct, IdempotencyKeyFirst};
 use std::ops::Range;
 use std::time::Duration;
-use world::Scene;
+use world::ClusterView;
 
 const STORE: NodeId = NodeId(0);
 const PROVIDER: NodeId = NodeId(1);
@@ -138,9 +138,9 @@ where
         }) && (workers.len() > 1 || case.lost().next().is_none())
     }
 
-    fn invariant(&self) -> impl FnMut(&dyn Scene<N>) -> Verdict {
+    fn invariant(&self) -> impl FnMut(&dyn ClusterView<N>) -> Verdict {
         let mut seen = Observed::default();
-        move |scene: &dyn Scene<N>| {
+        move |scene: &dyn ClusterView<N>| {
             let judged =
                 seen.check_events(&scene.history().events).and_then(|()| match scene.changed() {
                     Some(node) => seen.check_log(&N::durable(scene.durable(node))),

@@ -30,7 +30,7 @@ use protocols::LeaseLock;
 use protocols::lease_lock::{Config, Durable, Lease, Object, Op, Ret, Role, Stored, View};
 use protocols::naive::{FirstFreeNode, Lock, Redis, SmallestId, Unfenced};
 use std::time::Duration;
-use world::{Kind, Scene};
+use world::{ClusterView, Kind};
 
 const SERVER: NodeId = NodeId(0);
 const STORE: NodeId = NodeId(1);
@@ -176,10 +176,10 @@ where
             })
     }
 
-    fn invariant(&self) -> impl FnMut(&dyn Scene<N>) -> Verdict {
+    fn invariant(&self) -> impl FnMut(&dyn ClusterView<N>) -> Verdict {
         let mut audit = Audit::default();
         let mut line = Line::default();
-        move |scene: &dyn Scene<N>| {
+        move |scene: &dyn ClusterView<N>| {
             let verdict = match scene.changed() {
                 Some(SERVER) => {
                     let view = scene.state(SERVER).map(Observe::view);
@@ -227,7 +227,7 @@ where
     }
 
     /// Returns the leases that the server still has, but their owners no longer hold.
-    fn pending(&self, scene: &dyn Scene<N>) -> Vec<Pending> {
+    fn pending(&self, scene: &dyn ClusterView<N>) -> Vec<Pending> {
         let hold = |owner| match scene.state(owner)?.view() {
             View::Holder { hold, .. } => hold,
             _ => None,

@@ -18,7 +18,7 @@ use protocols::Sessions;
 use protocols::login::{Account, Acted, Config, Durable, Op, Ret, Role, Session, View};
 use protocols::naive::LoginLock;
 use std::time::Duration;
-use world::{Kind, Scene};
+use world::{ClusterView, Kind};
 
 const SERVER: NodeId = NodeId(0);
 const RESOURCE: NodeId = NodeId(1);
@@ -125,9 +125,9 @@ where
             })
     }
 
-    fn invariant(&self) -> impl FnMut(&dyn Scene<N>) -> Verdict {
+    fn invariant(&self) -> impl FnMut(&dyn ClusterView<N>) -> Verdict {
         let mut audit = Audit::default();
-        move |scene: &dyn Scene<N>| {
+        move |scene: &dyn ClusterView<N>| {
             let verdict = match scene.changed() {
                 Some(SERVER) => audit.server(&N::durable(scene.durable(SERVER))),
                 Some(RESOURCE) => audit.resource(&N::durable(scene.durable(RESOURCE))),

@@ -22,7 +22,7 @@ use protocols::orders::{Config, Durable, End, Locks, Move, Op, Order, Ret, Role,
 use protocols::{OrdersLock, Saga, TryConfirmCancel};
 use std::fmt;
 use std::time::Duration;
-use world::{Case, FaultKind, Faults, Kind, Scene};
+use world::{Case, ClusterView, FaultKind, Faults, Kind};
 
 /// The number of customers, and the maximum number of items.
 const ACCOUNTS: u16 = 3;
@@ -256,9 +256,9 @@ where
         }
     }
 
-    fn invariant(&self) -> impl FnMut(&dyn Scene<N>) -> Verdict {
+    fn invariant(&self) -> impl FnMut(&dyn ClusterView<N>) -> Verdict {
         let (mut seen, entry) = (Observed::default(), self.setup.entry);
-        move |scene: &dyn Scene<N>| {
+        move |scene: &dyn ClusterView<N>| {
             let judged =
                 seen.check_events(&scene.history().events).and_then(|()| match scene.changed() {
                     // The coordinator calls the services in parallel, so a payment may come before
@@ -282,7 +282,7 @@ where
     }
 
     /// Returns the unfinished orders.
-    fn pending(&self, scene: &dyn Scene<N>) -> Vec<Pending> {
+    fn pending(&self, scene: &dyn ClusterView<N>) -> Vec<Pending> {
         let views = scene.ids().filter_map(|node| scene.state(node)).map(Observe::view);
         let open = views.flat_map(|view| view.open);
         open.map(|number| Pending::new("open_order", number)).collect()
@@ -435,7 +435,7 @@ impl Observed {
         Ok(())
     }
 
-    fn look_at<N>(&mut self, scene: &dyn Scene<N>, node: NodeId) -> Judged
+    fn look_at<N>(&mut self, scene: &dyn ClusterView<N>, node: NodeId) -> Judged
     where
         N: Node<Config = Config> + Observe<Durable = Durable>,
     {

@@ -14,7 +14,7 @@ use crate::trial::{Trial, common_methods};
 use checkers::{Anomaly, Judged, Verdict};
 use explorer::{CaseFor, Run, Scenario, Shape};
 use history::Outcome;
-use node::{Dice, Map, NodeId};
+use node::{Map, NodeId, Rng};
 use proptest::prelude::*;
 use protocols::commit::{Action, Config, Item, Key, Op, Ret, Role};
 use protocols::naive::TwoPhaseCommitD;
@@ -93,9 +93,9 @@ pub fn report() -> Op {
     Op::read_all(opening().into_keys())
 }
 
-fn op(dice: &mut Dice) -> Op {
-    let number = dice.below(ORDERS.into()) as u16;
-    match dice.below(100) {
+fn op(rng: &mut Rng) -> Op {
+    let number = rng.below(ORDERS.into()) as u16;
+    match rng.below(100) {
         0..20 => report(),
         20..35 => cancel(number),
         _ => place(number),
@@ -144,14 +144,14 @@ impl<N: Commit> Scenario for Trial<N, Orders> {
     commit::commit_methods!();
 
     fn op(&self) -> impl Strategy<Value = Op> {
-        any::<u64>().prop_map(|key| op(&mut Dice::new(key)))
+        any::<u64>().prop_map(|key| op(&mut Rng::new(key)))
     }
 
     fn cluster(&self, _: &Shape) -> impl Strategy<Value = Vec<Config>> {
         any::<u64>().prop_map(|key| {
-            let dice = &mut Dice::new(key);
-            let coordinators = 1 + u16::from(dice.below(3) == 0);
-            cluster(coordinators, &commit::timing(dice))
+            let rng = &mut Rng::new(key);
+            let coordinators = 1 + u16::from(rng.below(3) == 0);
+            cluster(coordinators, &commit::timing(rng))
         })
     }
 

@@ -6,7 +6,7 @@ use crate::commit;
 use crate::trial::Trial;
 use crate::two_phase_commit::FreeVotes;
 use explorer::Shape;
-use node::Dice;
+use node::Rng;
 use protocols::paxos_commit::PaxosCommit;
 use world::{FaultKind, Faults};
 
@@ -34,6 +34,6 @@ pub fn shape() -> Shape {
 }
 
 /// Draws the number of acceptors: 2F+1, mostly with F = 1.
-pub fn acceptors(dice: &mut Dice) -> u16 {
-    [3, 3, 3, 5, 5, 1][dice.below(6) as usize]
+pub fn acceptors(rng: &mut Rng) -> u16 {
+    [3, 3, 3, 5, 5, 1][rng.below(6) as usize]
 }

@@ -21,7 +21,7 @@ use protocols::pipeline::{
     Appended, Config, Entry, Offsets, Op, PARTITIONS, Partition, Ret, Role, Topic, View, transform,
 };
 use std::time::Duration;
-use world::Scene;
+use world::ClusterView;
 
 /// The workload: adding inputs to a pipeline and reading its outputs.
 #[derive(Clone, Copy)]
@@ -202,9 +202,9 @@ where
             && case.lost().all(|node| self.losable(&case.nodes).contains(&node))
     }
 
-    fn invariant(&self) -> impl FnMut(&dyn Scene<N>) -> Verdict {
+    fn invariant(&self) -> impl FnMut(&dyn ClusterView<N>) -> Verdict {
         let mut seen = Observed::default();
-        move |scene: &dyn Scene<N>| {
+        move |scene: &dyn ClusterView<N>| {
             let judged = scene.changed().map_or(Ok(()), |node| seen.check_log(scene, node));
             Verdict::from(judged.and_then(|()| seen.check_events(&scene.history().events)))
         }
@@ -230,7 +230,7 @@ where
     }
 
     /// Returns the open transactions, which block readers.
-    fn pending(&self, scene: &dyn Scene<N>) -> Vec<Pending> {
+    fn pending(&self, scene: &dyn ClusterView<N>) -> Vec<Pending> {
         let views = scene.ids().filter_map(|node| scene.state(node)).map(Observe::view);
         let open = views.flat_map(|view| view.open);
         open.map(|id| Pending::new("open_transaction", id)).collect()
@@ -316,7 +316,7 @@ impl Observed {
         seen
     }
 
-    fn check_log<N>(&mut self, scene: &dyn Scene<N>, node: NodeId) -> Judged
+    fn check_log<N>(&mut self, scene: &dyn ClusterView<N>, node: NodeId) -> Judged
     where
         N: Node + Observe<Durable = Vec<Appended>>,
     {

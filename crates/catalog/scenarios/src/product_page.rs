@@ -22,7 +22,7 @@ use protocols::VersionedCache;
 use protocols::naive::{CacheDeleteThenWrite, CacheDoubleDelete};
 use protocols::product_page::{Config, Content, Durable, Op, Page, Ret, Role, Version, View};
 use std::time::Duration;
-use world::Scene;
+use world::ClusterView;
 
 const DATABASE: NodeId = NodeId(0);
 
@@ -154,9 +154,9 @@ where
             && case.calls.iter().all(|call| *asked.entry(call.client).or_insert(call.to) == call.to)
     }
 
-    fn invariant(&self) -> impl FnMut(&dyn Scene<N>) -> Verdict {
+    fn invariant(&self) -> impl FnMut(&dyn ClusterView<N>) -> Verdict {
         let mut seen = Observed::default();
-        move |scene: &dyn Scene<N>| {
+        move |scene: &dyn ClusterView<N>| {
             let events = &scene.history().events;
             seen.ask(events);
             let judged = match scene.changed() {
@@ -200,7 +200,7 @@ fn with_role(nodes: &[Config], role: Role) -> impl Iterator<Item = NodeId> {
 }
 
 /// Returns the state of every running cache.
-fn caches<N>(scene: &dyn Scene<N>) -> impl Iterator<Item = (NodeId, View)>
+fn caches<N>(scene: &dyn ClusterView<N>) -> impl Iterator<Item = (NodeId, View)>
 where
     N: Node<Config = Config> + Observe<View = View>,
 {

@@ -21,7 +21,7 @@ use protocols::naive::{QueueAcknowledgeFirst, QueuePopThenProcess};
 use protocols::queue::{Config, Durable, Job, Op, Ret, Role, View};
 use std::fmt;
 use std::time::Duration;
-use world::Scene;
+use world::ClusterView;
 
 const BROKER: NodeId = NodeId(0);
 const STORE: NodeId = NodeId(1);
@@ -163,10 +163,10 @@ where
         }
     }
 
-    fn invariant(&self) -> impl FnMut(&dyn Scene<N>) -> Verdict {
+    fn invariant(&self) -> impl FnMut(&dyn ClusterView<N>) -> Verdict {
         let mut seen = Observed::default();
         let mut order = Order::default();
-        move |scene: &dyn Scene<N>| {
+        move |scene: &dyn ClusterView<N>| {
             let events = &scene.history().events;
             seen.ask(events);
             let durable = scene.changed().map(|node| N::durable(scene.durable(node)));
@@ -192,7 +192,7 @@ where
     }
 
     /// Returns the queued messages that have been delivered more than once.
-    fn pending(&self, scene: &dyn Scene<N>) -> Vec<Pending> {
+    fn pending(&self, scene: &dyn ClusterView<N>) -> Vec<Pending> {
         let again = scene.state(BROKER).map(|broker| broker.view().again).unwrap_or_default();
         again.into_iter().map(|id| Pending::new("redelivery", id)).collect()
     }

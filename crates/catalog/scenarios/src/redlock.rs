@@ -18,7 +18,7 @@ use proptest::prelude::*;
 use protocols::Redlock;
 use protocols::redlock::{Applied, Config, Durable, Key, Object, Op, Ret, Role, Token, View};
 use std::time::Duration;
-use world::{FaultKind, Faults, Kind, Scene};
+use world::{ClusterView, FaultKind, Faults, Kind};
 
 /// The drift bound ρ of monotonic clocks, in parts per million.
 const RATE_PPM: u32 = 50_000;
@@ -203,10 +203,10 @@ where
             })
     }
 
-    fn invariant(&self) -> impl FnMut(&dyn Scene<N>) -> Verdict {
+    fn invariant(&self) -> impl FnMut(&dyn ClusterView<N>) -> Verdict {
         let mut audit =
             Audit { effects: self.setup.profile == Profile::Effects, ..Audit::default() };
-        move |scene: &dyn Scene<N>| {
+        move |scene: &dyn ClusterView<N>| {
             let store = scene.config(NodeId(0)).map(|config| NodeId(config.servers));
             let verdict = match scene.changed() {
                 Some(node) if Some(node) == store => audit.store(&N::durable(scene.durable(node))),
@@ -254,7 +254,7 @@ where
 
     /// Returns the unexpired keys whose holder no longer has a request, and so will not release
     /// them.
-    fn pending(&self, scene: &dyn Scene<N>) -> Vec<Pending> {
+    fn pending(&self, scene: &dyn ClusterView<N>) -> Vec<Pending> {
         let wants = |holder| match scene.state(holder).map(Observe::view) {
             Some(View::Holder(pending)) => pending > 0,
             _ => false,

@@ -10,7 +10,7 @@ use protocols::QuorumRegister;
 use protocols::naive::RegisterWithoutWriteBack;
 use protocols::register::{Config, Durable, INITIAL, Op, Recorded, Ret, Ts, View};
 use std::time::Duration;
-use world::Scene;
+use world::ClusterView;
 
 /// Reads and writes of unique values over one set of replicas.
 #[derive(Clone, Copy)]
@@ -95,9 +95,9 @@ where
         Some(rest.map(|(_, old)| config(old)).collect())
     }
 
-    fn invariant(&self) -> impl FnMut(&dyn Scene<N>) -> Verdict {
+    fn invariant(&self) -> impl FnMut(&dyn ClusterView<N>) -> Verdict {
         let mut seen = Observed::default();
-        move |scene: &dyn Scene<N>| {
+        move |scene: &dyn ClusterView<N>| {
             let verdict = match scene.changed() {
                 Some(node) => seen.check_log(node, &N::durable(scene.durable(node))),
                 None => Verdict::Holds,

@@ -18,7 +18,7 @@ use protocols::Shards;
 use protocols::naive::ShardsWithoutEpochs;
 use protocols::sharded_kv::{Config, INITIAL, Op, Range, Ret, Role, Step, View};
 use std::time::Duration;
-use world::Scene;
+use world::ClusterView;
 
 const AUTHORITY: NodeId = NodeId(0);
 
@@ -150,9 +150,9 @@ where
             && (routers > 1 || case.lost().next().is_none())
     }
 
-    fn invariant(&self) -> impl FnMut(&dyn Scene<N>) -> Verdict {
+    fn invariant(&self) -> impl FnMut(&dyn ClusterView<N>) -> Verdict {
         let mut seen = Observed::default();
-        move |scene: &dyn Scene<N>| {
+        move |scene: &dyn ClusterView<N>| {
             let judged = match scene.changed() {
                 Some(node) => seen.check_log(scene, node),
                 None => Ok(()),
@@ -206,7 +206,7 @@ struct Observed {
 }
 
 impl Observed {
-    fn check_log<N>(&mut self, scene: &dyn Scene<N>, node: NodeId) -> Judged
+    fn check_log<N>(&mut self, scene: &dyn ClusterView<N>, node: NodeId) -> Judged
     where
         N: Node<Config = Config> + Observe<Durable = Vec<Step>>,
     {

@@ -20,7 +20,7 @@ use protocols::naive::{OptimisticByValue, OptimisticGetSet, RowLockPooled, Watch
 use protocols::stock::{Config, Durable, Item, Op, Ret, Role, Row, View};
 use protocols::{Optimistic, RowLock, Watch};
 use std::time::Duration;
-use world::Scene;
+use world::ClusterView;
 
 const STORE: NodeId = NodeId(0);
 
@@ -168,9 +168,9 @@ where
         }) && (case.nodes.len() > 2 || case.lost().next().is_none())
     }
 
-    fn invariant(&self) -> impl FnMut(&dyn Scene<N>) -> Verdict {
+    fn invariant(&self) -> impl FnMut(&dyn ClusterView<N>) -> Verdict {
         let mut seen = Observed::default();
-        move |scene: &dyn Scene<N>| {
+        move |scene: &dyn ClusterView<N>| {
             let judged =
                 seen.check_events(&scene.history().events).and_then(|()| match scene.changed() {
                     Some(STORE) => seen.check_log(&N::durable(scene.durable(STORE))),
@@ -187,7 +187,7 @@ where
     }
 
     /// Returns the row locks whose operation is no longer running at any worker.
-    fn pending(&self, scene: &dyn Scene<N>) -> Vec<Pending> {
+    fn pending(&self, scene: &dyn ClusterView<N>) -> Vec<Pending> {
         let views: Vec<View> =
             scene.ids().filter_map(|node| scene.state(node)).map(Observe::view).collect();
         let runs = |request| views.iter().any(|view| view.running.contains(request));

@@ -18,7 +18,7 @@ use crate::commit;
 use crate::trial::Trial;
 use crate::two_phase_commit::FreeVotes;
 use explorer::Shape;
-use node::Dice;
+use node::Rng;
 use protocols::commit::{Config, Op};
 use protocols::naive::{ThreePhaseCommitA, ThreePhaseCommitB, ThreePhaseCommitC};
 use protocols::three_phase_commit::ThreePhaseCommit;
@@ -88,10 +88,10 @@ pub fn version_c() -> Trial<ThreePhaseCommitC, FreeVotes> {
 
 /// Draws the timeouts, based on a delay bound Δ that is large enough for every generated network
 /// latency and most generated disk latencies.
-fn timing(dice: &mut Dice) -> Config {
-    let reach = 8 << dice.below(5);
-    let bound = Duration::from_millis(30 + dice.below(reach));
-    Config { vote_timeout: bound * 2, ..commit::timing(dice) }
+fn timing(rng: &mut Rng) -> Config {
+    let reach = 8 << rng.below(5);
+    let bound = Duration::from_millis(30 + rng.below(reach));
+    Config { vote_timeout: bound * 2, ..commit::timing(rng) }
 }
 
 /// Returns whether every message is handled within Δ. In the worst case, a message waits behind the

@@ -27,7 +27,7 @@ use explorer::{CaseFor, Pending, Run, Scenario, Shape};
 use file_system::FileSystem;
 use history::{Actor, Event, History, Outcome, What};
 use moments::judge;
-use node::{Dice, Map, Node, NodeId, Observe, RequestId};
+use node::{Map, Node, NodeId, Observe, RequestId, Rng};
 use parcels::Parcels;
 use parties::Observed;
 use patients::Patients;
@@ -38,7 +38,7 @@ use protocols::transactions::{
     balance, element,
 };
 use std::time::Duration;
-use world::Scene;
+use world::ClusterView;
 
 const ORACLE: NodeId = NodeId(0);
 
@@ -200,30 +200,30 @@ fn sizes(nodes: &[Config]) -> (u16, u16) {
 }
 
 impl Workload {
-    fn op(self, dice: &mut Dice) -> Op {
+    fn op(self, rng: &mut Rng) -> Op {
         match self {
-            Self::FileSystem => return file_system::op(dice),
-            Self::Patients => return patients::op(dice),
-            Self::Parcels { looks } => return parcels::op(dice, looks),
+            Self::FileSystem => return file_system::op(rng),
+            Self::Patients => return patients::op(rng),
+            Self::Parcels { looks } => return parcels::op(rng, looks),
             Self::Lists | Self::Registers | Self::Bank => {}
         }
-        let key = |dice: &mut Dice| Key(dice.below(KEYS.into()) as u8);
+        let key = |rng: &mut Rng| Key(rng.below(KEYS.into()) as u8);
         if self == Self::Bank {
-            if dice.below(3) == 0 {
+            if rng.below(3) == 0 {
                 return read_all();
             }
-            let (from, to) = (key(dice), 1 + dice.below(u64::from(KEYS) - 1) as u8);
-            return transfer(from, Key((from.0 + to) % KEYS), 1 + dice.below(9) as i64);
+            let (from, to) = (key(rng), 1 + rng.below(u64::from(KEYS) - 1) as u8);
+            return transfer(from, Key((from.0 + to) % KEYS), 1 + rng.below(9) as i64);
         }
-        let step = |dice: &mut Dice| {
-            let action = match (dice.below(2), self) {
+        let step = |rng: &mut Rng| {
+            let action = match (rng.below(2), self) {
                 (0, _) => Action::Read,
                 (_, Self::Registers) => Action::Write,
                 (_, _) => Action::Append,
             };
-            Step { key: key(dice), action }
+            Step { key: key(rng), action }
         };
-        Op { steps: (0..=dice.below(4)).map(|_| step(dice)).collect() }
+        Op { steps: (0..=rng.below(4)).map(|_| step(rng)).collect() }
     }
 
     /// Returns whether `op` is valid for this workload, either as drawn or after shrinking.
@@ -274,14 +274,14 @@ where
 
     fn op(&self) -> impl Strategy<Value = Op> {
         let workload = self.setup.workload;
-        any::<u64>().prop_map(move |key| workload.op(&mut Dice::new(key)))
+        any::<u64>().prop_map(move |key| workload.op(&mut Rng::new(key)))
     }
 
     fn cluster(&self, _: &Shape) -> impl Strategy<Value = Vec<Config>> {
         let isolation = self.setup.isolation;
         any::<u64>().prop_map(move |key| {
-            let dice = &mut Dice::new(key);
-            let mut time = |from, to| Duration::from_millis(from + dice.below(to - from + 1));
+            let rng = &mut Rng::new(key);
+            let mut time = |from, to| Duration::from_millis(from + rng.below(to - from + 1));
             let timing = Config {
                 role: Role::Oracle,
                 oracle: ORACLE,
@@ -293,9 +293,9 @@ where
                 backoff: time(1, 20),
                 attempts: 0,
             };
-            let reserve = [1, 3, 50][dice.below(3) as usize];
-            let attempts = 2 + dice.below(7) as u32;
-            let (tablets, workers) = (1 + dice.below(3) as u16, 2 + dice.below(2) as u16);
+            let reserve = [1, 3, 50][rng.below(3) as usize];
+            let attempts = 2 + rng.below(7) as u32;
+            let (tablets, workers) = (1 + rng.below(3) as u16, 2 + rng.below(2) as u16);
             cluster(tablets, workers, &Config { reserve, attempts, ..timing })
         })
     }
@@ -357,9 +357,9 @@ where
             && (workers > 1 || case.lost().next().is_none())
     }
 
-    fn invariant(&self) -> impl FnMut(&dyn Scene<N>) -> Verdict {
+    fn invariant(&self) -> impl FnMut(&dyn ClusterView<N>) -> Verdict {
         let mut seen = Observed::default();
-        move |scene: &dyn Scene<N>| {
+        move |scene: &dyn ClusterView<N>| {
             let judged = seen.check_events(scene).and_then(|()| match scene.changed() {
                 Some(node) => seen.check_log(scene, node),
                 None => Ok(()),
@@ -375,7 +375,7 @@ where
     }
 
     /// Returns the locks whose operation is no longer running at any worker.
-    fn pending(&self, scene: &dyn Scene<N>) -> Vec<Pending> {
+    fn pending(&self, scene: &dyn ClusterView<N>) -> Vec<Pending> {
         let views: Vec<View> =
             scene.ids().filter_map(|node| scene.state(node)).map(Observe::view).collect();
         let runs = |tx: &Tx| views.iter().any(|view| view.running.contains(&tx.operation));

@@ -3,7 +3,7 @@
 
 use explorer::{Expected, Planted, Shape};
 use node::{Map, Node, NodeId, Observe};
-use world::{FaultKind, Faults, Scene};
+use world::{ClusterView, FaultKind, Faults};
 
 /// Every fault except wall-clock faults, for protocols that never read the wall clock.
 pub(crate) const NO_WALL_CLOCKS: Faults = Faults::ALL.without(Faults::of(&[
@@ -78,7 +78,11 @@ pub(crate) struct LogCursor(Map<NodeId, usize>);
 impl LogCursor {
     /// Returns the durable state built from only those records that `node` has logged since the
     /// last call.
-    pub(crate) fn news<N: Observe>(&mut self, scene: &dyn Scene<N>, node: NodeId) -> N::Durable {
+    pub(crate) fn news<N: Observe>(
+        &mut self,
+        scene: &dyn ClusterView<N>,
+        node: NodeId,
+    ) -> N::Durable {
         let log = scene.durable(node);
         let looked = self.0.insert(node, log.len()).unwrap_or_default();
         N::durable(&log[looked.min(log.len())..])

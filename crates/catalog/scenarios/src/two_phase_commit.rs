@@ -5,7 +5,7 @@ use crate::commit::{self, Commit, Roles};
 use crate::trial::{Trial, common_methods};
 use checkers::Verdict;
 use explorer::{CaseFor, Run, Scenario, Shape};
-use node::{Dice, NodeId};
+use node::{NodeId, Rng};
 use proptest::prelude::*;
 use protocols::commit::{Action, Config, Item, Key, Op, Presume};
 use protocols::naive::{
@@ -25,10 +25,10 @@ const OPENING: i64 = 10;
 #[derive(Clone, Copy)]
 pub struct FreeVotes {
     /// Draws the number of Paxos Commit acceptors.
-    pub(crate) acceptors: fn(&mut Dice) -> u16,
+    pub(crate) acceptors: fn(&mut Rng) -> u16,
     /// Draws the timeouts. The next field, `keeps`, returns whether a case meets the timing
     /// assumptions behind them.
-    pub(crate) timing: fn(&mut Dice) -> Config,
+    pub(crate) timing: fn(&mut Rng) -> Config,
     pub(crate) keeps: fn(&Case<Op, Config>) -> bool,
 }
 
@@ -68,7 +68,7 @@ pub fn presumed_commit() -> Trial<TwoPhaseCommit, FreeVotes> {
         ..Shape::default()
     };
     let about = "two-phase commit, presumed commit: commits need no acks, aborts are logged";
-    let timing = |dice: &mut Dice| Config { presume: Presume::Commit, ..commit::timing(dice) };
+    let timing = |rng: &mut Rng| Config { presume: Presume::Commit, ..commit::timing(rng) };
     Trial::new("presumed_commit", about, shape, FreeVotes { timing, ..FreeVotes::PLAIN })
 }
 
@@ -103,21 +103,21 @@ pub fn version_e() -> Trial<TwoPhaseCommitE, FreeVotes> {
 }
 
 /// Draws one to four items, some on a hot key so that transactions conflict.
-fn op(dice: &mut Dice) -> Op {
-    let count = 1 + dice.below(4);
-    let item = |dice: &mut Dice| Item {
-        at: dice.below(4) as u16,
+fn op(rng: &mut Rng) -> Op {
+    let count = 1 + rng.below(4);
+    let item = |rng: &mut Rng| Item {
+        at: rng.below(4) as u16,
         // Use the hot key rarely: a conflict aborts a transaction, and most transactions should not
         // conflict.
-        key: Key(if dice.below(8) == 0 { 0 } else { dice.below(KEYS.into()) as u16 }),
-        action: match dice.below(20) {
+        key: Key(if rng.below(8) == 0 { 0 } else { rng.below(KEYS.into()) as u16 }),
+        action: match rng.below(20) {
             0 => Action::Veto,
             1..=4 => Action::Read,
-            5..=8 => Action::Add(-1 - dice.below(4) as i64),
-            _ => Action::Add(1 + dice.below(4) as i64),
+            5..=8 => Action::Add(-1 - rng.below(4) as i64),
+            _ => Action::Add(1 + rng.below(4) as i64),
         },
     };
-    Op { items: (0..count).map(|_| item(dice)).collect() }
+    Op { items: (0..count).map(|_| item(rng)).collect() }
 }
 
 impl<N: Commit> Scenario for Trial<N, FreeVotes> {
@@ -127,16 +127,16 @@ impl<N: Commit> Scenario for Trial<N, FreeVotes> {
     commit::commit_methods!();
 
     fn op(&self) -> impl Strategy<Value = Op> {
-        any::<u64>().prop_map(|key| op(&mut Dice::new(key)))
+        any::<u64>().prop_map(|key| op(&mut Rng::new(key)))
     }
 
     fn cluster(&self, _: &Shape) -> impl Strategy<Value = Vec<Config>> {
         any::<u64>().prop_map(|key| {
-            let dice = &mut Dice::new(key);
+            let rng = &mut Rng::new(key);
             let balances: Vec<_> = (0..KEYS).map(|key| (Key(key), OPENING)).collect();
             let nodes =
-                commit::cluster(1, 2 + dice.below(3) as u16, &balances, &(self.setup.timing)(dice));
-            commit::with_acceptors(nodes, (self.setup.acceptors)(dice))
+                commit::cluster(1, 2 + rng.below(3) as u16, &balances, &(self.setup.timing)(rng));
+            commit::with_acceptors(nodes, (self.setup.acceptors)(rng))
         })
     }
 

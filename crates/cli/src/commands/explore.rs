@@ -20,8 +20,8 @@ pub(crate) use arguments::{Arguments, Output};
 use clap::Parser as _;
 use explorer::any::On;
 use explorer::{
-    AnyScenario, Broken, Budget, Drafts, Effort, Exhibit, Expected, Narrow, Report, SeedToken,
-    Share, Strategy, Verdict, repro, signature,
+    AnyScenario, Broken, Budget, CaseOptions, Counterexample, Drafts, Effort, Expected, Report,
+    SeedToken, Share, Strategy, Verdict, repro, signature,
 };
 use node::MutationKind;
 use std::path::PathBuf;
@@ -325,13 +325,13 @@ fn budget(scenario: &dyn AnyScenario, arguments: &Arguments, engine: On<'_>) -> 
         time: arguments.budget,
         only: None,
         campaign: arguments.campaign.map(|campaign| campaign.0),
-        narrow: Narrow {
+        narrow: CaseOptions {
             faults: arguments.faults,
             max_faults: arguments.max_faults,
             max_calls: arguments.max_calls,
             mutant: arguments.mutant.clone(),
             engine: engine.cloned(),
-            ..Narrow::default()
+            ..CaseOptions::default()
         },
         jobs: arguments.jobs,
         first: arguments.first || expects_failure,
@@ -370,10 +370,10 @@ fn run_campaign(
 /// A campaign's findings, and the context needed to shrink and save them.
 struct Found<'a> {
     report: &'a Report,
-    narrow: &'a Narrow,
+    narrow: &'a CaseOptions,
     drafts: &'a Drafts,
     /// With `--seed`, the failure of that one run. It is kept so that the case does not run again.
-    exhibit: Option<Exhibit>,
+    exhibit: Option<Counterexample>,
 }
 
 /// Saves one case for each signature, and shrinks and prints the first few. Returns the first file.

@@ -13,7 +13,7 @@ use crate::terminal::progress;
 use crate::terminal::suggest::suggestion;
 use crate::terminal::width::wrap;
 use clap::Args;
-use explorer::{AnyScenario, Budget, Expected, Narrow, Progress, Report, Strategy};
+use explorer::{AnyScenario, Budget, CaseOptions, Expected, Progress, Report, Strategy};
 use measured::{Measured, SpeedUp, summary};
 use node::MutationKind;
 use serde_json::json;
@@ -197,7 +197,7 @@ fn measure(
     let campaigns =
         if expected == Expected::Holds { 1 } else { u32::from(arguments.campaigns.get()) };
     let run = |strategy, campaign: u32, progress| {
-        let narrow = Narrow { mutant: bug.cloned(), ..Narrow::default() };
+        let narrow = CaseOptions { mutant: bug.cloned(), ..CaseOptions::default() };
         let (campaign, jobs) = (Some(campaign.into()), NonZero::new(1));
         let budget =
             Budget { strategy, campaign, jobs, narrow, first: true, ..Budget::seeds(*seeds) };

@@ -10,7 +10,7 @@ use std::io::IsTerminal as _;
 use std::path::Path;
 use tracing_subscriber::filter::Targets;
 use tracing_subscriber::layer::SubscriberExt as _;
-use world::{Happening, TraceEvent};
+use world::{EventKind, TraceEvent};
 
 /// Run a saved case again (exit code 1: reproduces, 0: passes, 2: drifted)
 #[derive(Args)]
@@ -91,7 +91,7 @@ pub(crate) fn describe(event: &TraceEvent, names: &[String]) -> String {
     let peer = match (event.peer, event.what) {
         (None, _) => String::new(),
         // For a fault, `peer` is the intended receiver of the affected message.
-        (Some(peer), Happening::Send | Happening::Reply | Happening::Fault) => {
+        (Some(peer), EventKind::Send | EventKind::Reply | EventKind::Fault) => {
             format!(" to {}", name(peer))
         }
         (Some(peer), _) => format!(" from {}", name(peer)),
@@ -136,10 +136,10 @@ fn log(replay: &Replay, until: Option<usize>) {
             let (incarnation, what) = (event.incarnation, event.kind_name());
             let text = &event.text;
             match event.what {
-                Happening::Fault | Happening::Heal | Happening::Boot => {
+                EventKind::Fault | EventKind::Heal | EventKind::Boot => {
                     tracing::warn!(target: "tribunal", %at, node, incarnation, "{what} {text}");
                 }
-                Happening::Invoke | Happening::Ok | Happening::Fail | Happening::Info => {
+                EventKind::Invoke | EventKind::Ok | EventKind::Fail | EventKind::Info => {
                     tracing::info!(target: "tribunal", %at, node, incarnation, "{what} {text}");
                 }
                 _ => tracing::debug!(target: "tribunal", %at, node, incarnation, "{what} {text}"),

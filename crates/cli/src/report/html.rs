@@ -5,7 +5,7 @@ use crate::report::text::{conclusions, is_expected};
 use crate::resolve::repros;
 use crate::terminal::paste;
 use explorer::page::{Inside, save};
-use explorer::{AnyScenario, Exhibit, Report, Verdict, story};
+use explorer::{AnyScenario, Counterexample, Report, Verdict, story};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -45,7 +45,7 @@ impl Pages {
     pub(crate) fn add_failure(
         &mut self,
         scenario: &dyn AnyScenario,
-        exhibit: &Exhibit,
+        exhibit: &Counterexample,
         saved: Option<&Path>,
     ) -> Result<(), Failure> {
         let inside = Inside::of(scenario, saved.unwrap_or(Path::new("case")), &exhibit.repro);

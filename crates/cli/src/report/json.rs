@@ -3,7 +3,7 @@
 use crate::report::text::{is_expected, rerun_command};
 use crate::resolve::repros;
 pub(crate) use explorer::json::VERSION as JSON_VERSION;
-use explorer::{Exhibit, Report, repro};
+use explorer::{Counterexample, Report, repro};
 use serde_json::{Value, json};
 use std::path::Path;
 
@@ -13,7 +13,7 @@ pub(crate) fn report_json(report: &Report) -> Value {
 }
 
 /// Returns the JSON line for a saved failure.
-pub(crate) fn failure_json(exhibit: &Exhibit, saved: Option<&Path>) -> Value {
+pub(crate) fn failure_json(exhibit: &Counterexample, saved: Option<&Path>) -> Value {
     let case = json!({
         "seed": exhibit.small_seed.to_string(),
         "digest": repro::hex(exhibit.small_digest),

@@ -4,7 +4,7 @@ use crate::resolve::repros;
 use crate::terminal::paste;
 use crate::terminal::width::{truncate, width};
 use explorer::story::{size, title};
-use explorer::{Exhibit, Finding, Report, Swept, repro};
+use explorer::{Counterexample, Finding, Report, Swept, repro};
 use node::MutationKind;
 use std::path::Path;
 
@@ -210,7 +210,7 @@ fn format_list(head: &str, items: &[String]) -> String {
 }
 
 /// Returns the command that reproduces a failure from its seed, if it has one.
-pub(crate) fn rerun_command(exhibit: &Exhibit) -> Option<String> {
+pub(crate) fn rerun_command(exhibit: &Counterexample) -> Option<String> {
     let flags = repro::origin(&exhibit.repro)?;
     let mut words = vec!["explore", &exhibit.scenario];
     words.extend(flags.iter().map(String::as_str));
@@ -219,8 +219,8 @@ pub(crate) fn rerun_command(exhibit: &Exhibit) -> Option<String> {
 }
 
 /// Formats a failure: the verdict, the story, and the commands to run next.
-pub(crate) fn failure(exhibit: &Exhibit, saved: Option<&Path>) -> String {
-    let Exhibit { before, after, runs, story, .. } = exhibit;
+pub(crate) fn failure(exhibit: &Counterexample, saved: Option<&Path>) -> String {
+    let Counterexample { before, after, runs, story, .. } = exhibit;
     let mut text = exhibit.headline() + "\n";
     text.extend(rerun_command(exhibit).map(|command| format!("  rerun    {command}\n")));
     for line in story {
@@ -256,8 +256,8 @@ pub(crate) fn failure(exhibit: &Exhibit, saved: Option<&Path>) -> String {
 }
 
 /// Formats a failure that was saved without shrinking, and omits its story.
-pub(crate) fn brief_failure(exhibit: &Exhibit, saved: Option<&Path>) -> String {
-    let Exhibit { scenario, mutant, anomaly, .. } = exhibit;
+pub(crate) fn brief_failure(exhibit: &Counterexample, saved: Option<&Path>) -> String {
+    let Counterexample { scenario, mutant, anomaly, .. } = exhibit;
     let mut text = format!("{}   VIOLATED   {anomaly}\n", title(scenario, mutant.as_deref()));
     text.extend(rerun_command(exhibit).map(|command| format!("  rerun    {command}\n")));
     if let Some(saved) = saved {

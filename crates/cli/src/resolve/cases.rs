@@ -7,7 +7,7 @@ use crate::resolve::{engines, repros, tests};
 use crate::terminal::paste;
 use explorer::repro::{self, Header};
 use explorer::subject::{Cases, OnEngine, SavedCase};
-use explorer::{Narrow, Replay, unclaimed};
+use explorer::{CaseOptions, Replay, unclaimed};
 use std::path::{Path, PathBuf};
 use worker::test_program::TestProgram;
 
@@ -39,7 +39,8 @@ pub(crate) fn open<'a>(registry: &'a Registry, name: &str) -> Result<Opened<'a>,
     }
     let scenario = repros::scenario(registry, scenario, &saved.path)?;
     let engine = engines::for_case(scenario, &header, &saved.text)?;
-    let cases = Box::new(OnEngine { scenario, narrow: Narrow { engine, ..Narrow::default() } });
+    let cases =
+        Box::new(OnEngine { scenario, narrow: CaseOptions { engine, ..CaseOptions::default() } });
     Ok(Opened { saved, header, cases, target: paste::target() })
 }
 

@@ -2,14 +2,14 @@
 
 use checkers::Verdict;
 use explorer::simulated::planted::{DiskBug, is_rejection_reported, run};
-use explorer::{CaseFor, Narrow, Run, Scenario, case_of_seed, seed_of};
+use explorer::{CaseFor, CaseOptions, Run, Scenario, case_of_seed, seed_of};
 use node::{Cx, Node, NodeId, RequestId};
 use proptest::prelude::*;
 use scenarios::two_phase_commit::two_phase_commit;
 use std::collections::BTreeSet;
 
 fn case<S: Scenario>(scenario: &S, index: u64) -> CaseFor<S> {
-    case_of_seed(scenario, seed_of(3, index), &Narrow::default())
+    case_of_seed(scenario, seed_of(3, index), &CaseOptions::default())
 }
 
 /// Returns the signatures found on disks that have this bug.
@@ -115,7 +115,7 @@ fn fatal_mistakes_are_violations_and_leave_no_state() {
         (Mistake::SpeaksToNobody, "engine / no such way"),
     ] {
         let scenario = BadScenario(mistake);
-        let calm = Narrow { faults: Some(world::Faults::NONE), ..Narrow::default() };
+        let calm = CaseOptions { faults: Some(world::Faults::NONE), ..CaseOptions::default() };
         let case = case_of_seed(&scenario, seed_of(1, 1), &calm);
         let outcome = run(&scenario, &case, false, None);
         let signature = outcome.verdict.anomaly().map(checkers::Anomaly::signature);

@@ -2,7 +2,7 @@
 
 use super::report::Finding;
 use crate::case::erased::Erased;
-use crate::generate::Narrow;
+use crate::generate::CaseOptions;
 use crate::generate::seeds::campaign_of;
 use crate::run::shape::Shape;
 use crate::run::signature;
@@ -29,7 +29,7 @@ pub struct Budget {
     /// The number from which all seeds derive. The default is a hash of the scenario's name.
     pub campaign: Option<u64>,
     /// The restrictions on the generated cases, and the planted bug to enable, if any.
-    pub narrow: Narrow,
+    pub narrow: CaseOptions,
     /// The number of threads, which does not affect the report. By default the engine chooses; the
     /// heap engine uses one per core.
     pub jobs: Option<NonZero<usize>>,
@@ -52,7 +52,7 @@ impl Budget {
             time: None,
             only: None,
             campaign: None,
-            narrow: Narrow::default(),
+            narrow: CaseOptions::default(),
             jobs: None,
             first: false,
             strategy: Strategy::default(),

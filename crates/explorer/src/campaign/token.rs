@@ -5,7 +5,7 @@ use super::report::{Finding, Report};
 use super::stats::Stats;
 use crate::case::erased::{AnyCase, Erased};
 use crate::case::runner::Runner;
-use crate::generate::Narrow;
+use crate::generate::CaseOptions;
 use crate::generate::seeds::campaign_of;
 use crate::run::outcome::Outcome;
 use crate::search::{Search, Strategy, Sweep, case_of};
@@ -15,8 +15,8 @@ use std::time::Duration;
 use world::{FaultKind, Seed};
 
 /// Identifies one case of a scenario. This is the "seed" that a failure prints, and that `--seed`
-/// and `TRIBUNAL_SEED` accept. A token yields the same case as long as the code and the [`Narrow`]
-/// are unchanged.
+/// and `TRIBUNAL_SEED` accept. A token yields the same case as long as the code and the
+/// [`CaseOptions`] are unchanged.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum SeedToken {
@@ -42,7 +42,7 @@ impl SeedToken {
     }
 
     /// Returns the flags of `explore` that run this case, for a campaign with this `narrow`.
-    pub fn flags(self, narrow: &Narrow) -> Vec<String> {
+    pub fn flags(self, narrow: &CaseOptions) -> Vec<String> {
         let kinds = narrow.faults.map(|kinds| match kinds.is_empty() {
             true => "none".to_owned(),
             false => kinds.iter().map(FaultKind::name).collect::<Vec<_>>().join(","),
@@ -61,7 +61,7 @@ impl SeedToken {
 
     /// Generates the case. This runs the protocol if the case is a scheduled one, because its times
     /// and faults are chosen during a run.
-    pub(crate) fn case(self, runner: Runner<'_>, narrow: &Narrow) -> Result<AnyCase, String> {
+    pub(crate) fn case(self, runner: Runner<'_>, narrow: &CaseOptions) -> Result<AnyCase, String> {
         let scenario = runner.scenario();
         let (index, campaign) = match self {
             Self::Seed(seed) => return Ok(case_of(scenario, seed, narrow)),

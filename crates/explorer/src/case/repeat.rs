@@ -105,7 +105,7 @@ fn differing_events_always_print_differently() {
         node: NodeId(0),
         incarnation: 1,
         origin: None,
-        what: world::Happening::Send,
+        what: world::EventKind::Send,
         peer: Some(NodeId(1)),
         nth: 0,
         text: "Ping".into(),

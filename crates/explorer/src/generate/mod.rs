@@ -31,7 +31,7 @@ use world::{Call, Case, Fault, FaultKind, Faults, Mutant, Network, Seed};
 /// to enable.
 #[doc(alias = "filter")]
 #[derive(Clone, Debug, Default)]
-pub struct Narrow {
+pub struct CaseOptions {
     /// If set, only these kinds of faults are generated.
     pub faults: Option<Faults>,
     /// The maximum number of faults per case. Setting it also turns off random message faults.
@@ -47,7 +47,7 @@ pub struct Narrow {
     pub engine: Option<Arc<dyn Engine>>,
 }
 
-impl Narrow {
+impl CaseOptions {
     /// Returns the runner for a campaign with these restrictions.
     pub(crate) fn runner<'a>(&'a self, scenario: &'a dyn Erased) -> Runner<'a> {
         Runner::new(scenario, self.engine.as_ref()).ignoring(self.deaf_to.as_deref())
@@ -66,21 +66,21 @@ pub(crate) const MAX_DELAY: Duration = Duration::from_secs(1);
 
 /// Generates the case of a seed. This runs the protocol if the case is a scheduled one, because its
 /// times and faults are chosen during a run.
-pub fn case_of_seed<S: Scenario>(scenario: &S, seed: Seed, narrow: &Narrow) -> CaseFor<S> {
+pub fn case_of_seed<S: Scenario>(scenario: &S, seed: Seed, narrow: &CaseOptions) -> CaseFor<S> {
     typed::<S>(&crate::search::case_of(scenario, seed, narrow))
 }
 
 /// Decodes a case from bytes. Every input gives a valid case.
-pub fn case_of_bytes<S: Scenario>(scenario: &S, bytes: &[u8], narrow: &Narrow) -> CaseFor<S> {
+pub fn case_of_bytes<S: Scenario>(scenario: &S, bytes: &[u8], narrow: &CaseOptions) -> CaseFor<S> {
     typed::<S>(&from_bytes(scenario, bytes, narrow))
 }
 
 /// Generates the random case of a seed.
-pub(crate) fn from_seed(scenario: &dyn Erased, seed: Seed, narrow: &Narrow) -> AnyCase {
+pub(crate) fn from_seed(scenario: &dyn Erased, seed: Seed, narrow: &CaseOptions) -> AnyCase {
     generate(scenario, seed, narrow, &mut SeededChoices::new(seed.0))
 }
 
-pub(crate) fn from_bytes(scenario: &dyn Erased, bytes: &[u8], narrow: &Narrow) -> AnyCase {
+pub(crate) fn from_bytes(scenario: &dyn Erased, bytes: &[u8], narrow: &CaseOptions) -> AnyCase {
     let mut choices = ByteChoices::new(bytes);
     let seed = Seed(choices.below(1 << 16));
     generate(scenario, seed, narrow, &mut choices)
@@ -92,7 +92,12 @@ fn expect_value<T>(generated: Result<T, Reason>) -> T {
     generated.unwrap_or_else(|reason| panic!("the scenario's strategy produced no value: {reason}"))
 }
 
-fn generate(scenario: &dyn Erased, seed: Seed, narrow: &Narrow, c: &mut impl Choices) -> AnyCase {
+fn generate(
+    scenario: &dyn Erased,
+    seed: Seed,
+    narrow: &CaseOptions,
+    c: &mut impl Choices,
+) -> AnyCase {
     let shape = scenario.shape();
     let mut shape = match &narrow.engine {
         Some(engine) => engine.shape(shape),

@@ -6,7 +6,7 @@ mod witness;
 
 use crate::any::AnyScenario;
 use crate::case::repro;
-use crate::report::exhibit::Exhibit;
+use crate::report::counterexample::Counterexample;
 use crate::report::story;
 use crate::report::why::{Futures, Why, Without};
 use crate::run::look::Seen;
@@ -16,7 +16,7 @@ use cut::Cut;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 use witness::Proof;
-use world::{Happening, TraceEvent};
+use world::{EventKind, TraceEvent};
 
 /// A run to show as a page.
 pub struct Run<'a> {
@@ -99,7 +99,7 @@ impl Run<'_> {
         let why = self.inside.why.as_ref();
         let turning = why.and_then(|why| why.turning.as_ref()).map(|turning| turning.after.events);
         let nearest = why.and_then(|why| why.nearest.as_ref()).map(|nearest| nearest.first);
-        let is_fault = |event: &TraceEvent| event.what == Happening::Fault;
+        let is_fault = |event: &TraceEvent| event.what == EventKind::Fault;
         let fault = self.events.iter().position(is_fault);
         [turning, nearest, fault].into_iter().flatten().collect()
     }
@@ -122,7 +122,7 @@ fn event(event: &TraceEvent) -> Value {
         event.incarnation,
         event.kind_name(),
         event.peer.map_or(-1, |peer| i32::from(peer.0)),
-        if event.what == Happening::Mark { 0 } else { event.nth },
+        if event.what == EventKind::Mark { 0 } else { event.nth },
         event.origin.map(|origin| origin.to_string()).unwrap_or_default(),
         event.text,
         source(event).unwrap_or_default(),
@@ -180,7 +180,7 @@ pub fn origin_facts(repro: &str) -> Option<(&'static str, String)> {
 /// # Errors
 /// If the page cannot be written.
 pub fn save(
-    exhibit: &Exhibit,
+    exhibit: &Counterexample,
     inside: &Inside,
     command: &str,
     folder: &Path,
@@ -207,7 +207,7 @@ pub fn save(
 mod tests {
     use super::{MIN_PASSING, truncate_passing};
     use node::NodeId;
-    use world::{Happening, TraceEvent};
+    use world::{EventKind, TraceEvent};
 
     fn events(moments: impl IntoIterator<Item = u64>) -> Vec<TraceEvent> {
         let event = |at| TraceEvent {
@@ -215,7 +215,7 @@ mod tests {
             node: NodeId(0),
             incarnation: 1,
             origin: None,
-            what: Happening::Timer,
+            what: EventKind::Timer,
             peer: None,
             nth: 0,
             text: String::new(),

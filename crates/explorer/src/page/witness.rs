@@ -8,7 +8,7 @@ use super::cut::Cut;
 use checkers::Anomaly;
 use checkers::isolation::{Dependency, Named, Step};
 use serde_json::{Value, json};
-use world::{Happening, Origin, TraceEvent};
+use world::{EventKind, Origin, TraceEvent};
 
 /// A parsed [`checkers::isolation::Witness`].
 #[derive(PartialEq, Debug)]
@@ -50,7 +50,7 @@ impl<'a> Proof<'a> {
             let origin = Some(Origin::Call(call.parse().ok()?));
             let node = names.iter().position(|name| name == client)?;
             events.iter().position(|event| {
-                (event.what, event.origin, event.node.index()) == (Happening::Invoke, origin, node)
+                (event.what, event.origin, event.node.index()) == (EventKind::Invoke, origin, node)
             })
         };
         self.transactions.iter().map(find).collect()
@@ -110,18 +110,18 @@ mod tests {
     use super::*;
     use checkers::isolation::{Judgement, Level, ListHistory, ListOp, list_append};
     use history::{Actor, Event, History, What};
-    use node::{Dice, NodeId};
+    use node::{NodeId, Rng};
 
     /// Keys that contain the separators used in an anomaly's message.
     const KEYS: [&str; 2] = ["x = y; operation 9 by z", "\nThen:\n  - T1 < T2, because "];
 
     /// Generates three transactions whose reads return random prefixes of each list.
-    fn random_history(dice: &mut Dice) -> ListHistory<&'static str, u32> {
+    fn random_history(rng: &mut Rng) -> ListHistory<&'static str, u32> {
         let mut lists = [Vec::new(), Vec::new()];
         for (key, list) in (0..).zip(&mut lists) {
             for txn in 0..3 {
-                if dice.below(2) == 0 {
-                    list.insert(dice.below(list.len() as u64 + 1) as usize, 10 * txn + key);
+                if rng.below(2) == 0 {
+                    list.insert(rng.below(list.len() as u64 + 1) as usize, 10 * txn + key);
                 }
             }
         }
@@ -129,7 +129,7 @@ mod tests {
         for txn in 0..3 {
             let mut ops = Vec::new();
             for (key, list) in KEYS.into_iter().zip(&lists) {
-                let prefix = list[..dice.below(list.len() as u64 + 1) as usize].to_vec();
+                let prefix = list[..rng.below(list.len() as u64 + 1) as usize].to_vec();
                 let append = list.iter().find(|value| **value / 10 == txn);
                 ops.push(
                     append.map_or(ListOp::Read(key, Some(prefix)), |value| {
@@ -137,10 +137,10 @@ mod tests {
                     }),
                 );
             }
-            if dice.below(20) == 0 {
+            if rng.below(20) == 0 {
                 ops.push(ListOp::Read(KEYS[0], Some(vec![99])));
             }
-            let client = dice.below(2) as u16;
+            let client = rng.below(2) as u16;
             let (actor, process) = (Actor::Client(client), client.into());
             for what in [What::Invoke(ops.clone()), What::Ok(ops)] {
                 let at = events.len() as u64;
@@ -152,10 +152,10 @@ mod tests {
 
     #[test]
     fn parsing_recovers_the_checkers_witness() {
-        let dice = &mut Dice::new(1);
+        let rng = &mut Rng::new(1);
         let (mut dependencies, mut without_cycle) = (Vec::new(), 0);
         for _ in 0..300 {
-            let history = random_history(dice);
+            let history = random_history(rng);
             let analysis = list_append(&history);
             for level in ["serializable", "strong-session-serializable", "strict-serializable"] {
                 let level: Level = level.parse().expect("a level");
@@ -208,8 +208,8 @@ mod tests {
             digest: 0,
             source: None,
         };
-        let invoke = Happening::Invoke;
-        let events = [(1, 6, invoke), (0, 7, invoke), (1, 7, Happening::Timer), (1, 7, invoke)];
+        let invoke = EventKind::Invoke;
+        let events = [(1, 6, invoke), (0, 7, invoke), (1, 7, EventKind::Timer), (1, 7, invoke)];
         let anomaly = Anomaly::new("isolation", "G2-item", SKEW);
         let proof = Proof::parse(&anomaly).expect("it is a witness");
         let names = ["n0".to_owned(), "client 1".to_owned()];

@@ -17,7 +17,7 @@ use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::task::{JoinError, JoinSet};
-use world::{CaseOf, Happening, Kind, Place};
+use world::{CaseOf, EventKind, Kind, Place};
 
 /// How often to check whether a process has exited on its own.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -174,7 +174,7 @@ impl<'a, N: Node> Cluster<'a, N> {
             Act::Strike(fault) => self.strike(fault),
             Act::Lift(fault) => {
                 self.links.lift(fault);
-                self.note_fault(Happening::Lifted, fault);
+                self.note_fault(EventKind::Lifted, fault);
             }
             Act::Boot(node, downs) => {
                 if self.machines[node.index()].downs == downs {
@@ -193,7 +193,7 @@ impl<'a, N: Node> Cluster<'a, N> {
 
     fn strike(&mut self, fault: usize) {
         self.injected.insert(fault);
-        self.note_fault(Happening::Fault, fault);
+        self.note_fault(EventKind::Fault, fault);
         match self.case.faults[fault].kind.clone() {
             Kind::Cut { nodes, direction, lasts } => {
                 self.links.cut(fault, nodes, direction);
@@ -367,7 +367,7 @@ impl<'a, N: Node> Cluster<'a, N> {
         Ok(())
     }
 
-    fn note_fault(&self, what: Happening, fault: usize) {
+    fn note_fault(&self, what: EventKind, fault: usize) {
         let fault = &self.case.faults[fault];
         let node = fault.kind.clone().nodes_mut().first().map_or(NodeId(0), |node| **node);
         let text = world::describe(&fault.kind);

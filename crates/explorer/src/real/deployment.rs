@@ -3,7 +3,7 @@
 use super::error::{Error, FileError};
 use crate::case::repro::{self, ReproError};
 use crate::case::value;
-use crate::generate::{Narrow, case_of_seed};
+use crate::generate::{CaseOptions, case_of_seed};
 use crate::run::scenario::{ConfigOf, Scenario};
 use node::{Mutation, Node, NodeId};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -224,7 +224,7 @@ pub(crate) fn generate<S: Scenario>(
     scenario: &S,
     seed: Seed,
 ) -> Result<Deployment<ConfigOf<S>>, Error> {
-    let calm = Narrow { faults: Some(Faults::NONE), ..Narrow::default() };
+    let calm = CaseOptions { faults: Some(Faults::NONE), ..CaseOptions::default() };
     let nodes = case_of_seed(scenario, seed, &calm).nodes;
     let addresses = free_addresses(nodes.len())
         .map_err(|source| Error::System { doing: "find a free port on 127.0.0.1", source })?;

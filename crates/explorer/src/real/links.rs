@@ -2,7 +2,7 @@
 //! effect.
 
 use super::clock::RunClock;
-use node::{Dice, NodeId, mix};
+use node::{NodeId, Rng, mix};
 use shell::Clock as _;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,7 +37,7 @@ struct Slow {
 
 struct State {
     network: Network,
-    dice: Dice,
+    rng: Rng,
     /// The active partitions. They behave as in the simulation.
     cuts: parts::Links,
     slow: Vec<Slow>,
@@ -69,7 +69,7 @@ impl Links {
     pub(crate) fn new(network: &Network, seed: u64, servers: u16, clock: RunClock) -> Self {
         let state = State {
             network: network.clone(),
-            dice: Dice::new(mix(seed, LINK_KEY)),
+            rng: Rng::new(mix(seed, LINK_KEY)),
             cuts: parts::Links::new(network, seed, 0),
             slow: Vec::new(),
             stopped: BTreeMap::new(),
@@ -162,17 +162,17 @@ impl Links {
         state.in_flight += 1;
         let network = &state.network;
         let span = network.slowest.saturating_sub(network.fastest);
-        let mut takes = network.fastest + below(&mut state.dice, span);
+        let mut takes = network.fastest + below(&mut state.rng, span);
         let slow = state.slow.iter().find(|slow| (slow.from, slow.to) == (from, to));
         takes += slow.map_or(Duration::ZERO, |slow| slow.by);
         let mut fate = Fate { takes, slow: slow.map(|slow| slow.fault), ..Fate::default() };
         if !bare {
-            fate.lost = state.dice.per_mille(network.loss);
-            fate.twice = state.dice.per_mille(network.duplicate);
-            fate.corrupt = state.dice.per_mille(network.corrupt);
-            fate.delayed = state.dice.per_mille(network.delay);
+            fate.lost = state.rng.per_mille(network.loss);
+            fate.twice = state.rng.per_mille(network.duplicate);
+            fate.corrupt = state.rng.per_mille(network.corrupt);
+            fate.delayed = state.rng.per_mille(network.delay);
             if fate.delayed {
-                fate.takes += below(&mut state.dice, network.tail);
+                fate.takes += below(&mut state.rng, network.tail);
             }
         }
         fate
@@ -217,6 +217,6 @@ impl Links {
 
 const LINK_KEY: u64 = 0x6c69_6e6b_6469_6365;
 
-fn below(dice: &mut Dice, most: Duration) -> Duration {
-    Duration::from_micros(dice.below(most.as_micros() as u64 + 1))
+fn below(rng: &mut Rng, most: Duration) -> Duration {
+    Duration::from_micros(rng.below(most.as_micros() as u64 + 1))
 }

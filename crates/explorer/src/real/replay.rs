@@ -8,11 +8,11 @@
 use super::journal::{Entry, Input, InputOf};
 use derive_where::derive_where;
 use history::{History, What};
-use node::{Context, Cx, Dice, Effect, Incarnation, Node, NodeId, RequestId, mix};
+use node::{Context, Cx, Effect, Incarnation, Node, NodeId, RequestId, Rng, mix};
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt::Debug;
 use world::parts::{Recorder, describe_end, told_of};
-use world::{CaseOf, Clock, Happening, Mutant, Origin, Scene, TraceEvent, Uses};
+use world::{CaseOf, Clock, ClusterView, EventKind, Mutant, Origin, TraceEvent, Uses};
 
 /// An event in the merged timeline of a run.
 #[derive_where(Clone)]
@@ -33,7 +33,7 @@ pub(crate) enum Moment<N: Node> {
     /// A node is permanently lost.
     Retired(NodeId),
     /// A fault starts or ends: the node, the fault's id and a description.
-    Fault(Happening, NodeId, u32, String),
+    Fault(EventKind, NodeId, u32, String),
     /// All faults end.
     Heal,
 }
@@ -56,7 +56,7 @@ fn mismatch(class: &'static str, message: String) -> Mismatch {
 struct RunningNode<N: Node> {
     node: N,
     incarnation: Incarnation,
-    dice: u64,
+    rng: u64,
     calls: u64,
     next_step: u32,
     /// Effects that the last handler requested and that have not completed.
@@ -183,7 +183,7 @@ impl<'a, N: Node> Replayer<'a, N> {
             Moment::Heal => {
                 self.healed = true;
                 let text = "all faults end".to_owned();
-                self.note(Happening::Heal, NodeId(0), Some(Origin::Heal), None, text);
+                self.note(EventKind::Heal, NodeId(0), Some(Origin::Heal), None, text);
                 Ok(())
             }
         }
@@ -216,7 +216,7 @@ impl<'a, N: Node> Replayer<'a, N> {
                     None => node.on_request(request, op, cx),
                     Some(bug) => bug.on_request(node, request, op, cx),
                 }
-                (Happening::Request, Some(request.client), text)
+                (EventKind::Request, Some(request.client), text)
             }
             Input::Message(from, msg) => {
                 self.deliveries += 1;
@@ -225,7 +225,7 @@ impl<'a, N: Node> Replayer<'a, N> {
                     None => node.on_message(from, msg, cx),
                     Some(bug) => bug.on_message(node, from, msg, cx),
                 }
-                (Happening::Receive, Some(from), text)
+                (EventKind::Receive, Some(from), text)
             }
             Input::Timer(timer) => {
                 current.timers.retain(|_, armed| *armed != timer);
@@ -234,9 +234,9 @@ impl<'a, N: Node> Replayer<'a, N> {
                     None => node.on_timer(timer, cx),
                     Some(bug) => bug.on_timer(node, timer, cx),
                 }
-                (Happening::Timer, None, text)
+                (EventKind::Timer, None, text)
             }
-            Input::Start(..) => (Happening::Boot, None, String::new()),
+            Input::Start(..) => (EventKind::Boot, None, String::new()),
         };
         self.queue_effects(&mut current);
         self.machines[id.index()].current = Some(current);
@@ -266,7 +266,7 @@ impl<'a, N: Node> Replayer<'a, N> {
         let mut current = RunningNode {
             node: N::new(id, &self.case.nodes[id.index()]),
             incarnation,
-            dice: mix(seed, u64::from(id.0) << 32 | u64::from(incarnation)),
+            rng: mix(seed, u64::from(id.0) << 32 | u64::from(incarnation)),
             calls: 1,
             next_step: 0,
             effects: VecDeque::new(),
@@ -281,7 +281,7 @@ impl<'a, N: Node> Replayer<'a, N> {
         self.queue_effects(&mut current);
         self.machines[id.index()].current = Some(current);
         self.changed = Some(id);
-        self.note(Happening::Boot, id, None, None, format!("boot {incarnation}"));
+        self.note(EventKind::Boot, id, None, None, format!("boot {incarnation}"));
         Ok(())
     }
 
@@ -358,7 +358,7 @@ impl<'a, N: Node> Replayer<'a, N> {
             }
             Effect::CancelTimer(timer) => current.timers.retain(|_, armed| *armed != timer),
             Effect::Invoke(step, op) => {
-                self.note(Happening::Invoke, id, None, None, format!("{op:?}"));
+                self.note(EventKind::Invoke, id, None, None, format!("{op:?}"));
                 self.recorder.begin_step(self.now, id, step, op);
             }
             Effect::Complete(step, outcome) => {
@@ -380,7 +380,7 @@ impl<'a, N: Node> Replayer<'a, N> {
 
     fn note(
         &mut self,
-        what: Happening,
+        what: EventKind,
         node: NodeId,
         origin: Option<Origin>,
         peer: Option<NodeId>,
@@ -398,12 +398,12 @@ impl<'a, N: Node> Replayer<'a, N> {
 }
 
 /// Returns the kind and text of the trace event for an invocation or outcome.
-fn describe<Op: Debug, Ret: Debug>(what: &What<Op, Ret>) -> (Happening, String) {
+fn describe<Op: Debug, Ret: Debug>(what: &What<Op, Ret>) -> (EventKind, String) {
     let happening = match what {
-        What::Invoke(_) => Happening::Invoke,
-        What::Ok(_) => Happening::Ok,
-        What::Fail(_) => Happening::Fail,
-        What::Info => Happening::Info,
+        What::Invoke(_) => EventKind::Invoke,
+        What::Ok(_) => EventKind::Ok,
+        What::Fail(_) => EventKind::Fail,
+        What::Info => EventKind::Info,
     };
     (happening, describe_end(what))
 }
@@ -420,14 +420,14 @@ fn context<N: Node>(
         incarnation: current.incarnation,
         now_nanos,
         wall_nanos,
-        dice: Dice::new(mix(current.dice, current.calls)),
+        dice: Rng::new(mix(current.rng, current.calls)),
         next_step: current.next_step,
         read_now: false,
         read_wall: false,
     }
 }
 
-impl<N: Node> Scene<N> for Replayer<'_, N> {
+impl<N: Node> ClusterView<N> for Replayer<'_, N> {
     fn now(&self) -> u64 {
         self.now
     }

@@ -27,7 +27,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 use tokio::task::LocalSet;
-use world::{CaseOf, FaultKind, Faults, Mutant, Place, Scene as _, Seed};
+use world::{CaseOf, ClusterView as _, FaultKind, Faults, Mutant, Place, Seed};
 
 /// How long the cluster must be idle before the run may end.
 const QUIET: Duration = Duration::from_millis(200);

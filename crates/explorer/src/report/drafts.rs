@@ -1,10 +1,10 @@
 //! Saves a failing case as soon as it is found, so that an interrupt does not lose it. The shrunk
 //! case replaces it later.
 
-use super::exhibit::Exhibit;
+use super::counterexample::Counterexample;
 use crate::campaign::{Budget, Finding, SeedToken, campaign_of};
 use crate::case::repro::{self, ReproError};
-use crate::generate::Narrow;
+use crate::generate::CaseOptions;
 use crate::run::engine::Engine;
 use crate::search::Strategy;
 use node::Map;
@@ -17,7 +17,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 pub struct Drafts {
     root: PathBuf,
     folder: PathBuf,
-    narrow: Narrow,
+    narrow: CaseOptions,
     engine: Option<&'static str>,
     /// The campaign's scenario name, campaign number and search strategy. They are needed to
     /// compute the seed that reruns a finding.
@@ -28,7 +28,7 @@ pub struct Drafts {
 
 impl Drafts {
     /// Creates an empty set of drafts for one campaign. Its repros are saved below `root`.
-    pub fn new(root: &Path, scenario: &str, narrow: &Narrow) -> Self {
+    pub fn new(root: &Path, scenario: &str, narrow: &CaseOptions) -> Self {
         let mutant = narrow.mutant.as_ref().map(ToString::to_string);
         Self {
             root: root.to_owned(),
@@ -113,7 +113,7 @@ impl Drafts {
     ///
     /// # Errors
     /// If the file cannot be written. The draft is then kept.
-    pub fn replace(&self, exhibit: &Exhibit) -> Result<PathBuf, ReproError> {
+    pub fn replace(&self, exhibit: &Counterexample) -> Result<PathBuf, ReproError> {
         let Some(draft) = self.saved().remove(&exhibit.anomaly.signature()) else {
             return repro::keep(&self.folder, &exhibit.repro);
         };

@@ -1,7 +1,7 @@
 //! Presents failures to people: shrunk exhibits, stories, explanations, and replays of saved cases.
 
+pub(crate) mod counterexample;
 pub mod drafts;
-pub(crate) mod exhibit;
 pub mod invocation;
 pub mod json;
 pub(crate) mod refit;

@@ -5,7 +5,7 @@ use crate::case::erased::AnyCase;
 use crate::case::repro::{self, Repro, ReproError, Status};
 use crate::case::runner::Runner;
 use crate::case::text;
-use node::Dice;
+use node::Rng;
 use std::path::Path;
 use std::time::Duration;
 use world::{Edge, Place, Seed};
@@ -59,13 +59,13 @@ fn place_again(runner: Runner<'_>, repro: &mut Repro<AnyCase>) {
 /// case tried is the saved one.
 fn search_nearby(runner: Runner<'_>, repro: &mut Repro<AnyCase>) {
     let vary = |attempt| {
-        let (mut case, mut dice) = (repro.case.clone(), Dice::new(attempt));
-        case.seed = Seed(dice.bits());
+        let (mut case, mut rng) = (repro.case.clone(), Rng::new(attempt));
+        case.seed = Seed(rng.bits());
         // Shifts range from microseconds to about a tenth of a second.
-        let range = 1 << dice.below(18);
+        let range = 1 << rng.below(18);
         for fault in &mut case.faults {
             if let Place::At(at) = &mut fault.place {
-                let moved = *at + Duration::from_micros(dice.below(2 * range));
+                let moved = *at + Duration::from_micros(rng.below(2 * range));
                 *at = moved.saturating_sub(Duration::from_micros(range)).min(case.heal_at);
             }
         }

@@ -97,8 +97,7 @@ pub(crate) fn replay(
     let (repro, new) = repro::parse_migrated(scenario, path, text)?;
     let (outcome, record) = runner.with_logs().record(&repro.case);
     let names = scenario.machine_names(&repro.case);
-    let mut story =
-        story::tell_with_noise(scenario.shape().noise, &record, &repro.case.faults, &names);
+    let mut story = story::tell_in(story::Style::of(runner), &record, &repro.case.faults, &names);
     if !new.is_empty() {
         story.push(format!(
             "  note     fields missing from the file were set to: {}",

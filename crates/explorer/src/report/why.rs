@@ -10,7 +10,7 @@ use crate::run::watch::Turn;
 use crate::shrink::{drop_call, simpler};
 use checkers::{Anomaly, Verdict};
 use node::{Map, NodeId, mix};
-use world::{Fault, Happening, Kind, Origin, Place, TraceEvent, describe_with};
+use world::{EventKind, Fault, Kind, Origin, Place, TraceEvent, describe_with};
 
 /// The number of random continuations to try from each branch point. A continuation replays the
 /// failing run up to that point, and then goes on with a new seed and new faults.
@@ -190,7 +190,7 @@ impl Probe<'_> {
                 };
                 let message = events.iter().find(is_it).map_or("a message", |event| {
                     let dropped =
-                        event.text.split_once(": ").filter(|_| event.what == Happening::Drop);
+                        event.text.split_once(": ").filter(|_| event.what == EventKind::Drop);
                     dropped.map_or(&*event.text, |(_, message)| message)
                 });
                 let (from, to) = (self.name(address.from), self.name(address.to));
@@ -204,7 +204,7 @@ impl Probe<'_> {
             }
             Place::At(_) | Place::Effect { .. } => {
                 let strikes = |event: &&TraceEvent| {
-                    (event.what, event.origin) == (Happening::Fault, Some(Origin::Fault(fault.id)))
+                    (event.what, event.origin) == (EventKind::Fault, Some(Origin::Fault(fault.id)))
                 };
                 let Some(event) = events.iter().find(strikes) else {
                     return format!("{}: {what}", place(fault));

@@ -43,7 +43,7 @@ pub const REAL_KINDS: Faults = Faults::of(&[
 /// An engine that hands each case to a program, which prints the outcome and record as JSON:
 ///
 /// ```
-/// use explorer::{Engine, Narrow, Outcome, Record};
+/// use explorer::{Engine, CaseOptions, Outcome, Record};
 /// use std::process::Command;
 /// use std::sync::Arc;
 /// use world::{FaultKind, Faults};
@@ -68,7 +68,7 @@ pub const REAL_KINDS: Faults = Faults::of(&[
 ///     }
 /// }
 ///
-/// let narrow = Narrow { engine: Some(Arc::new(External)), ..Narrow::default() };
+/// let narrow = CaseOptions { engine: Some(Arc::new(External)), ..CaseOptions::default() };
 /// ```
 pub trait Engine: Debug + Send + Sync {
     /// Returns the name used in commands and repros, such as `madsim`.
@@ -84,6 +84,12 @@ pub trait Engine: Debug + Send + Sync {
     /// fires at a fixed time.
     fn sees_effects(&self) -> bool {
         true
+    }
+
+    /// Returns what stories call the operation that makes a write durable.
+    #[doc(hidden)]
+    fn sync_name(&self) -> &'static str {
+        "force"
     }
 
     /// Returns the engine-specific places near the event at `index` to which the shrinker may move
@@ -123,8 +129,8 @@ pub trait Engine: Debug + Send + Sync {
         self.judge(&scenario.name(), case, recording)
     }
 
-    /// Runs and records a case for the shrinker. The record may lack details that are only for
-    /// display, such as source lines.
+    /// Runs and records a case for the shrinker. The record is never displayed, so the text of its
+    /// events may hold data for `places_near` and for the scenario's own shrinker.
     #[doc(hidden)]
     fn record_for_shrinking(&self, scenario: &dyn AnyScenario, case: &str) -> (Outcome, Record) {
         self.judge_scenario(scenario, case, true)

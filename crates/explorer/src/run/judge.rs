@@ -17,7 +17,7 @@ use node::Node;
 use std::borrow::Cow;
 use std::sync::PoisonError;
 use std::time::Duration;
-use world::{CaseOf, End, Make, Misuse, Mutant, Scene, World};
+use world::{CaseOf, ClusterView, End, Make, Misuse, Mutant, World};
 
 /// Runs a case and checks it. A panic in a node or in the scenario is reported as a violation.
 #[doc(alias = "run_case")]

@@ -4,7 +4,7 @@ use node::{Node, NodeId};
 use std::ops::Range;
 use std::sync::{Mutex, PoisonError};
 use world::parts::texts;
-use world::{Scene as _, TraceEvent, World};
+use world::{ClusterView as _, TraceEvent, World};
 
 /// The maximum number of bytes of text to keep for one run.
 const MAX_BYTES: usize = 400_000;

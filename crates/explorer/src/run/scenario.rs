@@ -11,7 +11,7 @@ use node::{Node, NodeId};
 use proptest::strategy::Strategy;
 use std::collections::BTreeMap;
 use std::ops::Deref;
-use world::{CaseOf, Scene, TraceEvent};
+use world::{CaseOf, ClusterView, TraceEvent};
 
 /// The operation type of a scenario.
 pub type OpOf<S> = <<S as Scenario>::Node as Node>::Op;
@@ -165,16 +165,16 @@ pub trait Scenario: Send + Sync + 'static {
 
     /// Creates a check that runs after every step. Each run gets a new one, so it may keep state.
     #[doc(alias = "safety")]
-    fn invariant(&self) -> impl FnMut(&dyn Scene<Self::Node>) -> Verdict
+    fn invariant(&self) -> impl FnMut(&dyn ClusterView<Self::Node>) -> Verdict
     where
         Self: Sized,
     {
-        |_: &dyn Scene<Self::Node>| Verdict::Holds
+        |_: &dyn ClusterView<Self::Node>| Verdict::Holds
     }
 
-    /// Unused: the search never calls this method, so overriding it has no effect.
     #[doc(hidden)]
-    fn phase(&self, _scene: &dyn Scene<Self::Node>) -> u64 {
+    #[deprecated(note = "the search never calls this method")]
+    fn phase(&self, _scene: &dyn ClusterView<Self::Node>) -> u64 {
         0
     }
 
@@ -192,7 +192,7 @@ pub trait Scenario: Send + Sync + 'static {
     /// Returns the work in progress that should end soon, such as transactions in doubt or orphaned
     /// locks. A campaign polls this every few virtual milliseconds in some runs, and keeps a
     /// histogram of how long each item was pending.
-    fn pending(&self, _scene: &dyn Scene<Self::Node>) -> Vec<Pending> {
+    fn pending(&self, _scene: &dyn ClusterView<Self::Node>) -> Vec<Pending> {
         Vec::new()
     }
 
@@ -212,16 +212,16 @@ pub struct ConfigShrinker<'a, C> {
     pub offer: &'a mut dyn FnMut(Vec<C>) -> bool,
 }
 
-/// A finished run, as checks see it. It dereferences to the final [`Scene`].
+/// A finished run, as checks see it. It dereferences to the final [`ClusterView`].
 pub struct Run<'a, N: Node> {
     /// The case that was run.
     pub case: &'a CaseOf<N>,
     /// The cluster's final state.
-    pub scene: &'a dyn Scene<N>,
+    pub scene: &'a dyn ClusterView<N>,
 }
 
 impl<'a, N: Node> Deref for Run<'a, N> {
-    type Target = dyn Scene<N> + 'a;
+    type Target = dyn ClusterView<N> + 'a;
 
     fn deref(&self) -> &Self::Target {
         self.scene

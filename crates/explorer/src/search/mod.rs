@@ -25,7 +25,7 @@ pub(crate) use sweep::Sweep;
 use crate::case::erased::{AnyCase, Erased};
 use crate::case::runner::Runner;
 use crate::generate::seeds::{POOL_CASES, pool_of, scheduled_seed, seed_of};
-use crate::generate::{Narrow, SeededChoices, from_seed};
+use crate::generate::{CaseOptions, SeededChoices, from_seed};
 use crate::run::outcome::Outcome;
 use space::Space;
 use std::str::FromStr;
@@ -43,12 +43,16 @@ pub enum Strategy {
     /// Generates each case independently from its seed.
     Random,
     /// An alias of [`Strategy::Portfolio`].
+    #[deprecated(note = "use `Portfolio`")]
     Guided,
     /// An alias of [`Strategy::Portfolio`].
+    #[deprecated(note = "use `Portfolio`")]
     Aimed,
     /// An alias of [`Strategy::Portfolio`].
+    #[deprecated(note = "use `Portfolio`")]
     Reacting,
     /// An alias of [`Strategy::Portfolio`].
+    #[deprecated(note = "use `Portfolio`")]
     Lanes,
     /// Tries every schedule of a few small workloads: first those with one deviation (a fault or a
     /// reordered delivery), then those with two, and then those with three. The campaign ends when
@@ -56,6 +60,7 @@ pub enum Strategy {
     Sweep,
 }
 
+#[expect(deprecated, reason = "the aliases are still accepted")]
 impl Strategy {
     /// Every strategy.
     pub const ALL: [Self; 7] = [
@@ -136,7 +141,7 @@ impl Strategy {
 }
 
 /// Generates the case of any seed, random or scheduled.
-pub(crate) fn case_of(scenario: &dyn Erased, seed: Seed, narrow: &Narrow) -> AnyCase {
+pub(crate) fn case_of(scenario: &dyn Erased, seed: Seed, narrow: &CaseOptions) -> AnyCase {
     Search::new(scenario, narrow).generate(seed).0
 }
 
@@ -151,7 +156,7 @@ pub(crate) struct Search<'a> {
 }
 
 impl<'a> Search<'a> {
-    pub(crate) fn new(scenario: &'a dyn Erased, narrow: &'a Narrow) -> Self {
+    pub(crate) fn new(scenario: &'a dyn Erased, narrow: &'a CaseOptions) -> Self {
         let (runner, space) = (narrow.runner(scenario), Space::new(scenario, narrow));
         Self { runner, space, pool: None, cursor: sweep::Cursor::default() }
     }

@@ -2,7 +2,7 @@
 //! faults that can be added to them.
 
 use crate::case::erased::{AnyCase, Erased};
-use crate::generate::{MAX_DELAY, Narrow, from_seed};
+use crate::generate::{CaseOptions, MAX_DELAY, from_seed};
 use crate::run::shape::Shape;
 use node::NodeId;
 use world::{Fault, FaultKind, Faults, Kind, Place, Profile, Seed};
@@ -12,13 +12,13 @@ const MOST_FAULTS: usize = 14;
 
 pub(super) struct Space<'a> {
     pub(super) scenario: &'a dyn Erased,
-    pub(super) narrow: &'a Narrow,
+    pub(super) narrow: &'a CaseOptions,
     pub(super) shape: Shape,
     pub(super) allowed: Faults,
 }
 
 impl<'a> Space<'a> {
-    pub(super) fn new(scenario: &'a dyn Erased, narrow: &'a Narrow) -> Self {
+    pub(super) fn new(scenario: &'a dyn Erased, narrow: &'a CaseOptions) -> Self {
         let shape = scenario.shape();
         let allowed = shape.kinds().only(narrow.faults.unwrap_or(Faults::ALL));
         Self { scenario, narrow, shape, allowed }
@@ -49,7 +49,7 @@ impl<'a> Space<'a> {
     /// Generates a fault-free case with at most `calls` calls.
     pub(super) fn calm(&self, seed: Seed, calls: u16) -> AnyCase {
         let (faults, max_calls) = (Some(Faults::NONE), Some(calls));
-        let narrow = Narrow { faults, max_calls, ..self.narrow.clone() };
+        let narrow = CaseOptions { faults, max_calls, ..self.narrow.clone() };
         from_seed(self.scenario, seed, &narrow)
     }
 }

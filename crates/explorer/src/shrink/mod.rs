@@ -40,7 +40,7 @@ use std::cell::OnceCell;
 use std::time::Duration;
 use world::case::Profile;
 use world::parts::STEP_LIMIT;
-use world::{Fault, Happening, Kind, Origin, Place};
+use world::{EventKind, Fault, Kind, Origin, Place};
 
 /// The result of shrinking.
 #[derive(Clone, Debug)]
@@ -200,7 +200,7 @@ impl Shrinker<'_> {
     fn pin_calls(&mut self) {
         let (_, record) = self.runner.record(&self.best);
         let begins = record.events.iter().filter_map(|event| match (event.what, event.origin) {
-            (Happening::Invoke, Some(Origin::Call(call))) if event.incarnation == 0 => {
+            (EventKind::Invoke, Some(Origin::Call(call))) if event.incarnation == 0 => {
                 Some((call, Duration::from_nanos(event.at)))
             }
             _ => None,

@@ -7,21 +7,21 @@ use super::places::injection_event;
 use super::simpler::{simpler, time_mut};
 use crate::case::erased::AnyCase;
 use crate::case::runner::Runner;
-use crate::generate::{MAX_DELAY, Narrow, clamp_call_time, from_seed};
+use crate::generate::{CaseOptions, MAX_DELAY, clamp_call_time, from_seed};
 use crate::run::outcome::address;
 use crate::run::shape::Shape;
-use node::{Dice, EffectKind, NodeId};
+use node::{EffectKind, NodeId, Rng};
 use std::time::Duration;
 use world::parts::nanos;
 use world::{
-    Direction, Edge, EffectPattern, Fault, Happening, Kind, Network, Place, Profile, Seed,
+    Direction, Edge, EffectPattern, EventKind, Fault, Kind, Network, Place, Profile, Seed,
     TraceEvent,
 };
 
 pub(super) struct Moves<'a> {
     runner: Runner<'a>,
     shape: Shape,
-    dice: Dice,
+    rng: Rng,
     /// Random cases, as a source of network, disk and cluster settings.
     drawn: Vec<AnyCase>,
     /// The trace of the case being changed.
@@ -34,10 +34,11 @@ impl<'a> Moves<'a> {
         if let Some(engine) = runner.engine() {
             shape = engine.shape(shape);
         }
-        let narrow = Narrow { engine: runner.engine(), max_calls: Some(1), ..Narrow::default() };
+        let narrow =
+            CaseOptions { engine: runner.engine(), max_calls: Some(1), ..CaseOptions::default() };
         let cases = (0..48).map(|seed| from_seed(runner.scenario(), Seed(seed), &narrow));
         let drawn = cases.map(|case| AnyCase { network: case.network.calm(), ..case }).collect();
-        Self { runner, shape, dice: Dice::new(seed.0), drawn, events }
+        Self { runner, shape, rng: Rng::new(seed.0), drawn, events }
     }
 
     /// Returns a copy of the case with a few random changes. About half of the time, this also
@@ -60,7 +61,7 @@ impl<'a> Moves<'a> {
     }
 
     fn below(&mut self, bound: usize) -> usize {
-        self.dice.below(bound.max(1) as u64) as usize
+        self.rng.below(bound.max(1) as u64) as usize
     }
 
     fn index<T>(&mut self, of: &[T]) -> Option<usize> {
@@ -105,7 +106,7 @@ impl<'a> Moves<'a> {
     /// Applies one random change. Returns `None` if it does not apply to the case.
     fn change(&mut self, case: &mut AnyCase) -> Option<()> {
         match self.below(16) {
-            0 => case.seed = Seed(self.dice.bits()),
+            0 => case.seed = Seed(self.rng.bits()),
             1 => {
                 let other = self.below(self.drawn.len());
                 match self.below(3) {
@@ -160,7 +161,7 @@ impl<'a> Moves<'a> {
             (links.profile == Profile::Datagram, nanos(links.slowest) / nanos(links.fastest).max(1))
         };
         case.network = self.drawn.iter().map(|other| &other.network).max_by_key(spread)?.clone();
-        (case.seed, case.faults) = (Seed(self.dice.bits()), Vec::new());
+        (case.seed, case.faults) = (Seed(self.rng.bits()), Vec::new());
         case.clients.count = case.clients.count.max(self.shape.clients);
         let node = NodeId(self.below(2 * case.nodes.len()) as u16);
         let mut at = Duration::ZERO;
@@ -250,7 +251,7 @@ impl<'a> Moves<'a> {
             (3, Place::Message(at), _) => at.nth = (at.nth + self.below(7) as u32).max(4) - 3,
             (_, Place::Message(at), _) => {
                 let event = self.below(self.events.len());
-                let arrives = |event: &&TraceEvent| event.what == Happening::Receive;
+                let arrives = |event: &&TraceEvent| event.what == EventKind::Receive;
                 *at = address(self.events[event..].iter().find(arrives)?)?;
             }
             (3, Place::Effect { nth, .. }, _) => *nth = 1 + self.below(*nth as usize + 1) as u32,
@@ -304,12 +305,12 @@ impl<'a> Moves<'a> {
             Place::At(at) => Some(*at),
             Place::Message(on) => {
                 let arrival = self.events.iter().find(|event| {
-                    let ends = [Happening::Receive, Happening::Request, Happening::Drop];
+                    let ends = [EventKind::Receive, EventKind::Request, EventKind::Drop];
                     ends.contains(&event.what) && address(event) == Some(*on)
                 });
                 let sent = self.events.iter().find(|event| {
                     (event.what, event.node, event.peer, event.origin, event.nth)
-                        == (Happening::Send, on.from, Some(on.to), Some(on.origin), on.nth)
+                        == (EventKind::Send, on.from, Some(on.to), Some(on.origin), on.nth)
                 });
                 let late = match fault.kind {
                     Kind::Delay { by } | Kind::Reorder { by } => by,

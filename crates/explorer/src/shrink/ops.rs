@@ -12,7 +12,7 @@ use super::Shrinker;
 use crate::case::erased::{AnyCase, AnyOp, Erased, test_runner};
 use crate::case::runner::Runner;
 use crate::run::panic::catch;
-use node::{Dice, Map};
+use node::{Map, Rng};
 use proptest::test_runner::TestRunner;
 
 /// The number of operations that are drawn for the pool.
@@ -66,7 +66,7 @@ pub(super) struct Pool(Vec<(Words, AnyOp)>);
 
 impl Pool {
     fn of(scenario: &dyn Erased) -> Self {
-        let (draw, mut runner, mut dice) = (scenario.op_tree(), test_runner(0), Dice::new(0));
+        let (draw, mut runner, mut rng) = (scenario.op_tree(), test_runner(0), Rng::new(0));
         let mut ops = Vec::new();
         for nth in 0..DRAWS {
             // A filtered strategy can panic when it finds no acceptable simplification.
@@ -75,7 +75,7 @@ impl Pool {
                 ops.push(tree.current());
                 for _ in 0..if nth < SIMPLIFIED.0 { SIMPLIFIED.1 } else { 0 } {
                     // Rejecting some steps leads to values in which only some parts are simple.
-                    if !(dice.below(4) == 0 && tree.complicate() || tree.simplify()) {
+                    if !(rng.below(4) == 0 && tree.complicate() || tree.simplify()) {
                         return;
                     }
                     ops.push(tree.current());

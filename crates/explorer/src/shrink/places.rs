@@ -1,12 +1,12 @@
 //! Finds nearby effects that can trigger a fault, so that it need not fire at a fixed time.
 
 use node::EffectKind;
-use world::{Edge, EffectPattern, Fault, Happening, Origin, Place, TraceEvent};
+use world::{Edge, EffectPattern, EventKind, Fault, Origin, Place, TraceEvent};
 
 /// Returns the index of the event at which a fault was injected.
 pub(super) fn injection_event(events: &[TraceEvent], fault: &Fault) -> Option<usize> {
     let origin = Some(Origin::Fault(fault.id));
-    events.iter().position(|event| event.what == Happening::Fault && event.origin == origin)
+    events.iter().position(|event| event.what == EventKind::Fault && event.origin == origin)
 }
 
 /// Returns alternative places for a fault, at the node's effects just before and just after the
@@ -19,10 +19,10 @@ pub(super) fn adjacent_places(events: &[TraceEvent], fault: &Fault) -> Vec<Place
             return None;
         }
         match event.what {
-            Happening::Force => Some(EffectKind::Force),
-            Happening::Send => Some(EffectKind::Send),
-            Happening::Persist => Some(EffectKind::Persist),
-            Happening::Reply => Some(EffectKind::Reply),
+            EventKind::Force => Some(EffectKind::Force),
+            EventKind::Send => Some(EffectKind::Send),
+            EventKind::Persist => Some(EffectKind::Persist),
+            EventKind::Reply => Some(EffectKind::Reply),
             _ => None,
         }
     };

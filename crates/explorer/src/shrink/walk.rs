@@ -9,7 +9,7 @@ use super::moves::Moves;
 use super::needs::{causes, without};
 use super::{STEP_FACTOR, Shrinker};
 use crate::case::erased::AnyCase;
-use node::Dice;
+use node::Rng;
 use world::parts::STEP_LIMIT;
 use world::{Faults, Kind, Seed};
 
@@ -112,16 +112,16 @@ impl Shrinker<'_> {
     /// This helps when each message fault changes everything after it, so that none can be removed
     /// individually.
     pub(super) fn reduce_fault_rates(&mut self, found: &AnyCase) {
-        let (mut dice, stuck) = (Dice::new(found.seed.0), self.best.clone());
+        let (mut rng, stuck) = (Rng::new(found.seed.0), self.best.clone());
         let (mut here, mut fewest) = (found.clone(), usize::MAX);
         for _ in 0..self.tries(MAX_IDLE_TRIES) {
-            let mut next = AnyCase { seed: Seed(dice.bits()), ..here.clone() };
+            let mut next = AnyCase { seed: Seed(rng.bits()), ..here.clone() };
             let links = &mut next.network;
             let late = [&mut links.delay, &mut links.reorder, &mut links.duplicate];
             for chance in late.into_iter().chain([&mut links.loss, &mut links.corrupt]) {
-                *chance >>= [0, 0, 1, 15][dice.below(4) as usize];
+                *chance >>= [0, 0, 1, 15][rng.below(4) as usize];
             }
-            next.faults.retain(|_| dice.below(8) > 0);
+            next.faults.retain(|_| rng.below(8) > 0);
             if self.fails(self.runner, &next).is_some() {
                 let faults = next.faults.len() + self.runner.record(&next).1.drawn.len();
                 if faults < fewest {

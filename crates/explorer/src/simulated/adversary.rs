@@ -5,7 +5,7 @@ use super::port::Port;
 use super::sim::{Event, Sim};
 use history::What;
 use node::{Node, NodeId};
-use world::Happening;
+use world::EventKind;
 use world::parts::{Act, Change, Cluster, Ending, Host, Links, OriginId, Plan, disk_dice};
 
 impl<N: Node> Cluster for Sim<N> {
@@ -62,12 +62,12 @@ impl<N: Node> Cluster for Sim<N> {
     }
 
     fn strike_disk(&mut self, node: NodeId, fault: usize, end: Ending) -> bool {
-        let mut dice = disk_dice(self.env.seed, self.env.plan.fault(fault), node);
+        let mut rng = disk_dice(self.env.seed, self.env.plan.fault(fault), node);
         let files = &mut self.machine(node).files;
         match end {
             Ending::Crash => false,
-            Ending::PowerLoss => files.lose_power(false, &mut dice),
-            Ending::TornWrite => files.lose_power(true, &mut dice),
+            Ending::PowerLoss => files.lose_power(false, &mut rng),
+            Ending::TornWrite => files.lose_power(true, &mut rng),
         }
     }
 
@@ -96,7 +96,7 @@ impl<N: Node> Cluster for Sim<N> {
         }
     }
 
-    fn note_fault(&mut self, what: Happening, node: NodeId, fault: usize) {
+    fn note_fault(&mut self, what: EventKind, node: NodeId, fault: usize) {
         self.env.note_fault(what, node, fault);
     }
 

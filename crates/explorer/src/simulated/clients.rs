@@ -11,7 +11,7 @@ use std::pin::pin;
 use std::task::Poll;
 use std::time::Duration;
 use world::parts::nanos;
-use world::{Faults, Happening, Kind};
+use world::{EventKind, Faults, Kind};
 
 /// A call that has just started, with its faults.
 struct StartedCall<Op> {
@@ -82,7 +82,7 @@ impl<N: Node> Sim<N> {
         self.active[usize::from(client)] = ActiveCall { index, repeats: Vec::new() };
         let RequestId { client: node, call: id } = self.calls.request(index);
         let (to, op) = (self.calls.calls[index as usize].to, self.ops[index as usize].clone());
-        self.env.note(Happening::Invoke, node, self.env.call_origin(index), &(id, &op), |event| {
+        self.env.note(EventKind::Invoke, node, self.env.call_origin(index), &(id, &op), |event| {
             event.text = format!("{op:?}");
         });
         self.recorder.call(self.env.now, client, id, What::Invoke(op.clone()));

@@ -61,8 +61,8 @@ impl<N: Node> Sim<N> {
     fn read(&mut self, me: NodeId, name: &str) -> io::Result<Option<Vec<u8>>> {
         let rot = if name == LOG { self.machine(me).host.rot.take() } else { None };
         let flipped = rot.and_then(|(permanent, fault)| {
-            let mut dice = disk_dice(self.env.seed, self.env.plan.fault(fault), me);
-            let bit = self.machine(me).files.rot(name, &mut dice)?;
+            let mut rng = disk_dice(self.env.seed, self.env.plan.fault(fault), me);
+            let bit = self.machine(me).files.rot(name, &mut rng)?;
             let down = (!permanent).then_some(READ_AGAIN);
             self.machine(me).disk_fault = Some((fault, down));
             Some((permanent, bit))

@@ -1,6 +1,6 @@
 //! A machine's files as bytes, and what a power loss or a failing disk does to them.
 
-use node::Dice;
+use node::Rng;
 use std::collections::BTreeMap;
 use std::io;
 use world::SyncFailure;
@@ -136,9 +136,9 @@ impl Files {
 
     /// Simulates a power loss, which keeps any prefix of the unsynced data. If `torn`, that prefix
     /// may be garbled. Returns whether anything was lost or damaged.
-    pub(super) fn lose_power(&mut self, torn: bool, dice: &mut Dice) -> bool {
+    pub(super) fn lose_power(&mut self, torn: bool, rng: &mut Rng) -> bool {
         let mut harmed = false;
-        let kept = dice.below(self.older.len() as u64 + 1) as usize;
+        let kept = rng.below(self.older.len() as u64 + 1) as usize;
         if kept < self.older.len() {
             self.names = self.older.swap_remove(kept);
             harmed = true;
@@ -148,16 +148,16 @@ impl Files {
             let safe = inode.safe();
             let unsynced = (inode.bytes.len() - safe) as u64;
             // Favor losing everything: it is the most common outcome, and finds the most bugs.
-            let lost = dice.below(unsynced + 1);
-            let lost = if !torn && dice.below(2) == 0 { unsynced } else { lost };
+            let lost = rng.below(unsynced + 1);
+            let lost = if !torn && rng.below(2) == 0 { unsynced } else { lost };
             harmed |= lost > 0;
             inode.bytes.truncate(inode.bytes.len() - lost as usize);
             if torn {
                 for sector in inode.bytes[safe..].chunks_mut(SECTOR) {
-                    match dice.below(3) {
+                    match rng.below(3) {
                         0 => continue,
                         1 => sector.fill(0),
-                        _ => sector.iter_mut().for_each(|byte| *byte = dice.bits() as u8),
+                        _ => sector.iter_mut().for_each(|byte| *byte = rng.bits() as u8),
                     }
                     harmed = true;
                 }
@@ -169,9 +169,9 @@ impl Files {
     }
 
     /// Flips one bit within the prefix that the log records as synced, and returns its position.
-    pub(super) fn rot(&mut self, name: &str, dice: &mut Dice) -> Option<usize> {
+    pub(super) fn rot(&mut self, name: &str, rng: &mut Rng) -> Option<usize> {
         let inode = self.inode(name).ok()?;
-        let bit = dice.below(inode.proven as u64 * 8) as usize;
+        let bit = rng.below(inode.proven as u64 * 8) as usize;
         let byte = inode.bytes.get_mut(bit / 8)?;
         *byte ^= 1 << (bit % 8);
         Some(bit)
@@ -204,7 +204,7 @@ mod tests {
         let mut left = [false; 4];
         for key in 0..200 {
             let mut files = log(&[1, 2], &[3, 4, 5]);
-            let harmed = files.lose_power(false, &mut Dice::new(key));
+            let harmed = files.lose_power(false, &mut Rng::new(key));
             let found = bytes(&mut files);
             assert!(found.len() >= 2 && [1, 2, 3, 4, 5].starts_with(&found), "{found:?}");
             assert_eq!(harmed, found.len() < 5);
@@ -218,13 +218,13 @@ mod tests {
         let mut garbled = 0;
         for key in 0..100 {
             let mut files = log(&[7; 40], &[8; 40]);
-            files.lose_power(true, &mut Dice::new(key));
+            files.lose_power(true, &mut Rng::new(key));
             let found = bytes(&mut files);
             assert_eq!(found[..40], [7; 40]);
             garbled += u32::from(found[40..].iter().any(|byte| *byte != 8));
         }
         assert!(garbled > 50, "{garbled}");
-        assert!(!log(&[1], &[]).lose_power(true, &mut Dice::new(1)), "nothing to tear");
+        assert!(!log(&[1], &[]).lose_power(true, &mut Rng::new(1)), "nothing to tear");
     }
 
     #[test]
@@ -236,7 +236,7 @@ mod tests {
             files.append("log.new", &[2]).expect("a file");
             files.sync("log.new").expect("a sync");
             files.rename("log.new", LOG).expect("a file");
-            files.lose_power(false, &mut Dice::new(key));
+            files.lose_power(false, &mut Rng::new(key));
             let found = bytes(&mut files);
             assert!(found == [1] || found == [2], "wholly old or wholly new: {found:?}");
             old += u32::from(found == [1]);
@@ -254,7 +254,7 @@ mod tests {
             assert_eq!(bytes(&mut files).len(), now, "{leaves:?}");
             files.sync(LOG).expect("a second sync says that all is well");
             for key in 0..20 {
-                files.lose_power(false, &mut Dice::new(key));
+                files.lose_power(false, &mut Rng::new(key));
             }
             assert_eq!(bytes(&mut files).len(), later, "{leaves:?}");
         }
@@ -265,7 +265,7 @@ mod tests {
         for key in 0..50 {
             let mut files = log(&[0; 8], &[0; 8]);
             files.sync(LOG).expect("a sync");
-            files.rot(LOG, &mut Dice::new(key)).expect("the log's first records");
+            files.rot(LOG, &mut Rng::new(key)).expect("the log's first records");
             let found = bytes(&mut files);
             assert!(found[..8].iter().any(|byte| *byte != 0) && found[8..] == [0; 8]);
             // Only a later record proves that these bytes were synced, so losing it loses the
@@ -274,7 +274,7 @@ mod tests {
             files.sync(LOG).expect("a sync");
             files.append(LOG, &[0; 8]).expect("a file");
             assert_eq!(files.inode(LOG).expect("a log").proven, 16);
-            files.lose_power(false, &mut Dice::new(key));
+            files.lose_power(false, &mut Rng::new(key));
             assert_eq!(files.inode(LOG).expect("a log").proven, 8);
         }
     }

@@ -6,7 +6,7 @@ use super::port::{Frame, FrameKind};
 use super::sim::{Event, Sim};
 use bytes::Bytes;
 use checkers::Verdict;
-use node::{Dice, Node, NodeId, mix};
+use node::{Node, NodeId, Rng, mix};
 use world::Faults;
 
 impl<N: Node> Sim<N> {
@@ -43,7 +43,7 @@ impl<N: Node> Sim<N> {
         header.corrupt &= !self.env.healed;
         if header.corrupt {
             let key = mix(self.env.seed, u64::from(header.nth) << 32 | u64::from(header.from.0));
-            bytes = flip_bit(&bytes, &mut Dice::new(key));
+            bytes = flip_bit(&bytes, &mut Rng::new(key));
         } else {
             let handled = match kind {
                 FrameKind::Answer(call, reply) => self.calls.arrive(call, reply),
@@ -69,9 +69,9 @@ impl<N: Node> Sim<N> {
     }
 }
 
-fn flip_bit(bytes: &[u8], dice: &mut Dice) -> Bytes {
+fn flip_bit(bytes: &[u8], rng: &mut Rng) -> Bytes {
     let mut bytes = bytes.to_vec();
-    let bit = dice.below(bytes.len() as u64 * 8);
+    let bit = rng.below(bytes.len() as u64 * 8);
     if let Some(byte) = bytes.get_mut(bit as usize / 8) {
         *byte ^= 1 << (bit % 8);
     }

@@ -9,7 +9,7 @@
 //! - `wire`, `frames`, `disk`: the shell's transport, clock and disk, simulated
 //! - `tcp`: madsim's own TCP, as an alternative transport
 //! - `process`, `observer`, `clients`: the shell's servers and clients, as madsim tasks
-//! - `adversary`, `scene`: the interfaces for faults and for checks
+//! - `adversary`, `view`: the interfaces for faults and for checks
 //! - `run`: the event loop and the verdict
 
 mod adversary;
@@ -21,9 +21,9 @@ mod observer;
 mod port;
 mod process;
 mod run;
-mod scene;
 mod sim;
 mod tcp;
+mod view;
 mod wire;
 
 pub(crate) use run::run;

@@ -11,7 +11,7 @@ use std::panic::Location;
 use std::sync::{Arc, Mutex};
 use std::task::Poll;
 use world::parts::{self, OriginId};
-use world::{Edge, End, Happening};
+use world::{Edge, End, EventKind};
 
 /// Observes one incarnation.
 pub(super) struct NodeObserver<N: Node> {
@@ -155,7 +155,7 @@ impl<N: Node> Sim<N> {
                     false => received,
                 };
                 machine.origin = origin;
-                self.env.note(Happening::Receive, id, origin, &(*from, msg), |event| {
+                self.env.note(EventKind::Receive, id, origin, &(*from, msg), |event| {
                     event.peer = Some(*from);
                     event.nth = nth;
                     event.text = format!("{msg:?}");
@@ -168,7 +168,7 @@ impl<N: Node> Sim<N> {
                 }
                 self.machines[id.index()].origin = origin;
                 self.env.note(
-                    Happening::Request,
+                    EventKind::Request,
                     id,
                     origin,
                     &(request.client, *request, op),
@@ -182,7 +182,7 @@ impl<N: Node> Sim<N> {
             Event::Timer(timer) => {
                 let origin = machine.timers.remove(timer).unwrap_or(boot);
                 machine.origin = origin;
-                self.env.note(Happening::Timer, id, origin, timer, |event| {
+                self.env.note(EventKind::Timer, id, origin, timer, |event| {
                     event.text = format!("{timer:?}");
                 });
             }
@@ -227,7 +227,7 @@ impl<N: Node> Sim<N> {
             Effect::CancelTimer(timer) => drop(machine.timers.remove(timer)),
             Effect::Reply(request, _) => self.count_reply(id, *request),
             Effect::Invoke(step, op) => {
-                self.env.note(Happening::Invoke, id, origin, op, |event| {
+                self.env.note(EventKind::Invoke, id, origin, op, |event| {
                     event.text = format!("{op:?}")
                 });
                 self.recorder.begin_step(self.env.now, id, *step, op.clone());
@@ -271,7 +271,7 @@ impl<N: Node> Sim<N> {
             machine.sync();
             let boot = machine.host.boot;
             self.changed.push(id);
-            self.env.note(Happening::Synced, id, boot, &0u8, |_| {});
+            self.env.note(EventKind::Synced, id, boot, &0u8, |_| {});
         } else {
             self.strike_due(id, Edge::During);
         }
@@ -289,18 +289,18 @@ impl<N: Node> Sim<N> {
     ) {
         let (trace, at) = (&mut self.env.trace, self.env.now);
         match effect {
-            Effect::Persist(record) => trace.hash(at, Happening::Persist, id, record),
-            Effect::Force(record) => trace.hash(at, Happening::Force, id, record),
-            Effect::Snapshot(records) => trace.hash(at, Happening::Snapshot, id, records),
-            Effect::Send(to, msg) => trace.hash(at, Happening::Send, id, &(*to, msg)),
+            Effect::Persist(record) => trace.hash(at, EventKind::Persist, id, record),
+            Effect::Force(record) => trace.hash(at, EventKind::Force, id, record),
+            Effect::Snapshot(records) => trace.hash(at, EventKind::Snapshot, id, records),
+            Effect::Send(to, msg) => trace.hash(at, EventKind::Send, id, &(*to, msg)),
             Effect::SetTimer { after, timer, .. } => {
-                trace.hash(at, Happening::SetTimer, id, &(*after, timer));
+                trace.hash(at, EventKind::SetTimer, id, &(*after, timer));
             }
-            Effect::CancelTimer(timer) => trace.hash(at, Happening::CancelTimer, id, timer),
+            Effect::CancelTimer(timer) => trace.hash(at, EventKind::CancelTimer, id, timer),
             Effect::Reply(request, answer) => {
-                trace.hash(at, Happening::Reply, id, &(*request, answer));
+                trace.hash(at, EventKind::Reply, id, &(*request, answer));
             }
-            Effect::Mark(label) => trace.hash(at, Happening::Mark, id, label),
+            Effect::Mark(label) => trace.hash(at, EventKind::Mark, id, label),
             Effect::Invoke(..) | Effect::Complete(..) => {}
         }
         if trace.events.is_none() {

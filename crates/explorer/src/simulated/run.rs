@@ -6,9 +6,9 @@
 
 use super::clients;
 use super::process::start;
-use super::scene::View;
 use super::sim::{Event, Shared, Sim};
 use super::tcp::{activity, config, ip};
+use super::view::View;
 use super::wire::Wire;
 use crate::generate::time_to_end;
 use crate::run::judge::{catch, conclude, ended, too_long};
@@ -25,7 +25,7 @@ use std::pin::{Pin, pin};
 use std::task::Poll;
 use std::time::Duration;
 use world::parts::{QUEUE_LIMIT, STEP_LIMIT, last_asked, nanos};
-use world::{CaseOf, End, Scene};
+use world::{CaseOf, ClusterView, End};
 
 /// The most that madsim's clock advances while one task runs.
 const TURN: Duration = Duration::from_nanos(100);
@@ -216,7 +216,7 @@ async fn drive<N: Node>(
 /// for each node whose durable log may have changed, or just once if there is no such node.
 fn judge<N: Node>(
     sim: &Shared<N>,
-    invariant: &mut impl FnMut(&dyn Scene<N>) -> Verdict,
+    invariant: &mut impl FnMut(&dyn ClusterView<N>) -> Verdict,
 ) -> Verdict {
     let changed = {
         let mut sim = sim.borrow_mut();

@@ -146,7 +146,7 @@ impl Kernel {
             Write::Length(len) => (format!("the length of {name}: {len}"), &[][..]),
             Write::Hole(hole) => (format!("{} zeros to {name}", hole.end - hole.start), &[][..]),
         };
-        self.record(here, Activity::Write, None, text, payload);
+        self.record(here, Activity::Write, None, text, payload).file = Some(name);
     }
 
     /// Converts the stores to a file's memory maps into writes by the machine `here`.
@@ -214,7 +214,8 @@ impl Kernel {
         }
         let label = if fails { "failed sync" } else { "sync" };
         self.watch.note_change(here, mark, true, || format!("{name} · {label}"));
-        self.record(here, Activity::Sync, None, if fails { name + " fails" } else { name }, &[]);
+        let text = if fails { format!("{name} fails") } else { name.clone() };
+        self.record(here, Activity::Sync, None, text, &[]).file = (!fails).then_some(name);
         evicted.into_iter().for_each(|inode| self.evict_pages(here, inode, ALL_PAGES));
         !fails
     }

@@ -34,7 +34,7 @@ impl Kernel {
         let inode = self.fs.allocate(body, mount, mode, now);
         // A file's creation is not logged, because the record of its first write shows its name.
         if directory || link {
-            self.record_names(here, "makes", &[&at.slot]);
+            self.record_names(here, Activity::Create, "creates", &[&at.slot]);
         }
         self.change_names(here, Change::create(at.slot.clone(), inode));
         Ok(inode)
@@ -101,7 +101,7 @@ impl Kernel {
         if self.fs.is_removed(inode) && !std::mem::take(&mut self.fs[inode].linkable) {
             return fail(libc::ENOENT);
         }
-        self.record_names(here, "links", &[&at.slot]);
+        self.record_names(here, Activity::Create, "links", &[&at.slot]);
         self.change_names(here, Change::link(at.slot.clone(), inode));
         Ok(())
     }
@@ -117,7 +117,7 @@ impl Kernel {
         if directory {
             return fail(libc::EISDIR);
         }
-        self.record_names(here, "removes", &[&at.slot]);
+        self.record_names(here, Activity::Unlink, "removes", &[&at.slot]);
         self.change_names(here, Change::remove(at.slot.clone(), None));
         Ok(())
     }
@@ -135,7 +135,7 @@ impl Kernel {
         self.fs[inode].directory()?;
         self.check_movable(inode)?;
         self.check_empty(inode)?;
-        self.record_names(here, "removes", &[&at.slot]);
+        self.record_names(here, Activity::Unlink, "removes", &[&at.slot]);
         self.change_names(here, Change::remove(at.slot.clone(), Some(inode)));
         Ok(())
     }
@@ -186,11 +186,8 @@ impl Kernel {
         target.into_iter().chain([source]).try_for_each(|inode| self.check_movable(inode))?;
         let replaced_directory = target_directory.filter(|_| !exchange);
         replaced_directory.map_or(Ok(()), |directory| self.check_empty(directory))?;
-        self.record_names(
-            here,
-            if exchange { "swaps" } else { "renames" },
-            &[&from.slot, &to.slot],
-        );
+        let verb = if exchange { "exchanges" } else { "renames" };
+        self.record_names(here, Activity::Rename, verb, &[&from.slot, &to.slot]);
         let left_behind = target.filter(|_| exchange);
         let edits = vec![(from.slot.clone(), left_behind), (to.slot.clone(), Some(source))];
         let moves_directory = moves_directory || target_directory.is_some();
@@ -233,10 +230,10 @@ impl Kernel {
         self.fs[at.slot.directory].permit(libc::W_OK | libc::X_OK)
     }
 
-    fn record_names(&mut self, here: Id, verb: &str, slots: &[&Slot]) {
+    fn record_names(&mut self, here: Id, activity: Activity, verb: &str, slots: &[&Slot]) {
         if matches!(self.fs[slots[0].directory].mount, Mount::Disk(_)) {
             let paths: Vec<_> = slots.iter().map(|slot| self.fs.describe_slot(slot)).collect();
-            self.record(here, Activity::Name, None, format!("{verb} {}", paths.join(" to ")), &[]);
+            self.record(here, activity, None, format!("{verb} {}", paths.join(" to ")), &[]);
         }
     }
 

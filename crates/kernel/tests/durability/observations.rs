@@ -2,7 +2,7 @@
 //! random devices come from the simulated clock and the seed.
 
 use super::*;
-use kernel::Activity::{Name, Sync, Write};
+use kernel::Activity::{Create, Rename, Sync, Unlink, Write};
 use std::collections::BTreeSet;
 use std::io::Read as _;
 use std::os::unix::fs::MetadataExt as _;
@@ -23,14 +23,14 @@ fn changes_are_logged_relative_to_the_disk() {
         let records = control::records();
         let seen: Vec<_> = records.iter().map(|r| (r.activity, r.text.as_str())).collect();
         let expected = [
-            (Name, "makes data"),
+            (Create, "creates data"),
             (Write, "9 bytes to data/new"),
             (Write, "\"text\" to data/new"),
             (Write, "the length of data/new: 2"),
-            (Name, "renames data/new to db"),
+            (Rename, "renames data/new to db"),
             (Sync, "db"),
             (Sync, "the data directory"),
-            (Name, "removes db"),
+            (Unlink, "removes db"),
         ];
         assert_eq!(seen, expected);
         assert!(control::uses().disk);

@@ -1,7 +1,7 @@
 //! Differential tests against `BTreeMap` and `BTreeSet`.
 
 use super::{Map, Set};
-use crate::Dice;
+use crate::Rng;
 use serde::Deserialize;
 use serde::de::value::{Error, MapDeserializer};
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,11 +15,11 @@ fn hash(value: impl std::hash::Hash) -> u64 {
 #[test]
 fn a_map_is_what_a_tree_is() {
     for seed in 0..200 {
-        let mut dice = Dice::new(seed);
+        let mut rng = Rng::new(seed);
         let (mut map, mut tree) = (Map::new(), BTreeMap::new());
         for _ in 0..60 {
-            let (key, value) = (dice.below(20) as u8, dice.below(100) as u32);
-            match dice.below(5) {
+            let (key, value) = (rng.below(20) as u8, rng.below(100) as u32);
+            match rng.below(5) {
                 0 => assert_eq!(map.insert(key, value), tree.insert(key, value)),
                 1 => assert_eq!(map.remove(&key), tree.remove(&key)),
                 2 => {
@@ -50,11 +50,11 @@ fn a_map_is_what_a_tree_is() {
 #[test]
 fn bulk_inserts_keep_the_last_value_of_each_key() {
     for seed in 0..200 {
-        let mut dice = Dice::new(seed);
+        let mut rng = Rng::new(seed);
         let (mut map, mut tree) = (Map::new(), BTreeMap::new());
         for _ in 0..3 {
-            let mut pairs: Vec<_> = (0..dice.below(200)).map(|n| (dice.below(150), n)).collect();
-            let ascending = dice.below(pairs.len() as u64 + 1) as usize;
+            let mut pairs: Vec<_> = (0..rng.below(200)).map(|n| (rng.below(150), n)).collect();
+            let ascending = rng.below(pairs.len() as u64 + 1) as usize;
             pairs[..ascending].sort_unstable();
             map.extend(pairs.clone());
             tree.extend(pairs.clone());
@@ -69,11 +69,11 @@ fn bulk_inserts_keep_the_last_value_of_each_key() {
 #[test]
 fn a_set_is_what_a_tree_is() {
     for seed in 0..200 {
-        let mut dice = Dice::new(seed);
+        let mut rng = Rng::new(seed);
         let (mut set, mut tree) = (Set::new(), BTreeSet::new());
         for _ in 0..60 {
-            let value = dice.below(20) as u8;
-            match dice.below(3) {
+            let value = rng.below(20) as u8;
+            match rng.below(3) {
                 0 => assert_eq!(set.remove(&value), tree.remove(&value)),
                 _ => assert_eq!(set.insert(value), tree.insert(value)),
             }

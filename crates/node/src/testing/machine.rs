@@ -1,6 +1,6 @@
 //! One machine: a node, its disk, its clocks and its timers.
 
-use crate::{Context, Cx, Dice, Effect, EffectKind, Incarnation, Node, NodeId, Observe, RequestId};
+use crate::{Context, Cx, Effect, EffectKind, Incarnation, Node, NodeId, Observe, RequestId, Rng};
 use std::time::Duration;
 
 /// A machine that a test drives step by step. The test may read and set its fields between steps.
@@ -28,7 +28,7 @@ pub struct Machine<N: Node> {
     /// The wall clock, as the time since the Unix epoch.
     pub wall: Duration,
     /// The RNG. Every handler call gets a fresh clone of it.
-    pub dice: Dice,
+    pub dice: Rng,
     /// All effects that were applied, across all incarnations.
     pub done: Vec<Effect<N>>,
     /// The kinds of effects that a step omits from its result. They are still applied.
@@ -58,7 +58,7 @@ impl<N: Node> Machine<N> {
             timers: Vec::new(),
             now: Duration::ZERO,
             wall: Duration::ZERO,
-            dice: Dice::new(0),
+            dice: Rng::new(0),
             done: Vec::new(),
             ignore: &[],
             crash_after: None,

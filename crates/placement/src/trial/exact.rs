@@ -40,10 +40,10 @@ pub fn search<P: Placement, E: Fn() -> P>(
     };
     let mut seed = [0; 32];
     seed[..8].copy_from_slice(&trial.seed.to_le_bytes());
-    let dice = TestRng::from_seed(RngAlgorithm::ChaCha, &seed);
+    let rng = TestRng::from_seed(RngAlgorithm::ChaCha, &seed);
     let figure = Cell::new(None);
     let memberships = any_membership(NODES, empty().claims().any_leaves);
-    let found = TestRunner::new_with_rng(config, dice).run(&memberships, |members| {
+    let found = TestRunner::new_with_rng(config, rng).run(&memberships, |members| {
         let keys = keys(members.draw, (trial.keys / 10).max(1));
         judge(empty, &members, &keys).map_err(|broken| {
             figure.set(broken.figure);

@@ -3,7 +3,7 @@
 
 use super::ServiceCase;
 use crate::options::Options;
-use node::{Dice, mix};
+use node::{Rng, mix};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use world::parts::{DiskModel, IoError, Syscall};
@@ -142,21 +142,6 @@ impl fmt::Display for Preemption {
     }
 }
 
-impl Preemption {
-    /// Parses the text of a trace event, which may end with a source location.
-    pub(crate) fn parse(text: &str, client: Option<u16>, incarnation: u32) -> Option<Self> {
-        let words: Vec<&str> = text.split(' ').collect();
-        let ["preempt", "thread", thread, "for", delay, "µs", edge, "syscall", call, ..] =
-            words[..]
-        else {
-            return None;
-        };
-        let (thread, call) = (thread.parse().ok()?, call.parse().ok()?);
-        let (after, delay_us) = (edge == "after", delay.parse().ok()?);
-        Some(Self { client, incarnation, thread, call, after, delay_us })
-    }
-}
-
 /// Selects the calls of one `buggify` site that return `true`: either one call, or all of them.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -165,19 +150,6 @@ pub(crate) struct Firing {
     /// The call, counted from 1 across restarts of the machine's process. `None` means every call.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) nth: Option<u32>,
-}
-
-impl Firing {
-    /// Returns the trace text for the firing of a site's `nth` call.
-    pub(crate) fn describe(site: &str, nth: u32) -> String {
-        format!("buggify {site} #{nth}")
-    }
-
-    /// Parses the text of a trace event.
-    pub(crate) fn parse(text: &str) -> Option<Self> {
-        let (site, nth) = text.strip_prefix("buggify ")?.rsplit_once(" #")?;
-        Some(Self { site: site.to_owned(), nth: Some(nth.parse().ok()?) })
-    }
 }
 
 impl Choices {
@@ -190,20 +162,20 @@ impl Choices {
         self.buggify.iter().any(listed)
             || self.buggify_seed.is_some_and(|own| {
                 let key = site.bytes().fold(seed ^ KEY, |key, byte| mix(key, byte.into()));
-                let per_mille = [0, 0, 0, 0, 20, 250, 250, 750][Dice::new(key).below(8) as usize];
-                Dice::at(key, [own.into(), nth.into()]).per_mille(per_mille)
+                let per_mille = [0, 0, 0, 0, 20, 250, 250, 750][Rng::new(key).below(8) as usize];
+                Rng::at(key, [own.into(), nth.into()]).per_mille(per_mille)
             })
     }
 }
 
 /// Turns on preemption in half of the cases, and `buggify` in three quarters.
 pub(super) fn draw_choices(nodes: &mut [Config], seed: u64) {
-    let mut dice = Dice::new(mix(seed, KEY));
-    let (preempts, buggifies) = (dice.below(2) == 0, dice.below(4) > 0);
-    let one_in = [4, 8, 16, 50, 200][dice.below(5) as usize];
+    let mut rng = Rng::new(mix(seed, KEY));
+    let (preempts, buggifies) = (rng.below(2) == 0, rng.below(4) > 0);
+    let one_in = [4, 8, 16, 50, 200][rng.below(5) as usize];
     for Config { choices, .. } in nodes {
         choices.preempt_one_in = preempts.then_some(one_in);
-        choices.buggify_seed = buggifies.then(|| dice.below(1 << 16) as u32);
+        choices.buggify_seed = buggifies.then(|| rng.below(1 << 16) as u32);
     }
 }
 
@@ -212,19 +184,19 @@ pub(super) fn draw_disks(case: &mut ServiceCase, options: &Options) {
     use Syscall::{Create, Open, Read, Rename, Sync, Unlink, Write};
     const SYSCALLS: [Syscall; 10] =
         [Open, Read, Read, Write, Write, Write, Sync, Create, Rename, Unlink];
-    let dice = &mut Dice::new(mix(case.seed.0, !KEY));
+    let rng = &mut Rng::new(mix(case.seed.0, !KEY));
     let calls: Vec<u32> =
         case.calls.iter().filter(|call| call.at < case.heal_at).map(|call| call.id).collect();
-    let evict = Dice::at(case.seed.0, [KEY, 0]).below(2) == 0;
+    let evict = Rng::at(case.seed.0, [KEY, 0]).below(2) == 0;
     for Config { choices, .. } in &mut case.nodes {
         (choices.disk, choices.evict) = (Some(options.disk_model()), evict);
-        choices.loss_seed = (dice.below(4) > 0).then(|| dice.below(1 << 16) as u32);
-        for _ in 0..if options.io_errors { dice.below(4) } else { 0 } {
-            let syscall = SYSCALLS[dice.below(SYSCALLS.len() as u64) as usize];
-            let error = syscall.errors()[dice.below(syscall.errors().len() as u64) as usize];
-            let since_call = calls.get(dice.below(calls.len() as u64 + 1) as usize).copied();
-            let reach = [1, 2, 8][dice.below(3) as usize];
-            let nth = 1 + dice.below(reach) as u32;
+        choices.loss_seed = (rng.below(4) > 0).then(|| rng.below(1 << 16) as u32);
+        for _ in 0..if options.io_errors { rng.below(4) } else { 0 } {
+            let syscall = SYSCALLS[rng.below(SYSCALLS.len() as u64) as usize];
+            let error = syscall.errors()[rng.below(syscall.errors().len() as u64) as usize];
+            let since_call = calls.get(rng.below(calls.len() as u64 + 1) as usize).copied();
+            let reach = [1, 2, 8][rng.below(3) as usize];
+            let nth = 1 + rng.below(reach) as u32;
             choices.io_errors.push(PlacedError { since_call, syscall, nth, error });
         }
     }
@@ -240,14 +212,5 @@ mod tests {
         assert_eq!(plain, Name("server".into()).into());
         assert_eq!(serde_json::to_string(&plain).expect("text"), "\"server\"");
         assert!(serde_json::from_str::<Config>(r#"{"name":"a","choices":{"x":1}}"#).is_err());
-    }
-
-    #[test]
-    fn trace_events_are_parsed_back() {
-        let (client, incarnation) = (Some(1), 2);
-        let one = Preemption { client, incarnation, thread: 3, call: 4, after: true, delay_us: 5 };
-        assert_eq!(Preemption::parse(&format!("{one} · a.rs:7"), client, incarnation), Some(one));
-        let firing = Firing { site: "a #1".into(), nth: Some(7) };
-        assert_eq!(Firing::parse(&Firing::describe("a #1", 7)), Some(firing));
     }
 }

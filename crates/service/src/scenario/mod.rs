@@ -1,6 +1,7 @@
 //! Presents a service as a [`Scenario`], so that campaigns, the shrinker and repros work with it.
 
 pub(crate) mod config;
+pub(crate) mod event;
 pub(crate) mod places;
 mod shrink;
 pub(crate) mod timing;

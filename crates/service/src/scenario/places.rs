@@ -5,10 +5,11 @@
 //! send. The count starts when a client's call begins, or when another fault restarts the node.
 
 use super::ServiceCase;
-use node::{Dice, mix};
+use super::event::EventData;
+use node::{Rng, mix};
 use std::time::Duration;
 use world::parts::Syscall;
-use world::{Edge, EffectPattern, Fault, Happening, Kind, Origin, Place, TraceEvent};
+use world::{Edge, EffectPattern, EventKind, Fault, Kind, Origin, Place, TraceEvent};
 
 /// The salt that makes this module's random choices independent of other uses of the case's seed.
 const KEY: u64 = u64::from_be_bytes(*b"syscalls");
@@ -16,7 +17,7 @@ const KEY: u64 = u64::from_be_bytes(*b"syscalls");
 /// Moves two thirds of a generated case's faults from points in time to system calls. Some crashes
 /// are also followed by a second crash during recovery.
 pub(super) fn draw(case: &mut ServiceCase) {
-    let dice = &mut Dice::new(mix(case.seed.0, KEY));
+    let rng = &mut Rng::new(mix(case.seed.0, KEY));
     let mut free_id = case.faults.iter().map(|fault| fault.id + 1).max().unwrap_or(0);
     let mut second_crashes = Vec::new();
     for fault in &mut case.faults {
@@ -24,9 +25,9 @@ pub(super) fn draw(case: &mut ServiceCase) {
         let calls = || case.calls.iter().filter(|call| call.at < case.heal_at);
         let next = calls().find(|call| call.at >= at).or(calls().next_back());
         // Without an origin, the count starts at the first boot.
-        let origin = next.filter(|_| dice.below(8) > 0).map(|call| Origin::Call(call.id));
-        if dice.below(3) > 0
-            && let Some(place) = draw_place(&fault.kind, origin, dice)
+        let origin = next.filter(|_| rng.below(8) > 0).map(|call| Origin::Call(call.id));
+        if rng.below(3) > 0
+            && let Some(place) = draw_place(&fault.kind, origin, rng)
         {
             fault.place = place;
         }
@@ -36,8 +37,8 @@ pub(super) fn draw(case: &mut ServiceCase) {
             restart @ Kind::Restart { .. } => restart,
             _ => continue,
         };
-        if dice.below(6) == 0
-            && let Some(place) = draw_place(&kind, Some(Origin::Fault(fault.id)), dice)
+        if rng.below(6) == 0
+            && let Some(place) = draw_place(&kind, Some(Origin::Fault(fault.id)), rng)
         {
             second_crashes.push(Fault { id: free_id, place, kind });
             free_id += 1;
@@ -48,13 +49,13 @@ pub(super) fn draw(case: &mut ServiceCase) {
 
 /// Picks a random system call at which to inject a fault. Returns `None` if this kind of fault
 /// gains nothing from such precise timing.
-fn draw_place(kind: &Kind, origin: Option<Origin>, dice: &mut Dice) -> Option<Place> {
+fn draw_place(kind: &Kind, origin: Option<Origin>, rng: &mut Rng) -> Option<Place> {
     use Edge::{After, Before, During};
     let (effect, edges): (_, &[_]) = match kind {
         Kind::FailedSync { .. } => (Syscall::Sync.pattern(), &[Before]),
         Kind::FullDisk { .. } => (Syscall::Write.pattern(), &[Before, During, During]),
         // The most data is at risk just before a sync ends.
-        Kind::PowerLoss { .. } | Kind::Reboot { .. } if dice.below(3) > 0 => {
+        Kind::PowerLoss { .. } | Kind::Reboot { .. } if rng.below(3) > 0 => {
             (Syscall::Sync.pattern(), &[During])
         }
         Kind::Crash { .. }
@@ -67,9 +68,8 @@ fn draw_place(kind: &Kind, origin: Option<Origin>, dice: &mut Dice) -> Option<Pl
     };
     let node = **kind.clone().nodes_mut().first()?;
     let reaches: &[u64] = if effect.kind.is_some() { &[1, 2, 8] } else { &[2, 4, 8, 8, 32] };
-    let reach = reaches[dice.below(reaches.len() as u64) as usize];
-    let (edge, nth) =
-        (edges[dice.below(edges.len() as u64) as usize], 1 + dice.below(reach) as u32);
+    let reach = reaches[rng.below(reaches.len() as u64) as usize];
+    let (edge, nth) = (edges[rng.below(edges.len() as u64) as usize], 1 + rng.below(reach) as u32);
     Some(Place::Effect { edge, node, effect, origin, nth })
 }
 
@@ -78,9 +78,11 @@ fn draw_place(kind: &Kind, origin: Option<Origin>, dice: &mut Dice) -> Option<Pl
 /// harmless, because the shrinker tests each place.
 pub(crate) fn near(events: &[TraceEvent], index: usize) -> Vec<Place> {
     let node = events[index].node;
-    let call = |at: usize| syscall(&events[at]).filter(|_| events[at].node == node);
+    let own = |event: &TraceEvent| (event.node == node).then(|| syscall(event)).flatten();
+    let calls: Vec<_> = events.iter().map(own).collect();
+    let call = |at: usize| calls[at];
     let place = |at: usize, edge| {
-        let invoked = events[..at].iter().rposition(|event| event.what == Happening::Invoke);
+        let invoked = events[..at].iter().rposition(|event| event.what == EventKind::Invoke);
         let nth = (invoked.unwrap_or(0)..=at).filter(|other| call(*other) == call(at)).count();
         let origin = invoked.and_then(|invoked| events[invoked].origin);
         Some(Place::Effect { edge, node, effect: call(at)?.pattern(), origin, nth: nth as u32 })
@@ -93,13 +95,8 @@ pub(crate) fn near(events: &[TraceEvent], index: usize) -> Vec<Place> {
 
 /// Returns the system call that an event shows.
 fn syscall(event: &TraceEvent) -> Option<Syscall> {
-    match (event.what, event.text.split(' ').next()?) {
-        (Happening::Persist, _) => Some(Syscall::Write),
-        (Happening::Force, _) => Some(Syscall::Sync),
-        (Happening::Send, _) => Some(Syscall::Send),
-        (Happening::Mark, "renames" | "swaps") => Some(Syscall::Rename),
-        (Happening::Mark, "removes") => Some(Syscall::Unlink),
-        (Happening::Mark, "makes" | "links") => Some(Syscall::Create),
+    match EventData::of(event)? {
+        EventData::Syscall(call) => Some(call),
         _ => None,
     }
 }

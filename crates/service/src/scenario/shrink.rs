@@ -2,8 +2,8 @@
 //! lost writes. Only those that the failure needs are kept.
 
 use super::config::{Choices, Config, Firing, LostWrite, Preemption};
+use super::event::EventData;
 use explorer::scenario::ConfigShrinker;
-use world::{Happening, Origin, TraceEvent};
 
 /// A machine's index, and one of its nondeterministic choices, such as a preemption.
 type Placed<T> = (usize, T);
@@ -35,8 +35,8 @@ trait Choice: Clone {
     /// Replaces all such choices of a machine.
     fn set(choices: &mut Choices, list: Vec<Self>);
 
-    /// Returns the choice that an event shows, in a case with this many nodes.
-    fn of(event: &TraceEvent, nodes: usize) -> Option<Placed<Self>>;
+    /// Returns the choice that an event of the machine with this index shows.
+    fn of(machine: usize, data: EventData) -> Option<Placed<Self>>;
 }
 
 impl Choice for Preemption {
@@ -48,10 +48,10 @@ impl Choice for Preemption {
         (choices.preempt_one_in, choices.preempt) = (None, list);
     }
 
-    fn of(event: &TraceEvent, nodes: usize) -> Option<Placed<Self>> {
-        let client = event.node.0.checked_sub(nodes as u16);
-        let node = if client.is_some() { 0 } else { event.node.index() };
-        Some((node, Self::parse(&event.text, client, event.nth)?))
+    fn of(machine: usize, data: EventData) -> Option<Placed<Self>> {
+        let EventData::Preempt(it) = data else { return None };
+        // The first node's configuration holds the clients' preemptions.
+        Some((if it.client.is_some() { 0 } else { machine }, it))
     }
 }
 
@@ -64,8 +64,8 @@ impl Choice for Firing {
         (choices.buggify_seed, choices.buggify) = (None, list);
     }
 
-    fn of(event: &TraceEvent, _: usize) -> Option<Placed<Self>> {
-        Some((event.node.index(), Self::parse(&event.text)?))
+    fn of(machine: usize, data: EventData) -> Option<Placed<Self>> {
+        if let EventData::Buggify(it) = data { Some((machine, it)) } else { None }
     }
 }
 
@@ -81,11 +81,8 @@ impl Choice for LostWrite {
         (choices.loss_seed, choices.lost) = (None, Some(list));
     }
 
-    fn of(event: &TraceEvent, _: usize) -> Option<Placed<Self>> {
-        let text = event.text.strip_prefix("lost #").or(event.text.strip_prefix("torn #"))?;
-        let write = text.split(' ').next()?.parse().ok()?;
-        let Origin::Fault(fault) = event.origin? else { return None };
-        Some((event.node.index(), Self { fault, write, sectors: event.nth }))
+    fn of(machine: usize, data: EventData) -> Option<Placed<Self>> {
+        if let EventData::LostWrite(it) = data { Some((machine, it)) } else { None }
     }
 }
 
@@ -149,8 +146,7 @@ impl Shrinker<'_> {
     /// Runs the best case so far, and returns the choices of one kind that it makes.
     fn observe<T: Choice>(&self) -> Vec<Placed<T>> {
         let events = (self.with.trace)(self.best.clone());
-        let shows = |it: &&TraceEvent| matches!(it.what, Happening::Fault | Happening::Mark);
-        events.iter().filter(shows).filter_map(|event| T::of(event, self.best.len())).collect()
+        events.iter().filter_map(|event| T::of(event.node.index(), EventData::of(event)?)).collect()
     }
 
     /// Looks for one `buggify` site that causes the failure if it always fires. Unlike a list of

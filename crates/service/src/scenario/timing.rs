@@ -6,7 +6,7 @@
 
 use super::ServiceCase;
 use crate::options::Options;
-use node::{Dice, mix};
+use node::{Rng, mix};
 use std::time::Duration;
 use world::{Fault, Kind, Origin, Place};
 
@@ -23,24 +23,24 @@ const KEY: u64 = u64::from_be_bytes(*b"timescal");
 /// Randomly varies a case's timing, except for durations that the test's options fix. `setup` is
 /// how long the test runs before it starts its clients.
 pub(super) fn vary(case: &mut ServiceCase, options: &Options, setup: Duration) {
-    let dice = &mut Dice::new(mix(case.seed.0, KEY));
+    let rng = &mut Rng::new(mix(case.seed.0, KEY));
     // Usually shorten the gap between the heal and the calls that follow it. The time saved offsets
     // the cost of stretched cases.
-    let (heal_at, sooner) = (case.heal_at, pick(dice, &[1, 2, 5, 5]));
+    let (heal_at, sooner) = (case.heal_at, pick(rng, &[1, 2, 5, 5]));
     for call in case.calls.iter_mut().filter(|call| call.at > heal_at) {
         call.at = heal_at + Duration::from_micros((call.at - heal_at).as_micros() as u64 / sooner);
     }
-    match dice.below(10) {
+    match rng.below(10) {
         _ if options.fault_period.is_some() => {}
         0 => {
-            let factor = pick(dice, &[2, 4, 4, 8]) as u32;
+            let factor = pick(rng, &[2, 4, 4, 8]) as u32;
             warp(case, |at| at * factor);
         }
-        1 | 2 => _ = prolong_one_fault(case, dice),
+        1 | 2 => _ = prolong_one_fault(case, rng),
         _ => {}
     }
     if options.call_timeout.is_none() {
-        case.clients.give_up *= pick(dice, &[1, 1, 1, 1, 1, 1, 3, 10]) as u32;
+        case.clients.give_up *= pick(rng, &[1, 1, 1, 1, 1, 1, 3, 10]) as u32;
     }
     // A node that is down until the heal must have time to start before the last calls.
     let (startup, heal_at) = (options.startup_time.unwrap_or_default(), case.heal_at);
@@ -49,7 +49,7 @@ pub(super) fn vary(case: &mut ServiceCase, options: &Options, setup: Duration) {
     case.end_at = case.heal_at + setup + startup + options.finish_timeout.unwrap_or(FINISH_TIMEOUT);
     // In three quarters of the cases, calls and faults wait until the setup is done. In the rest,
     // faults can also hit the service's startup.
-    if dice.below(4) > 0 {
+    if rng.below(4) > 0 {
         postpone(case, setup);
     }
 }
@@ -72,12 +72,12 @@ pub(crate) fn recovery_time(case: &ServiceCase) -> Duration {
     case.heal_at.saturating_sub(first).saturating_sub(FAULT_PERIOD)
 }
 
-fn pick(dice: &mut Dice, all: &[u64]) -> u64 {
-    all[dice.below(all.len() as u64) as usize]
+fn pick(rng: &mut Rng, all: &[u64]) -> u64 {
+    all[rng.below(all.len() as u64) as usize]
 }
 
-fn moment(dice: &mut Dice, before: Duration) -> Duration {
-    Duration::from_micros(dice.below((before.as_micros() as u64).max(1)))
+fn moment(rng: &mut Rng, before: Duration) -> Duration {
+    Duration::from_micros(rng.below((before.as_micros() as u64).max(1)))
 }
 
 fn start(fault: &Fault) -> Option<Duration> {
@@ -119,17 +119,17 @@ fn warp(case: &mut ServiceCase, to: impl Fn(Duration) -> Duration) {
 
 /// Lengthens one fault by several seconds, and moves a quarter of the calls into the added time.
 /// The other calls and faults keep their spacing. Returns `None` if no fault has a duration.
-fn prolong_one_fault(case: &mut ServiceCase, dice: &mut Dice) -> Option<()> {
+fn prolong_one_fault(case: &mut ServiceCase, rng: &mut Rng) -> Option<()> {
     let span = |fault: &Fault| Some((start(fault)?, *length(&mut fault.kind.clone())?));
     let spans: Vec<_> = case.faults.iter().filter_map(span).collect();
-    let (at, lasts) = *spans.get(dice.below(spans.len().max(1) as u64) as usize)?;
-    let from = at + moment(dice, lasts.min(case.heal_at.saturating_sub(at)));
-    let gap = Duration::from_secs(pick(dice, &[4, 4, 6, 6, 12, 12, 20, 40]));
+    let (at, lasts) = *spans.get(rng.below(spans.len().max(1) as u64) as usize)?;
+    let from = at + moment(rng, lasts.min(case.heal_at.saturating_sub(at)));
+    let gap = Duration::from_secs(pick(rng, &[4, 4, 6, 6, 12, 12, 20, 40]));
     warp(case, |at| if at > from { at + gap } else { at });
     let mut times: Vec<Duration> = case.calls.iter().map(|call| call.at).collect();
     for at in &mut times {
-        if dice.below(4) == 0 {
-            *at = from + moment(dice, gap);
+        if rng.below(4) == 0 {
+            *at = from + moment(rng, gap);
         }
     }
     times.sort_unstable();

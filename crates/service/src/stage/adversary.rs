@@ -12,7 +12,7 @@ use kernel::{Loss, control};
 use node::NodeId;
 use std::time::Duration;
 use world::parts::{Act, Change, Cluster, Ending, Host, Links, OriginId, Plan, act, nanos};
-use world::{Fault, FaultKind, Faults, Happening, Kind, Origin};
+use world::{EventKind, Fault, FaultKind, Faults, Kind, Origin};
 
 /// How long to keep running a test's body that has exceeded the default time limit, in case it is
 /// only sleeping.
@@ -186,7 +186,7 @@ impl State {
         self.plan.effective(index);
         if !self.healed && self.is_up(node) {
             let text = || "power loss after the failed sync".to_owned();
-            self.note(Happening::Fault, node, None, &index, text);
+            self.note(EventKind::Fault, node, None, &index, text);
             self.machines[node.index()].power = Some(Loss::Everything);
             world::parts::stop(self, node, index);
             world::parts::boot_later(self, node, Duration::ZERO);
@@ -282,9 +282,9 @@ impl Cluster for State {
         }
     }
 
-    fn note_fault(&mut self, what: Happening, node: NodeId, fault: usize) {
+    fn note_fault(&mut self, what: EventKind, node: NodeId, fault: usize) {
         let Fault { id, kind, .. } = self.plan.fault(fault).clone();
-        let begins = what == Happening::Fault;
+        let begins = what == EventKind::Fault;
         if begins && (LASTING.has(kind.kind()) || kind.kind() == FaultKind::Cut && self.open > 0) {
             self.plan.effective(fault);
         }
@@ -300,7 +300,7 @@ impl Cluster for State {
         control::heal_network();
         self.machines.iter().for_each(|machine| control::repair_disk(machine.id));
         let text = || "all faults end".to_owned();
-        self.note(Happening::Heal, NodeId(0), Some(Origin::Heal), &0u8, text);
+        self.note(EventKind::Heal, NodeId(0), Some(Origin::Heal), &0u8, text);
         self.notify();
         self.heal_origin
     }

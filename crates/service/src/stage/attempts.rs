@@ -4,14 +4,14 @@ use super::state::SharedRun;
 use crate::data::Data;
 use crate::request::Request;
 use crate::trial::{Answered, Client, Failure, Task, Workload};
-use node::{Dice, NodeId, mix};
+use node::{NodeId, Rng, mix};
 use std::future::poll_fn;
 use std::pin::pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::time::timeout;
 use world::parts::nanos;
-use world::{Call, Happening, Kind, Origin};
+use world::{Call, EventKind, Kind, Origin};
 
 /// The salt that makes the choice of a server independent of other uses of the case's seed.
 const SERVER_KEY: u64 = u64::from_be_bytes(*b"attempts");
@@ -125,7 +125,7 @@ impl<'a> Attempts<'a> {
             state.plan.effective(index);
             let (fault, names) = (state.plan.fault(index), &state.names);
             let seed = state.case.as_ref().map_or(0, |case| case.seed.0);
-            if Dice::new(mix(seed ^ SERVER_KEY, fault.id.into())).below(2) == 0 {
+            if Rng::new(mix(seed ^ SERVER_KEY, fault.id.into())).below(2) == 0 {
                 let last = self.server.index();
                 let mut next = (last + 1..names.len()).chain(0..last);
                 let peer = next.find(|node| names[*node] == names[last]);
@@ -209,6 +209,6 @@ impl SharedRun {
     fn note_attempt(&self, call: &Call<Data>, text: String) {
         let mut state = self.state();
         let node = state.client(call.client);
-        state.note(Happening::Mark, node, Some(Origin::Call(call.id)), &text, || text.clone());
+        state.note(EventKind::Mark, node, Some(Origin::Call(call.id)), &text, || text.clone());
     }
 }

@@ -11,7 +11,7 @@ use std::time::Duration;
 use tokio::runtime::Builder;
 use tokio::time::{sleep, timeout};
 use world::parts::nanos;
-use world::{Call, FaultKind, Faults, Happening, Kind, Origin};
+use world::{Call, EventKind, FaultKind, Faults, Kind, Origin};
 
 impl SharedRun {
     /// Runs the clients, and returns their history when all have finished.
@@ -101,7 +101,7 @@ impl SharedRun {
         let text = (workload.show)(&call.op).unwrap_or_default();
         let node = state.client(call.client);
         let about = (call.id, text.clone());
-        state.note(Happening::Invoke, node, Some(Origin::Call(call.id)), &about, || text);
+        state.note(EventKind::Invoke, node, Some(Origin::Call(call.id)), &about, || text);
         state.record(call, process, number, What::Invoke(call.op.clone()));
         number
     }

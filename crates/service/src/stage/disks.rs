@@ -2,11 +2,12 @@
 //! losses.
 
 use super::state::State;
-use crate::scenario::config::{Config, PlacedError};
+use crate::scenario::config::{Config, LostWrite, PlacedError};
+use crate::scenario::event::EventData;
 use kernel::{Action, Fate, Loss, Profile, Trigger, Unsynced, control};
 use node::{NodeId, mix};
 use world::parts::{Lost, Syscall};
-use world::{Happening, Origin, Place, TraceEvent};
+use world::{EventKind, Origin, Place, TraceEvent};
 
 /// An event that shows a lost write.
 pub(super) struct LostEvent {
@@ -75,9 +76,13 @@ impl State {
         self.catch_up();
         for write in writes {
             let (index, text) = (self.trace.events.as_ref().map_or(0, Vec::len), write.to_string());
-            self.note(Happening::Mark, node, Some(cause), &text, || text.clone());
+            self.note(EventKind::Mark, node, Some(cause), &text, || text.clone());
             if write.fate == Fate::Kept {
                 continue;
+            }
+            if let Origin::Fault(fault) = cause {
+                let sectors = if let Fate::Torn { sectors, .. } = write.fate { sectors } else { 0 };
+                self.tag(EventData::LostWrite(LostWrite { fault, write: write.index, sectors }));
             }
             // Evidence has a line of its own, because a story cuts long lines off.
             let mut evidence = Vec::new();
@@ -85,7 +90,7 @@ impl State {
                 if !self.lost.iter().any(|lost| lost.write.rules().any(|it| it == rule)) {
                     evidence.push(self.trace.events.as_ref().map_or(0, Vec::len));
                     let text = format!("rule {}: {}", rule.describe().0, rule.evidence());
-                    self.note(Happening::Mark, node, Some(cause), &text, || text.clone());
+                    self.note(EventKind::Mark, node, Some(cause), &text, || text.clone());
                 }
             }
             self.lost.push(LostEvent { index, write, evidence });
@@ -97,16 +102,13 @@ impl State {
         let Some(case) = &self.case else { return };
         for LostEvent { index, write, evidence } in &self.lost {
             for evidence in evidence {
-                events[*evidence].what = Happening::Fault;
+                events[*evidence].what = EventKind::Fault;
             }
             let event = &mut events[*index];
             // A failure's printed story shows every `Fault` event. To keep it short, use `Fault`
             // only if the case lists its lost writes explicitly.
             if case.nodes[event.node.index()].choices.lost.is_some() {
-                event.what = Happening::Fault;
-            }
-            if let Fate::Torn { sectors, .. } = write.fate {
-                event.nth = sectors;
+                event.what = EventKind::Fault;
             }
             let Some(change) = write.change else { continue };
             event.text += if write.is_syncing { " · sync unfinished" } else { " · not synced" };

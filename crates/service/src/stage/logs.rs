@@ -6,7 +6,7 @@
 use explorer::logs::Capture;
 use node::NodeId;
 use std::sync::{Mutex, OnceLock, PoisonError};
-use world::{Happening, TraceEvent};
+use world::{EventKind, TraceEvent};
 
 static CAPTURE: OnceLock<Option<Capture>> = OnceLock::new();
 /// The virtual time, machine and text of each line so far.
@@ -47,7 +47,7 @@ pub(super) fn merge(events: Vec<TraceEvent>, machines: &[kernel::Id]) -> Vec<Tra
             node,
             incarnation: last.map_or(0, |event| event.incarnation),
             origin: None,
-            what: Happening::Mark,
+            what: EventKind::Mark,
             peer: None,
             nth: 0,
             text: String::new(),

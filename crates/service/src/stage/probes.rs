@@ -3,8 +3,9 @@
 use super::state::{SharedRun, State};
 use crate::report::BUGGIFY;
 use crate::scenario::config::Firing;
+use crate::scenario::event::EventData;
 use node::NodeId;
-use world::{Happening, Origin};
+use world::{EventKind, Origin};
 
 /// Routes the calls of `mark` and `buggify` to the current run.
 pub(super) fn install() {
@@ -29,7 +30,7 @@ impl State {
         *self.marks.entry(label.to_owned()).or_default() += 1;
         // The test's body is neither a node nor a client, so its marks are not traced.
         if let Some(node) = self.column(machine) {
-            self.note(Happening::Mark, node, self.cause(), &label, || label.to_owned());
+            self.note(EventKind::Mark, node, self.cause(), &label, || label.to_owned());
         }
     }
 
@@ -47,9 +48,10 @@ impl State {
         }
         // A failure's printed story shows every `Fault` event. To keep it short, use `Fault` only
         // if the case explicitly lists the calls that fire.
-        let what = if choices.buggify_seed.is_some() { Happening::Mark } else { Happening::Fault };
+        let what = if choices.buggify_seed.is_some() { EventKind::Mark } else { EventKind::Fault };
         *self.marks.entry(format!("{BUGGIFY}{site}")).or_default() += 1;
-        self.note(what, node, self.cause(), &(site, nth), || Firing::describe(site, nth));
+        self.note(what, node, self.cause(), &(site, nth), || format!("buggify {site} #{nth}"));
+        self.tag(EventData::Buggify(Firing { site: site.to_owned(), nth: Some(nth) }));
         true
     }
 

@@ -2,6 +2,7 @@
 //! read.
 
 use super::state::{Code, Machine, SharedRun, State};
+use crate::scenario::event::EventData;
 use crate::scenario::role;
 use checkers::Verdict;
 use kernel::{Program, ProgramCall, control};
@@ -12,7 +13,7 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
 use world::parts::nanos;
-use world::{Digest, Happening, TraceEvent};
+use world::{Digest, EventKind, TraceEvent};
 
 /// The dynamic linker's index, which changes whenever any library is installed.
 const LINKER_CACHE: &str = "/etc/ld.so.cache";
@@ -48,7 +49,7 @@ impl SharedRun {
     pub(super) fn terminate(&self, id: NodeId, grace: Duration) {
         let (machine, incarnation) = {
             let mut state = self.state();
-            state.note(Happening::Mark, id, None, &(), || "SIGTERM".into());
+            state.note(EventKind::Mark, id, None, &(), || "SIGTERM".into());
             let machine = &mut state.machines[id.index()];
             machine.stopping = Some(Stopping { restart: false });
             (machine.id, machine.incarnation)
@@ -85,7 +86,7 @@ impl SharedRun {
         let mut state = self.state();
         let machine = &mut state.machines[id.index()];
         let (Some(stopping), machine) = (machine.stopping.take(), machine.id) else { return };
-        state.note(Happening::Mark, id, None, &how, || how.to_owned());
+        state.note(EventKind::Mark, id, None, &how, || how.to_owned());
         drop(state);
         control::crash(machine);
         if stopping.restart {
@@ -118,18 +119,19 @@ impl State {
     }
 }
 
-/// Returns one event for each input file. The event's text is the hash of the file's contents and
-/// the file's path, separated by a space.
+/// Returns an event with [`EventData::Input`] for each input file.
 pub(super) fn fingerprints(inputs: &BTreeMap<String, PathBuf>) -> Vec<TraceEvent> {
     let fingerprint = |(path, host): (&String, &PathBuf)| {
         let mut digest = Digest::default();
         digest.write(&std::fs::read(host).ok()?);
-        Some(event(0, NodeId(0), format!("{:016x} {path}", digest.value())))
+        let mut event = event(0, NodeId(0), String::new());
+        EventData::Input { path: path.clone(), hash: digest.value() }.store(&mut event);
+        Some(event)
     };
     inputs.iter().filter(|(path, _)| *path != LINKER_CACHE).filter_map(fingerprint).collect()
 }
 
 fn event(at: u64, node: NodeId, text: String) -> TraceEvent {
-    let (origin, peer, source, what) = (None, None, None, Happening::Mark);
+    let (origin, peer, source, what) = (None, None, None, EventKind::Mark);
     TraceEvent { at, node, incarnation: 0, origin, what, peer, nth: 0, text, digest: 0, source }
 }

@@ -2,7 +2,6 @@
 
 use super::adversary::drive;
 use super::block_on;
-use super::brief::brief;
 use super::state::{SharedRun, State};
 use super::{logs, panics, probes, programs};
 use crate::engine::Detail;
@@ -90,13 +89,15 @@ pub(crate) fn run(
     let mut record = Record { missed: state.plan.missed().cloned().collect(), ..Record::default() };
     if detail == Detail::Inputs {
         record.events = programs::fingerprints(&inputs);
+    } else if detail == Detail::Data {
+        record.events = state.take_data();
     } else if detail != Detail::Outcome {
         // Tests run in the folder of their package.
         let package = sources.then(|| std::env::current_dir().unwrap_or_default());
         let events = state.take_events(package.as_deref());
         let nodes = state.machines.iter().map(|machine| machine.id);
         let machines: Vec<_> = nodes.chain(state.clients.iter().copied()).collect();
-        record.events = logs::merge(if sources { brief(events) } else { events }, &machines);
+        record.events = logs::merge(events, &machines);
         state.warn_of_stray_writes(&mut record.events);
         if detail == Detail::Calls {
             state.merge_calls(&calls, &mut record.events);

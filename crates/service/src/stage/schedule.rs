@@ -2,9 +2,10 @@
 
 use super::state::State;
 use crate::scenario::config::{Choices, Preemption};
+use crate::scenario::event::EventData;
 use kernel::{Schedule, control};
 use std::time::Duration;
-use world::{Happening, TraceEvent};
+use world::{EventKind, TraceEvent};
 
 impl State {
     /// Sets the preemption schedule of each node and client. The clients' schedules are stored in
@@ -20,9 +21,8 @@ impl State {
         }
     }
 
-    /// Adds details to each preemption's trace event, so that the shrinker can turn the event into
-    /// an explicit preemption.
-    pub(super) fn describe_preemptions(&self, events: &mut [TraceEvent]) {
+    /// Fills in the details of the trace events for preemptions. Call this after the run.
+    pub(super) fn describe_preemptions(&mut self, events: &mut [TraceEvent]) {
         let Some(case) = &self.case else { return };
         // A failure's printed story shows every `Fault` event. To keep it short, use `Fault` only
         // if the case lists its preemptions explicitly.
@@ -30,10 +30,12 @@ impl State {
         for (index, (_, it)) in self.preempted.iter().zip(&self.preemptions) {
             let kernel::Preemption { incarnation, thread, call, after, delay } = *it;
             let (incarnation, delay_us) = (incarnation + 1, delay.as_micros() as u64);
-            let full = Preemption { client: None, incarnation, thread, call, after, delay_us };
             let event = &mut events[*index];
-            (event.text, event.nth) = (full.to_string(), incarnation);
-            event.what = if listed { Happening::Fault } else { Happening::Mark };
+            let client = event.node.0.checked_sub(case.nodes.len() as u16);
+            let full = Preemption { client, incarnation, thread, call, after, delay_us };
+            event.text = full.to_string();
+            self.data.push((*index, EventData::Preempt(full)));
+            event.what = if listed { EventKind::Fault } else { EventKind::Mark };
         }
     }
 }

@@ -6,7 +6,8 @@ use super::disks::LostEvent;
 use super::programs::{Stopping, describe_exit};
 use super::restarts::Restarts;
 use crate::options;
-use crate::report::{AS_PROGRAM, CLOSURE, PROGRAM};
+use crate::report::{CLOSURE, PROGRAM, PROGRAM_BOOT};
+use crate::scenario::event::EventData;
 use crate::scenario::timing::{FINISH_TIMEOUT, recovery_time};
 use crate::scenario::{Group, Name, ServiceCase, names, role};
 use crate::trial::{Life, Lines, Workload};
@@ -25,7 +26,7 @@ use std::time::Duration;
 use tokio::runtime::Builder;
 use world::case::MAX_NODES;
 use world::parts::{Host, Links, OriginId, Origins, Plan, Trace, nanos};
-use world::{Happening, Origin};
+use world::{EventKind, Origin};
 
 /// The port that every node listens on.
 const PORT: u16 = 7000;
@@ -108,9 +109,11 @@ pub(super) struct State {
     pub(super) steps: u64,
     /// The number of sends by nodes.
     pub(super) sent: u64,
-    /// For each trace event that came from a kernel record: its index in the trace, and the
-    /// record's number.
-    pub(super) records: Vec<(usize, u64)>,
+    /// For each trace event that came from a kernel record: its index in the trace, the record's
+    /// number, and the file that it wrote or synced.
+    pub(super) records: Vec<(usize, u64, Option<String>)>,
+    /// The meaning of some trace events, by their index.
+    pub(super) data: Vec<(usize, EventData)>,
     /// The index in the trace of each preemption.
     pub(super) preempted: Vec<usize>,
     /// The kernel's list of those preemptions, once the run has ended.
@@ -175,6 +178,7 @@ impl SharedRun {
             steps: 0,
             sent: 0,
             records: Vec::new(),
+            data: Vec::new(),
             preempted: Vec::new(),
             preemptions: Vec::new(),
             lost: Vec::new(),
@@ -249,9 +253,12 @@ impl SharedRun {
                 state.arm(Some(origin), Some(id));
             }
             let is_program = matches!(code, Code::Program(_));
-            let (kind, suffix) = if is_program { (PROGRAM, AS_PROGRAM) } else { (CLOSURE, "") };
+            let (kind, suffix) = if is_program { (PROGRAM, " (program)") } else { (CLOSURE, "") };
             let text = format!("incarnation {incarnation}{suffix}");
-            state.note(Happening::Boot, id, Some(origin), &incarnation, || text);
+            state.note(EventKind::Boot, id, Some(origin), &incarnation, || text);
+            if let Some(event) = state.last_event().filter(|_| is_program) {
+                event.nth = PROGRAM_BOOT;
+            }
             *state.marks.entry(kind.to_owned()).or_default() += 1;
             if incarnation > 1 {
                 let begun = state.operations.0;
@@ -303,7 +310,7 @@ impl SharedRun {
             return state.found(Verdict::violated("service", "ended", text));
         }
         let text = format!("exits: {why}");
-        state.note(Happening::Mark, id, None, &text, || text.clone());
+        state.note(EventKind::Mark, id, None, &text, || text.clone());
         state.machines[id.index()].up = false;
         state.machines[id.index()].host.token += 1;
         let token = state.machines[id.index()].host.token;
@@ -455,11 +462,11 @@ impl State {
 }
 
 /// Returns the kind of trace event for an event of the history.
-pub(super) fn happening<Op, Ret>(what: &What<Op, Ret>) -> Happening {
+pub(super) fn happening<Op, Ret>(what: &What<Op, Ret>) -> EventKind {
     match what {
-        What::Invoke(_) => Happening::Invoke,
-        What::Ok(_) => Happening::Ok,
-        What::Fail(_) => Happening::Fail,
-        What::Info => Happening::Info,
+        What::Invoke(_) => EventKind::Invoke,
+        What::Ok(_) => EventKind::Ok,
+        What::Fail(_) => EventKind::Fail,
+        What::Info => EventKind::Info,
     }
 }

@@ -4,18 +4,21 @@
 //! trace would allocate differently from one that does not, and code that hashes addresses would
 //! behave differently in the two.
 
+use super::brief::{Site, brief};
 use super::state::State;
 use crate::report::{DISK_WRITE, IO_ERROR};
+use crate::scenario::event::EventData;
 use kernel::{Activity, Record, control};
 use node::NodeId;
 use std::hash::Hash;
 use std::path::Path;
-use world::{Happening, Origin, TraceEvent};
+use world::parts::Syscall;
+use world::{EventKind, Origin, TraceEvent};
 
 /// A trace event without its payload.
 struct EventHeader {
     at: u64,
-    what: Happening,
+    what: EventKind,
     node: NodeId,
     origin: Option<Origin>,
     peer: Option<NodeId>,
@@ -25,7 +28,7 @@ impl State {
     /// Adds an event to the digest and to the trace.
     pub(super) fn note(
         &mut self,
-        what: Happening,
+        what: EventKind,
         node: NodeId,
         origin: Option<Origin>,
         about: &impl Hash,
@@ -37,19 +40,23 @@ impl State {
 
     /// Moves the kernel's pending records into the trace.
     pub(super) fn catch_up(&mut self) {
-        for Record { at, machine, activity, peer, text, payload, number } in control::records() {
+        for record in control::records() {
+            let Record { at, machine, activity, peer, text, file, payload, number } = record;
             if activity == Activity::Send && peer == Some(kernel::Id(0)) {
                 self.restarts.record_response_to_body();
             }
             let column = |id| self.column(id);
             let (node, peer) = (column(machine), peer.and_then(column));
-            let what = match activity {
-                Activity::Write => Happening::Persist,
-                Activity::Sync => Happening::Force,
-                Activity::Name | Activity::Preempt | Activity::Output => Happening::Mark,
-                Activity::Error => Happening::Fault,
-                Activity::Send => Happening::Send,
-                Activity::Receive => Happening::Receive,
+            let (what, syscall) = match activity {
+                Activity::Write => (EventKind::Persist, Some(Syscall::Write)),
+                Activity::Sync => (EventKind::Force, Some(Syscall::Sync)),
+                Activity::Create => (EventKind::Mark, Some(Syscall::Create)),
+                Activity::Rename => (EventKind::Mark, Some(Syscall::Rename)),
+                Activity::Unlink => (EventKind::Mark, Some(Syscall::Unlink)),
+                Activity::Send => (EventKind::Send, Some(Syscall::Send)),
+                Activity::Receive => (EventKind::Receive, None),
+                Activity::Preempt | Activity::Output => (EventKind::Mark, None),
+                Activity::Error => (EventKind::Fault, None),
             };
             // A client's calls and results are traced separately, and the test's body is not
             // traced.
@@ -62,9 +69,10 @@ impl State {
                 (activity, &text, payload).hash(&mut self.trace.digest);
                 continue;
             };
-            self.sent += u64::from(what == Happening::Send);
+            self.sent += u64::from(what == EventKind::Send);
             let index = self.trace.events.as_ref().map_or(0, Vec::len);
-            self.records.push((index, number));
+            self.records.push((index, number, file));
+            self.data.extend(syscall.map(|call| (index, EventData::Syscall(call))));
             match activity {
                 Activity::Preempt => self.preempted.push(index),
                 Activity::Error => drop(self.marks.insert(IO_ERROR.to_owned(), 1)),
@@ -75,25 +83,43 @@ impl State {
             }
             let header = EventHeader { at, what, node, origin: None, peer };
             self.add(header, &(&text, payload), || text.clone());
-            let last = self.trace.events.as_mut().and_then(|events| events.last_mut());
-            if let (Activity::Output, Some(event)) = (activity, last) {
+            if let (Activity::Output, Some(event)) = (activity, self.last_event()) {
                 event.set_log(text);
             }
         }
     }
 
-    /// Takes the events. To each, adds the source line that caused it, among the lines in
-    /// `package`. Call this after the run.
+    pub(super) fn last_event(&mut self) -> Option<&mut TraceEvent> {
+        self.trace.events.as_mut()?.last_mut()
+    }
+
+    /// Records what the last event means.
+    pub(super) fn tag(&mut self, data: EventData) {
+        let last = self.trace.events.as_ref().and_then(|events| events.len().checked_sub(1));
+        self.data.extend(last.map(|index| (index, data)));
+    }
+
+    /// Takes the events. With `package`, each gets the line of that package which caused it, and
+    /// repeated writes are merged. Call this after the run.
     pub(super) fn take_events(&mut self, package: Option<&Path>) -> Vec<TraceEvent> {
         let mut events = self.trace.events.take().unwrap_or_default();
         self.describe_preemptions(&mut events);
         self.describe_losses(&mut events, package.is_some());
-        let lines = package.map(kernel::source_lines).unwrap_or_default();
-        for (index, number) in &self.records {
-            if let Some(line) = lines.get(number) {
-                events[*index].text += &format!(" · {line}");
-            }
+        let Some(lines) = package.map(kernel::source_lines) else { return events };
+        let mut sites = vec![None; events.len()];
+        for (index, number, file) in &self.records {
+            let line = lines.get(number).map(|line| format!(" · {line}")).unwrap_or_default();
+            events[*index].text += &line;
+            sites[*index] = file.as_deref().map(|file| Site { file, line });
         }
+        brief(events.into_iter().zip(sites).collect())
+    }
+
+    /// Takes the events, with their [`EventData`] in place of their text. Call this after the run.
+    pub(super) fn take_data(&mut self) -> Vec<TraceEvent> {
+        let mut events = self.take_events(None);
+        events.iter_mut().for_each(|event| event.text.clear());
+        self.data.iter().for_each(|(index, data)| data.store(&mut events[*index]));
         events
     }
 

@@ -6,7 +6,7 @@ use crate::tcp::hello::Refusal;
 use crate::tcp::outbox::Outbox;
 use crate::tcp::{Admission, Limits, stats};
 use bytes::{Bytes, BytesMut};
-use node::{Dice, NodeId};
+use node::{NodeId, Rng};
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::net::SocketAddr;
@@ -213,7 +213,7 @@ pub(crate) async fn dial(
     called: Called,
     shared: Arc<Shared>,
     stop: CancellationToken,
-    mut dice: Dice,
+    mut rng: Rng,
 ) {
     let Called { outbox, hang_up } = called;
     let (me, limit) = (shared.identity.node, shared.limits.handshake);
@@ -254,7 +254,7 @@ pub(crate) async fn dial(
         tokio::select! {
             biased;
             () = stop.cancelled() => {}
-            () = tokio::time::sleep(shared.limits.backoff.pause(attempts, &mut dice)) => {}
+            () = tokio::time::sleep(shared.limits.backoff.pause(attempts, &mut rng)) => {}
         }
     }
 }

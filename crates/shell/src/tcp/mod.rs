@@ -45,7 +45,7 @@ use crate::roster::Roster;
 use crate::transport::Transport;
 use bytes::Bytes;
 use connection::{Called, Link, Shared};
-use node::{Dice, NodeId, mix};
+use node::{NodeId, Rng, mix};
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
@@ -188,9 +188,9 @@ impl Tcp {
     pub fn call(&mut self, to: NodeId, address: impl Into<String>) {
         let stop = self.shared.stop.child_token();
         let called = Called { outbox: Arc::new(self.shared.outbox()), hang_up: Arc::default() };
-        let dice = Dice::new(mix(self.shared.seed, u64::from(to.0)));
+        let rng = Rng::new(mix(self.shared.seed, u64::from(to.0)));
         let (shared, until) = (Arc::clone(&self.shared), stop.clone());
-        let dial = connection::dial(to, address.into(), called.clone(), shared, until, dice);
+        let dial = connection::dial(to, address.into(), called.clone(), shared, until, rng);
         self.shared.spawn(dial);
         self.called.insert(to, (called, stop.drop_guard()));
     }

@@ -24,8 +24,8 @@ use crate::run::case::{Case, VERSION};
 use crate::run::protocol::Want;
 use explorer::subject::{Cases, SavedCase, Subject, Summary};
 use explorer::{
-    Broken, Budget, Drafts, Effort, Exhibit, Progress, Report, Repro, Rerun, SeedToken, Verdict,
-    invocation,
+    Broken, Budget, Counterexample, Drafts, Effort, Progress, Report, Repro, Rerun, SeedToken,
+    Verdict, invocation,
 };
 use pool::Pool;
 use replay::{Finding, Start, Stop};
@@ -91,7 +91,7 @@ impl Store<'_> {
     }
 
     /// Explains a finding, after shrinking it if there is an `effort`. Fails if it is flaky.
-    fn exhibit(&self, found: Finding, effort: Option<&Effort>) -> Result<Exhibit, Broken> {
+    fn exhibit(&self, found: Finding, effort: Option<&Effort>) -> Result<Counterexample, Broken> {
         let (pool, is_log, seed) = (&self.pool, self.sweep.is_log, found.case.seed);
         let (signature, before) = (found.anomaly.signature(), found.case.size());
         let check_repeats = |Finding { case, anomaly }: &Finding| match Start::first(case, is_log)
@@ -113,7 +113,7 @@ impl Store<'_> {
         check_repeats(&small)?;
         let story = self.story(&small.case);
         let repro = Repro::open(&small.anomaly, story.digest(), &small.case).on(Some(crate::NAME));
-        Ok(Exhibit {
+        Ok(Counterexample {
             scenario: self.name(),
             mutant: None,
             seed,
@@ -185,7 +185,7 @@ impl Subject for Store<'_> {
         _: &Report,
         finding: &explorer::Finding,
         effort: Option<&Effort>,
-    ) -> Result<Option<Exhibit>, Broken> {
+    ) -> Result<Option<Counterexample>, Broken> {
         let case = toml::from_str(&finding.case)
             .map_err(|error| Broken::File { seed: finding.seed, reason: error.to_string() })?;
         self.exhibit(Finding { case, anomaly: finding.anomaly.clone() }, effort).map(Some)
@@ -196,9 +196,9 @@ impl Subject for Store<'_> {
         10 * Effort::default().time
     }
 
-    fn summary(&self, _: &Report, failure: Option<&Exhibit>) -> Summary {
+    fn summary(&self, _: &Report, failure: Option<&Counterexample>) -> Summary {
         let mut lines = Vec::new();
-        if let Some(Exhibit { after: (count, _), runs, anomaly, .. }) = failure {
+        if let Some(Counterexample { after: (count, _), runs, anomaly, .. }) = failure {
             let batches = if *count == 1 { "batch" } else { "batches" };
             let runs = explorer::story::plural(*runs as usize, "run");
             let command = invocation::cargo_test(Some(libtest_name(self.name)));

@@ -111,7 +111,7 @@ fn coverage(sweep: &Sweep, search: &Search<'_>) -> Vec<String> {
     for (what, (count, example)) in &it.reactions {
         lines.push(format!("  note     {count} {what}, which loses nothing; it {example}"));
     }
-    for text in &sweep.set_aside {
+    for text in &sweep.ignored {
         let matching =
             search.findings.iter().filter(|(it, _)| it.anomaly.signature().contains(text));
         let count: usize = matching.map(|(_, count)| count).sum();

@@ -5,7 +5,7 @@ use super::replay::{Finding, Start, Stop};
 use super::story::{LANES, Story};
 use crate::run::case::Case;
 use explorer::subject::{Cases, Error, SavedCase};
-use explorer::{Effort, Exhibit, Outcome, Replay, Replayed, Repro, Status, Verdict, repro};
+use explorer::{Counterexample, Effort, Outcome, Replay, Replayed, Repro, Status, Verdict, repro};
 use std::fs;
 use std::path::Path;
 
@@ -74,7 +74,7 @@ impl Cases for Store<'_> {
         })
     }
 
-    fn shrink(&self, case: &SavedCase, effort: &Effort) -> Result<Option<Exhibit>, Error> {
+    fn shrink(&self, case: &SavedCase, effort: &Effort) -> Result<Option<Counterexample>, Error> {
         let finding = self.run_saved(&parse(case)?).0.filter(|it| !it.is_unknown());
         let exhibit = finding.map(|finding| self.exhibit(finding, Some(effort))).transpose();
         exhibit.map_err(|broken| Error::Invalid(format!("{}: {broken}", case.path.display())))

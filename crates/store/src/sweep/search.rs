@@ -59,7 +59,7 @@ pub(super) struct Search<'a> {
 
 impl Sweep {
     pub(super) fn is_aside(&self, finding: &Finding) -> bool {
-        self.set_aside.iter().any(|text| finding.anomaly.signature().contains(text))
+        self.ignored.iter().any(|text| finding.anomaly.signature().contains(text))
     }
 
     pub(super) fn is_expected(&self, finding: &Finding) -> bool {

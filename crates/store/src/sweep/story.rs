@@ -8,7 +8,7 @@ use crate::run::protocol::{Change, ChangeKind, Reply, StepResult, Want, Write};
 use kernel::Image;
 use node::NodeId;
 use std::collections::BTreeMap;
-use world::{Happening, Origin, TraceEvent};
+use world::{EventKind, Origin, TraceEvent};
 
 /// The most changes to show before a crash.
 const MAX_CHANGES: usize = 6;
@@ -101,7 +101,7 @@ impl Story {
         for (nth, (process, reply)) in (1..).zip(&self.processes) {
             let boot = events.last().map_or(0, |last| last.at + 1_000_000);
             let mut push = |at: u64, what, call, text: String| {
-                let is_client = matches!(what, Happening::Invoke | Happening::Ok | Happening::Info);
+                let is_client = matches!(what, EventKind::Invoke | EventKind::Ok | EventKind::Info);
                 let (node, incarnation) =
                     if is_client { (NodeId(1), 0) } else { (NodeId(0), nth as u32) };
                 let (at, origin) = (boot + at, Some(Origin::Call(call)));
@@ -119,29 +119,29 @@ impl Story {
                     source,
                 });
             };
-            push(0, Happening::Boot, calls, format!("process {nth}"));
+            push(0, EventKind::Boot, calls, format!("process {nth}"));
             let mut now = 0;
             for (step, outcome, changes) in steps(process, reply) {
                 calls += 1;
-                push(now, Happening::Invoke, calls, process.describe(step));
+                push(now, EventKind::Invoke, calls, process.describe(step));
                 for Change { at, kind, text, .. } in changes {
                     let what = match kind {
-                        ChangeKind::Write => Happening::Persist,
-                        ChangeKind::Sync => Happening::Force,
-                        ChangeKind::Error => Happening::Fault,
+                        ChangeKind::Write => EventKind::Persist,
+                        ChangeKind::Sync => EventKind::Force,
+                        ChangeKind::Error => EventKind::Fault,
                     };
                     push(*at, what, calls, text.clone());
                 }
                 now = reply.story.steps.get(step).map_or(now, |(end, _)| *end);
                 let is_ok = matches!(outcome, Some(StepResult::Ok | StepResult::Read(_)));
                 let text = outcome.map_or("interrupted".to_owned(), describe);
-                push(now, if is_ok { Happening::Ok } else { Happening::Info }, calls, text);
+                push(now, if is_ok { EventKind::Ok } else { EventKind::Info }, calls, text);
             }
             if let Some(end) = self.ending(nth, process) {
-                push(now, Happening::Fault, calls, end.to_owned());
+                push(now, EventKind::Fault, calls, end.to_owned());
             }
             for Write { text, rules, site, sync } in &reply.story.writes {
-                let what = if rules.is_empty() { Happening::Mark } else { Happening::Fault };
+                let what = if rules.is_empty() { EventKind::Mark } else { EventKind::Fault };
                 let parts = [text].into_iter().chain(rules.iter().map(|(_, meaning)| meaning));
                 let parts = parts.chain([sync]).chain(site.first()).filter(|it| !it.is_empty());
                 push(now, what, calls, parts.cloned().collect::<Vec<_>>().join(" · "));

@@ -4,7 +4,7 @@ use crate::Sweep;
 use crate::adapter::KEYS;
 use crate::options::MIN_VALUE;
 use crate::run::case::{Entries, Op, Process};
-use node::Dice;
+use node::Rng;
 
 /// Probes' batches are numbered from here, above those of any workload.
 const FIRST_PROBE: u32 = 1000;
@@ -12,17 +12,17 @@ const FIRST_PROBE: u32 = 1000;
 /// Returns a workload of two processes. The first closes the store, so that the second shows how
 /// it is reopened. Each starts with a value of the largest size, and syncs its last batch.
 pub(super) fn generate(sweep: &Sweep, seed: u64) -> Vec<Process> {
-    let dice = &mut Dice::new(seed);
+    let rng = &mut Rng::new(seed);
     let split = sweep.batches - sweep.batches / 3;
     let process = |batches: std::ops::RangeInclusive<u32>| {
         let mut ops = Vec::new();
         for batch in batches.clone() {
-            let mut entries = entries(sweep, dice);
+            let mut entries = entries(sweep, rng);
             if batch == *batches.start() {
                 entries[0].1 = sweep.max_value;
             }
             ops.push(Op::Apply { batch, entries });
-            if batch == 1 || batch == *batches.end() || dice.below(2) == 0 {
+            if batch == 1 || batch == *batches.end() || rng.below(2) == 0 {
                 ops.push(Op::Sync);
             }
         }
@@ -32,19 +32,19 @@ pub(super) fn generate(sweep: &Sweep, seed: u64) -> Vec<Process> {
     [1..=split, split + 1..=sweep.batches].map(process).into()
 }
 
-fn entries(sweep: &Sweep, dice: &mut Dice) -> Entries {
+fn entries(sweep: &Sweep, rng: &mut Rng) -> Entries {
     let mut keys: Vec<u8> = (0..KEYS).collect();
-    let count = 1 + dice.below(sweep.max_batch.into());
+    let count = 1 + rng.below(sweep.max_batch.into());
     let entry = |_| {
-        let key = keys.remove(dice.below(keys.len() as u64) as usize);
-        let most = match dice.below(6) {
+        let key = keys.remove(rng.below(keys.len() as u64) as usize);
+        let most = match rng.below(6) {
             0 if !sweep.is_log => return (key, 0),
             0..=2 => 100,
             3 | 4 => sweep.max_value / 4,
             _ => sweep.max_value,
         };
         let spread = most.min(sweep.max_value).saturating_sub(MIN_VALUE);
-        (key, MIN_VALUE + dice.below(u64::from(spread) + 1) as u32)
+        (key, MIN_VALUE + rng.below(u64::from(spread) + 1) as u32)
     };
     (0..count).map(entry).collect()
 }

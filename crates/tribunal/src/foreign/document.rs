@@ -11,7 +11,7 @@ use std::fmt::{self, Debug};
 use std::hash::{Hash, Hasher};
 use std::marker::PhantomData;
 use std::time::Duration;
-use world::Scene;
+use world::ClusterView;
 
 /// One replica of a convergent document.
 ///
@@ -246,7 +246,7 @@ impl<D: Document> Node for Replica<D> {
 }
 
 /// Compares the running replicas that have the same edits; `None` if no two have.
-fn compare<D: Document>(scene: &dyn Scene<Replica<D>>) -> Option<Verdict> {
+fn compare<D: Document>(scene: &dyn ClusterView<Replica<D>>) -> Option<Verdict> {
     let replicas = scene.ids().filter_map(|id| scene.state(id));
     let replicas: Vec<_> = replicas.map(|one| (one, one.document.content())).collect();
     let mut verdict = None;
@@ -329,9 +329,9 @@ impl<D: Document> Scenario for DocumentScenario<D> {
         Some(replica.document.content())
     }
 
-    fn invariant(&self) -> impl FnMut(&dyn Scene<Replica<D>>) -> Verdict {
+    fn invariant(&self) -> impl FnMut(&dyn ClusterView<Replica<D>>) -> Verdict {
         let mut compared = 0;
-        move |scene: &dyn Scene<Replica<D>>| {
+        move |scene: &dyn ClusterView<Replica<D>>| {
             let known = |id| scene.state(id).map(|replica| &replica.known);
             let Some(first) = known(NodeId(0)) else { return Verdict::Holds };
             if first.len() == compared || scene.ids().any(|id| known(id) != Some(first)) {

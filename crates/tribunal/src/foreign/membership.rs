@@ -177,7 +177,7 @@ impl<M: Membership> Node for Member<M> {
     }
 
     fn on_start(&mut self, _: &[()], cx: &mut Cx<Self>) {
-        let (me, life, seed) = (cx.me(), cx.incarnation(), cx.dice().bits());
+        let (me, life, seed) = (cx.me(), cx.incarnation(), cx.rng().bits());
         let others = (0..self.members).map(NodeId).filter(|other| *other != me).collect();
         self.list = Some(M::start(Boot { me, others, life, seed }));
         self.on_timer(Timer::Tick, cx);

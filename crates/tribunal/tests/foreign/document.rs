@@ -66,7 +66,7 @@ fn writes(times: &[u64]) -> (DocumentScenario<Largest<true>>, Case<u8, u16>) {
         calls: (0..).zip(times).map(call).collect(),
         faults: Vec::new(),
         network: Network { slowest: ms(1), ..Network::default() },
-        ..case_of_seed(&scenario, Seed(0), &Narrow::default())
+        ..case_of_seed(&scenario, Seed(0), &CaseOptions::default())
     };
     (scenario, case)
 }

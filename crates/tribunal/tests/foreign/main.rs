@@ -15,7 +15,7 @@ use tribunal::foreign::log::{
 use tribunal::foreign::progress::{Standing, leader_gets_on};
 use tribunal::foreign::{Foreign, Journal};
 use tribunal::prelude::*;
-use world::{Case, Happening, Seed};
+use world::{Case, EventKind, Seed};
 
 /// Server 0 is the primary, and broadcasts its decisions on every tick. `DECIDES` selects when it
 /// decides an entry.
@@ -181,7 +181,7 @@ fn ordered_links_stay_ordered() {
     let repro = &explored.assert_violated().repro;
     assert!(repro.contains("profile = \"stream\""), "{repro}");
     for seed in (0..20).map(Seed) {
-        let case = case_of_seed(&scenario, seed, &Narrow::default());
+        let case = case_of_seed(&scenario, seed, &CaseOptions::default());
         assert_eq!(case.network.profile, world::Profile::Stream);
         assert!(settled_at(&case) > case.heal_at);
     }
@@ -189,7 +189,8 @@ fn ordered_links_stay_ordered() {
 
 /// Creates a case with one write at the primary, and no faults.
 fn calm<const DECIDES: u8>(scenario: &LogScenario<Primary<DECIDES>>) -> Case<Op, Setup> {
-    let narrow = Narrow { faults: Some(Faults::NONE), max_calls: Some(1), ..Narrow::default() };
+    let narrow =
+        CaseOptions { faults: Some(Faults::NONE), max_calls: Some(1), ..CaseOptions::default() };
     let mut case = case_of_seed(scenario, Seed(0), &narrow);
     (case.calls[0].op, case.calls[0].at) = (Op::Write(1), Duration::ZERO);
     Case { nodes: vec![Setup { servers: 3, tick_ms: 10 }; 3], ..case }
@@ -209,7 +210,7 @@ fn signatures(scenario: &dyn AnyScenario, cases: u64) -> Vec<String> {
 fn a_sync_in_a_later_handler_makes_writes_durable() {
     let scenario = primary::<LATER>();
     let (_, record) = judge_recorded(&scenario, &calm(&scenario));
-    let forced = record.events.iter().filter(|e| (e.what, e.node) == (Happening::Force, NodeId(0)));
+    let forced = record.events.iter().filter(|e| (e.what, e.node) == (EventKind::Force, NodeId(0)));
     assert_eq!(forced.map(|event| &event.text).collect::<Vec<_>>(), ["Sync"]);
     assert_eq!(signatures(&scenario, 300), [""; 0]);
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use tribunal::foreign::membership::{Boot, Membership, MembershipScenario, Out};
 use tribunal::foreign::progress::settled_at;
 use tribunal::prelude::*;
-use world::{Happening, Seed};
+use world::{EventKind, Seed};
 
 struct Beats<const BUG: u8> {
     /// For how many ticks each other member has been silent.
@@ -68,14 +68,14 @@ fn lists_of_members_become_right_or_are_found_out() {
 fn no_message_from_before_heal_arrives_once_a_run_has_settled() {
     let (scenario, mut late) = (beats::<NONE>(), 0);
     for seed in (0..200).map(Seed) {
-        let case = case_of_seed(&scenario, seed, &Narrow::default());
+        let case = case_of_seed(&scenario, seed, &CaseOptions::default());
         let mut sent = BTreeMap::new();
         for event in judge_recorded(&scenario, &case).1.events {
             let at = Duration::from_nanos(event.at);
             let old = sent.get(&event.text).is_some_and(|sent| *sent < case.heal_at);
-            if event.what == Happening::Send {
+            if event.what == EventKind::Send {
                 sent.insert(event.text, at);
-            } else if event.what == Happening::Receive && old {
+            } else if event.what == EventKind::Receive && old {
                 assert!(at <= settled_at(&case), "{seed}: {event:?}");
                 late += u32::from(at > case.heal_at + Duration::from_millis(100));
             }

@@ -1,7 +1,7 @@
 //! A case keeps its bug while it is shrunk, and replays when the crate or the adapter has changed.
 
 use explorer::any::exhibit;
-use explorer::{AnyScenario, Exhibit, Replayed, case_of_seed};
+use explorer::{AnyScenario, Counterexample, Replayed, case_of_seed};
 use std::path::Path;
 use std::time::Duration;
 use tribunal::checkers::models::{Register, RegisterOp, RegisterRet};
@@ -79,7 +79,7 @@ impl<const VERSION: u8> Scenario for Cell<VERSION> {
 }
 
 /// A write, a restart and a read, shrunk. The other two bugs need no fault.
-fn forgotten() -> Exhibit {
+fn forgotten() -> Counterexample {
     let (scenario, ms) = (Cell::<1>::default(), Duration::from_millis);
     let call = |id, at, op| Call { id, at: ms(at), client: 0, to: NodeId(0), op };
     let kind = Kind::Restart { node: NodeId(0) };
@@ -88,7 +88,7 @@ fn forgotten() -> Exhibit {
         faults: vec![Fault { id: 0, place: Place::At(ms(30)), kind }],
         network: Network::default(),
         nodes: vec![Config { batch: 4, cache: true }],
-        ..case_of_seed(&scenario, Seed(0), &Narrow::default())
+        ..case_of_seed(&scenario, Seed(0), &CaseOptions::default())
     };
     exhibit(&scenario, case, true).expect("it fails")
 }

@@ -18,7 +18,7 @@ reports!(
 reports!(
     a_known_failure_can_be_set_aside,
     false,
-    sweep::<TruncatedInPlace>().set_aside("lost write"),
+    sweep::<TruncatedInPlace>().ignore("lost write"),
     ["VIOLATED   cannot ", "aside    \"lost write\": "]
 );
 
@@ -111,7 +111,7 @@ const RENAMED: &str = "store::findings::saved_cases_are_named_unless_they_pass";
 fn saved_cases_are_named_unless_they_pass() {
     if let Some(ignored) = std::env::var_os("IGNORE") {
         let sweep = sweep::<SyncedAfterRename>().workloads(1).batches(2).io_errors(false);
-        let (passes, text) = run(RENAMED, &sweep.set_aside(&ignored.to_string_lossy()));
+        let (passes, text) = run(RENAMED, &sweep.ignore(&ignored.to_string_lossy()));
         return assert!(passes, "{text}");
     }
     let root = package(RENAMED).join("tests/repros");

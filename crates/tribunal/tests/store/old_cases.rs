@@ -62,7 +62,7 @@ impl Way for Undo {
 /// Replays a case in a new process of the test `name`. Returns the exit code and the output, and
 /// then the report of a sweep that finds the case among its repros.
 fn replay(name: &'static str, sweep: Sweep, case: &str) -> (Option<i32>, String, String) {
-    let sweep = sweep.workloads(1).batches(1).io_errors(false).set_aside("store /");
+    let sweep = sweep.workloads(1).batches(1).io_errors(false).ignore("store /");
     if std::env::var_os("TRIBUNAL_ROLE").is_some() {
         unreachable!("a process with a role exits: {:?}", run(name, &sweep));
     }

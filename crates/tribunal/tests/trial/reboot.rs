@@ -89,7 +89,7 @@ impl Scenario for Lending {
 }
 
 fn with(kinds: &[FaultKind]) -> Explored {
-    let narrow = Narrow { faults: Some(Faults::of(kinds)), ..Narrow::default() };
+    let narrow = CaseOptions { faults: Some(Faults::of(kinds)), ..CaseOptions::default() };
     explore(&Lending, Budget { narrow, ..Budget::seeds(1_000) })
 }
 

@@ -3,7 +3,7 @@
 use super::state::{Event, Payload, World};
 use crate::fault::{Faults, Kind};
 use crate::model::clock::nanos;
-use crate::trace::{Happening, debug};
+use crate::trace::{EventKind, debug};
 use history::What;
 use node::{Answer, Node, NodeId, RequestId};
 
@@ -13,7 +13,7 @@ impl<N: Node> World<N> {
         let Some(index) = self.clients.begin(client, self.env.now) else { return };
         let RequestId { client: node, call: id } = self.clients.request(index);
         let op = self.ops[index as usize].clone();
-        self.env.note(Happening::Invoke, node, self.env.call_origin(index), &(id, &op), |event| {
+        self.env.note(EventKind::Invoke, node, self.env.call_origin(index), &(id, &op), |event| {
             event.text = debug(&op);
         });
         self.recorder.call(self.env.now, client, id, What::Invoke(op));

@@ -5,7 +5,7 @@ use crate::model::adversary::{Act, Cluster, Ending, Host, disk_dice};
 use crate::model::network::Network;
 use crate::model::origin::OriginId;
 use crate::model::plan::Plan;
-use crate::trace::Happening;
+use crate::trace::EventKind;
 use history::What;
 use node::{Node, NodeId};
 
@@ -59,15 +59,15 @@ impl<N: Node> Cluster for World<N> {
     }
 
     fn strike_disk(&mut self, node: NodeId, fault: usize, end: Ending) -> bool {
-        let mut dice = disk_dice(self.env.seed, self.env.plan.fault(fault), node);
+        let mut rng = disk_dice(self.env.seed, self.env.plan.fault(fault), node);
         let disk = &mut self.machine(node).disk;
         let gone = match end {
             Ending::Crash => {
-                disk.crash(&mut dice);
+                disk.crash(&mut rng);
                 return false;
             }
-            Ending::PowerLoss => disk.lose_power(&mut dice),
-            Ending::TornWrite => disk.tear(&mut dice),
+            Ending::PowerLoss => disk.lose_power(&mut rng),
+            Ending::TornWrite => disk.tear(&mut rng),
         };
         self.trace_lost_records(node, self.env.plan.origin(fault), &gone);
         !gone.is_empty()
@@ -80,11 +80,11 @@ impl<N: Node> Cluster for World<N> {
     }
 
     fn resume(&mut self, node: NodeId, fault: usize) {
-        self.env.trace_fault(Happening::Lifted, node, fault);
+        self.env.trace_fault(EventKind::Lifted, node, fault);
         self.resume_work(node);
     }
 
-    fn note_fault(&mut self, what: Happening, node: NodeId, fault: usize) {
+    fn note_fault(&mut self, what: EventKind, node: NodeId, fault: usize) {
         self.env.note_fault(what, node, fault);
     }
 

@@ -7,7 +7,7 @@ use super::state::World;
 use crate::fault::{FaultKind, Kind, describe};
 use crate::model::origin::OriginId;
 use crate::model::routing::Header;
-use crate::trace::{Happening, debug, texts};
+use crate::trace::{EventKind, debug, texts};
 use node::{Answer, Effect, Node, NodeId};
 
 impl<N: Node> World<N> {
@@ -41,7 +41,7 @@ impl<N: Node> World<N> {
         };
         let text = effect.carried().map_or_else(|| "a snapshot".to_owned(), debug);
         let fault = self.machine(node).host.boot;
-        if let Some(event) = self.env.event(Happening::Fault, node, fault) {
+        if let Some(event) = self.env.event(EventKind::Fault, node, fault) {
             (event.text, event.peer) = (format!("never {what}: {text}"), peer);
         }
     }
@@ -73,7 +73,7 @@ impl<N: Node> World<N> {
             None if counts.has(FaultKind::SlowLink) => "delayed".to_owned(),
             None => return,
         };
-        if let Some(event) = self.env.event(Happening::Receive, header.to, header.origin) {
+        if let Some(event) = self.env.event(EventKind::Receive, header.to, header.origin) {
             (event.peer, event.nth) = (Some(header.from), header.nth);
             event.text = format!("{fate}: {answer:?}");
         }

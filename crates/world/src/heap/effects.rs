@@ -8,7 +8,7 @@ use crate::model::clock::nanos;
 use crate::model::disk::DOWN_WHEN_FULL;
 use crate::model::end::{End, Misuse};
 use crate::model::origin::OriginId;
-use crate::trace::{Happening, debug, told_of};
+use crate::trace::{EventKind, debug, told_of};
 use node::{Effect, Node, NodeId};
 use std::panic::Location;
 
@@ -78,19 +78,19 @@ impl<N: Node> World<N> {
         match effect {
             Effect::Persist(record) => {
                 self.env.uses.disk = true;
-                self.env.trace.hash(self.env.now, Happening::Persist, id, &record);
+                self.env.trace.hash(self.env.now, EventKind::Persist, id, &record);
                 if let Some(fault) = self.machine(id).host.full {
                     return self.fail_full_disk(id, fault);
                 }
                 self.machine(id).disk.write(record);
             }
             Effect::Force(record) => {
-                self.env.trace.hash(self.env.now, Happening::Force, id, &record);
+                self.env.trace.hash(self.env.now, EventKind::Force, id, &record);
                 self.machine(id).disk.write(record);
                 return self.sync(id, due);
             }
             Effect::Snapshot(records) => {
-                self.env.trace.hash(self.env.now, Happening::Snapshot, id, &records);
+                self.env.trace.hash(self.env.now, EventKind::Snapshot, id, &records);
                 self.machine(id).disk.replace(records);
                 return self.sync(id, due);
             }
@@ -104,7 +104,7 @@ impl<N: Node> World<N> {
             }
             Effect::Reply(request, answer) => self.reply(id, request, answer),
             Effect::Invoke(step, op) => {
-                self.env.note(Happening::Invoke, id, origin, &op, |event| event.text = debug(&op));
+                self.env.note(EventKind::Invoke, id, origin, &op, |event| event.text = debug(&op));
                 self.recorder.begin_step(self.env.now, id, step, op);
             }
             Effect::Complete(step, outcome) => {
@@ -187,7 +187,7 @@ impl<N: Node> World<N> {
         machine.disk.sync();
         let (origin, after) = (machine.host.boot, std::mem::take(&mut machine.after_sync));
         self.changed = Some(id);
-        self.env.note(Happening::Synced, id, origin, &0u8, |_| {});
+        self.env.note(EventKind::Synced, id, origin, &0u8, |_| {});
         for fault in after {
             adversary::strike(self, fault);
         }

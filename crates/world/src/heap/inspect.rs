@@ -1,17 +1,17 @@
-//! Read access to a [`World`]: its [`Scene`], and the results of its run.
+//! Read access to a [`World`]: its [`ClusterView`], and the results of its run.
 
 use super::state::World;
+use crate::cluster_view::ClusterView;
 use crate::fault::{Fault, Faults};
 use crate::model::clock::{Clock, MONOTONIC, WALL};
 use crate::model::end::{End, Misuse};
 use crate::model::environment::Uses;
 use crate::model::network::Drawn;
-use crate::scene::Scene;
 use crate::trace::TraceEvent;
 use history::History;
 use node::{Node, NodeId};
 
-impl<N: Node> Scene<N> for World<N> {
+impl<N: Node> ClusterView<N> for World<N> {
     fn now(&self) -> u64 {
         self.env.now
     }

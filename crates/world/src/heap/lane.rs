@@ -5,12 +5,13 @@
 
 use crate::fault::{Address, FaultKind, Kind};
 use crate::trace::Acted;
-use node::{Dice, EffectKind, NodeId};
+use node::{EffectKind, NodeId, Rng};
 use std::ops::Range;
 use std::time::Duration;
 
 /// A filter for messages, and the fault to apply to them.
 #[derive(Clone, Debug)]
+#[deprecated(note = "the search does not use this: choose an `explorer::Strategy`")]
 pub struct Lane {
     /// If set, matches only messages sent by effects of this kind and variant.
     pub effect: Option<(EffectKind, u64)>,
@@ -30,7 +31,7 @@ pub struct Lane {
     /// message, or the total delay of a duplicate.
     pub late: Range<u64>,
     /// The RNG that chooses the affected messages and their delays.
-    pub dice: Dice,
+    pub dice: Rng,
 }
 
 /// Returns the fault from the first lane that affects the message with the address `of`. `last` is

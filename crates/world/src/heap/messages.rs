@@ -6,7 +6,7 @@ use crate::fault::{Faults, Kind};
 use crate::model::end::Misuse;
 use crate::model::origin::OriginId;
 use crate::model::routing::{Delivery, Header};
-use crate::trace::{Happening, Sent, debug};
+use crate::trace::{EventKind, Sent, debug};
 use node::{Answer, Node, NodeId, RequestId};
 
 impl<N: Node> World<N> {
@@ -103,7 +103,7 @@ impl<N: Node> World<N> {
         let Header { from, to, origin, nth, counts, .. } = *header;
         // Hash the message in place: reading a fresh copy stalls the processor.
         if let Payload::Peer(msg) = &envelope.payload {
-            self.env.note(Happening::Receive, to, origin, &(from, msg), |event| {
+            self.env.note(EventKind::Receive, to, origin, &(from, msg), |event| {
                 (event.peer, event.nth, event.text) = (Some(from), nth, debug(msg));
             });
         }
@@ -114,7 +114,7 @@ impl<N: Node> World<N> {
             }
             Payload::Request(call, op) => {
                 let request = self.clients.request(call);
-                self.env.note(Happening::Request, to, origin, &(from, request, &op), |event| {
+                self.env.note(EventKind::Request, to, origin, &(from, request, &op), |event| {
                     (event.peer, event.nth, event.text) = (Some(from), nth, debug(&op));
                 });
                 self.env.plan.count(counts);
@@ -147,7 +147,7 @@ impl<N: Node> World<N> {
     /// Sends a reply to a client. Any node may reply: in chain replication, the head receives the
     /// request and the tail answers.
     pub(super) fn reply(&mut self, id: NodeId, request: RequestId, answer: Answer<N::Ret>) {
-        self.env.trace.hash(self.env.now, Happening::Reply, id, &(request, &answer));
+        self.env.trace.hash(self.env.now, EventKind::Reply, id, &(request, &answer));
         let Some((call, reply)) = self.clients.reply(request) else {
             return self.misuse(id, Misuse::Reply(request));
         };

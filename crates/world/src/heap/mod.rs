@@ -4,8 +4,7 @@
 //! `engine` pops the next event. `messages` delivers a message, `process` runs the node's handler,
 //! and `effects` applies what the handler asked for. `cluster` connects the engine to the
 //! adversary, which injects faults, and `scheduled` connects the engine to the search for failing
-//! runs. `stage`, `steer` and `lane` form a separate public interface for steering a run, which the
-//! search does not use.
+//! runs. `stage`, `steer` and `lane` form a deprecated interface for steering a run.
 
 mod clients;
 mod cluster;

@@ -5,7 +5,7 @@ use super::state::World;
 use crate::model::adversary::{self, Cluster as _};
 use crate::model::disk::READ_AGAIN;
 use crate::model::origin::OriginId;
-use crate::trace::{Happening, debug, take_logs};
+use crate::trace::{EventKind, debug, take_logs};
 use node::{Effect, Node, NodeId};
 
 impl<N: Node> World<N> {
@@ -31,7 +31,7 @@ impl<N: Node> World<N> {
             return machine.inputs.push_back(Waiting::Timer(key));
         }
         let ArmedTimer { timer, origin, .. } = machine.timers.swap_remove(at);
-        self.env.note(Happening::Timer, id, origin, &timer, |event| event.text = debug(&timer));
+        self.env.note(EventKind::Timer, id, origin, &timer, |event| event.text = debug(&timer));
         self.handle(id, Input::Timer(timer), origin);
     }
 
@@ -97,7 +97,7 @@ impl<N: Node> World<N> {
             return;
         };
         self.env.trace_logs(id, origin);
-        if let Some(event) = self.env.event(Happening::Mark, id, origin) {
+        if let Some(event) = self.env.event(EventKind::Mark, id, origin) {
             event.set_panic(text);
             event.peer = from;
         }

@@ -4,7 +4,7 @@ use crate::fault::Edge;
 use crate::model::adversary::Host;
 use crate::model::disk::Disk;
 use crate::model::origin::OriginId;
-use node::{Context, Dice, Effect, Incarnation, Node, NodeId, RequestId};
+use node::{Context, Effect, Incarnation, Node, NodeId, RequestId, Rng};
 use std::collections::VecDeque;
 use std::panic::Location;
 
@@ -120,7 +120,7 @@ impl<N: Node> SimNode<N> {
             incarnation: self.incarnation,
             now_nanos,
             wall_nanos,
-            dice: Dice::at(key, [incarnation ^ self.last.2 << 48, now]),
+            dice: Rng::at(key, [incarnation ^ self.last.2 << 48, now]),
             next_step: self.steps,
             read_now: false,
             read_wall: false,

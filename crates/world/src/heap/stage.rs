@@ -12,6 +12,7 @@ use node::{EffectKind, NodeId};
 use std::time::Duration;
 
 /// A run between two steps, as a search strategy controls it.
+#[deprecated(note = "the search does not use this: choose an `explorer::Strategy`")]
 pub trait Stage {
     /// Returns the virtual time, in nanoseconds.
     fn now(&self) -> u64;
@@ -54,6 +55,7 @@ pub trait Stage {
 
 /// An instruction to hold back a future message.
 #[derive(Clone, Debug)]
+#[deprecated(note = "the search does not use this: choose an `explorer::Strategy`")]
 pub struct Order {
     /// The kind and variant of the effect that sends the message.
     pub effect: (EffectKind, u64),
@@ -66,6 +68,7 @@ pub struct Order {
 
 /// A message that is or was held back.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[deprecated(note = "the search does not use this: choose an `explorer::Strategy`")]
 pub struct Kept {
     /// The index of the fault that represents the hold.
     pub fault: usize,
@@ -75,6 +78,7 @@ pub struct Kept {
 
 /// The changes that a strategy made to a case while steering its run.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[deprecated(note = "the search does not use this: choose an `explorer::Strategy`")]
 pub struct Went {
     pub(super) faults: Vec<Fault>,
     pub(super) calls: Vec<Duration>,

@@ -26,6 +26,7 @@ impl<N: Node> World<N> {
     }
 
     /// Sets the phase, a caller-defined label that the outline records with each later effect.
+    #[deprecated(note = "the search ignores phases")]
     pub fn sketch_phase(&mut self, phase: u64) {
         if let Some(outline) = &mut self.outline {
             outline.phase = phase;

@@ -9,8 +9,8 @@ use super::network::Network;
 use super::origin::OriginId;
 use super::plan::Plan;
 use crate::fault::{Fault, Faults, Kind, Place, SyncFailure};
-use crate::trace::Happening;
-use node::{Dice, NodeId, mix};
+use crate::trace::EventKind;
+use node::{NodeId, Rng, mix};
 use std::time::Duration;
 
 /// The interface through which the adversary controls an engine's processes, disks, clocks and
@@ -57,7 +57,7 @@ pub trait Cluster {
     fn changed(&mut self, _: Change) {}
 
     /// Records that a fault starts or ends.
-    fn note_fault(&mut self, what: Happening, node: NodeId, fault: usize);
+    fn note_fault(&mut self, what: EventKind, node: NodeId, fault: usize);
 
     /// Describes the damage done by a fault, for the trace.
     fn tell_harm(&mut self, node: NodeId, fault: OriginId, text: &str);
@@ -211,8 +211,8 @@ const DISK_KEY: u64 = 0x6469_736b_6469_6365;
 pub const START: Duration = Duration::from_millis(1);
 
 /// Returns the RNG that decides what this fault does to a node's disk.
-pub fn disk_dice(seed: u64, fault: &Fault, node: NodeId) -> Dice {
-    Dice::new(mix(seed ^ DISK_KEY, u64::from(fault.id) << 16 | u64::from(node.0)))
+pub fn disk_dice(seed: u64, fault: &Fault, node: NodeId) -> Rng {
+    Rng::new(mix(seed ^ DISK_KEY, u64::from(fault.id) << 16 | u64::from(node.0)))
 }
 
 /// Performs a scheduled action.
@@ -238,7 +238,7 @@ pub fn strike(cluster: &mut dyn Cluster, index: usize) {
         return;
     }
     cluster.plan().strike(index);
-    note(cluster, Happening::Fault, index);
+    note(cluster, EventKind::Fault, index);
     let until = |cluster: &dyn Cluster, lasts: Duration| cluster.now() + nanos(lasts);
     match cluster.plan().fault(index).kind.clone() {
         Kind::Cut { nodes, direction, lasts } => {
@@ -328,7 +328,7 @@ fn set_clock(
     cluster.changed(Change::Clock(node));
 }
 
-fn note(cluster: &mut dyn Cluster, what: Happening, index: usize) {
+fn note(cluster: &mut dyn Cluster, what: EventKind, index: usize) {
     let mut kind = cluster.plan().fault(index).kind.clone();
     let node = kind.nodes_mut().first().map_or(NodeId(0), |node| **node);
     cluster.note_fault(what, node, index);
@@ -346,7 +346,7 @@ fn lift(cluster: &mut dyn Cluster, index: usize) {
         *slow = slow.saturating_sub(nanos(by));
         cluster.changed(Change::Disk(node));
     }
-    note(cluster, Happening::Lifted, index);
+    note(cluster, EventKind::Lifted, index);
 }
 
 /// Crashes a running process, and schedules its restart.

@@ -1,7 +1,7 @@
 //! A node's log on a simulated disk, which can lose unsynced records, tear a write or fail a sync.
 
 use crate::fault::SyncFailure;
-use node::Dice;
+use node::Rng;
 use std::time::Duration;
 
 /// How long a node stays down after a write fails on a full disk.
@@ -13,14 +13,14 @@ pub const READ_AGAIN: Duration = Duration::from_millis(10);
 /// Predicts how many of `unsynced` records a power loss with this RNG discards, or a torn write if
 /// `is_torn` is set. Returns `None` if a pending snapshot replaces the log instead.
 pub fn records_lost(
-    dice: &mut Dice,
+    rng: &mut Rng,
     unsynced: usize,
     has_snapshot: bool,
     is_torn: bool,
 ) -> Option<usize> {
     let (log, snapshot) = (vec![(); unsynced], has_snapshot.then(Vec::new));
     let mut disk = Disk { log, snapshot, ..Disk::new() };
-    let lost = if is_torn { disk.tear(dice) } else { disk.lose_power(dice) };
+    let lost = if is_torn { disk.tear(rng) } else { disk.lose_power(rng) };
     (disk.rewrites == 0).then_some(lost.len())
 }
 
@@ -64,11 +64,11 @@ impl<R> Disk<R> {
         self.synced = self.log.len();
     }
 
-    /// Simulates a process crash. Written records are kept. If a snapshot is pending, `dice`
+    /// Simulates a process crash. Written records are kept. If a snapshot is pending, `rng`
     /// decides whether it replaces the log.
-    pub(crate) fn crash(&mut self, dice: &mut Dice) {
+    pub(crate) fn crash(&mut self, rng: &mut Rng) {
         if let Some(records) = self.snapshot.take()
-            && dice.below(2) == 0
+            && rng.below(2) == 0
         {
             self.log = records;
             self.rewrites += 1;
@@ -77,21 +77,21 @@ impl<R> Disk<R> {
     }
 
     /// Simulates a power loss. Removes and returns a suffix of the unsynced records.
-    pub(crate) fn lose_power(&mut self, dice: &mut Dice) -> Vec<R> {
-        self.crash(dice);
+    pub(crate) fn lose_power(&mut self, rng: &mut Rng) -> Vec<R> {
+        self.crash(rng);
         let unsynced = self.log.len() - self.synced;
-        let lost = dice.below(unsynced as u64 + 1) as usize;
+        let lost = rng.below(unsynced as u64 + 1) as usize;
         // Favor losing everything: it is the most common outcome, and finds the most bugs.
-        let lost = if dice.below(2) == 0 { unsynced } else { lost };
+        let lost = if rng.below(2) == 0 { unsynced } else { lost };
         self.log.split_off(self.log.len() - lost)
     }
 
     /// Simulates a power loss during a write. One unsynced record is torn, so its checksum fails
     /// and recovery stops reading there. Removes and returns that record and all later ones.
-    pub(crate) fn tear(&mut self, dice: &mut Dice) -> Vec<R> {
-        self.crash(dice);
+    pub(crate) fn tear(&mut self, rng: &mut Rng) -> Vec<R> {
+        self.crash(rng);
         let unsynced = (self.log.len() - self.synced) as u64;
-        let kept = self.synced + dice.below(unsynced) as usize;
+        let kept = self.synced + rng.below(unsynced) as usize;
         self.log.split_off(kept)
     }
 
@@ -128,9 +128,9 @@ mod tests {
         let mut lost = [false; 3];
         for key in 0..100 {
             let mut disk = log(&[1, 2], &[3, 4]);
-            disk.crash(&mut Dice::new(key));
+            disk.crash(&mut Rng::new(key));
             assert_eq!(disk.written(), [1, 2, 3, 4]);
-            let lost_records = disk.lose_power(&mut Dice::new(key));
+            let lost_records = disk.lose_power(&mut Rng::new(key));
             assert_eq!([disk.written(), &lost_records].concat(), [1, 2, 3, 4]);
             assert!(disk.written().len() >= 2);
             lost[4 - disk.written().len()] = true;
@@ -142,11 +142,11 @@ mod tests {
     fn a_torn_write_never_leaves_the_whole_suffix() {
         for key in 0..50 {
             let mut disk = log(&[1], &[2, 3]);
-            let lost_records = disk.tear(&mut Dice::new(key));
+            let lost_records = disk.tear(&mut Rng::new(key));
             assert!(!lost_records.is_empty());
             assert_eq!([disk.written(), &lost_records].concat(), [1, 2, 3]);
             let mut disk = log(&[1], &[]);
-            assert!(disk.tear(&mut Dice::new(key)).is_empty());
+            assert!(disk.tear(&mut Rng::new(key)).is_empty());
             assert_eq!(disk.written(), [1]);
         }
     }
@@ -158,7 +158,7 @@ mod tests {
             let mut disk = log(&[1, 2], &[3]);
             disk.replace(vec![9]);
             assert_eq!(disk.durable(), [1, 2]);
-            disk.lose_power(&mut Dice::new(key));
+            disk.lose_power(&mut Rng::new(key));
             let new = disk.written() == [9];
             assert!(new || [1, 2, 3].starts_with(disk.written()));
             seen[usize::from(new)] = true;

@@ -7,7 +7,7 @@ use super::origin::{OriginId, Origins};
 use super::plan::Plan;
 use crate::case::{Case, MAX_NODES};
 use crate::fault::{Origin, describe};
-use crate::trace::{Happening, Trace, TraceEvent, describe_end, take_logs};
+use crate::trace::{EventKind, Trace, TraceEvent, describe_end, take_logs};
 use history::What;
 use node::{Context, Incarnation, NodeId};
 use serde::{Deserialize, Serialize};
@@ -127,7 +127,7 @@ impl Environment {
     pub fn heal(&mut self) -> OriginId {
         self.healed = true;
         let origin = OriginId(self.servers.into());
-        self.note(Happening::Heal, NodeId(0), origin, &0u8, |event| {
+        self.note(EventKind::Heal, NodeId(0), origin, &0u8, |event| {
             event.text = "all faults end".to_owned();
         });
         origin
@@ -165,7 +165,7 @@ impl Environment {
     #[inline]
     pub fn note(
         &mut self,
-        what: Happening,
+        what: EventKind,
         node: NodeId,
         origin: OriginId,
         about: &impl Hash,
@@ -181,7 +181,7 @@ impl Environment {
     #[inline(always)]
     pub fn event(
         &mut self,
-        what: Happening,
+        what: EventKind,
         node: NodeId,
         origin: OriginId,
     ) -> Option<&mut TraceEvent> {
@@ -189,7 +189,7 @@ impl Environment {
         Some(self.push_event(what, node, origin))
     }
 
-    fn push_event(&mut self, what: Happening, node: NodeId, origin: OriginId) -> &mut TraceEvent {
+    fn push_event(&mut self, what: EventKind, node: NodeId, origin: OriginId) -> &mut TraceEvent {
         let incarnation = self.incarnations.get(node.index()).copied().unwrap_or(0);
         self.trace.event(self.now, what, (node, incarnation), self.origins.get(origin))
     }
@@ -198,14 +198,14 @@ impl Environment {
     #[cold]
     pub(crate) fn trace_logs(&mut self, node: NodeId, origin: OriginId) {
         for line in take_logs() {
-            self.push_event(Happening::Mark, node, origin).set_log(line);
+            self.push_event(EventKind::Mark, node, origin).set_log(line);
         }
     }
 
     /// Notes that a node starts with `records` records in its log.
     pub fn note_boot(&mut self, node: NodeId, origin: OriginId, nth: Incarnation, records: usize) {
         self.incarnations[node.index()] = nth;
-        self.note(Happening::Boot, node, origin, &nth, |event| {
+        self.note(EventKind::Boot, node, origin, &nth, |event| {
             event.text = match (nth, records) {
                 (1, _) => "incarnation 1".to_owned(),
                 (_, 0) => format!("incarnation {nth}, its log is empty"),
@@ -224,21 +224,21 @@ impl Environment {
         what: &What<Op, Ret>,
     ) {
         let (happening, ret) = match what {
-            What::Ok(ret) => (Happening::Ok, Some(ret)),
-            What::Fail(_) => (Happening::Fail, None),
-            What::Info | What::Invoke(_) => (Happening::Info, None),
+            What::Ok(ret) => (EventKind::Ok, Some(ret)),
+            What::Fail(_) => (EventKind::Fail, None),
+            What::Info | What::Invoke(_) => (EventKind::Info, None),
         };
         self.note(happening, node, origin, &(id, ret), |event| event.text = describe_end(what));
     }
 
     /// Notes that the fault with this index starts or ends.
-    pub fn note_fault(&mut self, what: Happening, node: NodeId, index: usize) {
+    pub fn note_fault(&mut self, what: EventKind, node: NodeId, index: usize) {
         self.trace.hash(self.now, what, node, &self.plan.fault(index).id);
         self.trace_fault(what, node, index);
     }
 
     /// Like [`Environment::note_fault`], but leaves the digest unchanged.
-    pub(crate) fn trace_fault(&mut self, what: Happening, node: NodeId, index: usize) {
+    pub(crate) fn trace_fault(&mut self, what: EventKind, node: NodeId, index: usize) {
         if self.trace.events.is_some() {
             let text = describe(&self.plan.fault(index).kind);
             self.push_event(what, node, self.plan.origin(index)).text = text;
@@ -247,7 +247,7 @@ impl Environment {
 
     /// Describes the damage done by a fault, in the trace only.
     pub fn trace_damage(&mut self, node: NodeId, fault: OriginId, text: impl FnOnce() -> String) {
-        if let Some(event) = self.event(Happening::Fault, node, fault) {
+        if let Some(event) = self.event(EventKind::Fault, node, fault) {
             event.text = text();
         }
     }

@@ -3,7 +3,7 @@
 use super::clock::nanos;
 use crate::case::{Network as Config, Profile};
 use crate::fault::{Address, Direction, Kind};
-use node::{Dice, NodeId, mix};
+use node::{NodeId, Rng, mix};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -173,24 +173,24 @@ impl Network {
     }
 
     fn draw_faults(&self, roll: u64, fate: &mut Fate) {
-        let mut dice = Dice::new(roll);
-        let chances = dice.bits();
+        let mut rng = Rng::new(roll);
+        let chances = rng.bits();
         let hit = |shift: u32, bound: u64| (chances >> shift & 0xffff) < bound;
         fate.lost = hit(0, self.loss);
         fate.late = if hit(16, self.delay) {
-            Some(Late::Delay(dice.below(self.tail)))
+            Some(Late::Delay(rng.below(self.tail)))
         } else if hit(32, self.reorder) {
-            Some(Late::Reorder(dice.below(self.tail / 10)))
+            Some(Late::Reorder(rng.below(self.tail / 10)))
         } else {
             None
         };
         if hit(48, self.duplicate) {
-            let spread = if dice.below(2) == 0 { self.tail } else { self.span * 2 };
-            let takes = self.fastest + dice.below(spread);
+            let spread = if rng.below(2) == 0 { self.tail } else { self.span * 2 };
+            let takes = self.fastest + rng.below(spread);
             // The duplicate can be lost too.
-            fate.copy = (dice.bits() & 0xffff >= self.loss).then_some(takes);
+            fate.copy = (rng.bits() & 0xffff >= self.loss).then_some(takes);
         }
-        fate.corrupt = dice.bits() & 0xffff < self.corrupt;
+        fate.corrupt = rng.bits() & 0xffff < self.corrupt;
     }
 
     /// Returns whether the links are ordered connections.

@@ -201,16 +201,16 @@ impl<T> Queue<T> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use node::Dice;
+    use node::Rng;
 
     #[test]
     fn events_pop_by_time_and_then_by_insertion() {
         for key in 0..200 {
-            let mut dice = Dice::new(key);
+            let mut rng = Rng::new(key);
             let (mut queue, mut expected, mut out) = (Queue::new(), Vec::new(), Vec::new());
-            let (rounds, span) = (dice.below(200), 1 + dice.below(50));
+            let (rounds, span) = (rng.below(200), 1 + rng.below(50));
             for number in 0..rounds {
-                let at = dice.below(span);
+                let at = rng.below(span);
                 queue.push(at, (at, number));
                 expected.push((at, number));
             }
@@ -226,12 +226,12 @@ mod tests {
     #[test]
     fn pushing_amid_popping_never_loses_or_swaps() {
         for key in 0..200 {
-            let mut dice = Dice::new(key);
+            let mut rng = Rng::new(key);
             let mut queue = Queue::new();
-            let (mut now, mut left, most) = (0, 0, 1 + dice.below(100));
+            let (mut now, mut left, most) = (0, 0, 1 + rng.below(100));
             for number in 0..2000_u64 {
-                if left < most && dice.below(2) == 0 {
-                    queue.push(now + dice.below(30), number);
+                if left < most && rng.below(2) == 0 {
+                    queue.push(now + rng.below(30), number);
                     left += 1;
                 } else if let Some((at, _)) = queue.pop() {
                     assert!(at >= now);

@@ -9,7 +9,7 @@ use super::environment::Environment;
 use super::network::{Drawn, Fate, Late};
 use super::origin::OriginId;
 use crate::fault::{Address, FaultKind, Faults};
-use crate::trace::Happening;
+use crate::trace::EventKind;
 use node::NodeId;
 
 /// The routing data of a message in flight.
@@ -185,7 +185,7 @@ impl Environment {
     pub fn drop_message(&mut self, header: &Header, reason: &str, text: &dyn Fn() -> String) {
         let Header { from, to, origin, nth, epoch, .. } = *header;
         self.links.break_off(from, to, epoch);
-        self.note(Happening::Drop, to, origin, &(from, reason), |event| {
+        self.note(EventKind::Drop, to, origin, &(from, reason), |event| {
             (event.peer, event.nth) = (Some(from), nth);
             event.text = format!("{reason}: {}", text());
         });

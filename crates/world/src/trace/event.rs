@@ -10,9 +10,8 @@ use std::hash::{Hash, Hasher as _};
 use std::panic::Location;
 
 /// The kind of a trace event.
-#[doc(alias = "EventKind")]
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
-pub enum Happening {
+pub enum EventKind {
     /// A node starts.
     Boot,
     /// A request reaches a node.
@@ -57,7 +56,7 @@ pub enum Happening {
     Heal,
 }
 
-impl fmt::Display for Happening {
+impl fmt::Display for EventKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let name = format!("{self:?}").to_lowercase();
         f.pad(&name)
@@ -76,12 +75,11 @@ pub struct TraceEvent {
     /// The root cause.
     pub origin: Option<Origin>,
     /// The kind of event.
-    pub what: Happening,
+    pub what: EventKind,
     /// For a message, the machine at the other end of the link.
     pub peer: Option<NodeId>,
     /// For an arriving or dropped message, its [`nth`](crate::Address::nth). Some other events
-    /// keep their own number here: a preemption its incarnation, a lost write its sectors, and a
-    /// log line or a panic a reserved marker.
+    /// keep their own number here: a log line, a panic and a program's start have a marker.
     pub nth: u32,
     /// A description, usually the `Debug` text of the message, record or timer.
     pub text: String,
@@ -105,7 +103,7 @@ pub struct Trace {
 impl Trace {
     /// Adds an event to the digest.
     #[inline]
-    pub fn hash(&mut self, at: u64, what: Happening, node: NodeId, about: &impl Hash) {
+    pub fn hash(&mut self, at: u64, what: EventKind, node: NodeId, about: &impl Hash) {
         let head = u64::from(node.0) << 8 | what as u64;
         self.digest.write_u64(at);
         self.digest.write_u64(head);
@@ -116,7 +114,7 @@ impl Trace {
     pub fn append(
         &mut self,
         at: u64,
-        what: Happening,
+        what: EventKind,
         machine: (NodeId, Incarnation),
         origin: Origin,
         describe: impl FnOnce(&mut TraceEvent),
@@ -129,7 +127,7 @@ impl Trace {
     pub fn event(
         &mut self,
         at: u64,
-        what: Happening,
+        what: EventKind,
         (node, incarnation): (NodeId, Incarnation),
         origin: Origin,
     ) -> &mut TraceEvent {

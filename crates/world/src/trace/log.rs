@@ -1,9 +1,9 @@
 //! Log lines of the code under test. They appear in a recorded trace, but never in its digest.
 //!
-//! Adding a variant to [`Happening`] would be a breaking change, so a log line is stored as a
-//! [`Happening::Mark`] event whose `nth` field has a reserved value.
+//! Adding a variant to [`EventKind`] would be a breaking change, so a log line is stored as a
+//! [`EventKind::Mark`] event whose `nth` field has a reserved value.
 
-use super::event::{Happening, TraceEvent};
+use super::event::{EventKind, TraceEvent};
 use std::cell::RefCell;
 
 const LOG: u32 = u32::MAX;
@@ -28,12 +28,12 @@ pub(crate) fn take_logs() -> Vec<String> {
 impl TraceEvent {
     /// Returns whether this event is a line that the code under test logged with `tracing`.
     pub fn is_log(&self) -> bool {
-        (self.what, self.nth) == (Happening::Mark, LOG)
+        (self.what, self.nth) == (EventKind::Mark, LOG)
     }
 
     /// Returns whether this event names the input that a node was handling when it panicked.
     pub fn is_panic(&self) -> bool {
-        (self.what, self.nth) == (Happening::Mark, PANIC)
+        (self.what, self.nth) == (EventKind::Mark, PANIC)
     }
 
     /// Returns the name of the event's kind, such as `send` or `log`.
@@ -48,11 +48,11 @@ impl TraceEvent {
     /// Turns this event into a log line.
     #[doc(hidden)]
     pub fn set_log(&mut self, line: String) {
-        (self.what, self.nth, self.text) = (Happening::Mark, LOG, line);
+        (self.what, self.nth, self.text) = (EventKind::Mark, LOG, line);
     }
 
     /// Turns this event into a record that the node panicked while handling `input`.
     pub(crate) fn set_panic(&mut self, input: String) {
-        (self.what, self.nth, self.text) = (Happening::Mark, PANIC, input);
+        (self.what, self.nth, self.text) = (EventKind::Mark, PANIC, input);
     }
 }

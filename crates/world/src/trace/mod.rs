@@ -9,7 +9,7 @@ mod recorder;
 mod text;
 
 pub use digest::Digest;
-pub use event::{Happening, Trace, TraceEvent};
+pub use event::{EventKind, Trace, TraceEvent};
 pub use log::queue_log;
 pub(crate) use log::take_logs;
 pub use outline::{Acted, Handled, Observed, Outline, Sent};

@@ -1,6 +1,6 @@
 //! The text of effects and results in a trace.
 
-use super::event::Happening;
+use super::event::EventKind;
 use history::What;
 use node::{Effect, EffectKind, Node, NodeId, Reason};
 use std::fmt::Debug;
@@ -17,7 +17,7 @@ pub fn texts<T: Debug>(values: &[T]) -> Vec<String> {
 
 /// Returns the event kind, peer and text with which an effect appears in a trace. Returns `None`
 /// for `Invoke` and `Complete` effects, which are traced when they are added to the history.
-pub fn told_of<N: Node>(effect: &Effect<N>) -> Option<(Happening, Option<NodeId>, String)> {
+pub fn told_of<N: Node>(effect: &Effect<N>) -> Option<(EventKind, Option<NodeId>, String)> {
     let carried = effect.carried().map_or_else(String::new, debug);
     let text = match effect {
         Effect::Snapshot(records) => debug(records),
@@ -31,14 +31,14 @@ pub fn told_of<N: Node>(effect: &Effect<N>) -> Option<(Happening, Option<NodeId>
         _ => None,
     };
     let what = match effect.kind() {
-        EffectKind::Persist => Happening::Persist,
-        EffectKind::Force => Happening::Force,
-        EffectKind::Snapshot => Happening::Snapshot,
-        EffectKind::Send => Happening::Send,
-        EffectKind::SetTimer => Happening::SetTimer,
-        EffectKind::CancelTimer => Happening::CancelTimer,
-        EffectKind::Reply => Happening::Reply,
-        EffectKind::Mark => Happening::Mark,
+        EffectKind::Persist => EventKind::Persist,
+        EffectKind::Force => EventKind::Force,
+        EffectKind::Snapshot => EventKind::Snapshot,
+        EffectKind::Send => EventKind::Send,
+        EffectKind::SetTimer => EventKind::SetTimer,
+        EffectKind::CancelTimer => EventKind::CancelTimer,
+        EffectKind::Reply => EventKind::Reply,
+        EffectKind::Mark => EventKind::Mark,
         EffectKind::Invoke | EffectKind::Complete => return None,
     };
     Some((what, peer, text))

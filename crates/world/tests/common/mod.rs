@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 use std::time::Duration;
 use world::case::{CASE_VERSION, Clients};
 use world::{
-    Call, CaseOf, Edge, EffectPattern, Fault, FaultKind, Happening, Kind, Network, Place, Scene,
-    Seed, World,
+    Call, CaseOf, ClusterView, Edge, EffectPattern, EventKind, Fault, FaultKind, Kind, Network,
+    Place, Seed, World,
 };
 
 /// One line of a script.
@@ -104,7 +104,7 @@ impl Puppet {
                 Do::Note(n) => self.notes.push((at, n.into())),
                 Do::Now => self.notes.push((at, cx.now().as_millis() as u64)),
                 Do::Wall => self.notes.push((at, cx.wall().as_millis() as u64)),
-                Do::Roll => self.notes.push((at, cx.dice().bits())),
+                Do::Roll => self.notes.push((at, cx.rng().bits())),
                 Do::Invoke => self.open.push(cx.invoke(Script(Vec::new()))),
                 Do::Complete(ending) => {
                     for step in self.open.drain(..) {
@@ -257,12 +257,12 @@ pub fn run_to(case: &PuppetCase, until: u64) -> World<Puppet> {
 }
 
 /// Returns the times, in milliseconds, of a node's events of this kind.
-pub fn times(world: &World<Puppet>, node: u16, what: Happening) -> Vec<u64> {
+pub fn times(world: &World<Puppet>, node: u16, what: EventKind) -> Vec<u64> {
     let events = world.events().iter().filter(|e| e.node == n(node) && e.what == what);
     events.map(|event| event.at / 1_000_000).collect()
 }
 
-pub fn texts(world: &World<Puppet>, node: u16, what: Happening) -> Vec<String> {
+pub fn texts(world: &World<Puppet>, node: u16, what: EventKind) -> Vec<String> {
     let events = world.events().iter().filter(|e| e.node == n(node) && e.what == what);
     events.map(|event| event.text.clone()).collect()
 }

@@ -2,7 +2,7 @@
 //! names the invalid field.
 
 use crate::common::*;
-use node::{Dice, EffectKind, Mutation, MutationKind, NodeId};
+use node::{EffectKind, Mutation, MutationKind, NodeId, Rng};
 use std::time::Duration;
 use world::{
     Address, Case, Direction, Edge, EffectPattern, Fault, FaultKind, Kind, Mutant, Network, Origin,
@@ -10,149 +10,149 @@ use world::{
 };
 
 /// Draws a number with a random bit length, so that both small and large values are common.
-fn number(dice: &mut Dice) -> u64 {
-    let bits = dice.below(65) as u32;
-    dice.bits().checked_shr(64 - bits).unwrap_or(0)
+fn number(rng: &mut Rng) -> u64 {
+    let bits = rng.below(65) as u32;
+    rng.bits().checked_shr(64 - bits).unwrap_or(0)
 }
 
-fn id(dice: &mut Dice) -> u32 {
-    number(dice) as u32
+fn id(rng: &mut Rng) -> u32 {
+    number(rng) as u32
 }
 
-fn node(dice: &mut Dice) -> NodeId {
-    NodeId(number(dice) as u16)
+fn node(rng: &mut Rng) -> NodeId {
+    NodeId(number(rng) as u16)
 }
 
-fn nodes(dice: &mut Dice) -> Vec<NodeId> {
-    (0..dice.below(4)).map(|_| node(dice)).collect()
+fn nodes(rng: &mut Rng) -> Vec<NodeId> {
+    (0..rng.below(4)).map(|_| node(rng)).collect()
 }
 
-fn time(dice: &mut Dice) -> Duration {
-    Duration::from_nanos(number(dice))
+fn time(rng: &mut Rng) -> Duration {
+    Duration::from_nanos(number(rng))
 }
 
 /// Draws a signed number, because TOML integers are signed.
-fn signed(dice: &mut Dice) -> i64 {
-    number(dice) as i64
+fn signed(rng: &mut Rng) -> i64 {
+    number(rng) as i64
 }
 
-fn origin(dice: &mut Dice) -> Origin {
-    match dice.below(4) {
-        0 => Origin::Call(id(dice)),
-        1 => Origin::Boot(node(dice).0),
-        2 => Origin::Fault(id(dice)),
+fn origin(rng: &mut Rng) -> Origin {
+    match rng.below(4) {
+        0 => Origin::Call(id(rng)),
+        1 => Origin::Boot(node(rng).0),
+        2 => Origin::Fault(id(rng)),
         _ => Origin::Heal,
     }
 }
 
-fn one<T: Clone>(dice: &mut Dice, of: &[T]) -> T {
-    of[dice.below(of.len() as u64) as usize].clone()
+fn one<T: Clone>(rng: &mut Rng, of: &[T]) -> T {
+    of[rng.below(of.len() as u64) as usize].clone()
 }
 
-fn pattern(dice: &mut Dice) -> EffectPattern {
+fn pattern(rng: &mut Rng) -> EffectPattern {
     use EffectKind::*;
     let kinds =
         [Persist, Force, Snapshot, Send, SetTimer, CancelTimer, Reply, Invoke, Complete, Mark];
     let names = [None, Some("Prepare"), Some("A_1"), Some("Ünicode")];
-    match dice.below(5) {
+    match rng.below(5) {
         0 => EffectPattern::default(),
         _ => EffectPattern {
-            kind: Some(one(dice, &kinds)),
-            variant: one(dice, &names).map(str::to_owned),
+            kind: Some(one(rng, &kinds)),
+            variant: one(rng, &names).map(str::to_owned),
         },
     }
 }
 
-fn place(dice: &mut Dice) -> Place {
-    match dice.below(4) {
-        0 => Place::At(time(dice)),
+fn place(rng: &mut Rng) -> Place {
+    match rng.below(4) {
+        0 => Place::At(time(rng)),
         1 => Place::Effect {
-            edge: one(dice, &[Edge::Before, Edge::During, Edge::After]),
-            node: node(dice),
-            effect: pattern(dice),
-            origin: (dice.below(2) == 0).then(|| origin(dice)),
-            nth: id(dice),
+            edge: one(rng, &[Edge::Before, Edge::During, Edge::After]),
+            node: node(rng),
+            effect: pattern(rng),
+            origin: (rng.below(2) == 0).then(|| origin(rng)),
+            nth: id(rng),
         },
         2 => Place::Message(Address {
-            from: node(dice),
-            to: node(dice),
-            origin: origin(dice),
-            nth: id(dice),
+            from: node(rng),
+            to: node(rng),
+            origin: origin(rng),
+            nth: id(rng),
         }),
-        _ => Place::Call(id(dice)),
+        _ => Place::Call(id(rng)),
     }
 }
 
-fn kind(dice: &mut Dice) -> Kind {
-    let node = node(dice);
-    match one(dice, FaultKind::ALL) {
-        FaultKind::Delay => Kind::Delay { by: time(dice) },
+fn kind(rng: &mut Rng) -> Kind {
+    let node = node(rng);
+    match one(rng, FaultKind::ALL) {
+        FaultKind::Delay => Kind::Delay { by: time(rng) },
         FaultKind::Loss => Kind::Loss,
-        FaultKind::Duplicate => Kind::Duplicate { takes: time(dice) },
-        FaultKind::Reorder => Kind::Reorder { by: time(dice) },
+        FaultKind::Duplicate => Kind::Duplicate { takes: time(rng) },
+        FaultKind::Reorder => Kind::Reorder { by: time(rng) },
         FaultKind::Corrupt => Kind::Corrupt,
         FaultKind::Cut => Kind::Cut {
-            nodes: nodes(dice),
-            direction: one(dice, &[Direction::Both, Direction::Into, Direction::OutOf]),
-            lasts: time(dice),
+            nodes: nodes(rng),
+            direction: one(rng, &[Direction::Both, Direction::Into, Direction::OutOf]),
+            lasts: time(rng),
         },
         FaultKind::SlowLink => {
-            Kind::SlowLink { from: node, to: node, by: time(dice), lasts: time(dice) }
+            Kind::SlowLink { from: node, to: node, by: time(rng), lasts: time(rng) }
         }
-        FaultKind::Crash => Kind::Crash { node, down: time(dice) },
+        FaultKind::Crash => Kind::Crash { node, down: time(rng) },
         FaultKind::Restart => Kind::Restart { node },
-        FaultKind::CrashLoop => Kind::CrashLoop { node, times: id(dice), every: time(dice) },
-        FaultKind::Pause => Kind::Pause { node, lasts: time(dice) },
+        FaultKind::CrashLoop => Kind::CrashLoop { node, times: id(rng), every: time(rng) },
+        FaultKind::Pause => Kind::Pause { node, lasts: time(rng) },
         FaultKind::Retire => Kind::Retire { node },
-        FaultKind::PowerLoss => Kind::PowerLoss { nodes: nodes(dice), down: time(dice) },
-        FaultKind::TornWrite => Kind::TornWrite { node, down: time(dice) },
-        FaultKind::Reboot => Kind::Reboot { node, down: time(dice) },
-        FaultKind::BitRot => Kind::BitRot { node, permanent: dice.below(2) == 0 },
+        FaultKind::PowerLoss => Kind::PowerLoss { nodes: nodes(rng), down: time(rng) },
+        FaultKind::TornWrite => Kind::TornWrite { node, down: time(rng) },
+        FaultKind::Reboot => Kind::Reboot { node, down: time(rng) },
+        FaultKind::BitRot => Kind::BitRot { node, permanent: rng.below(2) == 0 },
         FaultKind::FailedSync => Kind::FailedSync {
             node,
-            leaves: one(dice, &[SyncFailure::Lost, SyncFailure::Kept, SyncFailure::Vanishing]),
-            down: time(dice),
+            leaves: one(rng, &[SyncFailure::Lost, SyncFailure::Kept, SyncFailure::Vanishing]),
+            down: time(rng),
         },
         FaultKind::FullDisk => Kind::FullDisk { node },
-        FaultKind::SlowSync => Kind::SlowSync { node, by: time(dice), lasts: time(dice) },
-        FaultKind::WallOffset => Kind::WallOffset { node, millis: signed(dice) },
-        FaultKind::WallDrift => Kind::WallDrift { node, ppm: signed(dice) },
-        FaultKind::WallJump => Kind::WallJump { node, millis: signed(dice) },
-        FaultKind::Rate => Kind::Rate { node, ppm: signed(dice) },
-        FaultKind::Retry => Kind::Retry { after: time(dice) },
-        FaultKind::DuplicateRequest => Kind::DuplicateRequest { after: time(dice) },
-        FaultKind::ClientCrash => Kind::ClientCrash { after: time(dice) },
+        FaultKind::SlowSync => Kind::SlowSync { node, by: time(rng), lasts: time(rng) },
+        FaultKind::WallOffset => Kind::WallOffset { node, millis: signed(rng) },
+        FaultKind::WallDrift => Kind::WallDrift { node, ppm: signed(rng) },
+        FaultKind::WallJump => Kind::WallJump { node, millis: signed(rng) },
+        FaultKind::Rate => Kind::Rate { node, ppm: signed(rng) },
+        FaultKind::Retry => Kind::Retry { after: time(rng) },
+        FaultKind::DuplicateRequest => Kind::DuplicateRequest { after: time(rng) },
+        FaultKind::ClientCrash => Kind::ClientCrash { after: time(rng) },
     }
 }
 
-fn any_case(dice: &mut Dice) -> PuppetCase {
-    let mut case = still(1, vec![(dice.below(100), 0, vec![Do::Force(1), Do::Ok(2)])]);
-    case.seed = Seed(number(dice));
-    case.mutant = match dice.below(4) {
+fn any_case(rng: &mut Rng) -> PuppetCase {
+    let mut case = still(1, vec![(rng.below(100), 0, vec![Do::Force(1), Do::Ok(2)])]);
+    case.seed = Seed(number(rng));
+    case.mutant = match rng.below(4) {
         0 => None,
-        1 => Some(one(dice, &MutationKind::ALL).into()),
+        1 => Some(one(rng, &MutationKind::ALL).into()),
         2 => Some(Mutant::Own("A1".to_owned())),
         _ => {
-            let (kind, only) = (one(dice, &MutationKind::ALL), Some("Commit".to_owned()));
+            let (kind, only) = (one(rng, &MutationKind::ALL), Some("Commit".to_owned()));
             Some(Mutation { kind, only }.into())
         }
     };
-    (case.heal_at, case.end_at, case.sync) = (time(dice), time(dice), time(dice));
-    case.clients.give_up = time(dice);
-    case.clients.deduplicated = dice.below(2) == 0;
+    (case.heal_at, case.end_at, case.sync) = (time(rng), time(rng), time(rng));
+    case.clients.give_up = time(rng);
+    case.clients.deduplicated = rng.below(2) == 0;
     case.network = Network {
-        profile: one(dice, &[Profile::Datagram, Profile::Stream]),
-        fastest: time(dice),
-        slowest: time(dice),
-        tail: time(dice),
-        loss: dice.below(3) as u16,
-        duplicate: number(dice) as u16,
-        delay: dice.below(3) as u16,
-        reorder: dice.below(3) as u16,
-        corrupt: number(dice) as u16,
+        profile: one(rng, &[Profile::Datagram, Profile::Stream]),
+        fastest: time(rng),
+        slowest: time(rng),
+        tail: time(rng),
+        loss: rng.below(3) as u16,
+        duplicate: number(rng) as u16,
+        delay: rng.below(3) as u16,
+        reorder: rng.below(3) as u16,
+        corrupt: number(rng) as u16,
     };
-    case.faults = (0..dice.below(4))
-        .map(|_| Fault { id: id(dice), place: place(dice), kind: kind(dice) })
+    case.faults = (0..rng.below(4))
+        .map(|_| Fault { id: id(rng), place: place(rng), kind: kind(rng) })
         .collect();
     case
 }
@@ -161,7 +161,7 @@ fn any_case(dice: &mut Dice) -> PuppetCase {
 fn a_case_survives_its_own_file() {
     let mut kinds = world::Faults::NONE;
     for seed in 0..20_000 {
-        let case = any_case(&mut Dice::new(seed));
+        let case = any_case(&mut Rng::new(seed));
         let text = toml::to_string(&case).unwrap_or_else(|why| panic!("{seed}: {why}\n{case:?}"));
         let read = toml::from_str::<PuppetCase>(&text);
         let read = read.unwrap_or_else(|why| panic!("{seed}: {why}\n{text}"));
@@ -186,9 +186,9 @@ fn a_case_reads_like_a_story() {
 fn no_case_that_passes_its_check_makes_the_engine_panic() {
     let (mut ran, mut refused) = (0, 0);
     for seed in 0..30_000 {
-        let mut dice = Dice::new(seed);
-        let mut case = any_case(&mut dice);
-        let calls = lively_calls(&mut dice);
+        let mut rng = Rng::new(seed);
+        let mut case = any_case(&mut rng);
+        let calls = lively_calls(&mut rng);
         let rest = still(3, calls);
         (case.nodes, case.calls, case.clients.count) = (rest.nodes, rest.calls, 4);
         case.end_at = case.end_at.min(Duration::from_secs(1_000_000));
@@ -196,7 +196,7 @@ fn no_case_that_passes_its_check_makes_the_engine_panic() {
         case.network.fastest = case.network.fastest.min(case.network.slowest);
         for fault in &mut case.faults {
             fault.kind.nodes_mut().into_iter().for_each(|node| node.0 %= 3);
-            fit(fault, &mut dice);
+            fit(fault, &mut rng);
         }
         if case.check().is_err() {
             refused += 1;
@@ -210,21 +210,21 @@ fn no_case_that_passes_its_check_makes_the_engine_panic() {
     assert!(ran > 20_000, "{ran} ran, {refused} were refused");
 }
 
-fn lively_calls(dice: &mut Dice) -> Vec<(u64, u16, Vec<Do>)> {
-    let script = |dice: &mut Dice| {
+fn lively_calls(rng: &mut Rng) -> Vec<(u64, u16, Vec<Do>)> {
+    let script = |rng: &mut Rng| {
         vec![
             Do::Persist(1),
-            Do::Timer(dice.below(1 << 40), 1, vec![Do::Wall]),
+            Do::Timer(rng.below(1 << 40), 1, vec![Do::Wall]),
             Do::Force(2),
             Do::Send(1, vec![Do::Snapshot(vec![3]), Do::Send(0, vec![Do::Ok(1)])]),
             Do::Invoke,
         ]
     };
-    (0..4).map(|at| (at * 10, dice.below(3) as u16, script(dice))).collect()
+    (0..4).map(|at| (at * 10, rng.below(3) as u16, script(rng))).collect()
 }
 
 /// Moves a fault to a place that is valid for its kind.
-fn fit(fault: &mut Fault, dice: &mut Dice) {
+fn fit(fault: &mut Fault, rng: &mut Rng) {
     let address = Address { from: n(4), to: n(0), origin: Origin::Call(1), nth: 1 };
     fault.place = match fault.kind {
         Kind::Loss | Kind::Corrupt | Kind::Duplicate { .. } | Kind::Delay { .. } => {
@@ -232,11 +232,11 @@ fn fit(fault: &mut Fault, dice: &mut Dice) {
         }
         Kind::Reorder { .. } => Place::Message(address),
         Kind::Retry { .. } | Kind::DuplicateRequest { .. } | Kind::ClientCrash { .. } => {
-            Place::Call(dice.below(4) as u32)
+            Place::Call(rng.below(4) as u32)
         }
         Kind::Rate { .. } | Kind::WallOffset { .. } | Kind::WallDrift { .. } => at(0),
-        _ if dice.below(2) == 0 => at(dice.below(100)),
-        _ => effect(one(dice, &[Edge::Before, Edge::During, Edge::After]), 0, EffectKind::Send, 1),
+        _ if rng.below(2) == 0 => at(rng.below(100)),
+        _ => effect(one(rng, &[Edge::Before, Edge::During, Edge::After]), 0, EffectKind::Send, 1),
     };
 }
 

@@ -5,7 +5,7 @@ use crate::common::*;
 use history::{Actor, What};
 use node::EffectKind;
 use world::{
-    Address, Direction, Edge, End, FaultKind, Happening, Kind, Origin, Place, Scene, World,
+    Address, ClusterView, Direction, Edge, End, EventKind, FaultKind, Kind, Origin, Place, World,
 };
 
 fn on_call(call: u32) -> Place {
@@ -107,7 +107,7 @@ fn a_fail_is_info_while_a_duplicate_is_open() {
     let case = fails().with(message(2, 0, 1), DUPLICATE);
     let world = acts(&case, FaultKind::Duplicate);
     assert_eq!(history(&world), ["0 invoke", "0 info"]);
-    assert_eq!(times(&world, 0, Happening::Request), [11, 110]);
+    assert_eq!(times(&world, 0, EventKind::Request), [11, 110]);
 }
 
 /// The answer to the first attempt is lost, so that attempt may have succeeded. The retry fails.
@@ -151,14 +151,14 @@ fn retry_answers_record_nothing_and_go_where_the_hint_says() {
         );
         let world = run(&case);
         assert_eq!(
-            times(&world, next, Happening::Request).first(),
+            times(&world, next, EventKind::Request).first(),
             Some(&if next == 0 { 11 } else { 15 })
         );
         assert_eq!(history(&world), ["0 invoke", "0 info"]);
     }
     // The client backs off longer after each `Retry` answer.
     let case = still(2, vec![(10, 0, vec![Do::Retry(Some(1))]), (30, 1, vec![Do::Fail])]);
-    let asked = times(&run(&case), 1, Happening::Request);
+    let asked = times(&run(&case), 1, EventKind::Request);
     assert_eq!(asked[..5], [15, 21, 31, 31, 49]);
 }
 

@@ -2,19 +2,20 @@
 //! affect unrelated events.
 
 use crate::common::*;
-use node::{Dice, EffectKind};
+use node::{EffectKind, Rng};
 use world::{
-    Address, Direction, Edge, Fault, Happening, Kind, Network, Origin, Place, Profile, Scene, World,
+    Address, ClusterView, Direction, Edge, EventKind, Fault, Kind, Network, Origin, Place, Profile,
+    World,
 };
 
 /// Returns a five-node case with random message faults. Its calls make the nodes write records with
 /// and without a sync, forward messages and answer.
 pub(crate) fn lively(seed: u64) -> PuppetCase {
-    let mut dice = Dice::new(seed);
+    let mut rng = Rng::new(seed);
     let calls = (0..20)
         .map(|call| {
-            let (first, second) = (dice.below(5) as u16, dice.below(5) as u16);
-            let answer = match dice.below(4) {
+            let (first, second) = (rng.below(5) as u16, rng.below(5) as u16);
+            let answer = match rng.below(4) {
                 0 => Do::Fail,
                 1 => Do::Retry(Some(second)),
                 _ => Do::Ok(call),
@@ -24,7 +25,7 @@ pub(crate) fn lively(seed: u64) -> PuppetCase {
             let script = vec![
                 Do::Persist(call),
                 Do::Send(second, far.clone()),
-                Do::Timer(5 + dice.below(20), 1, vec![Do::Roll, Do::Send(first, vec![Do::Wall])]),
+                Do::Timer(5 + rng.below(20), 1, vec![Do::Roll, Do::Send(first, vec![Do::Wall])]),
                 Do::Background(30, 2, vec![Do::Send(second, vec![])]),
             ];
             (u64::from(call) * 10, first, script)
@@ -107,7 +108,7 @@ const GOLDEN: (u64, u64, &str) = (44, 14, "79e089b8f0991ce7");
 
 /// Returns the address of every message, the time of its arrival, and whether it was delivered or
 /// dropped.
-fn fates(world: &World<Puppet>) -> Vec<(Origin, u16, u16, u32, u64, Happening)> {
+fn fates(world: &World<Puppet>) -> Vec<(Origin, u16, u16, u32, u64, EventKind)> {
     let events = world.events().iter().filter(|event| event.nth > 0);
     let mut fates: Vec<_> = events
         .filter_map(|event| {
@@ -134,7 +135,7 @@ fn removing_a_call_leaves_the_fates_of_what_it_did_not_cause() {
             let caused = |origin: Origin| matches!(origin, Origin::Call(call) if call == id);
             // Background timers are shared between calls, so their messages depend on which call
             // set them last.
-            let other = |fate: &&(Origin, u16, u16, u32, u64, Happening)| {
+            let other = |fate: &&(Origin, u16, u16, u32, u64, EventKind)| {
                 !caused(fate.0) && !matches!(fate.0, Origin::Boot(_))
             };
             let rest = fates(&run(&less));
@@ -203,7 +204,7 @@ fn reseeding_changes_only_the_future() {
 fn an_address_is_a_message() {
     let world = run(&lively(5));
     let mut seen = std::collections::BTreeSet::new();
-    for event in world.events().iter().filter(|event| event.what == Happening::Send) {
+    for event in world.events().iter().filter(|event| event.what == EventKind::Send) {
         assert!(event.origin.is_some());
     }
     for drawn in world.drawn() {

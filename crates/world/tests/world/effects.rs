@@ -5,7 +5,7 @@ use crate::common;
 use crate::common::*;
 use node::EffectKind::{Force, Persist, Reply, Send, Snapshot};
 use node::MutationKind;
-use world::{Edge, Happening, Kind, Mutant, Origin, Scene, World};
+use world::{ClusterView, Edge, EventKind, Kind, Mutant, Origin, World};
 
 fn down() -> Kind {
     Kind::Crash { node: n(0), down: ms(5000) }
@@ -71,7 +71,7 @@ fn before_during_and_after_a_slow_force() {
             let mut case = case.clone();
             case.seed.0 = seed;
             let world = acts(&case, world::FaultKind::PowerLoss);
-            assert_eq!(times(&world, 0, Happening::Fault)[0], at_ms);
+            assert_eq!(times(&world, 0, EventKind::Fault)[0], at_ms);
             let (log, heard, answered) = left(&world);
             assert_eq!((heard, answered), (vec![1], false));
             match edge {
@@ -121,8 +121,8 @@ fn behind_a_slow_sync_all_waits_in_order() {
     let world = run(&case);
     assert_eq!(timed_notes(&world, 0), [(11, 0), (31, 2), (51, 3)]);
     assert_eq!(timed_notes(&world, 1), [(32, 1), (32, 2), (52, 3)]);
-    assert_eq!(times(&world, 0, Happening::Synced), [31, 51]);
-    assert_eq!(times(&world, 0, Happening::Request), [11, 16, 17], "they arrive and wait");
+    assert_eq!(times(&world, 0, EventKind::Synced), [31, 51]);
+    assert_eq!(times(&world, 0, EventKind::Request), [11, 16, 17], "they arrive and wait");
 }
 
 #[test]
@@ -187,7 +187,7 @@ fn a_crash_cancels_timers_and_forgets_what_waits() {
     let script = vec![Do::Timer(100, 1, vec![Do::Persist(9)])];
     let crash = still(1, vec![(10, 0, script)]).with(at(50), Kind::Restart { node: n(0) });
     let world = run(&crash);
-    assert!(times(&world, 0, Happening::Timer).is_empty() && log(&world, 0).is_empty());
+    assert!(times(&world, 0, EventKind::Timer).is_empty() && log(&world, 0).is_empty());
     let waits = still(1, vec![(10, 0, vec![Do::Persist(9)])])
         .with(at(5), Kind::Pause { node: n(0), lasts: ms(100) })
         .with(at(50), Kind::Restart { node: n(0) });
@@ -201,7 +201,7 @@ fn the_origin_of_a_timer_is_its_cause_and_of_a_background_timer_its_boot() {
     let case = still(2, vec![(10, 0, script.clone()), (200, 0, script)])
         .with(at(100), Kind::Restart { node: n(0) });
     let world = run(&case);
-    let received = world.events().iter().filter(|e| e.what == Happening::Receive);
+    let received = world.events().iter().filter(|e| e.what == EventKind::Receive);
     let origins: Vec<_> = received.filter_map(|event| event.origin).collect();
     let (first, second) = (Origin::Call(0), Origin::Call(1));
     assert_eq!(origins, [first, Origin::Boot(0), second, Origin::Fault(10)]);
@@ -211,7 +211,7 @@ fn the_origin_of_a_timer_is_its_cause_and_of_a_background_timer_its_boot() {
 fn a_start_after_heal_goes_back_to_heal() {
     let start = vec![Do::Send(1, vec![])];
     let world = run(&case(vec![start, vec![]], vec![]).with(at(100), down()));
-    let boots = world.events().iter().filter(|e| e.what == Happening::Receive);
+    let boots = world.events().iter().filter(|e| e.what == EventKind::Receive);
     let origins: Vec<_> = boots.filter_map(|event| event.origin).collect();
     assert_eq!(origins, [Origin::Boot(0), Origin::Heal]);
 }
@@ -233,7 +233,7 @@ fn a_start_sees_what_was_synced_and_incarnations_grow() {
         // The records read at the second start were synced, so only its own writes can be lost.
         assert!(puppet.log == [1, 1, 1] || puppet.log == [1, 1]);
         lost |= puppet.log.len() == 2;
-        let lives = texts(&world, 0, Happening::Boot);
+        let lives = texts(&world, 0, EventKind::Boot);
         let expected: Vec<_> = (1..5).map(|life| format!("incarnation {life}")).collect();
         let same = lives.iter().zip(&expected).all(|(life, expected)| life.starts_with(expected));
         assert!(same && lives.len() == expected.len(), "{lives:?}");

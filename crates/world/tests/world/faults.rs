@@ -4,7 +4,7 @@
 use crate::common::*;
 use node::EffectKind;
 use world::{
-    Address, Direction, Edge, FaultKind, Happening, Kind, Origin, Place, Profile, Scene,
+    Address, ClusterView, Direction, Edge, EventKind, FaultKind, Kind, Origin, Place, Profile,
     SyncFailure,
 };
 
@@ -98,7 +98,7 @@ fn corrupt() {
     let refused = told().with(message(0, 1), Kind::Corrupt);
     let world = acts(&refused, FaultKind::Corrupt);
     assert!(notes(&world, 1).is_empty());
-    assert!(texts(&world, 1, Happening::Drop)[0].starts_with("corrupt: "));
+    assert!(texts(&world, 1, EventKind::Drop)[0].starts_with("corrupt: "));
     idles(&refused.with(message(0, 1), Kind::Loss), FaultKind::Corrupt);
 }
 
@@ -152,16 +152,16 @@ fn crash() {
     let puppet = world.state(n(0)).expect("up again");
     assert_eq!((puppet.incarnation, puppet.log.as_slice()), (2, [1, 2].as_slice()));
     assert!(puppet.notes.is_empty());
-    assert_eq!(times(&world, 0, Happening::Boot), [0, 150]);
+    assert_eq!(times(&world, 0, EventKind::Boot), [0, 150]);
     // The node is idle at 5 ms, and is back up before the request arrives.
     let idle = writes().with(at(5), Kind::Crash { node: n(0), down: ms(1) });
-    assert_eq!(times(&idles(&idle, FaultKind::Crash), 0, Happening::Boot), [0, 6]);
+    assert_eq!(times(&idles(&idle, FaultKind::Crash), 0, EventKind::Boot), [0, 6]);
     // The node is idle, but is still down when the request arrives.
     acts(&crash(5), FaultKind::Crash);
     // Crashing a node that is down has no effect, and does not change when it restarts.
     let down = crash(50).with(at(60), Kind::Restart { node: n(0) });
     let world = idles(&down, FaultKind::Restart);
-    assert_eq!(times(&world, 0, Happening::Boot), [0, 150]);
+    assert_eq!(times(&world, 0, EventKind::Boot), [0, 150]);
     idles(&writes().with(at(0), Kind::Crash { node: n(0), down: ms(5) }), FaultKind::Crash);
 }
 
@@ -179,7 +179,7 @@ fn a_crash_in_the_middle_of_a_start_counts() {
 fn restart() {
     let case = writes().with(at(50), Kind::Restart { node: n(0) });
     let world = acts(&case, FaultKind::Restart);
-    assert_eq!(times(&world, 0, Happening::Boot), [0, 51]);
+    assert_eq!(times(&world, 0, EventKind::Boot), [0, 51]);
     assert_eq!(world.state(n(0)).expect("up").log, [1, 2]);
     idles(&writes().with(at(5), Kind::Restart { node: n(0) }), FaultKind::Restart);
 }
@@ -188,9 +188,9 @@ fn restart() {
 fn crash_loop() {
     let kind = Kind::CrashLoop { node: n(0), times: 3, every: ms(10) };
     let world = acts(&writes().with(at(50), kind.clone()), FaultKind::CrashLoop);
-    assert_eq!(times(&world, 0, Happening::Boot), [0, 60, 80, 100]);
+    assert_eq!(times(&world, 0, EventKind::Boot), [0, 60, 80, 100]);
     let early = still(1, Vec::new()).with(at(5), kind);
-    assert_eq!(times(&idles(&early, FaultKind::CrashLoop), 0, Happening::Boot), [0, 15, 35, 55]);
+    assert_eq!(times(&idles(&early, FaultKind::CrashLoop), 0, EventKind::Boot), [0, 15, 35, 55]);
     let never = Kind::CrashLoop { node: n(0), times: 0, every: ms(10) };
     idles(&writes().with(at(50), never), FaultKind::CrashLoop);
 }
@@ -223,7 +223,7 @@ fn retire() {
     let world = acts(&retire(5), FaultKind::Retire);
     assert!(world.is_retired(n(1)) && world.state(n(1)).is_none(), "also after heal");
     let world = acts(&retire(50), FaultKind::Retire);
-    assert_eq!(times(&world, 1, Happening::Boot), [0]);
+    assert_eq!(times(&world, 1, EventKind::Boot), [0]);
     // Retiring an idle node that gets no more messages has no effect.
     idles(&still(1, Vec::new()).with(at(5), Kind::Retire { node: n(0) }), FaultKind::Retire);
     // The node is retired before the power loss or crash.
@@ -248,7 +248,7 @@ fn power_loss() {
         let log = &world.state(n(0)).expect("up again").log;
         assert!(*log == [1] || *log == [1, 2], "{log:?}: the forced record must stay");
         kept[log.len() - 1] = true;
-        assert_eq!(times(&world, 0, Happening::Boot), [0, 150]);
+        assert_eq!(times(&world, 0, EventKind::Boot), [0, 150]);
     }
     assert_eq!(kept, [true; 2]);
     let idle = writes().with(at(2), Kind::PowerLoss { nodes: vec![n(0)], down: ms(1) });
@@ -265,7 +265,7 @@ fn power_loss_of_a_node_that_is_down_takes_what_was_never_synced_and_keeps_it_do
         case.seed.0 = seed;
         case = case.with(at(60), Kind::PowerLoss { nodes: vec![n(0)], down: ms(100) });
         let world = run(&case);
-        assert_eq!(times(&world, 0, Happening::Boot), [0, 160]);
+        assert_eq!(times(&world, 0, EventKind::Boot), [0, 160]);
         let log = &world.state(n(0)).expect("up again").log;
         assert_eq!(world.effective().has(FaultKind::PowerLoss), *log == [1]);
         lost += usize::from(*log == [1]);
@@ -280,7 +280,7 @@ fn power_loss_of_several_nodes_at_once() {
     let case = case.with(at(50), Kind::PowerLoss { nodes: vec![n(0), n(1)], down: ms(10) });
     let world = acts(&case, FaultKind::PowerLoss);
     for (node, boots) in [(0, vec![0, 60]), (1, vec![0, 60]), (2, vec![0])] {
-        assert_eq!(times(&world, node, Happening::Boot), boots);
+        assert_eq!(times(&world, node, EventKind::Boot), boots);
     }
 }
 
@@ -293,13 +293,13 @@ fn torn_write() {
         let world = acts(&case, FaultKind::TornWrite);
         let log = &world.state(n(0)).expect("up again").log;
         assert!(*log == [1] || *log == [1, 2], "{log:?}: one of 2 and 3 was torn");
-        assert_eq!(times(&world, 0, Happening::Boot), [0, 150]);
+        assert_eq!(times(&world, 0, EventKind::Boot), [0, 150]);
     }
     // Everything is synced, so the power is lost but no write is torn.
     let case = still(1, vec![(10, 0, vec![Do::Force(1)]), (60, 0, vec![])]);
     let case = case.with(at(50), Kind::TornWrite { node: n(0), down: ms(100) });
     let world = idles(&case, FaultKind::TornWrite);
-    assert_eq!(times(&world, 0, Happening::Boot), [0, 150]);
+    assert_eq!(times(&world, 0, EventKind::Boot), [0, 150]);
     assert_eq!(world.state(n(0)).expect("up again").log, [1]);
 }
 
@@ -307,10 +307,10 @@ fn torn_write() {
 fn bit_rot() {
     let rot = |permanent| writes().with(at(50), Kind::BitRot { node: n(0), permanent });
     let world = acts(&rot(false), FaultKind::BitRot);
-    assert_eq!(times(&world, 0, Happening::Boot), [0, 61], "the second read is good");
+    assert_eq!(times(&world, 0, EventKind::Boot), [0, 61], "the second read is good");
     assert_eq!(world.state(n(0)).expect("up again").log, [1, 2]);
     let world = acts(&rot(true), FaultKind::BitRot);
-    assert_eq!(times(&world, 0, Happening::Boot), [0]);
+    assert_eq!(times(&world, 0, EventKind::Boot), [0]);
     assert!(world.is_retired(n(0)), "also after heal");
     for permanent in [false, true] {
         // An empty log cannot be corrupted.
@@ -323,7 +323,7 @@ fn bit_rot() {
         .with(at(50), Kind::Crash { node: n(0), down: ms(100) })
         .with(at(60), Kind::BitRot { node: n(0), permanent: false });
     let world = acts(&down, FaultKind::BitRot);
-    assert_eq!(times(&world, 0, Happening::Boot), [0, 160]);
+    assert_eq!(times(&world, 0, EventKind::Boot), [0, 160]);
 }
 
 #[test]
@@ -340,9 +340,9 @@ fn failed_sync() {
     ] {
         let world = acts(&fails(leaves, 5), FaultKind::FailedSync);
         assert_eq!(world.state(n(0)).expect("up again").log, log);
-        assert_eq!(times(&world, 0, Happening::Boot), [0, 111]);
+        assert_eq!(times(&world, 0, EventKind::Boot), [0, 111]);
         assert_eq!(history(&world), ["0 invoke", "0 info"], "nothing behind the force happens");
-        let mut boots = world.events().iter().filter(|e| e.what == Happening::Boot);
+        let mut boots = world.events().iter().filter(|e| e.what == EventKind::Boot);
         assert_eq!(boots.next_back().and_then(|boot| boot.origin), Some(Origin::Fault(10)));
         let world = idles(&fails(leaves, 50), FaultKind::FailedSync);
         assert_eq!(log_of_first_life(&world), [1, 2]);
@@ -368,7 +368,7 @@ fn full_disk() {
     let full = |script| still(1, vec![(10, 0, script)]).with(at(5), Kind::FullDisk { node: n(0) });
     for write in [Do::Persist(1), Do::Force(1), Do::Snapshot(vec![1])] {
         let world = acts(&full(vec![Do::Note(1), write, Do::Ok(1)]), FaultKind::FullDisk);
-        assert_eq!(times(&world, 0, Happening::Boot), [0, 1000], "up again at heal, not before");
+        assert_eq!(times(&world, 0, EventKind::Boot), [0, 1000], "up again at heal, not before");
         assert!(log(&world, 0).is_empty());
         assert_eq!(history(&world), ["0 invoke", "0 info"]);
     }
@@ -376,7 +376,7 @@ fn full_disk() {
     assert_eq!(history(&world), ["0 invoke", "0 ok 1"]);
     // A node cannot start on a full disk either.
     let start = full(vec![]).with(at(20), Kind::Restart { node: n(0) });
-    assert_eq!(times(&acts(&start, FaultKind::FullDisk), 0, Happening::Boot), [0, 1000]);
+    assert_eq!(times(&acts(&start, FaultKind::FullDisk), 0, EventKind::Boot), [0, 1000]);
 }
 
 #[test]
@@ -387,15 +387,15 @@ fn slow_sync() {
         still(1, vec![(10, 0, script)]).with(at(5), kind)
     };
     let world = acts(&slow(10), FaultKind::SlowSync);
-    assert_eq!(times(&world, 0, Happening::Synced), [41]);
+    assert_eq!(times(&world, 0, EventKind::Synced), [41]);
     let world = idles(&slow(2), FaultKind::SlowSync);
-    assert!(times(&world, 0, Happening::Synced).is_empty(), "syncs take no time in this case");
+    assert!(times(&world, 0, EventKind::Synced).is_empty(), "syncs take no time in this case");
     // Overlapping slow syncs add up, and end independently.
     let more = Kind::SlowSync { node: n(0), by: ms(5), lasts: ms(3) };
     let world = acts(&slow(10).with(at(7), more.clone()), FaultKind::SlowSync);
-    assert_eq!(times(&world, 0, Happening::Synced), [41]);
+    assert_eq!(times(&world, 0, EventKind::Synced), [41]);
     let world = acts(&slow(10).with(at(10), more), FaultKind::SlowSync);
-    assert_eq!(times(&world, 0, Happening::Synced), [46]);
+    assert_eq!(times(&world, 0, EventKind::Synced), [46]);
 }
 
 /// Builds a case in which node 0 reads `clock` at 1 ms and 100 ms, and node 1 never does.
@@ -453,7 +453,7 @@ fn rate() {
     assert!(!clock_kinds(&off(n(1), Do::Now)).1.has(FaultKind::Rate));
     let timer = off(n(0), Do::Timer(90, 1, vec![Do::Note(5)]));
     let (world, kinds) = clock_kinds(&timer);
-    assert_eq!(times(&world, 0, Happening::Timer), [101, 200], "90 ms of its own");
+    assert_eq!(times(&world, 0, EventKind::Timer), [101, 200], "90 ms of its own");
     assert!(kinds.has(FaultKind::Rate));
 }
 
@@ -466,7 +466,7 @@ fn reboot() {
     assert!(!clock_kinds(&again(n(1), Do::Now)).1.has(FaultKind::Reboot));
     let timer = again(n(0), Do::Timer(90, 1, vec![Do::Note(5)]));
     let (world, _) = clock_kinds(&timer);
-    assert_eq!(times(&world, 0, Happening::Timer), [190], "the first one went with its life");
+    assert_eq!(times(&world, 0, EventKind::Timer), [190], "the first one went with its life");
 }
 
 fn on_call(kind: Kind) -> PuppetCase {
@@ -477,11 +477,11 @@ fn on_call(kind: Kind) -> PuppetCase {
 #[test]
 fn retry() {
     let world = acts(&on_call(Kind::Retry { after: ms(5) }), FaultKind::Retry);
-    assert_eq!(times(&world, 0, Happening::Request), [11, 16]);
+    assert_eq!(times(&world, 0, EventKind::Request), [11, 16]);
     assert_eq!(history(&world), ["0 invoke", "0 ok 1"]);
     // The answer arrives before the retry is due.
     let world = idles(&on_call(Kind::Retry { after: ms(50) }), FaultKind::Retry);
-    assert_eq!(times(&world, 0, Happening::Request), [11]);
+    assert_eq!(times(&world, 0, EventKind::Request), [11]);
     // The second attempt never arrives.
     let deaf = on_call(Kind::Retry { after: ms(5) }).with(at(12), Kind::Retire { node: n(0) });
     idles(&deaf, FaultKind::Retry);
@@ -491,7 +491,7 @@ fn retry() {
 fn duplicate_request() {
     let twice = on_call(Kind::DuplicateRequest { after: ms(5) });
     let world = acts(&twice, FaultKind::DuplicateRequest);
-    assert_eq!(times(&world, 0, Happening::Request), [11, 16]);
+    assert_eq!(times(&world, 0, EventKind::Request), [11, 16]);
     let late = on_call(Kind::DuplicateRequest { after: ms(50) });
     idles(&late, FaultKind::DuplicateRequest);
     let second = Address { from: n(1), to: n(0), origin: Origin::Call(0), nth: 2 };

@@ -1,7 +1,9 @@
 //! Tests datagram and stream links, and what happens when all faults end.
 
 use crate::common::*;
-use world::{Address, Direction, FaultKind, Happening, Kind, Origin, Place, Profile, Scene, World};
+use world::{
+    Address, ClusterView, Direction, EventKind, FaultKind, Kind, Origin, Place, Profile, World,
+};
 
 #[test]
 fn an_old_message_reaches_a_restarted_node() {
@@ -28,7 +30,7 @@ fn numbers(profile: Profile) -> PuppetCase {
 
 /// Returns the messages that node 1 received, in all its incarnations.
 fn heard(world: &World<Puppet>) -> Vec<u32> {
-    let texts = texts(world, 1, Happening::Persist);
+    let texts = texts(world, 1, EventKind::Persist);
     texts
         .iter()
         .filter_map(|text| text.strip_prefix("Rec(")?.strip_suffix(')')?.parse().ok())
@@ -102,7 +104,7 @@ fn nothing_of_an_old_connection_arrives_after_a_reconnect() {
         let second = heard.iter().skip(1).zip(&heard).position(|(b, a)| b <= a).map(|i| i + 1);
         let second = second.unwrap_or(0);
         assert_eq!(heard[second..], [1, 2, 3, 4, 5, 6, 7, 8, 9, 10], "{heard:?}");
-        let drops = texts(&world, 1, Happening::Drop);
+        let drops = texts(&world, 1, EventKind::Drop);
         broken += drops.iter().filter(|text| text.starts_with("connection broken")).count();
     }
     assert!(broken > 0);
@@ -177,7 +179,7 @@ fn a_timer_runs_on_the_nodes_own_clock() {
         let start = vec![Do::Timer(100, 1, vec![Do::Now])];
         let case = case(vec![start], vec![]).with(at(0), Kind::Rate { node: n(0), ppm });
         let world = run(&case);
-        assert_eq!(times(&world, 0, Happening::Timer), [fires]);
+        assert_eq!(times(&world, 0, EventKind::Timer), [fires]);
         assert_eq!(notes(&world, 0), [100], "never early by its own clock");
         let clock = world.clock(n(0)).expect("there");
         assert!(clock.local(clock.global(100_000_000)) >= 100_000_000);

@@ -47,7 +47,7 @@ fn a_crash_during_creation_prevents_opening() -> Sweep {
 #[tribunal::test]
 fn a_failed_sync_splits_a_batch() -> Sweep {
     Sweep::key_value::<Fjall>()
-        .set_aside("cannot create")
+        .ignore("cannot create")
         .expect_failure("inconsistent state after an I/O error")
 }
 
@@ -55,7 +55,7 @@ fn a_failed_sync_splits_a_batch() -> Sweep {
 fn a_lost_page_of_the_journal_prevents_opening() -> Sweep {
     Sweep::key_value::<Fjall>()
         .io_errors(false)
-        .set_aside("cannot create")
+        .ignore("cannot create")
         .expect_failure("cannot open after a power loss / FjallError: JournalRecovery")
 }
 
@@ -64,14 +64,14 @@ fn a_lost_page_of_the_journal_prevents_opening() -> Sweep {
 #[tribunal::test]
 fn old_failed_write_hides_later_batches() -> Sweep {
     Sweep::key_value::<Fjall>()
-        .set_aside("cannot create")
+        .ignore("cannot create")
         .expect_failure("lost write after an I/O error")
 }
 
 #[tribunal::test]
 fn survives_otherwise() -> Sweep {
     Sweep::key_value::<Fjall>()
-        .set_aside("cannot create")
-        .set_aside("inconsistent state after an I/O error")
-        .set_aside("after a power loss / FjallError: JournalRecovery")
+        .ignore("cannot create")
+        .ignore("inconsistent state after an I/O error")
+        .ignore("after a power loss / FjallError: JournalRecovery")
 }

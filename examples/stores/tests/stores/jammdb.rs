@@ -54,12 +54,12 @@ fn a_commit_after_a_failed_sync_damages_the_file() -> Sweep {
 fn survives_crashes_once_created() -> Sweep {
     Sweep::key_value::<Jammdb>()
         .io_errors(false)
-        .set_aside("cannot create")
-        .set_aside("after a power loss")
+        .ignore("cannot create")
+        .ignore("after a power loss")
 }
 
 #[cfg(feature = "bench")]
 #[tribunal::test]
 fn bench() -> Sweep {
-    Sweep::key_value::<Jammdb>().io_errors(false).set_aside("store /")
+    Sweep::key_value::<Jammdb>().io_errors(false).ignore("store /")
 }

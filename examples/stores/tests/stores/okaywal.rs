@@ -73,7 +73,7 @@ fn an_append_hangs_after_an_io_error() -> Sweep {
 fn survives_otherwise() -> Sweep {
     Sweep::log::<Okaywal>()
         .workloads(1)
-        .set_aside("cannot create")
-        .set_aside("crc check failed")
-        .set_aside("hang after an I/O error")
+        .ignore("cannot create")
+        .ignore("crc check failed")
+        .ignore("hang after an I/O error")
 }

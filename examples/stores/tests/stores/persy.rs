@@ -54,11 +54,11 @@ fn a_power_loss_breaks_the_index() -> Sweep {
     Sweep::key_value::<Index>().expect_failure("cannot open after a power loss / panic in persy.rs")
 }
 
-/// Power losses are set aside, because a recovery that never ends would stop the sweep.
+/// Power losses are ignored, because a recovery that never ends would stop the sweep.
 #[tribunal::test]
 fn a_commit_hangs_after_an_io_error() -> Sweep {
     Sweep::key_value::<Index>()
-        .set_aside("after a power loss")
+        .ignore("after a power loss")
         .expect_failure("hang after an I/O error")
 }
 
@@ -67,5 +67,5 @@ fn a_commit_hangs_after_an_io_error() -> Sweep {
 fn bench() -> Sweep {
     // Some recoveries never end, and would use most of the time with the default deadline.
     let deadline = std::time::Duration::from_secs(2);
-    Sweep::key_value::<Index>().io_errors(false).deadline(deadline).set_aside("store /")
+    Sweep::key_value::<Index>().io_errors(false).deadline(deadline).ignore("store /")
 }

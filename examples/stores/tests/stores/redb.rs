@@ -48,11 +48,11 @@ fn a_crash_during_creation_prevents_opening() -> Sweep {
 fn old_file_is_shorter_than_its_header_says() -> Sweep {
     Sweep::key_value::<Redb>()
         .io_errors(false)
-        .set_aside("cannot create")
+        .ignore("cannot create")
         .expect_failure("cannot open after a power loss")
 }
 
 #[tribunal::test]
 fn survives_once_created() -> Sweep {
-    Sweep::key_value::<Redb>().set_aside("cannot create")
+    Sweep::key_value::<Redb>().ignore("cannot create")
 }

@@ -34,7 +34,7 @@ impl<B: PartialEq> Config<B> {
 
 /// Returns a random duration between `base` and twice `base`.
 pub fn jittered<N: Node>(base: Duration, cx: &mut Cx<N>) -> Duration {
-    base + base * cx.dice().below(1000) as u32 / 1000
+    base + base * cx.rng().below(1000) as u32 / 1000
 }
 
 /// A replicated key-value store with planted bugs.

@@ -33,7 +33,7 @@ impl<Bug: PartialEq> Config<Bug> {
 
     /// Returns the timeout plus a random part, so that nodes rarely time out together.
     pub fn jittered_timeout<N: Node>(&self, cx: &mut Cx<N>) -> Duration {
-        self.timeout() + Duration::from_millis(cx.dice().below(2 * self.heartbeat_ms))
+        self.timeout() + Duration::from_millis(cx.rng().below(2 * self.heartbeat_ms))
     }
 
     /// Returns the size of a majority of the nodes.

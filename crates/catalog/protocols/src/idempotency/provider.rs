@@ -26,7 +26,7 @@ impl Provider {
 
     /// Charges the card at most once per key. Keys are remembered forever.
     pub(super) fn on_charge(&mut self, from: NodeId, derived: Key, amount: u32, cx: &mut Context) {
-        if cx.dice().below(100) < self.trouble.into() {
+        if cx.rng().below(100) < self.trouble.into() {
             cx.mark("the provider was out of order");
             return cx.send(from, Msg::Unavailable);
         }

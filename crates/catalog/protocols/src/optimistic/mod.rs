@@ -252,7 +252,7 @@ impl Worker {
             return self.fail(attempt.operation, "too many conflicts", cx);
         }
         task.phase = Phase::Pausing;
-        let pause = jittered(backoff, task.conflicts - 1, cx.dice());
+        let pause = jittered(backoff, task.conflicts - 1, cx.rng());
         cx.set_timer(pause, Timer::Next(attempt.operation));
     }
 

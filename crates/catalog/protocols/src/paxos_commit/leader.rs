@@ -125,7 +125,7 @@ impl Leader {
         attempt.retries = attempt.retries.saturating_add(1);
         let backoff = self.pause.saturating_mul(2u32.saturating_pow(attempt.retries));
         let backoff = backoff.min(MAX_BACKOFF.max(self.pause));
-        let jitter = backoff / 1000 * cx.dice().below(1000) as u32;
+        let jitter = backoff / 1000 * cx.rng().below(1000) as u32;
         cx.set_timer(backoff.saturating_add(jitter), Timer::Lead(tx));
     }
 

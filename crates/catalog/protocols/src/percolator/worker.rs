@@ -291,7 +291,7 @@ impl Worker {
             cx.mark("given up after conflicts");
             return self.fail(request, "too many conflicts", cx);
         }
-        let pause = jittered(self.config.backoff, conflicts - 1, cx.dice());
+        let pause = jittered(self.config.backoff, conflicts - 1, cx.rng());
         cx.set_timer(pause, Timer::Next(request));
     }
 

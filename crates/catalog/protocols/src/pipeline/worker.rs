@@ -211,7 +211,7 @@ impl Worker {
         }
         match self.phase {
             Phase::Writing => {
-                let commit = cx.dice().below(100) >= u64::from(self.config.trouble);
+                let commit = cx.rng().below(100) >= u64::from(self.config.trouble);
                 self.go(Phase::Ending { commit }, cx);
             }
             Phase::Committing => self.go(Phase::Reading { polls: 0 }, cx),

@@ -45,7 +45,7 @@ impl Worker {
         let dead = receipt.nth > self.config.tries;
         if dead {
             cx.mark("a job was given up");
-        } else if job.poison || cx.dice().below(100) < self.config.trouble.into() {
+        } else if job.poison || cx.rng().below(100) < self.config.trouble.into() {
             cx.mark("a job was given back");
             cx.send(self.config.broker, Msg::Nack { receipt });
             return self.take(cx);

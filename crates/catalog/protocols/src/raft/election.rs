@@ -7,7 +7,7 @@ impl<M: Machine> Raft<M> {
     pub(super) fn await_election(&mut self, cx: &mut Cx<Self>) {
         let shortest = self.config.election;
         let more = u64::try_from(shortest.as_nanos()).unwrap_or(u64::MAX);
-        let more = Duration::from_nanos(cx.dice().below(more));
+        let more = Duration::from_nanos(cx.rng().below(more));
         cx.set_background_timer(shortest.saturating_add(more), Timer::Election);
     }
 

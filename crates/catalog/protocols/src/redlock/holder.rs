@@ -295,7 +295,7 @@ impl Holder {
         let doubled = back_off.saturating_mul(1 << self.lost.saturating_sub(1).min(MAX_DOUBLINGS));
         let most = doubled.min(patience.saturating_mul(4)).max(back_off);
         let most = u64::try_from(most.as_nanos()).unwrap_or(u64::MAX);
-        let after = Duration::from_nanos(cx.dice().below(most.max(1)));
+        let after = Duration::from_nanos(cx.rng().below(most.max(1)));
         cx.set_timer(after, Timer::Again);
     }
 

@@ -138,7 +138,7 @@ impl Worker {
         let Some(task) = self.tasks.get_mut(&request) else { return };
         task.conflicts += 1;
         task.phase = Phase::Pausing;
-        let pause = jittered(self.config.backoff, task.conflicts - 1, cx.dice());
+        let pause = jittered(self.config.backoff, task.conflicts - 1, cx.rng());
         cx.set_timer(pause, Timer::Next(request));
     }
 

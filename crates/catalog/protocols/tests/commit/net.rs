@@ -1,7 +1,7 @@
 //! Cluster builders and helpers for the commit protocol tests.
 
 use node::testing::{self, Cluster};
-use node::{Answer, Dice, Effect, Node, NodeId, Observe, RequestId, variant};
+use node::{Answer, Effect, Node, NodeId, Observe, RequestId, Rng, variant};
 use protocols::commit::{Action, Config, Durable, Item, Key, Op, Ret, Role, View};
 
 /// The trait bounds that these tests require of a commit protocol.
@@ -56,7 +56,7 @@ pub fn agreed<N: Commit>(
     roles.extend((0..agree).map(|_| Role::Acceptor));
     let mut net = Cluster::new(roles.into_iter().map(|role| Config { role, ..timing.clone() }));
     for machine in &mut net.machines {
-        machine.dice = Dice::new(7);
+        machine.dice = Rng::new(7);
         machine.done.clear(); // do not count startup effects
     }
     net

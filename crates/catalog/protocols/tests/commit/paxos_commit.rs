@@ -4,7 +4,7 @@ use crate::net::{
     COORDINATOR, agreed, answers, ask, call, count, forces, free_votes, heal, key, marks, sent,
 };
 use node::testing::Cluster;
-use node::{Answer, Dice, Effect, NodeId};
+use node::{Answer, Effect, NodeId, Rng};
 use protocols::commit::{Config, Op, Outcome, Reading, Ret, TxId};
 use protocols::paxos_commit::{Ballot, Msg, PaxosCommit, Timer, Vote};
 use std::time::Duration;
@@ -307,7 +307,7 @@ fn inquired(net: &mut Agreed, to: NodeId) {
 /// ballot.
 fn backoffs(seed: u64, resend_interval: Duration, ballots: usize) -> Vec<Duration> {
     let mut net: Agreed = agreed(1, 2, 3, &Config { resend_interval, ..Config::default() });
-    net[COORDINATOR].dice = Dice::new(seed);
+    net[COORDINATOR].dice = Rng::new(seed);
     ask(&mut net, 0, &free_votes(2, None));
     let wait = |_| match net.fire(COORDINATOR, Timer::Lead(TX)).pop() {
         Some(Effect::SetTimer { after, .. }) => after,

@@ -5,7 +5,7 @@
 
 use crate::net::{Commit, answers, call, fire, heal, key, marks, with};
 use node::testing::Cluster;
-use node::{Answer, Dice, NodeId};
+use node::{Answer, NodeId, Rng};
 use protocols::commit::{Action, Config, Item, Locking, Op, Outcome, Ret, TxId};
 use protocols::two_phase_commit::TwoPhaseCommit;
 use std::collections::{BTreeMap, BTreeSet};
@@ -70,17 +70,17 @@ fn sums<N: Commit>(net: &Cluster<N>) -> Result<(), String> {
     Ok(())
 }
 
-fn op(dice: &mut Dice) -> Op {
+fn op(rng: &mut Rng) -> Op {
     let account =
-        |dice: &mut Dice| (dice.below(u64::from(PARTICIPANTS)) as u16, key(dice.below(2) as u16));
-    if dice.below(3) == 0 {
+        |rng: &mut Rng| (rng.below(u64::from(PARTICIPANTS)) as u16, key(rng.below(2) as u16));
+    if rng.below(3) == 0 {
         let accounts = (0..PARTICIPANTS).flat_map(|at| [(at, key(0)), (at, key(1))]);
         return Op::read_all(accounts);
     }
-    let (from, to) = (account(dice), account(dice));
-    let mut op = Op::transfer(from, to, 1 + dice.below(9) as i64);
-    if dice.below(3) == 0 {
-        let (at, key) = account(dice);
+    let (from, to) = (account(rng), account(rng));
+    let mut op = Op::transfer(from, to, 1 + rng.below(9) as i64);
+    if rng.below(3) == 0 {
+        let (at, key) = account(rng);
         op.items.push(Item { at, key, action: Action::Read });
     }
     op
@@ -91,52 +91,52 @@ fn walk<N: Commit>(
     locking: Locking,
     reached: &mut BTreeMap<&'static str, u32>,
 ) -> Result<u32, String> {
-    let dice = &mut Dice::new(seed);
+    let rng = &mut Rng::new(seed);
     let timing = Config {
-        compact_after: [1, 2, 1000][dice.below(3) as usize],
-        ask_peers: dice.below(2) == 0,
+        compact_after: [1, 2, 1000][rng.below(3) as usize],
+        ask_peers: rng.below(2) == 0,
         locking,
         ..Config::default()
     };
-    let coordinators = 1 + dice.below(2) as u16;
+    let coordinators = 1 + rng.below(2) as u16;
     let mut net: Cluster<N> = with(coordinators, PARTICIPANTS, &timing);
     let mut ops: Vec<Op> = Vec::new();
     let mut seen = Seen::default();
     // Pick one of four fault mixes. The rates are per mille.
-    let (losses, copies, crashes, timers) = match dice.below(4) {
+    let (losses, copies, crashes, timers) = match rng.below(4) {
         0 => (0, 30, 10, 20),
         1 => (30, 30, 30, 30),
         2 => (0, 100, 0, 60),
         _ => (60, 0, 15, 60),
     };
-    for _ in 0..40 + dice.below(160) {
-        let id = NodeId(dice.below(net.machines.len() as u64) as u16);
-        let coordinator = NodeId(dice.below(u64::from(coordinators)) as u16);
-        let roll = dice.below(1000);
-        if dice.below(12) == 0 && ops.len() < CALLS as usize {
-            ops.push(op(dice));
+    for _ in 0..40 + rng.below(160) {
+        let id = NodeId(rng.below(net.machines.len() as u64) as u16);
+        let coordinator = NodeId(rng.below(u64::from(coordinators)) as u16);
+        let roll = rng.below(1000);
+        if rng.below(12) == 0 && ops.len() < CALLS as usize {
+            ops.push(op(rng));
             net.request(coordinator, call(ops.len() as u32 - 1), ops[ops.len() - 1].clone());
-        } else if dice.below(40) == 0 && !ops.is_empty() {
-            let number = dice.below(ops.len() as u64) as usize;
+        } else if rng.below(40) == 0 && !ops.is_empty() {
+            let number = rng.below(ops.len() as u64) as usize;
             net.request(coordinator, call(number as u32), ops[number].clone());
         } else if roll < crashes {
-            if dice.below(2) == 0 {
-                net[id].crash(dice.below(3) as usize);
+            if rng.below(2) == 0 {
+                net[id].crash(rng.below(3) as usize);
             } else {
-                net[id].crash_after = Some(dice.below(4) as usize);
+                net[id].crash_after = Some(rng.below(4) as usize);
             }
-        } else if !net[id].up && dice.below(4) == 0 {
+        } else if !net[id].up && rng.below(4) == 0 {
             net.start(id);
         } else if roll < crashes + timers && !net[id].timers.is_empty() {
-            let place = dice.below(net[id].timers.len() as u64) as usize;
+            let place = rng.below(net[id].timers.len() as u64) as usize;
             fire(&mut net, id, place);
         } else if !net.wire.is_empty() {
-            let place = dice.below(net.wire.len() as u64) as usize;
-            if dice.per_mille(copies) {
+            let place = rng.below(net.wire.len() as u64) as usize;
+            if rng.per_mille(copies) {
                 let copy = net.wire[place].clone();
                 net.wire.push(copy);
             }
-            if dice.per_mille(losses) {
+            if rng.per_mille(losses) {
                 net.wire.remove(place);
             } else {
                 net.deliver(place);

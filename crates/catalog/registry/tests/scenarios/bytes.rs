@@ -1,7 +1,7 @@
 //! Tests decoding a fuzzer's bytes into cases: every input gives a valid case, equal inputs give
 //! equal cases, and the decoder can produce the important faults.
 
-use explorer::{AnyScenario, Narrow, Replayed};
+use explorer::{AnyScenario, CaseOptions, Replayed};
 use node::mix;
 use proptest::prelude::*;
 use std::path::Path;
@@ -33,9 +33,9 @@ proptest! {
         bytes in prop::collection::vec(any::<u8>(), 0..=4096)
     ) {
         for scenario in registry::all() {
-            let text = scenario.bytes_text(&bytes, &Narrow::default());
+            let text = scenario.bytes_text(&bytes, &CaseOptions::default());
             prop_assert!(text.is_ok(), "{}: {:?}", scenario.name(), text);
-            prop_assert_eq!(text, scenario.bytes_text(&bytes, &Narrow::default()));
+            prop_assert_eq!(text, scenario.bytes_text(&bytes, &CaseOptions::default()));
         }
     }
 
@@ -43,7 +43,7 @@ proptest! {
     #[test]
     fn so_is_every_dull_input(byte in any::<u8>(), length in 0..=4096usize) {
         for scenario in registry::all() {
-            let text = scenario.bytes_text(&vec![byte; length], &Narrow::default());
+            let text = scenario.bytes_text(&vec![byte; length], &CaseOptions::default());
             prop_assert!(text.is_ok(), "{}: {:?}", scenario.name(), text);
         }
     }
@@ -52,7 +52,7 @@ proptest! {
 #[test]
 fn no_bytes_are_the_simplest_case() {
     for scenario in registry::all() {
-        let text = scenario.bytes_text(&[], &Narrow::default()).expect("a valid case");
+        let text = scenario.bytes_text(&[], &CaseOptions::default()).expect("a valid case");
         assert_eq!(text.matches("[[calls]]").count(), 1, "{text}");
         assert_eq!(text.matches("[[faults]]").count(), 0, "{text}");
     }
@@ -65,7 +65,7 @@ fn crash_partition_and_duplicate_request_are_reached_with_effect() {
         let wanted = wanted.only(scenario.shape().faults);
         let mut reached = Faults::NONE;
         let all = corpus(400).any(|bytes| {
-            reached = reached.and(scenario.fuzz(&bytes, &Narrow::default()).effective);
+            reached = reached.and(scenario.fuzz(&bytes, &CaseOptions::default()).effective);
             reached.only(wanted) == wanted
         });
         assert!(all, "{}: {reached:?} of {wanted:?}", scenario.name());
@@ -76,9 +76,9 @@ fn crash_partition_and_duplicate_request_are_reached_with_effect() {
 fn a_find_becomes_a_repro_that_replays() {
     let exhibit = scenario("naive::register_without_write_back");
     let find = corpus(5_000)
-        .find(|bytes| exhibit.fuzz(bytes, &Narrow::default()).verdict.is_violated())
+        .find(|bytes| exhibit.fuzz(bytes, &CaseOptions::default()).verdict.is_violated())
         .expect("bytes that show the exhibit's bug");
-    let saved = exhibit.exhibit_bytes(&find, &Narrow::default()).expect("the same bug again");
+    let saved = exhibit.exhibit_bytes(&find, &CaseOptions::default()).expect("the same bug again");
     let replay = exhibit.replay(Path::new("find.toml"), &saved.repro).expect("its own text");
     assert_eq!(replay.replayed, Replayed::Reproduces);
 }
@@ -86,7 +86,7 @@ fn a_find_becomes_a_repro_that_replays() {
 #[test]
 fn a_replay_ends_where_it_is_told_to() {
     let register = scenario("register");
-    let case = register.bytes_text(&corpus(8).last().expect("one"), &Narrow::default());
+    let case = register.bytes_text(&corpus(8).last().expect("one"), &CaseOptions::default());
     let case = case.expect("a valid case").parse::<toml::Table>().expect("TOML");
     let mut repro = toml::toml! {
         version = 1

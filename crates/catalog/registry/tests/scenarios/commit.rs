@@ -5,7 +5,7 @@ use crate::{
     breaks, calls, campaign, copies_do_no_harm, holds, holds_with_few, jittery_case, ms, planted,
     run_ok, signatures,
 };
-use explorer::{AnyScenario, Budget, Narrow, Progress, explore, judge};
+use explorer::{AnyScenario, Budget, CaseOptions, Progress, explore, judge};
 use node::{Cx, Node, NodeId, Observe, RequestId};
 use protocols::commit::{Action, Config, Durable, Item, Key, Op, Presume, Ret, Role, View};
 use scenarios::bank::{bank, in_any_order, wound_wait};
@@ -17,7 +17,7 @@ use scenarios::two_phase_commit::{
 use std::time::Duration;
 use world::TraceEvent;
 use world::case::Case;
-use world::{Address, Edge, Fault, Faults, Happening, Kind, Origin, Place};
+use world::{Address, Edge, EventKind, Fault, Faults, Kind, Origin, Place};
 
 const COORDINATOR: NodeId = NodeId(0);
 
@@ -45,11 +45,11 @@ pub(crate) fn votes(actions: &[Action]) -> Op {
 }
 
 pub(crate) fn sends(record: &explorer::Record) -> usize {
-    record.events.iter().filter(|event| event.what == Happening::Send).count()
+    record.events.iter().filter(|event| event.what == EventKind::Send).count()
 }
 
 pub(crate) fn forces(record: &explorer::Record, node: usize) -> usize {
-    let forced = |event: &&TraceEvent| event.what == Happening::Force && event.node.index() == node;
+    let forced = |event: &&TraceEvent| event.what == EventKind::Force && event.node.index() == node;
     record.events.iter().filter(forced).count()
 }
 
@@ -75,7 +75,7 @@ fn cost_presuming(presume: Presume, op: Op) -> Cost {
     assert_eq!(ok, u32::from(!case.calls[0].op.items.iter().any(|i| i.action == Action::Veto)));
     let counted = ["Prepare", "Vote", "Decision", "Ack", "Inquiry", "PeerAsk", "PeerTell"];
     let sent = |event: &&TraceEvent| {
-        event.what == Happening::Send && counted.iter().any(|name| event.text.starts_with(name))
+        event.what == EventKind::Send && counted.iter().any(|name| event.text.starts_with(name))
     };
     Cost {
         messages: record.events.iter().filter(sent).count(),
@@ -154,7 +154,7 @@ fn the_bank_holds_where_locks_are_waited_for() {
 /// No fault is needed: each transaction waits for a lock that another one holds.
 #[test]
 fn locks_in_any_order_end_in_deadlock() {
-    let calm = Narrow { faults: Some(Faults::NONE), ..Narrow::default() };
+    let calm = CaseOptions { faults: Some(Faults::NONE), ..CaseOptions::default() };
     let report = campaign(&in_any_order(), 100, calm.clone());
     assert_eq!(signatures(&report), ["progress / in doubt"]);
     let small = in_any_order().exhibit(report.findings[0].seed, &calm, true).expect("it fails");
@@ -237,7 +237,7 @@ fn a1_commit_sent_before_it_is_forced_needs_one_fault() {
     let case = transfer("send_before_force(Commit)", vec![crash.clone()], vec![place.clone()]);
     assert_eq!(verdict(&case), "VIOLATED   AC1 agreement: t0.1.0 committed at p1, aborted at p2");
     assert_eq!(verdict(&transfer("", vec![crash], vec![place])), "HOLDS");
-    let calm = Narrow { faults: Some(Faults::NONE), ..planted("send_before_force(Commit)") };
+    let calm = CaseOptions { faults: Some(Faults::NONE), ..planted("send_before_force(Commit)") };
     let found = signatures(&campaign(&two_phase_commit(), 1_000, calm));
     assert!(!found.contains(&"commit / AC1 agreement".to_owned()), "{found:?}");
 }

@@ -5,7 +5,7 @@ use crate::{breaks, calls, calm_case, effects, ms, run_ok};
 use node::NodeId;
 use protocols::conditional_requests::{Config, Op, Patient, Role};
 use scenarios::conditional_requests::{conditional_requests, on_reads, retried};
-use world::{Case, Happening, Origin};
+use world::{Case, EventKind, Origin};
 
 const ORIGIN: NodeId = NodeId(0);
 const AGENT: NodeId = NodeId(1);
@@ -27,14 +27,14 @@ fn calm(ops: &[Op]) -> Case<Op, Config> {
 
 /// Asserts the sends and log writes of the last call, in order.
 #[track_caller]
-fn costs(ops: &[Op], expected: &[(NodeId, Happening, &str)]) {
+fn costs(ops: &[Op], expected: &[(NodeId, EventKind, &str)]) {
     let (_, record) = run_ok(&conditional_requests(), &calm(ops));
     let last = Some(Origin::Call(ops.len() as u32 - 1));
     assert_eq!(effects(record.events.iter().filter(|event| event.origin == last)), expected);
 }
 
-const EXCHANGE: [(NodeId, Happening, &str); 2] =
-    [(AGENT, Happening::Send, "Request"), (ORIGIN, Happening::Send, "Response")];
+const EXCHANGE: [(NodeId, EventKind, &str); 2] =
+    [(AGENT, EventKind::Send, "Request"), (ORIGIN, EventKind::Send, "Response")];
 
 #[test]
 fn a_look_costs_2_messages() {
@@ -46,9 +46,9 @@ fn a_look_costs_2_messages() {
 #[test]
 fn an_entry_costs_4_messages_and_1_force() {
     let put = [
-        (AGENT, Happening::Send, "Request"),
-        (ORIGIN, Happening::Force, "Put"),
-        (ORIGIN, Happening::Send, "Response"),
+        (AGENT, EventKind::Send, "Request"),
+        (ORIGIN, EventKind::Force, "Put"),
+        (ORIGIN, EventKind::Send, "Response"),
     ];
     let expected = [&EXCHANGE[..], &put].concat();
     costs(&[ADD], &expected);

@@ -4,12 +4,12 @@
 //! The protocols tolerate that: votes, acks and responses are keyed by sender or round, stores
 //! apply each numbered write once, and grants are looked up by request id.
 
-use explorer::{AnyScenario, Budget, Narrow, Progress};
+use explorer::{AnyScenario, Budget, CaseOptions, Progress};
 use node::MutationKind;
 
 fn stays_green(scenario: &dyn AnyScenario) {
     let mutant = Some(MutationKind::HandleTwice.into());
-    let narrow = Narrow { mutant, ..Narrow::default() };
+    let narrow = CaseOptions { mutant, ..CaseOptions::default() };
     let budget = Budget { narrow, ..Budget::seeds(1_000) };
     let report = scenario.explore(&budget, &Progress::default());
     report.assert_holds();

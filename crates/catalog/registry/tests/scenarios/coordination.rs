@@ -1,7 +1,7 @@
 //! Tests coordination: the cost of fault-free runs, a small campaign, and bugs that must be found.
 
 use crate::{calls, calm_case, campaign, costs, ms, paid, run_ok, signatures};
-use explorer::Narrow;
+use explorer::CaseOptions;
 use node::NodeId;
 use protocols::commit::Outcome;
 use protocols::coordination::{Config, Op, Role};
@@ -72,13 +72,13 @@ small_campaigns!(coordination());
 /// since that is slow.
 #[test]
 fn a_decision_that_is_read_without_a_sync_is_missed() {
-    let found = signatures(&campaign(&without_sync(), 1_000, Narrow::default()));
+    let found = signatures(&campaign(&without_sync(), 1_000, CaseOptions::default()));
     assert_eq!(found, ["linearizable / not linearizable"]);
 }
 
 /// A worker dies while holding the lock, and its non-ephemeral znode blocks all others.
 #[test]
 fn a_plain_node_is_held_for_ever() {
-    let found = signatures(&campaign(&plain_nodes(), 100, Narrow::default()));
+    let found = signatures(&campaign(&plain_nodes(), 100, CaseOptions::default()));
     assert!(found.iter().any(|found| found == "progress / lock never free"), "{found:?}");
 }

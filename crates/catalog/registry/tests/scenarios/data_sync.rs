@@ -2,7 +2,7 @@
 //! found.
 
 use crate::{breaks, calm_case, campaign, costs, finds, ms, paid, run_ok};
-use explorer::{AnyScenario, Narrow};
+use explorer::{AnyScenario, CaseOptions};
 use node::NodeId;
 use protocols::data_sync::{Config, Key, Op};
 use scenarios::data_sync::{data_sync, lamport, wall_clock};
@@ -69,7 +69,7 @@ fn a_write_is_synced_for_2_or_3_messages_and_1_force() {
 
 #[test]
 fn a_small_campaign_holds_and_is_measured() {
-    let report = campaign(&data_sync(), 2_000, Narrow::default());
+    let report = campaign(&data_sync(), 2_000, CaseOptions::default());
     report.assert_holds();
     let metrics: Vec<_> = report.metrics.keys().map(|name| name.to_string()).collect();
     assert_eq!(metrics, ["sync_latency", "sync_ops"]);

@@ -1,7 +1,7 @@
 //! Tests the case generator. It must place faults where they can have an effect, and must sometimes
 //! leave nodes down after the other faults have healed.
 
-use explorer::{AnyScenario, Budget, Narrow, Progress, campaign_of, seed_of};
+use explorer::{AnyScenario, Budget, CaseOptions, Progress, campaign_of, seed_of};
 use world::Seed;
 
 fn register() -> Box<dyn AnyScenario> {
@@ -13,7 +13,7 @@ fn cases(count: u64) -> impl Iterator<Item = (Seed, toml::Table)> {
     let (register, campaign) = (register(), campaign_of("generator"));
     (0..count).map(move |index| {
         let seed = seed_of(campaign, index);
-        let text = register.case_text(seed, &Narrow::default());
+        let text = register.case_text(seed, &CaseOptions::default());
         (seed, text.parse().expect("a case is TOML"))
     })
 }
@@ -73,7 +73,7 @@ fn a_case_that_nobody_draws_is_refused_and_not_judged() {
     let path = std::path::Path::new("miscast.toml");
     let mut refused = 0;
     for scenario in registry::all() {
-        let text = scenario.case_text(Seed(7), &Narrow::default());
+        let text = scenario.case_text(Seed(7), &CaseOptions::default());
         let drawn = text.parse().expect("a case is TOML");
         let Some(case) = miscast(drawn) else { continue };
         let mut repro = toml::Table::new();

@@ -8,7 +8,7 @@ use protocols::lease_lock::{Config, Object, Op, Role};
 use scenarios::lease_lock::{first_free_node, lease_lock, redis, smallest_id, unfenced};
 use std::time::Duration;
 use world::{
-    Address, Call, Case, Clients, Edge, EffectPattern, Fault, Happening, Kind, Origin, Place,
+    Address, Call, Case, Clients, Edge, EffectPattern, EventKind, Fault, Kind, Origin, Place,
 };
 
 const LOCK: NodeId = NodeId(0);
@@ -57,17 +57,17 @@ fn what_a_calm_increment_costs() {
     assert!(outcome.verdict.holds(), "{}", outcome.verdict);
     let [holder, _] = HOLDERS;
     let expected = [
-        (holder, Happening::Send, "Acquire"),
-        (LOCK, Happening::Force, "Grant"),
-        (LOCK, Happening::Send, "Granted"),
-        (holder, Happening::Send, "Read"),
-        (STORE, Happening::Force, "Token"),
-        (STORE, Happening::Send, "Value"),
-        (holder, Happening::Send, "Write"),
-        (STORE, Happening::Force, "Write"),
-        (STORE, Happening::Send, "Done"),
-        (holder, Happening::Send, "Release"),
-        (LOCK, Happening::Persist, "Ended"),
+        (holder, EventKind::Send, "Acquire"),
+        (LOCK, EventKind::Force, "Grant"),
+        (LOCK, EventKind::Send, "Granted"),
+        (holder, EventKind::Send, "Read"),
+        (STORE, EventKind::Force, "Token"),
+        (STORE, EventKind::Send, "Value"),
+        (holder, EventKind::Send, "Write"),
+        (STORE, EventKind::Force, "Write"),
+        (STORE, EventKind::Send, "Done"),
+        (holder, EventKind::Send, "Release"),
+        (LOCK, EventKind::Persist, "Ended"),
     ];
     assert_eq!(effects(&record.events), expected);
 }
@@ -81,7 +81,7 @@ fn a_pause_longer_than_the_lease_is_no_violation() {
     assert!(outcome.verdict.holds(), "{}", outcome.verdict);
     assert!(marked(&outcome, "a lease ran out at the lock server"));
     assert!(marked(&outcome, "a smaller token was refused"), "{:?}", outcome.marks);
-    let answers = |e: &&world::TraceEvent| e.node > HOLDERS[1] && e.what == Happening::Ok;
+    let answers = |e: &&world::TraceEvent| e.node > HOLDERS[1] && e.what == EventKind::Ok;
     let told: Vec<&str> =
         record.events.iter().filter(answers).map(|event| event.text.as_str()).collect();
     assert_eq!(told, ["Incremented(1)", "Incremented(2)"], "both are served, one after the other");

@@ -45,13 +45,13 @@ mod three_phase_commit;
 mod transactions;
 
 use explorer::{
-    AnyScenario, Budget, CaseFor, Narrow, Outcome, Progress, Record, Report, Scenario,
+    AnyScenario, Budget, CaseFor, CaseOptions, Outcome, Progress, Record, Report, Scenario,
     judge_recorded,
 };
 use node::{Map, NodeId, Set};
 use std::time::Duration;
 use world::case::{CASE_VERSION, Case, Clients};
-use world::{Call, FaultKind, Faults, Happening, Network, Seed, TraceEvent};
+use world::{Call, EventKind, FaultKind, Faults, Network, Seed, TraceEvent};
 
 fn ms(millis: u64) -> Duration {
     Duration::from_millis(millis)
@@ -123,26 +123,26 @@ fn signature(outcome: &Outcome) -> Option<String> {
     outcome.verdict.anomaly().map(|anomaly| anomaly.signature())
 }
 
-fn campaign(scenario: &dyn AnyScenario, seeds: u64, narrow: Narrow) -> Report {
+fn campaign(scenario: &dyn AnyScenario, seeds: u64, narrow: CaseOptions) -> Report {
     let budget = Budget { campaign: Some(1), narrow, ..Budget::seeds(seeds) };
     scenario.explore(&budget, &Progress::default())
 }
 
 #[track_caller]
 fn holds(scenario: &dyn AnyScenario) {
-    campaign(scenario, 2_000, Narrow::default()).assert_holds();
+    campaign(scenario, 2_000, CaseOptions::default()).assert_holds();
 }
 
 /// Asserts that a scenario holds with at most three faults per case. With few faults, the progress
 /// checks apply more often.
 #[track_caller]
 fn holds_with_few(scenario: &dyn AnyScenario) {
-    let few = Narrow { max_faults: Some(3), ..Narrow::default() };
+    let few = CaseOptions { max_faults: Some(3), ..CaseOptions::default() };
     campaign(scenario, 1_000, few).assert_holds();
 }
 
-fn planted(mutant: &str) -> Narrow {
-    Narrow { mutant: Some(mutant.parse().expect("a planted bug")), ..Narrow::default() }
+fn planted(mutant: &str) -> CaseOptions {
+    CaseOptions { mutant: Some(mutant.parse().expect("a planted bug")), ..CaseOptions::default() }
 }
 
 /// Asserts that a planted bug is found with this signature within 1,000 cases. Smaller budgets are
@@ -168,7 +168,7 @@ fn copies_do_no_harm(scenario: &dyn AnyScenario) {
 #[test]
 fn reboots_do_no_harm() {
     let kinds = [FaultKind::Reboot, FaultKind::Crash, FaultKind::Cut, FaultKind::Delay];
-    let narrow = Narrow { faults: Some(Faults::of(&kinds)), ..Narrow::default() };
+    let narrow = CaseOptions { faults: Some(Faults::of(&kinds)), ..CaseOptions::default() };
     let all = registry::all().into_iter();
     for scenario in all.filter(|scenario| !scenario.name().starts_with("naive::")) {
         campaign(&*scenario, 100, narrow.clone()).assert_holds();
@@ -195,18 +195,19 @@ fn signatures(report: &Report) -> Vec<String> {
 /// that each failure shrinks to at most `small.0` operations and `small.1` faults.
 #[track_caller]
 fn breaks(exhibit: &dyn AnyScenario, within: u64, errors: &[&str], small: (usize, usize)) {
-    let mut report = campaign(exhibit, within / 20, Narrow::default());
+    let mut report = campaign(exhibit, within / 20, CaseOptions::default());
     // Most bugs show in the first few cases, so run the full campaign only if the short one missed
     // a signature.
     if !errors.iter().all(|error| signatures(&report).iter().any(|found| found == error)) {
-        report = campaign(exhibit, within, Narrow::default());
+        report = campaign(exhibit, within, CaseOptions::default());
     }
     let name = exhibit.name();
     for error in errors {
         let found = report.findings.iter().find(|found| found.anomaly.signature() == *error);
         let found =
             found.unwrap_or_else(|| panic!("{name}: no {error}: {:?}", signatures(&report)));
-        let left = exhibit.exhibit(found.seed, &Narrow::default(), true).expect("it fails again");
+        let left =
+            exhibit.exhibit(found.seed, &CaseOptions::default(), true).expect("it fails again");
         let (calls, faults) = left.after;
         assert_eq!(left.anomaly.signature(), *error);
         assert!(
@@ -219,8 +220,8 @@ fn breaks(exhibit: &dyn AnyScenario, within: u64, errors: &[&str], small: (usize
 /// Lists the sends and log writes among `events`: the node, the effect and the variant's name.
 fn effects<'a>(
     events: impl IntoIterator<Item = &'a TraceEvent>,
-) -> Vec<(NodeId, Happening, &'a str)> {
-    let costly = [Happening::Send, Happening::Force, Happening::Persist, Happening::Snapshot];
+) -> Vec<(NodeId, EventKind, &'a str)> {
+    let costly = [EventKind::Send, EventKind::Force, EventKind::Persist, EventKind::Snapshot];
     let name =
         |text: &'a str| text.split(|c: char| !c.is_alphanumeric()).next().unwrap_or_default();
     let events = events.into_iter().filter(|event| costly.contains(&event.what));

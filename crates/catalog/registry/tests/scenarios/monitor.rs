@@ -1,7 +1,7 @@
 //! Checks that each scenario reports its expected metrics.
 
 use crate::campaign;
-use explorer::Narrow;
+use explorer::CaseOptions;
 
 /// Each scenario, with the metrics that it must report for pending work.
 const WATCHED: [(&str, &[&str]); 16] = [
@@ -28,7 +28,7 @@ fn what_should_end_soon_is_measured() {
     let registry = registry::all();
     for (name, metrics) in WATCHED {
         let scenario = registry.iter().find(|scenario| scenario.name() == name).expect(name);
-        let report = campaign(&**scenario, 400, Narrow::default());
+        let report = campaign(&**scenario, 400, CaseOptions::default());
         report.assert_holds();
         for metric in metrics {
             assert!(report.metrics.contains_key(*metric), "{name} measures no {metric}");

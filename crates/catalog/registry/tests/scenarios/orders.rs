@@ -5,7 +5,7 @@ use explorer::Scenario;
 use node::NodeId;
 use protocols::orders::{Config, Locks, Op, Order, Role};
 use scenarios::orders::{lock_only, locked, saga, tcc, undo_in_memory, without_rows};
-use world::{Call, Case, Happening};
+use world::{Call, Case, EventKind};
 
 const ORCHESTRATOR: NodeId = NodeId(0);
 const STOCK: NodeId = NodeId(1);
@@ -35,7 +35,7 @@ fn calm(stock: u32, coins: u32) -> Case<Op, Config> {
 
 /// Asserts the saga's sends and log writes, in order.
 #[track_caller]
-fn costs(case: &Case<Op, Config>, expected: &[(NodeId, Happening, &str)]) {
+fn costs(case: &Case<Op, Config>, expected: &[(NodeId, EventKind, &str)]) {
     paid(&saga(), case, expected);
 }
 
@@ -43,7 +43,7 @@ fn costs(case: &Case<Op, Config>, expected: &[(NodeId, Happening, &str)]) {
 fn paid<S: Scenario>(
     scenario: &S,
     case: &explorer::CaseFor<S>,
-    expected: &[(NodeId, Happening, &str)],
+    expected: &[(NodeId, EventKind, &str)],
 ) {
     let (_, record) = run_ok(scenario, case);
     assert_eq!(effects(&record.events), expected);
@@ -55,13 +55,13 @@ fn call(
     to: NodeId,
     before: &'static str,
     names: [&'static str; 3],
-) -> Vec<(NodeId, Happening, &'static str)> {
+) -> Vec<(NodeId, EventKind, &'static str)> {
     let [call, record, answer] = names;
-    let mut paid = vec![(ORCHESTRATOR, Happening::Force, before)];
+    let mut paid = vec![(ORCHESTRATOR, EventKind::Force, before)];
     paid.retain(|_| !before.is_empty());
-    paid.push((ORCHESTRATOR, Happening::Send, call));
-    paid.push((to, Happening::Force, record));
-    paid.push((to, Happening::Send, answer));
+    paid.push((ORCHESTRATOR, EventKind::Send, call));
+    paid.push((to, EventKind::Force, record));
+    paid.push((to, EventKind::Send, answer));
     paid
 }
 
@@ -72,7 +72,7 @@ const COMPENSATE: [&str; 3] = ["Compensate", "Undid", "Compensated"];
 /// takes 2 messages and 1 forced write at its service.
 #[test]
 fn a_completed_order_costs_8_messages_and_9_forces() {
-    let end = vec![(ORCHESTRATOR, Happening::Force, "Done")];
+    let end = vec![(ORCHESTRATOR, EventKind::Force, "Done")];
     let paid = [
         call(STOCK, "Started", DO),
         call(PAYMENT, "Done", DO),
@@ -86,7 +86,7 @@ fn a_completed_order_costs_8_messages_and_9_forces() {
 /// The final `Ended` record is not forced.
 #[test]
 fn a_refused_charge_costs_6_messages_and_6_forces() {
-    let end = vec![(ORCHESTRATOR, Happening::Persist, "Ended")];
+    let end = vec![(ORCHESTRATOR, EventKind::Persist, "Ended")];
     let paid = [
         call(STOCK, "Started", DO),
         call(PAYMENT, "Done", DO),
@@ -98,7 +98,7 @@ fn a_refused_charge_costs_6_messages_and_6_forces() {
 
 #[test]
 fn an_order_that_is_sold_out_costs_2_messages_and_3_forces() {
-    let end = vec![(ORCHESTRATOR, Happening::Force, "Aborted")];
+    let end = vec![(ORCHESTRATOR, EventKind::Force, "Aborted")];
     costs(&calm(1, 2), &[call(STOCK, "Started", DO), end].concat());
 }
 
@@ -124,19 +124,19 @@ fn calm_under_a_lock(stock: u32, coins: u32) -> Case<Op, Config> {
 
 /// Returns the effects of a worker's call: the request, the forced write at node `at`, and the
 /// response.
-fn under_a_lock(at: NodeId, names: [&'static str; 3]) -> Vec<(NodeId, Happening, &'static str)> {
+fn under_a_lock(at: NodeId, names: [&'static str; 3]) -> Vec<(NodeId, EventKind, &'static str)> {
     let [call, record, answer] = names;
     vec![
-        (WORKER, Happening::Send, call),
-        (at, Happening::Force, record),
-        (at, Happening::Send, answer),
+        (WORKER, EventKind::Send, call),
+        (at, EventKind::Force, record),
+        (at, EventKind::Send, answer),
     ]
 }
 
 const WRITE: [&str; 3] = ["Write", "Wrote", "State"];
 
-fn release() -> Vec<(NodeId, Happening, &'static str)> {
-    vec![(WORKER, Happening::Send, "Lock"), (ORCHESTRATOR, Happening::Persist, "Lock")]
+fn release() -> Vec<(NodeId, EventKind, &'static str)> {
+    vec![(WORKER, EventKind::Send, "Lock"), (ORCHESTRATOR, EventKind::Persist, "Lock")]
 }
 
 /// The acquire, the read, the three writes and the three steps each take 2 messages and 1 forced
@@ -175,18 +175,18 @@ fn a_refused_charge_under_a_lock_costs_15_messages_and_7_forces() {
 const BRANCHES: [NodeId; 3] = [STOCK, PAYMENT, SHIPPING];
 
 /// Returns the effects of the coordinator forcing `record` and then calling every branch.
-fn told(record: &'static str) -> Vec<(NodeId, Happening, &'static str)> {
-    let calls = BRANCHES.map(|_| (ORCHESTRATOR, Happening::Send, "Call"));
-    [vec![(ORCHESTRATOR, Happening::Force, record)], calls.to_vec()].concat()
+fn told(record: &'static str) -> Vec<(NodeId, EventKind, &'static str)> {
+    let calls = BRANCHES.map(|_| (ORCHESTRATOR, EventKind::Send, "Call"));
+    [vec![(ORCHESTRATOR, EventKind::Force, record)], calls.to_vec()].concat()
 }
 
 /// Returns each branch's forced write and response. A branch that refuses writes nothing.
-fn done(refuses: Option<NodeId>) -> Vec<(NodeId, Happening, &'static str)> {
+fn done(refuses: Option<NodeId>) -> Vec<(NodeId, EventKind, &'static str)> {
     let mut done = Vec::new();
     for node in BRANCHES {
-        done.extend([(node, Happening::Force, "Called"), (node, Happening::Send, "Called")]);
+        done.extend([(node, EventKind::Force, "Called"), (node, EventKind::Send, "Called")]);
     }
-    done.retain(|(node, what, _)| refuses != Some(*node) || *what == Happening::Send);
+    done.retain(|(node, what, _)| refuses != Some(*node) || *what == EventKind::Send);
     done
 }
 
@@ -195,7 +195,7 @@ fn done(refuses: Option<NodeId>) -> Vec<(NodeId, Happening, &'static str)> {
 #[test]
 fn what_an_order_by_try_confirm_cancel_costs() {
     for (stock, refuses) in [(2, None), (1, Some(STOCK))] {
-        let end = vec![(ORCHESTRATOR, Happening::Persist, "Ended")];
+        let end = vec![(ORCHESTRATOR, EventKind::Persist, "Ended")];
         let expected = [told("Started"), done(refuses), told("Decided"), done(None), end];
         let case = Case { scenario: "orders_tcc".into(), ..calm(stock, 2) };
         paid(&tcc(), &case, &expected.concat());

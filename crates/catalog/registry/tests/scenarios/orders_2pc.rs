@@ -4,7 +4,7 @@
 use crate::{
     breaks, calls, calm_case, campaign, costs, holds, holds_with_few, ms, paid, run_ok, signatures,
 };
-use explorer::Narrow;
+use explorer::CaseOptions;
 use node::NodeId;
 use protocols::commit::{Config, Op};
 use scenarios::orders_2pc::{cancel, cluster, forgetful, orders_2pc, place, report};
@@ -80,9 +80,9 @@ fn an_order_ends_once() {
 
 #[test]
 fn a_part_of_an_order_is_found() {
-    let forgets = Narrow {
+    let forgets = CaseOptions {
         mutant: Some("lose_on_restart".parse().expect("a planted bug")),
-        ..Narrow::default()
+        ..CaseOptions::default()
     };
     let found = signatures(&campaign(&orders_2pc(), 1_000, forgets));
     assert!(found.iter().any(|found| found == "orders / partial order"), "{found:?}");

@@ -5,7 +5,7 @@ use crate::{breaks, calls, calm_case, effects, finds, ms, run_ok};
 use node::NodeId;
 use protocols::product_page::{Config, Op, Page, Role};
 use scenarios::product_page::{delete_then_write, double_delete, product_page};
-use world::{Case, Happening, Origin};
+use world::{Case, EventKind, Origin};
 
 const DATABASE: NodeId = NodeId(0);
 const CACHE: NodeId = NodeId(1);
@@ -32,18 +32,18 @@ fn calm(ops: &[Op]) -> Case<Op, Config> {
 
 /// Asserts the sends and log writes of the last call, in order.
 #[track_caller]
-fn costs(ops: &[Op], expected: &[(NodeId, Happening, &str)]) {
+fn costs(ops: &[Op], expected: &[(NodeId, EventKind, &str)]) {
     let (_, record) = run_ok(&product_page(), &calm(ops));
     let last = Some(Origin::Call(ops.len() as u32 - 1));
     assert_eq!(effects(record.events.iter().filter(|event| event.origin == last)), expected);
 }
 
-const MISS: [(NodeId, Happening, &str); 5] = [
-    (FRONT, Happening::Send, "Get"),
-    (CACHE, Happening::Send, "Miss"),
-    (FRONT, Happening::Send, "Read"),
-    (DATABASE, Happening::Send, "Row"),
-    (FRONT, Happening::Send, "Fill"),
+const MISS: [(NodeId, EventKind, &str); 5] = [
+    (FRONT, EventKind::Send, "Get"),
+    (CACHE, EventKind::Send, "Miss"),
+    (FRONT, EventKind::Send, "Read"),
+    (DATABASE, EventKind::Send, "Row"),
+    (FRONT, EventKind::Send, "Fill"),
 ];
 
 #[test]
@@ -55,7 +55,7 @@ fn a_miss_costs_5_messages() {
 
 #[test]
 fn a_hit_costs_2_messages() {
-    let hit = [(FRONT, Happening::Send, "Get"), (CACHE, Happening::Send, "Hit")];
+    let hit = [(FRONT, EventKind::Send, "Get"), (CACHE, EventKind::Send, "Hit")];
     costs(&[READ, READ], &hit);
     costs(&[READ, WRITE, READ, READ], &hit);
 }
@@ -64,12 +64,12 @@ fn a_hit_costs_2_messages() {
 #[test]
 fn a_write_costs_4_messages_and_1_force() {
     let write = [
-        (FRONT, Happening::Send, "Write"),
-        (DATABASE, Happening::Force, "Committed"),
-        (DATABASE, Happening::Send, "Written"),
-        (DATABASE, Happening::Send, "Invalidate"),
-        (CACHE, Happening::Send, "Heard"),
-        (DATABASE, Happening::Persist, "Heard"),
+        (FRONT, EventKind::Send, "Write"),
+        (DATABASE, EventKind::Force, "Committed"),
+        (DATABASE, EventKind::Send, "Written"),
+        (DATABASE, EventKind::Send, "Invalidate"),
+        (CACHE, EventKind::Send, "Heard"),
+        (DATABASE, EventKind::Persist, "Heard"),
     ];
     costs(&[WRITE], &write);
     costs(&[READ, WRITE], &write);

@@ -11,7 +11,7 @@ use scenarios::raft::{raft_decisions, raft_lock, raft_register, single_server};
 use std::time::Duration;
 use world::case::Case;
 use world::fault::Direction;
-use world::{Fault, Happening, Kind, Origin, Place, TraceEvent};
+use world::{EventKind, Fault, Kind, Origin, Place, TraceEvent};
 
 const SERVERS: usize = 3;
 
@@ -48,7 +48,7 @@ fn what_a_calm_command_and_a_calm_query_cost() {
 #[test]
 fn what_a_calm_election_costs() {
     let (_, record) = run_ok(&raft_register(), &calm(&[]));
-    let beats = |e: &&TraceEvent| e.what == Happening::Timer && e.text == "Heartbeat";
+    let beats = |e: &&TraceEvent| e.what == EventKind::Timer && e.text == "Heartbeat";
     let elected = record.events.iter().find(beats).expect("a leader").at;
     let others = SERVERS - 1;
     let expected = [
@@ -72,7 +72,7 @@ fn a_leader_of_a_minority_serves_no_read() {
     let mut case = calm(&[read, RegisterCommand::Write { key: 0, value: 5 }, read, read]);
     (case.clients.count, case.heal_at, case.end_at) = (2, ms(3_500), ms(9_000));
     let (_, record) = judge_recorded(&raft_register(), &case);
-    let beats = |e: &&TraceEvent| e.what == Happening::Timer && e.text == "Heartbeat";
+    let beats = |e: &&TraceEvent| e.what == EventKind::Timer && e.text == "Heartbeat";
     let leader = record.events.iter().find(beats).expect("a leader").node;
     let other = NodeId((leader.0 + 1) % SERVERS as u16);
     let client = case.client_node(0);
@@ -88,7 +88,7 @@ fn a_leader_of_a_minority_serves_no_read() {
     let kind = Kind::Cut { nodes: vec![leader, client], direction, lasts };
     case.faults = vec![Fault { id: 0, place: Place::At(ms(1_500)), kind }];
     let (outcome, record) = run_ok(&raft_register(), &case);
-    let ends = [Happening::Ok, Happening::Info];
+    let ends = [EventKind::Ok, EventKind::Info];
     let answers = record.events.iter().filter(|e| ends.contains(&e.what));
     let told: Vec<(NodeId, &str)> = answers.map(|e| (e.node, e.text.as_str())).collect();
     let answer = |at: usize| told.get(at).map_or("", |(_, text)| *text);

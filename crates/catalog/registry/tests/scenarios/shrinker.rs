@@ -1,7 +1,7 @@
 //! Tests that shrinking stays cheap: a long or endless candidate case is run only in part.
 
 use checkers::Verdict;
-use explorer::{Narrow, Run, Scenario, Shape, case_of_seed, judge, seed_of, shrink};
+use explorer::{CaseOptions, Run, Scenario, Shape, case_of_seed, judge, seed_of, shrink};
 use node::{Cx, Node, NodeId, RequestId};
 use proptest::prelude::*;
 use std::time::Duration;
@@ -65,7 +65,7 @@ impl Scenario for Restless {
 fn a_run_without_an_end_is_made_smaller_by_parts_of_runs() {
     const LIVELOCK: &str = "progress / livelock";
     let mut cases = (0..).map(|index| {
-        let case = case_of_seed(&Restless, seed_of(1, index), &Narrow::default());
+        let case = case_of_seed(&Restless, seed_of(1, index), &CaseOptions::default());
         let verdict = judge(&Restless, &case).verdict;
         (case, verdict)
     });

@@ -2,14 +2,14 @@
 //! holds because each random choice is keyed by what it decides, not drawn from one shared
 //! sequence.
 
-use explorer::{CaseFor, Narrow, Scenario, case_of_seed, seed_of};
+use explorer::{CaseFor, CaseOptions, Scenario, case_of_seed, seed_of};
 use history::Outcome;
 use node::Map;
 use protocols::QuorumRegister;
 use scenarios::register::QuorumRegisters;
 use scenarios::trial::Trial;
 use std::time::Duration;
-use world::{Address, Origin, Place, Scene, World};
+use world::{Address, ClusterView, Origin, Place, World};
 
 type Register = Trial<QuorumRegister, QuorumRegisters>;
 
@@ -49,7 +49,7 @@ fn without<S: Scenario>(case: &CaseFor<S>, index: usize) -> CaseFor<S> {
 fn unchanged<S: Scenario>(scenario: &S, cases: u64, prepare: impl Fn(&mut CaseFor<S>)) -> u64 {
     let (mut same, mut all) = (0, 0);
     for index in 0..cases {
-        let mut case = case_of_seed(scenario, seed_of(7, index), &Narrow::default());
+        let mut case = case_of_seed(scenario, seed_of(7, index), &CaseOptions::default());
         prepare(&mut case);
         let before = outcomes::<S>(&case);
         for call in [0, case.calls.len() / 2] {

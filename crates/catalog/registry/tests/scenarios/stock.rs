@@ -5,7 +5,7 @@ use crate::{breaks, calls, calm_case, effects, holds, ms, run_ok};
 use node::NodeId;
 use protocols::stock::{Config, Item, Op, Role};
 use scenarios::stock::{by_value, get_set, optimistic, pooled, row_lock, watch, without_exec};
-use world::{Case, Happening};
+use world::{Case, EventKind};
 
 const STORE: NodeId = NodeId(0);
 const WORKER: NodeId = NodeId(1);
@@ -29,11 +29,11 @@ fn case(scenario: &str, ops: &[Op]) -> Case<Op, Config> {
 fn what_a_calm_sale_costs() {
     let (_, record) = run_ok(&optimistic(), &case("optimistic", &[Op::Sell { item: Item(0) }]));
     let expected = [
-        (WORKER, Happening::Send, "Read"),
-        (STORE, Happening::Send, "Row"),
-        (WORKER, Happening::Send, "Update"),
-        (STORE, Happening::Force, "Updated"),
-        (STORE, Happening::Send, "Done"),
+        (WORKER, EventKind::Send, "Read"),
+        (STORE, EventKind::Send, "Row"),
+        (WORKER, EventKind::Send, "Update"),
+        (STORE, EventKind::Force, "Updated"),
+        (STORE, EventKind::Send, "Done"),
     ];
     assert_eq!(effects(&record.events), expected);
 }
@@ -42,7 +42,7 @@ fn what_a_calm_sale_costs() {
 #[test]
 fn what_a_calm_look_costs() {
     let (_, record) = run_ok(&optimistic(), &case("optimistic", &[Op::Look { item: Item(0) }]));
-    let expected = [(WORKER, Happening::Send, "Read"), (STORE, Happening::Send, "Row")];
+    let expected = [(WORKER, EventKind::Send, "Read"), (STORE, EventKind::Send, "Row")];
     assert_eq!(effects(&record.events), expected);
 }
 
@@ -51,14 +51,14 @@ fn what_a_calm_look_costs() {
 fn what_a_calm_sale_under_watch_costs() {
     let (_, record) = run_ok(&watch(), &case("watch", &[Op::Sell { item: Item(0) }]));
     let expected = [
-        (WORKER, Happening::Send, "Open"),
-        (STORE, Happening::Send, "Opened"),
-        (WORKER, Happening::Send, "Pipeline"),
-        (STORE, Happening::Send, "Replies"),
-        (WORKER, Happening::Send, "Pipeline"),
-        (STORE, Happening::Force, "Executed"),
-        (STORE, Happening::Send, "Replies"),
-        (WORKER, Happening::Send, "Close"),
+        (WORKER, EventKind::Send, "Open"),
+        (STORE, EventKind::Send, "Opened"),
+        (WORKER, EventKind::Send, "Pipeline"),
+        (STORE, EventKind::Send, "Replies"),
+        (WORKER, EventKind::Send, "Pipeline"),
+        (STORE, EventKind::Force, "Executed"),
+        (STORE, EventKind::Send, "Replies"),
+        (WORKER, EventKind::Send, "Close"),
     ];
     assert_eq!(effects(&record.events), expected);
 }
@@ -69,16 +69,16 @@ fn what_a_calm_sale_under_watch_costs() {
 fn what_a_calm_sale_under_a_row_lock_costs() {
     let (_, record) = run_ok(&row_lock(), &case("row_lock", &[Op::Sell { item: Item(0) }]));
     let expected = [
-        (WORKER, Happening::Send, "Open"),
-        (STORE, Happening::Send, "Opened"),
-        (WORKER, Happening::Send, "Run"),
-        (STORE, Happening::Send, "Ran"),
-        (WORKER, Happening::Send, "Run"),
-        (STORE, Happening::Send, "Ran"),
-        (WORKER, Happening::Send, "Run"),
-        (STORE, Happening::Force, "Committed"),
-        (STORE, Happening::Send, "Ran"),
-        (WORKER, Happening::Send, "Close"),
+        (WORKER, EventKind::Send, "Open"),
+        (STORE, EventKind::Send, "Opened"),
+        (WORKER, EventKind::Send, "Run"),
+        (STORE, EventKind::Send, "Ran"),
+        (WORKER, EventKind::Send, "Run"),
+        (STORE, EventKind::Send, "Ran"),
+        (WORKER, EventKind::Send, "Run"),
+        (STORE, EventKind::Force, "Committed"),
+        (STORE, EventKind::Send, "Ran"),
+        (WORKER, EventKind::Send, "Close"),
     ];
     assert_eq!(effects(&record.events), expected);
 }
@@ -88,11 +88,11 @@ fn what_a_calm_sale_under_a_row_lock_costs() {
 fn what_a_calm_look_past_a_row_lock_costs() {
     let (_, record) = run_ok(&row_lock(), &case("row_lock", &[Op::Look { item: Item(0) }]));
     let expected = [
-        (WORKER, Happening::Send, "Open"),
-        (STORE, Happening::Send, "Opened"),
-        (WORKER, Happening::Send, "Run"),
-        (STORE, Happening::Send, "Ran"),
-        (WORKER, Happening::Send, "Close"),
+        (WORKER, EventKind::Send, "Open"),
+        (STORE, EventKind::Send, "Opened"),
+        (WORKER, EventKind::Send, "Run"),
+        (STORE, EventKind::Send, "Ran"),
+        (WORKER, EventKind::Send, "Close"),
     ];
     assert_eq!(effects(&record.events), expected);
 }

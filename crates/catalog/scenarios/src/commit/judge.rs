@@ -8,7 +8,7 @@ use checkers::{Judged, Verdict};
 use history::{Actor, What};
 use node::{NodeId, RequestId};
 use protocols::commit::{Action, Decided, Item, Op, Outcome, Presume, TxId};
-use world::Scene;
+use world::ClusterView;
 
 /// Checks one run, step by step.
 pub struct Judge {
@@ -39,7 +39,7 @@ impl Default for Judge {
 
 impl Judge {
     /// Checks the changes of the last step. Call it after every step.
-    pub fn step<N: Commit>(&mut self, scene: &dyn Scene<N>) -> Verdict {
+    pub fn step<N: Commit>(&mut self, scene: &dyn ClusterView<N>) -> Verdict {
         let quiet = scene.changed().is_none() && scene.history().events.len() == self.told;
         if quiet {
             return Verdict::Holds;
@@ -54,7 +54,7 @@ impl Judge {
         Verdict::from(judged)
     }
 
-    fn begin<N: Commit>(&mut self, scene: &dyn Scene<N>) {
+    fn begin<N: Commit>(&mut self, scene: &dyn ClusterView<N>) {
         self.roles = Roles::of(scene.ids().filter_map(|id| scene.config(id)));
         self.rules = Rules::new(self.roles.parts(scene.nodes()));
         let configs = scene.ids().filter_map(|id| scene.config(id));
@@ -63,7 +63,7 @@ impl Judge {
     }
 
     /// Checks new client requests and responses.
-    fn listen<N: Commit>(&mut self, scene: &dyn Scene<N>) -> Judged {
+    fn listen<N: Commit>(&mut self, scene: &dyn ClusterView<N>) -> Judged {
         let events = &scene.history().events;
         for (event, told) in events.iter().enumerate().skip(self.told) {
             let Actor::Client(client) = told.actor else { continue };
@@ -88,7 +88,7 @@ impl Judge {
     }
 
     /// Checks a node's log after it has grown or been replaced by a snapshot.
-    fn check_log<N: Commit>(&mut self, scene: &dyn Scene<N>, node: NodeId) -> Judged {
+    fn check_log<N: Commit>(&mut self, scene: &dyn ClusterView<N>, node: NodeId) -> Judged {
         let log = scene.durable(node);
         let (rewrites, records) = self.seen[node.index()];
         let whole = rewrites != scene.rewrites(node);
@@ -134,7 +134,7 @@ impl Judge {
     /// locks.
     fn decided<N: Commit>(
         &mut self,
-        scene: &dyn Scene<N>,
+        scene: &dyn ClusterView<N>,
         decided: &Decided,
         party: usize,
     ) -> Judged {
@@ -153,7 +153,7 @@ impl Judge {
     /// Checks a participant's commit, including that the coordinator has not aborted in memory.
     fn committed<N: Commit>(
         &mut self,
-        scene: &dyn Scene<N>,
+        scene: &dyn ClusterView<N>,
         tx: TxId,
         call: Option<Call>,
         party: usize,
@@ -175,14 +175,14 @@ impl Judge {
 
     /// Returns whether a participant's commit counts as the commit decision. Under Paxos Commit and
     /// presumed commit, the coordinator need not have logged the decision.
-    fn shows_a_decision<N: Commit>(&self, scene: &dyn Scene<N>, party: usize) -> bool {
+    fn shows_a_decision<N: Commit>(&self, scene: &dyn ClusterView<N>, party: usize) -> bool {
         let config = scene.config(NodeId(party as u16));
         !self.roles.acceptors.is_empty()
             || config.is_some_and(|config| config.presume == Presume::Commit)
     }
 
     /// Reports an abort to the checker if node `party` has aborted `tx` in its volatile state.
-    fn ask<N: Commit>(&mut self, scene: &dyn Scene<N>, tx: TxId, party: usize) -> Judged {
+    fn ask<N: Commit>(&mut self, scene: &dyn ClusterView<N>, tx: TxId, party: usize) -> Judged {
         let state = scene.state(NodeId(party as u16));
         let decisions = state.map(|state| state.view().decisions).unwrap_or_default();
         if decisions.contains(&(tx, Outcome::Abort)) {
@@ -194,7 +194,7 @@ impl Judge {
     /// Checks an operation that a participant has applied.
     fn applied<N: Commit>(
         &mut self,
-        scene: &dyn Scene<N>,
+        scene: &dyn ClusterView<N>,
         call: Call,
         times: u32,
         whole: bool,
@@ -215,7 +215,7 @@ impl Judge {
         Ok(())
     }
 
-    fn op<'a, N: Commit>(&self, scene: &'a dyn Scene<N>, call: Call) -> Option<&'a Op> {
+    fn op<'a, N: Commit>(&self, scene: &'a dyn ClusterView<N>, call: Call) -> Option<&'a Op> {
         let (_, event) = self.asked.iter().find(|(asked, _)| *asked == call)?;
         match &scene.history().events[*event].what {
             What::Invoke(op) => Some(op),

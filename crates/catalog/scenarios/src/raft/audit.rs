@@ -8,7 +8,7 @@
 use checkers::Verdict;
 use node::{Map, Node, NodeId, Observe};
 use protocols::replicated::{Config, Durable, Fact, Index, Members, Payload, Position, Term, View};
-use world::Scene;
+use world::ClusterView;
 
 /// The state of the check that runs at every step: the entries, commits and servers checked so far.
 pub struct Audit<C> {
@@ -76,7 +76,7 @@ fn broken(class: &'static str, message: String) -> Verdict {
 
 impl<C: Clone + Eq> Audit<C> {
     /// Checks the changes of the last step.
-    pub fn step<N>(&mut self, scene: &dyn Scene<N>) -> Verdict
+    pub fn step<N>(&mut self, scene: &dyn ClusterView<N>) -> Verdict
     where
         N: Node<Config = Config> + Observe<Durable = Durable<C>, View = View>,
     {

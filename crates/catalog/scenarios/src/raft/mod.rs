@@ -27,7 +27,7 @@ use protocols::replicated::{
 use std::marker::PhantomData;
 use std::time::Duration;
 use workload::Workload;
-use world::Scene;
+use world::ClusterView;
 
 /// The workload: commands and membership changes on a replicated state machine.
 pub struct Rafts<M> {
@@ -173,9 +173,9 @@ where
         (left > 0).then(|| vec![config; nodes.len() - 1])
     }
 
-    fn invariant(&self) -> impl FnMut(&dyn Scene<N>) -> Verdict {
+    fn invariant(&self) -> impl FnMut(&dyn ClusterView<N>) -> Verdict {
         let mut audit = Audit::default();
-        move |scene: &dyn Scene<N>| audit.step(scene)
+        move |scene: &dyn ClusterView<N>| audit.step(scene)
     }
 
     fn progress(&self, run: &Run<N>) -> Verdict {

@@ -6,7 +6,7 @@
 use super::moments::{Asked, Moment, Rules};
 use checkers::Judged;
 use history::Outcome;
-use node::Dice;
+use node::Rng;
 use protocols::transactions::file_system::{
     DIRECTORIES, ENTRIES, FIRST, GONE, INODES, NOTHING, ROOT, ROWS, attributes, directory, entry,
     is_directory, number, read_directories,
@@ -14,8 +14,8 @@ use protocols::transactions::file_system::{
 use protocols::transactions::{Action, Key, Lists, Op, Step};
 
 /// Draws an operation, mostly renames of initially existing names.
-pub(super) fn op(dice: &mut Dice) -> Op {
-    let mut below = |end: u8| dice.below(end.into()) as u8;
+pub(super) fn op(rng: &mut Rng) -> Op {
+    let mut below = |end: u8| rng.below(end.into()) as u8;
     let any = Key(below(ENTRIES));
     let key = match below(2) {
         0 => any,

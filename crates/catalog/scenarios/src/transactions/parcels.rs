@@ -4,7 +4,7 @@
 use super::moments::{Asked, Moment, Rules};
 use checkers::Judged;
 use history::Outcome;
-use node::Dice;
+use node::Rng;
 use protocols::transactions::parcels::{PARCELS, Parcel, ROWS, Stage, stock};
 use protocols::transactions::{Action, Key, Lists, Op, Step};
 
@@ -14,8 +14,8 @@ fn event(looks: bool, stage: Stage) -> Action {
 }
 
 /// Draws a transfer or a scan. Scans come in any order and often repeat.
-pub(super) fn op(dice: &mut Dice, looks: bool) -> Op {
-    let mut below = |end: u8| dice.below(end.into()) as u8;
+pub(super) fn op(rng: &mut Rng, looks: bool) -> Op {
+    let mut below = |end: u8| rng.below(end.into()) as u8;
     let key = Key(below(PARCELS));
     let action = match below(8) {
         0 => return Op::reads((0..ROWS).map(Key)),

@@ -9,7 +9,7 @@ use node::{Map, Node, NodeId, Observe, RequestId};
 use protocols::transactions::file_system::ROWS;
 use protocols::transactions::{Durable, Op, Ret, Row, Tx};
 use std::fmt;
-use world::Scene;
+use world::ClusterView;
 
 /// A row's index when it is treated as a commit participant: 0 is the transaction's primary row,
 /// and `k + 1` is the row of key `k`.
@@ -59,7 +59,7 @@ impl Default for Observed {
 impl Observed {
     pub(super) fn check_events<N: Node<Op = Op, Ret = Ret>>(
         &mut self,
-        scene: &dyn Scene<N>,
+        scene: &dyn ClusterView<N>,
     ) -> Judged {
         let events = &scene.history().events;
         for event in &events[self.heard..] {
@@ -83,7 +83,7 @@ impl Observed {
         Ok(())
     }
 
-    pub(super) fn check_log<N>(&mut self, scene: &dyn Scene<N>, node: NodeId) -> Judged
+    pub(super) fn check_log<N>(&mut self, scene: &dyn ClusterView<N>, node: NodeId) -> Judged
     where
         N: Observe<Durable = Durable>,
     {

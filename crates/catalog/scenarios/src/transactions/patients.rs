@@ -4,15 +4,15 @@
 use super::moments::{Asked, Moment, Rules};
 use checkers::Judged;
 use history::Outcome;
-use node::Dice;
+use node::Rng;
 use protocols::transactions::patients::{RECORDS, ROWS, doctors, is_on_call};
 use protocols::transactions::{Action, Key, Lists, Op, Step, element};
 
 /// Draws an operation of up to three steps, each on a record or a doctor.
-pub(super) fn op(dice: &mut Dice) -> Op {
-    let step = |dice: &mut Dice| {
-        let key = Key(dice.below(ROWS.into()) as u8);
-        let action = match dice.below(3) {
+pub(super) fn op(rng: &mut Rng) -> Op {
+    let step = |rng: &mut Rng| {
+        let key = Key(rng.below(ROWS.into()) as u8);
+        let action = match rng.below(3) {
             0 => Action::Read,
             _ if key.0 < RECORDS => Action::Append,
             1 => Action::GoOnCall,
@@ -20,7 +20,7 @@ pub(super) fn op(dice: &mut Dice) -> Op {
         };
         Step { key, action }
     };
-    Op { steps: (0..=dice.below(3)).map(|_| step(dice)).collect() }
+    Op { steps: (0..=rng.below(3)).map(|_| step(rng)).collect() }
 }
 
 /// Returns whether `op` is valid for this workload, either as drawn or after shrinking.

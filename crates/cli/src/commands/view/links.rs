@@ -1,7 +1,7 @@
 //! Pairs each received message with the event that sent it.
 
 use std::collections::BTreeMap;
-use world::{Happening, TraceEvent};
+use world::{EventKind, TraceEvent};
 
 /// A message, as the indices of the events that send it and receive or drop it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -25,22 +25,22 @@ pub(super) fn links(events: &[TraceEvent]) -> Vec<Link> {
     for (at, event) in events.iter().enumerate() {
         let TraceEvent { node, peer, origin, nth, what, .. } = *event;
         match (what, peer) {
-            (Happening::Invoke, _) => drop(invoked.insert((node, origin), at)),
-            (Happening::Ok | Happening::Fail, _) => {
+            (EventKind::Invoke, _) => drop(invoked.insert((node, origin), at)),
+            (EventKind::Ok | EventKind::Fail, _) => {
                 let answer = answers.remove(&(node, origin));
                 links.extend(answer.map(|from| Link { from, to: at, lost: false }));
             }
-            (Happening::Send | Happening::Reply, Some(peer)) => {
+            (EventKind::Send | EventKind::Reply, Some(peer)) => {
                 let times = count.entry((node, peer, origin)).or_default();
                 *times += 1;
                 sent.insert((node, peer, origin, *times), at);
-                if what == Happening::Reply {
+                if what == EventKind::Reply {
                     answers.insert((peer, origin), at);
                 }
             }
-            (Happening::Receive | Happening::Request | Happening::Drop, Some(peer)) => {
+            (EventKind::Receive | EventKind::Request | EventKind::Drop, Some(peer)) => {
                 let from = sent.get(&(peer, node, origin, nth)).or(invoked.get(&(peer, origin)));
-                let lost = what == Happening::Drop;
+                let lost = what == EventKind::Drop;
                 links.extend(from.map(|from| Link { from: *from, to: at, lost }));
             }
             _ => {}

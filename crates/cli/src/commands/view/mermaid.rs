@@ -6,7 +6,7 @@ use explorer::{Verdict, story};
 use node::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
-use world::{Happening, Origin, TraceEvent};
+use world::{EventKind, Origin, TraceEvent};
 
 /// The maximum number of arrows. Larger diagrams are unreadable, and GitHub does not render very
 /// large ones.
@@ -62,8 +62,8 @@ pub(super) fn diagram(run: &Run<'_>) -> String {
 
 /// Returns whether an event is drawn as a note: a fault, a restart or the result of a call.
 fn is_note(event: &TraceEvent) -> bool {
-    matches!(event.what, Happening::Fault | Happening::Ok | Happening::Fail | Happening::Info)
-        || event.what == Happening::Boot && event.incarnation > 1
+    matches!(event.what, EventKind::Fault | EventKind::Ok | EventKind::Fail | EventKind::Info)
+        || event.what == EventKind::Boot && event.incarnation > 1
 }
 
 fn name<'a>(run: &'a Run<'_>, node: usize) -> &'a str {

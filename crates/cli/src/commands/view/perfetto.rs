@@ -4,7 +4,7 @@ use super::links::links;
 use explorer::page::Run;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use world::{Happening, TraceEvent};
+use world::{EventKind, TraceEvent};
 
 // The thread ids of a machine's two tracks. A client's calls appear above its events.
 const CALLS: u32 = 0;
@@ -24,8 +24,8 @@ pub(super) fn trace(run: &Run<'_>) -> Value {
     for event in run.events {
         let call = (event.node, event.origin);
         match event.what {
-            Happening::Invoke => drop(open.insert(call, event)),
-            Happening::Ok | Happening::Fail | Happening::Info => {
+            EventKind::Invoke => drop(open.insert(call, event)),
+            EventKind::Ok | EventKind::Fail | EventKind::Info => {
                 let invoked = open.remove(&call);
                 entries.extend(invoked.map(|invoked| call_slice(invoked, event)));
             }

@@ -6,9 +6,9 @@ use explorer::Verdict;
 use explorer::page::{Inside, Run};
 use node::NodeId;
 use serde_json::Value;
-use world::{Happening, Origin, TraceEvent};
+use world::{EventKind, Origin, TraceEvent};
 
-fn event(at: u64, node: u16, what: Happening, peer: Option<u16>, text: &str) -> TraceEvent {
+fn event(at: u64, node: u16, what: EventKind, peer: Option<u16>, text: &str) -> TraceEvent {
     TraceEvent {
         at: at * 1_000_000,
         node: NodeId(node),
@@ -24,7 +24,7 @@ fn event(at: u64, node: u16, what: Happening, peer: Option<u16>, text: &str) -> 
 }
 
 fn with_run<T>(f: impl FnOnce(&Run<'_>) -> T) -> T {
-    use Happening::{Drop, Invoke, Ok, Reply, Request, Send};
+    use EventKind::{Drop, Invoke, Ok, Reply, Request, Send};
     let events = [
         event(0, 2, Invoke, None, "Add { amount: 5 }"),
         event(1, 0, Request, Some(2), "Add { amount: 5 }"),

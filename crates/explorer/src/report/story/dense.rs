@@ -45,9 +45,9 @@ fn join_writes(lines: Vec<Line>) -> Vec<Line> {
     let mut joined: Vec<Line> = Vec::new();
     for line in lines {
         if let Some(last) = joined.last_mut()
-            && (last.at, last.node, last.rank) == (line.at, line.node, line.rank)
-            && let Some((verb @ ("force" | "write"), what)) = line.text.split_once(' ')
-            && last.text.starts_with(verb)
+            && (last.at, last.node, last.rank, last.verb)
+                == (line.at, line.node, line.rank, line.verb)
+            && let Some(what) = line.verb.map(|verb| &line.text[verb.len() + 1..])
             && last.text.len() + what.len() < MAX_WIDTH
         {
             last.text = format!("{}, {what}", last.text);
@@ -103,6 +103,7 @@ fn lines_are_joined_where_no_order_is_lost() {
         text: text.into(),
         about: text.into(),
         rank,
+        verb: (rank == Rank::Written).then_some("force"),
     };
     let rows =
         dense(lines.map(line).into(), &["n0", "n1", "n2"].map(String::from), 7, true).into_iter();
@@ -113,13 +114,13 @@ fn lines_are_joined_where_no_order_is_lost() {
 
 #[test]
 fn a_crowded_story_keeps_every_write() {
-    use world::{Happening, Origin, TraceEvent};
+    use world::{EventKind, Origin, TraceEvent};
     let event = |at: u64| TraceEvent {
         at: at * 1_000_000,
         node: node::NodeId(at as u16 % 3),
         incarnation: 1,
         origin: Some(Origin::Call(0)),
-        what: if at % 3 == 1 { Happening::Force } else { Happening::Mark },
+        what: if at % 3 == 1 { EventKind::Force } else { EventKind::Mark },
         peer: None,
         nth: 0,
         text: format!("E{at}"),

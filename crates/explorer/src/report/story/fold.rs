@@ -97,6 +97,7 @@ mod tests {
             text: letter.to_string(),
             about: letter.to_string(),
             rank: rank(letter),
+            verb: None,
         };
         ranks.chars().map(line).collect()
     }

@@ -2,24 +2,25 @@
 
 use super::fates::Fates;
 use super::terse::{terse, terse_detail};
-use super::{Line, Rank};
+use super::{Line, Rank, Style};
 use crate::run::outcome::{Record, address};
 use node::{Map, NodeId};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::time::Duration;
 use world::parts::nanos;
-use world::{Address, Edge, Fault, Happening, Kind, Origin, Place, TraceEvent, describe_with};
+use world::{Address, Edge, EventKind, Fault, Kind, Origin, Place, TraceEvent, describe_with};
 
 /// Returns all lines of a run's story, before any are hidden.
 pub(super) fn lines(
     record: &Record,
     faults: &[Fault],
     names: &[String],
-    noise: &[&str],
+    Style { noise, sync }: Style<'_>,
 ) -> Vec<Line> {
     let mut narrator = Narrator {
         names,
         noise,
+        sync,
         faults: faults.iter().map(|fault| (fault.id, fault)).collect(),
         fates: Fates::new(record, faults),
         first_targets: first_targets(&record.events),
@@ -52,7 +53,7 @@ pub(super) fn lines(
 fn first_targets(events: &[TraceEvent]) -> FxHashMap<Origin, NodeId> {
     let mut first_targets = FxHashMap::default();
     for event in events {
-        let arrives = matches!(event.what, Happening::Request | Happening::Drop);
+        let arrives = matches!(event.what, EventKind::Request | EventKind::Drop);
         if let (true, Some(origin @ Origin::Call(_))) = (arrives, event.origin) {
             first_targets.entry(origin).or_insert(event.node);
         }
@@ -63,6 +64,7 @@ fn first_targets(events: &[TraceEvent]) -> FxHashMap<Origin, NodeId> {
 struct Narrator<'a> {
     names: &'a [String],
     noise: &'a [&'a str],
+    sync: &'static str,
     faults: Map<u32, &'a Fault>,
     fates: Fates<'a>,
     first_targets: FxHashMap<Origin, NodeId>,
@@ -104,45 +106,45 @@ impl<'a> Narrator<'a> {
                     line.text.push_str(peer);
                 }
             }
-            Happening::Send if self.is_step(event) => {
+            EventKind::Send if self.is_step(event) => {
                 if let Some(line) = self.lines.last_mut() {
                     line.text = format!("{} ─▶ {peer}", line.text);
                 }
             }
-            Happening::Send => self.push_by_origin(event, format!("{about} ─▶ {peer}")),
+            EventKind::Send => self.push_by_origin(event, format!("{about} ─▶ {peer}")),
             // Minor, because the client's result gets its own line.
-            Happening::Reply => self.push(event, Rank::Minor, format!("{about} ─▶ {peer}")),
+            EventKind::Reply => self.push(event, Rank::Minor, format!("{about} ─▶ {peer}")),
             // A client's `Receive` is traced only if a fault affected the answer.
-            Happening::Receive if event.incarnation == 0 => {
+            EventKind::Receive if event.incarnation == 0 => {
                 self.vital(event, format!("FAULT {} (from {peer})", terse_detail(&event.text)));
             }
-            Happening::Receive | Happening::Request => self.arrival(event, &about, peer),
-            Happening::Drop => self.lost(event, peer),
-            Happening::Persist | Happening::Force | Happening::Snapshot
+            EventKind::Receive | EventKind::Request => self.arrival(event, &about, peer),
+            EventKind::Drop => self.lost(event, peer),
+            EventKind::Persist | EventKind::Force | EventKind::Snapshot
                 if is_initial_write(event) => {}
-            Happening::Persist => self.push(event, Rank::Written, format!("write {about}")),
-            Happening::Force => self.push(event, Rank::Written, format!("force {about}")),
-            Happening::Snapshot => self.push(event, Rank::Minor, "snapshot".to_owned()),
-            Happening::Timer => self.fired_timer = Some(event),
-            Happening::Mark => self.push_by_origin(event, format!("({})", event.text)),
-            Happening::Invoke => self.invoke(event, &about),
-            Happening::Ok => self.end(event, format!("ok {about}")),
-            Happening::Fail => self.end(event, format!("fail: {}", event.text)),
-            Happening::Info => self.end(event, event.text.clone()),
-            Happening::Fault => self.fault(event, peer),
-            Happening::Lifted => {
+            EventKind::Persist => self.write(event, "write", &about),
+            EventKind::Force => self.write(event, self.sync, &about),
+            EventKind::Snapshot => self.push(event, Rank::Minor, "snapshot".to_owned()),
+            EventKind::Timer => self.fired_timer = Some(event),
+            EventKind::Mark => self.push_by_origin(event, format!("({})", event.text)),
+            EventKind::Invoke => self.invoke(event, &about),
+            EventKind::Ok => self.end(event, format!("ok {about}")),
+            EventKind::Fail => self.end(event, format!("fail: {}", event.text)),
+            EventKind::Info => self.end(event, event.text.clone()),
+            EventKind::Fault => self.fault(event, peer),
+            EventKind::Lifted => {
                 let kind = self.cause(event).map(|fault| fault.kind.kind().name());
                 let over = kind.map_or(event.text.clone(), |name| name.replace('_', " "));
                 self.push_by_origin(event, format!("ended: {over}"));
             }
-            Happening::Heal => {
+            EventKind::Heal => {
                 self.healed = true;
                 self.vital(event, "HEAL all faults end".to_owned());
             }
-            Happening::Boot if event.incarnation > 1 => {
+            EventKind::Boot if event.incarnation > 1 => {
                 self.vital(event, format!("start, {}", event.text));
             }
-            Happening::Synced => {
+            EventKind::Synced => {
                 let slow = |kind: &Kind| match kind {
                     Kind::SlowSync { node, by, lasts } if *node == event.node => {
                         Some((*by, *lasts))
@@ -153,7 +155,7 @@ impl<'a> Narrator<'a> {
                     self.push(event, rank, "synced".to_owned());
                 }
             }
-            Happening::Boot | Happening::SetTimer | Happening::CancelTimer => {}
+            EventKind::Boot | EventKind::SetTimer | EventKind::CancelTimer => {}
         }
         self.last = Some(event);
     }
@@ -172,12 +174,19 @@ impl<'a> Narrator<'a> {
         let times = self.counts.entry((node, text.clone())).or_default();
         *times += 1;
         let repetitive = *times > 2 || self.noise.contains(&&*about);
-        let rank = if repetitive && (rank > Rank::Written || event.what == Happening::Mark) {
+        let rank = if repetitive && (rank > Rank::Written || event.what == EventKind::Mark) {
             Rank::Repeat
         } else {
             rank
         };
-        self.lines.push(Line { event: self.event, at, node, text, about, rank });
+        self.lines.push(Line { event: self.event, at, node, text, about, rank, verb: None });
+    }
+
+    fn write(&mut self, event: &TraceEvent, verb: &'static str, about: &str) {
+        self.push(event, Rank::Written, format!("{verb} {about}"));
+        if let Some(line) = self.lines.last_mut() {
+            line.verb = Some(verb);
+        }
     }
 
     fn vital(&mut self, event: &TraceEvent, text: String) {
@@ -185,7 +194,7 @@ impl<'a> Narrator<'a> {
     }
 
     fn push_by_origin(&mut self, event: &TraceEvent, text: String) {
-        let turns = matches!(event.what, Happening::Mark | Happening::Lifted);
+        let turns = matches!(event.what, EventKind::Mark | EventKind::Lifted);
         let rank = match event.origin {
             _ if turns && !self.noise.is_empty() => Rank::Milestone,
             Some(Origin::Call(_) | Origin::Fault(_)) => Rank::Caused,
@@ -199,7 +208,7 @@ impl<'a> Narrator<'a> {
 
     /// Returns whether this event repeats the previous message, to another receiver.
     fn is_broadcast(&self, event: &TraceEvent) -> bool {
-        let sent = matches!(event.what, Happening::Send | Happening::Fault);
+        let sent = matches!(event.what, EventKind::Send | EventKind::Fault);
         sent && event.peer.is_some()
             && self.last.is_some_and(|last| {
                 (last.what, last.at, last.node, &last.text)
@@ -212,7 +221,7 @@ impl<'a> Narrator<'a> {
     fn is_step(&self, event: &TraceEvent) -> bool {
         self.last.is_some_and(|last| {
             let same = (last.at, last.node, about(last)) == (event.at, event.node, about(event));
-            same && last.what == Happening::Invoke
+            same && last.what == EventKind::Invoke
         })
     }
 
@@ -261,7 +270,7 @@ impl<'a> Narrator<'a> {
     /// Returns whether the previous event is a write by the same node at the same time.
     fn has_just_written(&self, event: &TraceEvent) -> bool {
         self.last.is_some_and(|last| {
-            let writes = [Happening::Persist, Happening::Force, Happening::Snapshot];
+            let writes = [EventKind::Persist, EventKind::Force, EventKind::Snapshot];
             let same = (last.at, last.node) == (event.at, event.node);
             same && writes.contains(&last.what) && !is_initial_write(last)
         })
@@ -272,7 +281,7 @@ impl<'a> Narrator<'a> {
     fn arrival(&mut self, event: &TraceEvent, about: &str, peer: &str) {
         let text = format!("{about} (from {peer})");
         let again = match event.origin {
-            Some(origin) if event.what == Happening::Request => {
+            Some(origin) if event.what == EventKind::Request => {
                 !self.requests.insert((origin, event.node))
             }
             _ => false,
@@ -321,7 +330,7 @@ impl<'a> Narrator<'a> {
         *times += 1;
         let fate = kinds.iter().find(|kind| match kind {
             Kind::Loss => event.text.starts_with("lost: "),
-            Kind::Corrupt => event.what != Happening::Drop || event.text.starts_with("corrupt: "),
+            Kind::Corrupt => event.what != EventKind::Drop || event.text.starts_with("corrupt: "),
             // Show the second arrival as the duplicate.
             Kind::Duplicate { .. } => *times > 1,
             _ => *times == 1 && !kinds.iter().any(|kind| matches!(kind, Kind::Duplicate { .. })),
@@ -384,8 +393,8 @@ fn is_initial_write(event: &TraceEvent) -> bool {
 /// Returns the name of an event's message, record or timer.
 fn about(event: &TraceEvent) -> &str {
     let text = match event.what {
-        Happening::Fault | Happening::Lifted | Happening::Mark => "",
-        Happening::Drop => event.text.split_once(": ").map_or("", |(_, about)| about),
+        EventKind::Fault | EventKind::Lifted | EventKind::Mark => "",
+        EventKind::Drop => event.text.split_once(": ").map_or("", |(_, about)| about),
         _ => &event.text,
     };
     let end = text.find(|c: char| !c.is_alphanumeric() && c != '_').unwrap_or(text.len());

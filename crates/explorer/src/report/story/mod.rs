@@ -13,6 +13,7 @@ mod fold;
 mod lines;
 mod terse;
 
+use crate::case::runner::Runner;
 use crate::run::outcome::Record;
 use world::TraceEvent;
 
@@ -60,6 +61,8 @@ struct Line {
     /// The name of its message, record or timer, for the summary of hidden lines.
     about: String,
     rank: Rank,
+    /// For a write or a sync, the verb with which `text` starts.
+    verb: Option<&'static str>,
 }
 
 impl Line {
@@ -71,17 +74,34 @@ impl Line {
 
 /// Returns the lines of a run's story. `names` has the name of each machine.
 pub fn tell(record: &Record, faults: &[world::Fault], names: &[String]) -> Vec<String> {
-    tell_with_noise(&[], record, faults, names)
+    tell_in(Style { noise: &[], sync: "force" }, record, faults, names)
 }
 
-/// Like [`tell`], but the messages named in `noise` are the first to be hidden.
-pub(crate) fn tell_with_noise(
-    noise: &[&str],
+/// What the story needs to know about its subject.
+#[derive(Clone, Copy)]
+pub(crate) struct Style<'a> {
+    /// The names of the messages that are the first to be hidden.
+    noise: &'a [&'a str],
+    /// The name of the operation that makes a write durable.
+    sync: &'static str,
+}
+
+impl Style<'_> {
+    pub(crate) fn of(runner: Runner<'_>) -> Self {
+        let sync = runner.engine().map_or("force", |engine| engine.sync_name());
+        Self { noise: runner.scenario().shape().noise, sync }
+    }
+}
+
+/// Like [`tell`], in the style of one subject.
+pub(crate) fn tell_in(
+    style: Style<'_>,
     record: &Record,
     faults: &[world::Fault],
     names: &[String],
 ) -> Vec<String> {
-    let (lines, most) = (lines::lines(record, faults, names, noise), MOST_LINES - 1);
+    let (lines, most) = (lines::lines(record, faults, names, style), MOST_LINES - 1);
+    let noise = style.noise;
     let vital = lines.iter().filter(|line| line.rank == Rank::Vital).count();
     let essential = lines.iter().filter(|line| line.is_essential()).count();
     let hides_no_write = |rows: &Vec<Result<Line, String>>| {

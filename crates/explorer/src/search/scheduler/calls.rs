@@ -83,11 +83,11 @@ impl Scheduler {
         let hub = self.chance(self.style.to_leader).then_some(self.hub);
         let target = target.or(focus).or(hub);
         let count = self.calls.clients.len();
-        let first = self.dice.below(count as u64) as usize;
+        let first = self.rng.below(count as u64) as usize;
         let idle = (first..count).chain(0..first).filter(|client| !run.is_calling(*client as u16));
         let candidates = idle.map(|client| {
             let entries = &self.calls.entries[client];
-            let any = entries[self.dice.below(entries.len() as u64) as usize];
+            let any = entries[self.rng.below(entries.len() as u64) as usize];
             (client as u16, target.filter(|node| entries.contains(node)).unwrap_or(any))
         });
         let best = candidates.max_by_key(|&(client, to)| {

@@ -131,7 +131,7 @@ impl Scheduler {
         }
         let any = self.pick(&[Term::Start, Term::Idle, Term::Answer, Term::Steps(6)]);
         let term = match if self.chance(steady) { usual } else { any } {
-            Term::Steps(most) => Term::Steps(1 + self.dice.below(most)),
+            Term::Steps(most) => Term::Steps(1 + self.rng.below(most)),
             term => term,
         };
         (self.faults.leader, self.faults.term) = (Some(activity.node), Some(term));
@@ -166,7 +166,7 @@ impl Scheduler {
                 (0..self.nodes).map(NodeId).map(|it| (it, Kind::Crash { node: it, down })).collect()
             }
         };
-        run.interrupt(kinds, self.dice.below(1 << 16));
+        run.interrupt(kinds, self.rng.below(1 << 16));
         self.faults.losable.1 -= u16::from(is_permanent);
         (self.faults.left, self.faults.is_interrupting) = (self.faults.left - 1, true);
     }
@@ -179,7 +179,7 @@ impl Scheduler {
         let delay = match self.chance(if is_start { 8 } else { self.style.late }) {
             false => 0,
             true if self.chance(32) => sync + self.times.latency,
-            true => sync + self.dice.below(2 * hop),
+            true => sync + self.rng.below(2 * hop),
         };
         let at = (now + 1 + delay).min(self.times.last_move);
         if self.ends_term(activity) {
@@ -210,7 +210,7 @@ impl Scheduler {
             Outages::Never => false,
             Outages::Leaders { .. } => self.faults.leader == Some(node),
             Outages::Anyone(most) => {
-                self.faults.term.get_or_insert_with(|| Term::Steps(self.dice.below(most)));
+                self.faults.term.get_or_insert_with(|| Term::Steps(self.rng.below(most)));
                 !self.faults.isolates(node)
             }
         };
@@ -261,7 +261,7 @@ impl Scheduler {
     }
 
     fn victim(&mut self) -> NodeId {
-        let any = NodeId(self.dice.below(self.nodes.into()) as u16);
+        let any = NodeId(self.rng.below(self.nodes.into()) as u16);
         self.pick(&[any, any, self.last_active, self.last_active, self.hub])
     }
 
@@ -349,7 +349,7 @@ impl Scheduler {
         };
         let is_partition = matches!(method, Method::Hold | Method::Cut);
         let mut side = if is_partition { self.side_of(node) } else { vec![node] };
-        let direction = match self.dice.below(8) {
+        let direction = match self.rng.below(8) {
             0 => Direction::OutOf,
             // Do not block only incoming messages once there is a leader: a leader that can still
             // send is never replaced.
@@ -386,7 +386,7 @@ impl Scheduler {
     /// never include the node that had the previous fault, because that node should rejoin.
     fn side_of(&mut self, node: NodeId) -> Vec<NodeId> {
         let mut side = vec![node];
-        for _ in 0..self.dice.below(u64::from(self.nodes / 2)) {
+        for _ in 0..self.rng.below(u64::from(self.nodes / 2)) {
             let is_free = |other: &NodeId| !side.contains(other) && Some(*other) != self.focus;
             let others: Vec<NodeId> = (0..self.nodes).map(NodeId).filter(is_free).collect();
             side.push(self.pick(&others));

@@ -236,7 +236,7 @@ impl Scheduler {
     pub(super) fn release_some(&mut self, at: u64, run: &mut dyn Control) {
         let (wants_original, wants_focus) = (self.chance(40), self.chance(24));
         let held = &self.messages.held;
-        let start = self.dice.below(held.len() as u64) as usize;
+        let start = self.rng.below(held.len() as u64) as usize;
         let rank = |index: &usize| {
             let Held { message, cause, .. } = held[*index];
             (
@@ -260,7 +260,7 @@ impl Scheduler {
         let all = self.messages.held.iter().map(|held| held.message);
         let mut some = all.filter(|message| receiver.is_none_or(|node| message.to == node));
         let count = some.clone().count();
-        some.nth(self.dice.below(count as u64) as usize)
+        some.nth(self.rng.below(count as u64) as usize)
     }
 
     /// Releases the held messages to `node`. If `origin` is given, releases only those that it

@@ -29,7 +29,7 @@ use crate::run::watch::Schedule;
 use calls::Calls;
 use faults::Faults;
 use messages::Messages;
-use node::{Dice, NodeId};
+use node::{NodeId, Rng};
 use std::time::Duration;
 use style::{Move, Odds, Style};
 use world::parts::{Activity, Control, START, nanos};
@@ -56,7 +56,7 @@ struct Times {
 /// The state of the adversary in one run.
 pub(super) struct Scheduler {
     style: Style,
-    dice: Dice,
+    rng: Rng,
     allowed: world::Faults,
     nodes: u16,
     times: Times,
@@ -125,7 +125,7 @@ impl Scheduler {
         let (last_move, deadline) = (trouble - trouble / 32, space.shape.deadline);
         Self {
             style: Style::draw(c),
-            dice: Dice::new(c.below(u64::MAX)),
+            rng: Rng::new(c.below(u64::MAX)),
             allowed: space.allowed,
             nodes: case.nodes.len() as u16,
             times: Times { latency, sync, hop, trouble, last_move, deadline },
@@ -148,16 +148,16 @@ impl Scheduler {
     }
 
     fn chance(&mut self, odds: Odds) -> bool {
-        self.dice.below(64) < odds
+        self.rng.below(64) < odds
     }
 
     fn pick<T: Copy>(&mut self, all: &[T]) -> T {
-        all[self.dice.below(all.len() as u64) as usize]
+        all[self.rng.below(all.len() as u64) as usize]
     }
 
     /// Picks a node other than this one, if there is one.
     fn other_than(&mut self, node: NodeId) -> NodeId {
-        NodeId((node.0 + 1 + self.dice.below(u64::from(self.nodes) - 1) as u16) % self.nodes)
+        NodeId((node.0 + 1 + self.rng.below(u64::from(self.nodes) - 1) as u16) % self.nodes)
     }
 
     fn set_due(&mut self, at: u64) {
@@ -209,7 +209,7 @@ impl Scheduler {
 
     /// Makes one move. Called when the cluster is idle.
     fn make_move(&mut self, at: u64, run: &mut dyn Control) {
-        let at = at + 1 + self.dice.below(1000);
+        let at = at + 1 + self.rng.below(1000);
         if at >= self.times.last_move || !self.calls.has_more() && self.final_moves == 0 {
             return self.heal(at, run);
         }
@@ -281,7 +281,7 @@ impl Scheduler {
             (Move::Outage, outage),
             (Move::Retry, retry),
         ];
-        let mut drawn = self.dice.below(wait + moves.iter().map(|(_, weight)| weight).sum::<u64>());
+        let mut drawn = self.rng.below(wait + moves.iter().map(|(_, weight)| weight).sum::<u64>());
         for (one, weight) in moves {
             match drawn.checked_sub(weight) {
                 None => return one,
@@ -294,7 +294,7 @@ impl Scheduler {
     /// Lets time pass. A notable step ends the wait early.
     fn wait(&mut self, at: u64) {
         let most = self.times.trouble >> self.pick(&[2, 3, 3, 3, 5]);
-        let span = most / 2 + self.dice.below(most / 2);
+        let span = most / 2 + self.rng.below(most / 2);
         (self.burst, self.is_quiet) = (None, true);
         self.set_due(at + span);
     }

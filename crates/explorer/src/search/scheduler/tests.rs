@@ -3,7 +3,7 @@
 
 use crate::case::runner::Runner;
 use crate::generate::seeds::scheduled_seed;
-use crate::generate::{MAX_DELAY, Narrow, SeededChoices, case_of_seed};
+use crate::generate::{CaseOptions, MAX_DELAY, SeededChoices, case_of_seed};
 use crate::run::judge::judge;
 use crate::run::scenario::{Run, Scenario};
 use crate::run::shape::Shape;
@@ -178,7 +178,7 @@ fn a_scheduled_case_is_an_ordinary_case_of_its_shape() {
         only(&[Retire]),
     ];
     for shape in shapes {
-        let (scenario, narrow) = (Agreement { shape }, Narrow::default());
+        let (scenario, narrow) = (Agreement { shape }, CaseOptions::default());
         let (runner, space) = (Runner::new(&scenario, None), Space::new(&scenario, &narrow));
         let pool = Pool::new(&space, 40, &mut SeededChoices::new(0));
         let (shape, mut kinds, mut interrupted) = (&scenario.shape, Faults::NONE, 0);
@@ -216,7 +216,7 @@ fn a_scheduled_case_is_an_ordinary_case_of_its_shape() {
 #[test]
 fn a_seed_identifies_a_scheduled_case() {
     let scenario = Agreement { shape: Shape::default() };
-    let narrow = Narrow::default();
+    let narrow = CaseOptions::default();
     let mut search = Search::new(&scenario, &narrow);
     for seed in (120..140).map(|index| scheduled_seed(1, index)) {
         let (case, outcome) = search.run(seed, false);

@@ -321,8 +321,8 @@ impl List<'_> {
                 break;
             }
             fault.id = first_id + id_offset;
-            let dice = &mut disk_dice(seed, &fault, node);
-            if seen.insert(records_lost(dice, unsynced, has_snapshot, is_torn)) {
+            let rng = &mut disk_dice(seed, &fault, node);
+            if seen.insert(records_lost(rng, unsynced, has_snapshot, is_torn)) {
                 let (place, kind) = (fault.place.clone(), fault.kind.clone());
                 self.push(Deviation { position, place, kind, id_offset });
             }

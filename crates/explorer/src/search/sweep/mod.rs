@@ -24,7 +24,7 @@ pub use swept::Swept;
 use super::space::{Space, place_fault};
 use crate::case::erased::AnyCase;
 use crate::case::runner::Runner;
-use crate::generate::Narrow;
+use crate::generate::CaseOptions;
 use deviations::Deviation;
 use places::Position;
 use plan::{Plan, Siblings};
@@ -69,7 +69,7 @@ pub(super) struct Cursor([Option<(Siblings, Schedule, Vec<Deviation>)>; MOST_DEV
 
 impl Sweep {
     /// Chooses a campaign's workloads, and numbers the schedules with one deviation.
-    pub(crate) fn new(runner: Runner<'_>, narrow: &Narrow, campaign: u64) -> Self {
+    pub(crate) fn new(runner: Runner<'_>, narrow: &CaseOptions, campaign: u64) -> Self {
         let space = &Space::new(runner.scenario(), narrow);
         Self::of(runner, space, workloads::choose(runner, space, campaign), true)
     }
@@ -92,7 +92,7 @@ impl Sweep {
     pub(crate) fn reach(
         &self,
         runner: Runner<'_>,
-        narrow: &Narrow,
+        narrow: &CaseOptions,
         end: u64,
         is_over: &dyn Fn() -> bool,
     ) -> Option<u64> {
@@ -127,7 +127,7 @@ impl Sweep {
     pub(crate) fn swept(
         &self,
         runner: Runner<'_>,
-        narrow: &Narrow,
+        narrow: &CaseOptions,
         end: u64,
         gap: Option<u64>,
         is_over: &dyn Fn() -> bool,

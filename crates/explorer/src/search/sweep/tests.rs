@@ -5,7 +5,7 @@ use super::*;
 use crate::run::scenario::{Run, Scenario};
 use crate::run::shape::Shape;
 use checkers::Verdict;
-use node::{Cx, Dice, Node, NodeId, RequestId, Step, StepId, mix};
+use node::{Cx, Node, NodeId, RequestId, Rng, Step, StepId, mix};
 use proptest::prelude::{Just, Strategy};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -26,15 +26,15 @@ struct Generated {
 impl Generated {
     /// Runs the handler with this number: up to three effects, and the reply to `request`.
     fn handle(&mut self, handler: u64, hops: u8, request: Option<RequestId>, cx: &mut Cx<Self>) {
-        let dice = &mut Dice::at(self.program, [handler, hops.into()]);
+        let rng = &mut Rng::at(self.program, [handler, hops.into()]);
         self.state = mix(self.state, handler);
-        let (state, count) = (self.state, dice.below(4));
-        let reply_at = dice.below(count + 1);
+        let (state, count) = (self.state, rng.below(4));
+        let reply_at = rng.below(count + 1);
         for nth in 0..=count {
             if let Some(request) = request.filter(|_| nth == reply_at) {
                 cx.reply(request, state);
             }
-            match dice.below(11) {
+            match rng.below(11) {
                 _ if nth == count => {}
                 0 | 1 => cx.persist(state),
                 2 => cx.force(state),
@@ -122,7 +122,7 @@ impl Scenario for Program {
 /// Sweeps one workload of three calls up to a depth. Returns the number of cases, and the faults of
 /// the first case with each outcome: a history, and the nodes' final states.
 fn outcomes(scenario: &Program, depth: usize, prunes: bool) -> (u64, BTreeMap<u64, String>) {
-    let narrow = Narrow::default();
+    let narrow = CaseOptions::default();
     let (runner, space) = (Runner::new(scenario, None), Space::new(scenario, &narrow));
     let workloads = vec![Workload::nth(0, scenario.program.into())];
     let (sweep, mut cursor) = (Sweep::of(runner, &space, workloads, prunes), Cursor::default());
@@ -145,8 +145,8 @@ fn outcomes(scenario: &Program, depth: usize, prunes: bool) -> (u64, BTreeMap<u6
 fn compare(programs: impl Iterator<Item = u32>, kinds: usize, depth: usize) {
     let (mut pruned_cases, mut all_cases, mut missed) = (0, 0, Vec::new());
     for program in programs {
-        let dice = &mut Dice::new(program.into());
-        let pick = |_| deviations::KINDS[dice.below(deviations::KINDS.len() as u64) as usize];
+        let rng = &mut Rng::new(program.into());
+        let pick = |_| deviations::KINDS[rng.below(deviations::KINDS.len() as u64) as usize];
         let faults = Faults::of(&(0..kinds).map(pick).collect::<Vec<_>>());
         let scenario = &Program { program, faults, last_state: Mutex::default() };
         let ((few, pruned), (all, whole)) =
@@ -180,7 +180,7 @@ fn power_losses_discard_every_possible_number_of_records() {
     for program in 0..50 {
         let faults = Faults::of(&[FaultKind::PowerLoss]);
         let scenario = &Program { program, faults, last_state: Mutex::default() };
-        let narrow = Narrow::default();
+        let narrow = CaseOptions::default();
         let (runner, space) = (Runner::new(scenario, None), Space::new(scenario, &narrow));
         let workloads = [Workload::nth(0, program.into())];
         let tree = Tree { runner, space: &space, workloads: &workloads, prunes: true };

@@ -14,7 +14,7 @@ use std::cell::RefCell;
 use std::marker::PhantomData;
 use std::rc::Rc;
 use std::time::Duration;
-use world::{Case, Scene};
+use world::{Case, ClusterView};
 
 /// The scenario for a [`ReplicatedLog`]. It checks that a register on top of the log is
 /// linearizable, and reports these failures:
@@ -156,12 +156,12 @@ impl<L: ReplicatedLog> Scenario for LogScenario<L> {
         (servers > 1).then(|| vec![Setup { servers, ..nodes[0] }; servers.into()])
     }
 
-    fn invariant(&self) -> impl FnMut(&dyn Scene<Server<L>>) -> Verdict {
+    fn invariant(&self) -> impl FnMut(&dyn ClusterView<Server<L>>) -> Verdict {
         let mut log: Vec<(Entry, NodeId)> = Vec::new();
         // For each server: its incarnation, and the number of entries already checked.
         let mut seen: Vec<(Incarnation, usize)> = Vec::new();
         let stalls = Rc::new(RefCell::new(Stalls::default()));
-        move |scene: &dyn Scene<Server<L>>| {
+        move |scene: &dyn ClusterView<Server<L>>| {
             stalls.borrow_mut().observe(scene);
             seen.resize(scene.nodes(), (0, 0));
             for id in scene.ids() {

@@ -184,7 +184,7 @@ impl<L: ReplicatedLog> Node for Server<L> {
 
     fn on_start(&mut self, records: &[Self::Record], cx: &mut Cx<Self>) {
         self.life = cx.incarnation();
-        let (me, seed) = (cx.me(), cx.dice().bits());
+        let (me, seed) = (cx.me(), cx.rng().bits());
         let records: Vec<_> = records.iter().map(|record| record.0.clone()).collect();
         let (calls, journal) = (&Stored::calls(&records), self.calls.clone());
         self.log = Some(L::start(Boot { me, setup: self.setup, seed, calls, journal }));

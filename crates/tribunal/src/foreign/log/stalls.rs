@@ -12,7 +12,7 @@ use node::{Incarnation, NodeId};
 use std::ops::Range;
 use std::time::Duration;
 use world::parts::nanos;
-use world::{Case, Kind, Scene};
+use world::{Case, ClusterView, Kind};
 
 /// The ticks for which a follower must have lagged before it gave up on its leader. No fault
 /// precedes that, so it needs no time for retransmissions.
@@ -67,7 +67,7 @@ pub(super) struct Stalls {
 
 impl Stalls {
     /// Records the state after a step.
-    pub(super) fn observe<L: ReplicatedLog>(&mut self, scene: &dyn Scene<Server<L>>) {
+    pub(super) fn observe<L: ReplicatedLog>(&mut self, scene: &dyn ClusterView<Server<L>>) {
         self.now = scene.now();
         self.statuses.resize(scene.nodes(), None);
         self.open.resize_with(scene.nodes(), Open::default);

@@ -277,7 +277,7 @@ impl<R: Rules> Lock<R> {
 
     fn acquire(&mut self, cx: &mut Context<R>) {
         if let (None, Some(&(request, object))) = (self.work, self.queue.front()) {
-            let attempt = cx.dice().bits();
+            let attempt = cx.rng().bits();
             let step = cx.invoke(Op::Acquire(object));
             let phase = Phase::Acquiring;
             self.work = Some(Work { object, attempt, request, hold: None, phase, step });

@@ -1,9 +1,6 @@
 //! End-to-end tests of nodes and clients, over loopback and with real files.
-#![cfg(not(madsim))]
 
-mod common;
-
-use common::{Ledger, Op, Sum, TestDirs, identity, start, start_mutant};
+use crate::common::{Ledger, Op, Sum, TestDirs, identity, start, start_mutant};
 use node::{MutationKind, NodeId};
 use shell::log::{self, BESIDE, LOG, Log};
 use shell::tcp::{Limits, Tcp};

@@ -7,7 +7,7 @@ use node::{Node, NodeId};
 /// A read-only view of a cluster, during or after a run.
 ///
 /// Every engine implements it, so a scenario's checks work on all of them.
-pub trait Scene<N: Node> {
+pub trait ClusterView<N: Node> {
     /// Returns the nanoseconds since the start of the run, by the engine's clock.
     fn now(&self) -> u64;
 

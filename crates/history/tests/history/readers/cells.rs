@@ -1,6 +1,6 @@
 //! Tests how the cells and rows of tables are parsed.
 
-use crate::{assert_noted, assert_refused, operations};
+use super::{assert_noted, assert_refused, operations};
 
 fn table(cell: &str) -> String {
     format!("process,type,f,value\n0,ok,read,\"{}\"\n", cell.replace('"', "\"\""))

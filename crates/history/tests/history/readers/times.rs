@@ -1,6 +1,6 @@
 //! Tests that timestamps in every notation are either read in the correct order or rejected.
 
-use crate::{assert_noted, assert_refused, read};
+use super::{assert_noted, assert_refused, read};
 use proptest::prelude::*;
 
 fn json(times: &[impl std::fmt::Display]) -> String {

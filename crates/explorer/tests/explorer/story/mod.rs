@@ -155,7 +155,7 @@ fn the_story_of_each_kind_of_fault() {
         assert_eq!(told, case.faults.len(), "{kind}:\n{}", story.join("\n"));
         writeln!(stories, "{kind}: {}\n\n{}\n", kind.describe(), story.join("\n")).expect("a text");
     }
-    let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/story/stories.txt");
+    let golden = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/explorer/story/stories.txt");
     let told = Path::new(env!("CARGO_TARGET_TMPDIR")).join("stories.txt");
     fs::write(&told, &stories).expect("a folder for tests");
     let expected = fs::read_to_string(golden).unwrap_or_default();

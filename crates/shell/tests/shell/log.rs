@@ -1,11 +1,8 @@
 //! Recovery of the log from every bit flip, truncation and torn tail, and from random sequences of
 //! crashes and disk faults.
 
-#[path = "common/memory.rs"]
-mod memory;
-
-use memory::{Failure, Memory, now};
-use node::{Answer, Dice, NodeId};
+use crate::memory::{Failure, Memory, now};
+use node::{Answer, NodeId, Rng};
 use proptest::prelude::*;
 use shell::log::format::{self, Damage};
 use shell::log::{BESIDE, Boot, Error, LOG, Log};
@@ -299,7 +296,7 @@ fn after_a_failed_sync_the_tail_is_rewritten() {
             let (disk, _ended) = in_doubt(failure);
             let found: Vec<String> = (0..left).map(record).collect();
             assert_eq!(open(&disk).expect("it starts").1.records, found, "{failure:?}");
-            disk.lose_power(&mut Dice::new(key));
+            disk.lose_power(&mut Rng::new(key));
             assert_eq!(open(&disk).expect("it starts").1.records, found, "{failure:?} {key}");
         }
     }
@@ -307,7 +304,7 @@ fn after_a_failed_sync_the_tail_is_rewritten() {
     let loses = |key: &u64| {
         let (disk, mut log) = in_doubt(Failure::Vanishing);
         now(log.sync()).expect("the disk lies");
-        disk.lose_power(&mut Dice::new(*key));
+        disk.lose_power(&mut Rng::new(*key));
         open(&disk).map_or(true, |(_, boot)| boot.records.len() < 2)
     };
     assert!((0..20).filter(loses).count() > 5, "the disk model loses too little");
@@ -330,7 +327,7 @@ fn a_snapshot_is_atomic() {
         let done = now(log.write_beside(&new)).and_then(|()| now(log.take_place()));
         let done = done.and_then(|()| open(&disk).map(drop));
         disk.die_after(None);
-        disk.lose_power(&mut Dice::new(key));
+        disk.lose_power(&mut Rng::new(key));
         let records = open(&disk).expect("either is whole").1.records;
         if records == old {
             assert!(done.is_err(), "{calls} {key}: the snapshot had completed");
@@ -446,7 +443,7 @@ impl Model {
             }
             Step::PowerLoss(key) => {
                 self.log = None;
-                self.disk.lose_power(&mut Dice::new(*key));
+                self.disk.lose_power(&mut Rng::new(*key));
                 Ok(())
             }
             Step::FailedSync(kind) => {
@@ -477,7 +474,7 @@ proptest! {
         let mut model = Model::new();
         steps.iter().for_each(|step| model.apply(step));
         model.log = None;
-        model.disk.lose_power(&mut Dice::new(1));
+        model.disk.lose_power(&mut Rng::new(1));
         model.boot();
     }
 

@@ -4,7 +4,9 @@
 #![expect(clippy::disallowed_types, reason = "users' types hold hash maps")]
 
 use checkers::Verdict;
-use explorer::{AnyScenario, Broken, Budget, Narrow, Progress, Replayed, Run, Scenario, Shape};
+use explorer::{
+    AnyScenario, Broken, Budget, CaseOptions, Progress, Replayed, Run, Scenario, Shape,
+};
 use explorer::{case_of_seed, repro};
 use node::{Cx, Node, NodeId, RequestId};
 use proptest::prelude::{Just, Strategy};
@@ -119,7 +121,7 @@ fn broken(lossy: Lossy) -> Option<Broken> {
 #[test]
 fn ordinary_types_are_not_reported() {
     assert_eq!(broken(Lossy::Nowhere), None);
-    let case = case_of_seed(&Probe::new(Lossy::Nowhere, false), Seed(1), &Narrow::default());
+    let case = case_of_seed(&Probe::new(Lossy::Nowhere, false), Seed(1), &CaseOptions::default());
     assert_eq!(repro::survives(&case), Ok(()));
 }
 
@@ -143,7 +145,8 @@ fn a_skipped_field_is_reported_with_its_type() {
 #[test]
 fn a_repro_reproduces_and_does_not_depend_on_hash_order() {
     let probe = || Probe::new(Lossy::Nowhere, true);
-    let shrunk = || probe().exhibit(Seed(1), &Narrow::default(), true).expect("it fails").repro;
+    let shrunk =
+        || probe().exhibit(Seed(1), &CaseOptions::default(), true).expect("it fails").repro;
     let text = shrunk();
     assert_eq!(shrunk(), text);
     let replay = probe().replay(Path::new("it"), &text).expect("it is a repro");

@@ -6,7 +6,7 @@ use crate::case::erased::{AnyCase, Erased};
 use crate::case::repro::{self, Repro};
 use crate::case::runner::Runner;
 use crate::case::{repeat, text};
-use crate::generate::Narrow;
+use crate::generate::CaseOptions;
 use crate::run::outcome::{Outcome, Record};
 use crate::search::case_of;
 use crate::shrink::{Deadline, Effort, Shrunk, shrink_case};
@@ -18,12 +18,12 @@ use world::{Seed, TraceEvent};
 /// A shrunk failing case, with its story and the text of its repro.
 #[doc(alias = "counterexample")]
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Exhibit {
+pub struct Counterexample {
     /// The scenario's name.
     pub scenario: String,
     /// The planted bug, if any.
     pub mutant: Option<String>,
-    /// The seed in the original case. To rerun that case, use [`Exhibit::token`].
+    /// The seed in the original case. To rerun that case, use [`Counterexample::token`].
     pub seed: Seed,
     /// The digest of the original case's run.
     pub digest: u64,
@@ -54,7 +54,7 @@ pub struct Exhibit {
     pub repro: String,
 }
 
-impl Exhibit {
+impl Counterexample {
     /// Returns whether `path` is this case's repro, and not an older one with the same signature.
     pub fn is_saved_as(&self, path: &Path) -> bool {
         path.file_stem().is_some_and(|id| *id == *repro::id(&self.repro))
@@ -94,7 +94,7 @@ pub struct Rerun {
     /// The report of a campaign with only this case.
     pub report: Report,
     /// The failure, not shrunk. `None` if the case passes, or its failure is a known one.
-    pub exhibit: Option<Exhibit>,
+    pub exhibit: Option<Counterexample>,
     /// The lines of the story, whatever the verdict.
     pub story: Vec<String>,
 }
@@ -113,7 +113,7 @@ pub(crate) fn rerun(
     let case = token.case(runner, narrow)?;
     let (outcome, record) = runner.with_logs().record(&case);
     let names = scenario.machine_names(&case);
-    let story = story::tell_with_noise(scenario.shape().noise, &record, &case.faults, &names);
+    let story = story::tell_in(story::Style::of(runner), &record, &case.faults, &names);
     let report = token.report(scenario, budget, &case, outcome.clone());
     let exhibit = describe(runner, unshrunk(case), &outcome, record);
     let exhibit = exhibit.filter(|_| report.known.is_empty());
@@ -124,9 +124,9 @@ pub(crate) fn rerun(
 pub(crate) fn exhibit_finding(
     scenario: &dyn Erased,
     finding: &Finding,
-    narrow: &Narrow,
+    narrow: &CaseOptions,
     effort: Option<&Effort>,
-) -> Result<Exhibit, Broken> {
+) -> Result<Counterexample, Broken> {
     let kept = text::parse_case(scenario, &finding.case);
     let case = kept.unwrap_or_else(|_| case_of(scenario, finding.seed, narrow));
     let exhibit = exhibit_case(Runner::new(scenario, narrow.engine.as_ref()), case, effort)?;
@@ -144,7 +144,7 @@ pub(crate) fn exhibit_case(
     runner: Runner<'_>,
     case: AnyCase,
     effort: Option<&Effort>,
-) -> Result<Option<Exhibit>, Broken> {
+) -> Result<Option<Counterexample>, Broken> {
     let seed = case.seed;
     let unrepeatable = |event| Broken::Nondeterminism { seed, event };
     let tries = if runner.is_deterministic() { 1 } else { TRIES };
@@ -166,7 +166,7 @@ pub(crate) fn exhibit_case(
     }
     repeat::check(runner, &shrunk.case, &outcome).map_err(unrepeatable)?;
     let exhibit = describe(runner, shrunk, &outcome, record);
-    Ok(exhibit.map(|exhibit| Exhibit { seed, digest: first.digest, ..exhibit }))
+    Ok(exhibit.map(|exhibit| Counterexample { seed, digest: first.digest, ..exhibit }))
 }
 
 fn unshrunk(case: AnyCase) -> Shrunk<AnyCase> {
@@ -180,14 +180,14 @@ fn describe(
     Shrunk { case, runs, before, after, cut_short, .. }: Shrunk<AnyCase>,
     outcome: &Outcome,
     record: Record,
-) -> Option<Exhibit> {
+) -> Option<Counterexample> {
     let scenario = runner.scenario();
     let anomaly = outcome.verdict.anomaly()?.clone();
     let names = scenario.machine_names(&case);
-    let story = story::tell_with_noise(scenario.shape().noise, &record, &case.faults, &names);
+    let story = story::tell_in(story::Style::of(runner), &record, &case.faults, &names);
     let written = text::CaseFile::new(&case).ok()?;
     let repro = Repro::open(&anomaly, outcome.digest, written).on(runner.engine_name());
-    Some(Exhibit {
+    Some(Counterexample {
         scenario: scenario.name(),
         mutant: case.mutant.as_ref().map(ToString::to_string),
         seed: case.seed,

@@ -10,7 +10,7 @@ use history::Outcome;
 use node::NodeId;
 use proptest::prelude::{Just, Strategy};
 use std::path::Path;
-use world::{CaseOf, Faults, Happening, Kind};
+use world::{CaseOf, EventKind, Faults, Kind};
 
 struct Pairs;
 
@@ -76,13 +76,13 @@ fn why_finds_required_parts_and_the_decisive_step() {
     assert_eq!(why.parts.iter().map(without).collect::<Vec<_>>(), expected, "{:?}", why.parts);
 
     let nearest = why.nearest.expect("a run that passes");
-    assert_eq!(why.events[nearest.first].what, Happening::Fault);
+    assert_eq!(why.events[nearest.first].what, EventKind::Fault);
     assert_eq!(why.events[..nearest.first], nearest.events[..nearest.first]);
 
     let turning = why.turning.expect("a point of no return");
     assert_eq!((turning.before.failed, turning.after.failed), (0, turning.after.tried));
     let sealed = &why.events[turning.before.events..turning.after.events];
-    assert!(sealed.iter().any(|event| event.what == Happening::Fault), "{sealed:?}");
+    assert!(sealed.iter().any(|event| event.what == EventKind::Fault), "{sealed:?}");
 }
 
 #[test]

@@ -14,14 +14,14 @@ pub const fn mix(key: u64, address: u64) -> u64 {
 /// The RNG of one handler call. Its output depends on the run, the node and the call's cause, so
 /// draws made for other causes never change it.
 #[derive(Clone, Debug)]
-pub struct Dice {
+pub struct Rng {
     key: u64,
     /// The address that the first draw mixes into the key.
     address: Option<[u64; 2]>,
     drawn: u64,
 }
 
-impl Dice {
+impl Rng {
     /// Creates an RNG with the given key.
     pub const fn new(key: u64) -> Self {
         Self { key, address: None, drawn: 0 }

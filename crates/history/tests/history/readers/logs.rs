@@ -1,6 +1,6 @@
 //! Tests the reader of Jepsen's logs.
 
-use crate::{assert_refused, operations, read};
+use super::{assert_refused, operations, read};
 
 const FIRST: &str = "0\t:invoke\t:write\t1\n";
 

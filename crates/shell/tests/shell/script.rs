@@ -1,5 +1,4 @@
 //! A scripted network, a virtual clock, and a node that executes the actions in its inputs.
-#![allow(dead_code)]
 
 use bytes::Bytes;
 use node::{Answer, Cx, Node, NodeId, RequestId, Step};
@@ -51,7 +50,7 @@ impl Puppet {
                     cx.mark("a step");
                 }
                 Do::Draw(to) => {
-                    let drawn = cx.dice().below(256) as u8;
+                    let drawn = cx.rng().below(256) as u8;
                     cx.send(NodeId(to), vec![Do::Persist(drawn)]);
                 }
             }

@@ -1,7 +1,7 @@
 //! Tests that campaigns report nondeterministic cases.
 
 use checkers::Verdict;
-use explorer::{Broken, Budget, Narrow, Progress, Run, Scenario, Shape};
+use explorer::{Broken, Budget, CaseOptions, Progress, Run, Scenario, Shape};
 use node::{Cx, Node, NodeId, RequestId};
 use proptest::prelude::{Just, Strategy};
 use std::num::NonZero;
@@ -59,7 +59,7 @@ impl Scenario for Leaky {
 
 #[test]
 fn a_short_campaign_notices_one_case_that_does_not_repeat() {
-    let narrow = Narrow { max_faults: Some(0), ..Narrow::default() };
+    let narrow = CaseOptions { max_faults: Some(0), ..CaseOptions::default() };
     let budget = Budget { jobs: NonZero::new(1), narrow, ..Budget::seeds(10) };
     let broken = explorer::explore(&Leaky, &budget, &Progress::default()).broken;
     assert!(matches!(broken, Some(Broken::Nondeterminism { .. })), "{broken:?}");

@@ -1,6 +1,6 @@
 //! Tests how the fields of operation maps are interpreted.
 
-use crate::{assert_noted, assert_refused, operations, read};
+use super::{assert_noted, assert_refused, operations, read};
 use history::edn;
 use history::recorded::{Assumptions, Format};
 use history::text::decode;

@@ -1,14 +1,9 @@
 //! The server's event loop: the order of effects, and the state that a crash leaves.
 
-#[path = "common/memory.rs"]
-mod memory;
-#[path = "common/script.rs"]
-mod script;
-
-use memory::{Failure, Memory, now};
+use crate::memory::{Failure, Memory, now};
+use crate::script::{Do, Frame, Puppet, Script, Timer, VirtualClock};
 use node::{Answer, Context, Effect, Incarnation, MutationKind, NodeId, RequestId, Step, StepId};
 use proptest::prelude::*;
-use script::{Do, Frame, Puppet, Script, Timer, VirtualClock};
 use shell::log::{self, Log};
 use shell::{Clock, Disk, Edge, End, Error, Event, Identity, Observer, Refused, Server};
 use std::cell::RefCell;
@@ -202,7 +197,7 @@ fn a_node_can_crash_at_any_edge() {
         let (net, disk) = (Script::default(), Memory::new());
         net.message(1, 1, &acts);
         run_until(server(&net, disk.clone(), Recorder::new(Some(edge))), 5).expect("no failure");
-        disk.lose_power(&mut node::Dice::new(edge as u64));
+        disk.lose_power(&mut node::Rng::new(edge as u64));
         let found = records(&disk);
         let synced: &[u8] = match edge {
             0..=5 => &[],
@@ -226,7 +221,7 @@ fn a_failed_sync_stops_the_node_immediately() {
                 run_until(server(&net, disk.clone(), failing), 5).expect_err("a failed sync");
             assert!(matches!(error, Error::Log(log::Error::Io { doing: "sync", .. })), "{error}");
             assert_eq!(net.sent_frames().len(), 1, "nothing is sent after the failure");
-            disk.lose_power(&mut node::Dice::new(1));
+            disk.lose_power(&mut node::Rng::new(1));
             let found = records(&disk);
             assert!(found.starts_with(&[1]) || found == [2], "{found:?}");
         }
@@ -427,7 +422,7 @@ fn a_graceful_stop_syncs_the_log() {
     let (net, disk) = (Script::default(), Memory::new());
     net.message(1, 1, &[Do::Persist(1), Do::Persist(2)]);
     assert_eq!(run_until(server(&net, disk.clone(), ()), 5).expect("no failure"), End::Stopped);
-    disk.lose_power(&mut node::Dice::new(3));
+    disk.lose_power(&mut node::Rng::new(3));
     assert_eq!(records(&disk), [1, 2]);
 }
 
@@ -456,7 +451,7 @@ proptest! {
         net.message(1, 1, &acts);
         run_until(server(&net, disk.clone(), recorder.clone()), 5).expect("no failure");
         if power {
-            disk.lose_power(&mut node::Dice::new(key));
+            disk.lose_power(&mut node::Rng::new(key));
         }
         let (mut written, mut synced) = (Vec::new(), 0);
         let lines = recorder.lines.borrow();

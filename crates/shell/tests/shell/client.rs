@@ -1,10 +1,7 @@
 //! The requests that a client sends, and the outcomes that it derives from the responses.
 
-#[path = "common/script.rs"]
-mod script;
-
+use crate::script::{Do, Frame, Puppet, Script, VirtualClock, answer};
 use node::{Answer, NodeId};
-use script::{Do, Frame, Puppet, Script, VirtualClock, answer};
 use shell::{Backoff, Client, Outcome, Policy, Resend};
 use std::time::Duration;
 

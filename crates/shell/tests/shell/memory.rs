@@ -1,7 +1,6 @@
 //! An in-memory disk on which a power loss drops or corrupts unsynced data.
-#![allow(dead_code)]
 
-use node::Dice;
+use node::Rng;
 use shell::Disk;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -90,22 +89,22 @@ impl Memory {
     }
 
     /// Simulates a power loss, which keeps all, some or none of the unsynced data.
-    pub fn lose_power(&self, dice: &mut Dice) {
+    pub fn lose_power(&self, rng: &mut Rng) {
         let state = &mut *self.0.borrow_mut();
         state.older.push(state.names.clone());
-        let kept = dice.below(state.older.len() as u64) as usize;
+        let kept = rng.below(state.older.len() as u64) as usize;
         state.names = state.older.swap_remove(kept);
         state.older.clear();
         for inode in &mut state.inodes {
             let safe = inode.vanishing.map_or(inode.synced, |from| from.min(inode.synced));
             let unsynced = (inode.bytes.len() - safe) as u64;
-            inode.bytes.truncate(safe + dice.below(unsynced + 1) as usize);
-            let harm = dice.below(3);
+            inode.bytes.truncate(safe + rng.below(unsynced + 1) as usize);
+            let harm = rng.below(3);
             for sector in inode.bytes[safe..].chunks_mut(SECTOR) {
-                match (harm, dice.below(3)) {
+                match (harm, rng.below(3)) {
                     (0, _) | (_, 0) => {}
                     (1, _) => sector.fill(0),
-                    _ => sector.iter_mut().for_each(|byte| *byte = dice.bits() as u8),
+                    _ => sector.iter_mut().for_each(|byte| *byte = rng.bits() as u8),
                 }
             }
             (inode.synced, inode.vanishing) = (inode.bytes.len(), None);

@@ -2,7 +2,9 @@
 //! in for values that TOML cannot represent.
 
 use checkers::{Anomaly, Verdict};
-use explorer::{AnyScenario, ConfigOf, Narrow, Repro, Run, Scenario, Shape, case_of_seed, repro};
+use explorer::{
+    AnyScenario, CaseOptions, ConfigOf, Repro, Run, Scenario, Shape, case_of_seed, repro,
+};
 use node::{Cx, Node, NodeId, RequestId};
 use proptest::prelude::{Just, Strategy, any};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -91,10 +93,11 @@ where
 {
     let scenario = Echoes(config);
     for seed in (0..50).map(Seed) {
-        let case = case_of_seed(&scenario, seed, &Narrow::default());
+        let case = case_of_seed(&scenario, seed, &CaseOptions::default());
         let text = toml::to_string(&case).expect("TOML can say it");
-        assert_eq!(scenario.case_text(seed, &Narrow::default()), text);
-        let exhibit = scenario.exhibit(seed, &Narrow::default(), false).expect("it always fails");
+        assert_eq!(scenario.case_text(seed, &CaseOptions::default()), text);
+        let exhibit =
+            scenario.exhibit(seed, &CaseOptions::default(), false).expect("it always fails");
         let back = repro::parse(&scenario, Path::new("it"), &exhibit.repro).expect("it is a repro");
         assert_eq!(back.case, case);
     }
@@ -111,7 +114,7 @@ fn a_case_has_the_text_of_its_types() {
 #[test]
 fn errors_name_their_line() {
     let scenario = Echoes(7u8);
-    let narrow = Narrow { max_calls: Some(1), ..Narrow::default() };
+    let narrow = CaseOptions { max_calls: Some(1), ..CaseOptions::default() };
     let texts = (0..)
         .map(|seed| scenario.exhibit(Seed(seed), &narrow, false).expect("it always fails").repro);
     let text = texts.into_iter().find(|text| text.contains("op = \"Last\"")).expect("one asks so");
@@ -129,9 +132,10 @@ where
     C: Clone + Eq + Hash + Debug + Serialize + DeserializeOwned + Send + Sync + 'static,
 {
     let scenario = Echoes(config);
-    let text = scenario.exhibit(Seed(1), &Narrow::default(), false).expect("it always fails").repro;
+    let text =
+        scenario.exhibit(Seed(1), &CaseOptions::default(), false).expect("it always fails").repro;
     let back = repro::parse(&scenario, Path::new("it"), &text).expect("it is a repro");
-    assert_eq!(back.case, case_of_seed(&scenario, Seed(1), &Narrow::default()));
+    assert_eq!(back.case, case_of_seed(&scenario, Seed(1), &CaseOptions::default()));
     text
 }
 
@@ -151,7 +155,7 @@ fn a_case_of_version_1_is_read_literally() {
     let keys = ["$some", "$int", "$map", "$bytes", "$str", "$none"];
     let maps = keys.map(|key| BTreeMap::from([(key.to_owned(), "$unit".to_owned())]));
     let scenario = Echoes((Some("$none".to_owned()), maps));
-    let mut case = case_of_seed(&scenario, Seed(1), &Narrow::default());
+    let mut case = case_of_seed(&scenario, Seed(1), &CaseOptions::default());
     case.calls[0].op = Ask::Say(Some("$none".into()));
     // Earlier releases wrote a case with `toml` alone.
     let old = Repro::open(&Anomaly::new("echo", "always", ""), 0, &case).to_text().unwrap();

@@ -1,5 +1,4 @@
 //! The TCP transport: invalid input, limits and reconnection.
-#![cfg(not(madsim))]
 
 use bytes::Bytes;
 use node::NodeId;

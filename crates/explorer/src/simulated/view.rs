@@ -5,7 +5,7 @@ use history::History;
 use node::{Node, NodeId};
 use std::cell::OnceCell;
 use std::sync::{MutexGuard, PoisonError};
-use world::{Clock, Scene};
+use world::{Clock, ClusterView};
 
 /// A view of the run. Each node is locked on first access; its task never runs during a check.
 pub(super) struct View<'a, N: Node> {
@@ -25,7 +25,7 @@ impl<'a, N: Node> View<'a, N> {
     }
 }
 
-impl<N: Node> Scene<N> for View<'_, N> {
+impl<N: Node> ClusterView<N> for View<'_, N> {
     fn now(&self) -> u64 {
         self.sim.env.now
     }

@@ -4,7 +4,8 @@
 use super::pair::{Op, Pair};
 use checkers::Verdict;
 use explorer::{
-    AnyScenario as _, Budget, Narrow, Progress, Report, Run, Scenario, Shape, Strategy as Search,
+    AnyScenario as _, Budget, CaseOptions, Progress, Report, Run, Scenario, Shape,
+    Strategy as Search,
 };
 use history::Outcome;
 use proptest::prelude::{Just, Strategy, prop_oneof};
@@ -70,6 +71,7 @@ fn a_campaign_is_the_same_on_any_number_of_threads() {
 fn the_names_of_earlier_strategies_select_the_default() {
     let with = |strategy| explore(&Budget { strategy, ..Budget::seeds(200) }).digest;
     let default = explore(&Budget::seeds(200)).digest;
+    #[expect(deprecated, reason = "the aliases still work")]
     for alias in [Search::Portfolio, Search::Guided, Search::Aimed, Search::Reacting, Search::Lanes]
     {
         assert_eq!(with(alias), default, "{}", alias.name());
@@ -144,7 +146,8 @@ fn no_strategy_makes_anything_too_late() {
 #[test]
 fn a_campaign_that_holds_bounds_what_it_has_not_seen() {
     let of = |cases, max_calls, strategy| {
-        let narrow = Narrow { max_calls, faults: Some(Faults::NONE), ..Narrow::default() };
+        let narrow =
+            CaseOptions { max_calls, faults: Some(Faults::NONE), ..CaseOptions::default() };
         explore(&Budget { narrow, strategy, ..Budget::seeds(cases) }).bound()
     };
     assert_eq!(of(3_000, Some(1), Search::Random), Some(1_000));

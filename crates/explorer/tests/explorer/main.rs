@@ -1,0 +1,6 @@
+//! Tests campaigns, stories and case files through the crate's public API.
+
+mod determinism;
+mod round_trip;
+mod story;
+mod text;

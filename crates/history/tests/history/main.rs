@@ -1,0 +1,6 @@
+//! Tests the formats of histories.
+
+mod jsonl;
+mod readers;
+mod recorded;
+mod spellings;
