@@ -170,7 +170,7 @@ impl Roster {
     /// Waits until every peer has confirmed this node's log.
     pub(crate) async fn confirmed(&self) {
         // This fails only if the sender is dropped, and `self` holds it.
-        let _confirmed = self.unheard.subscribe().wait_for(BTreeSet::is_empty).await;
+        drop(self.unheard.subscribe().wait_for(BTreeSet::is_empty).await);
     }
 
     /// Waits for the first request of a client.
