@@ -27,6 +27,10 @@ use std::time::Duration;
 use world::case::{CASE_VERSION, Clients, Profile};
 use world::{Call, Case, Fault, FaultKind, Faults, Mutant, Network, Seed};
 
+// An earlier name.
+#[doc(hidden)]
+pub use CaseOptions as Narrow;
+
 /// Restrictions on a campaign's cases. Also selects the engine that runs them, and the planted bug
 /// to enable.
 #[doc(alias = "filter")]

@@ -55,7 +55,7 @@ async fn an_unsynced_write_survives_a_kill_but_a_dropped_one_does_not() {
     }
 }
 
-fn client(me: u16, of: &common::Running) -> Client<Ledger, Tcp, SystemClock> {
+fn client(me: u16, of: &crate::common::Running) -> Client<Ledger, Tcp, SystemClock> {
     let mut net = Tcp::client(identity(me), Limits::default(), 1);
     net.call(of.me, of.address.to_string());
     Client::new(NodeId(me), 2, Policy::default(), net, SystemClock, 1)

@@ -358,7 +358,7 @@ fn each_incarnation_has_its_own_number_and_rng() {
 fn invalid_frames_are_refused() {
     let (net, recorder) = (Script::default(), Recorder::new(None));
     net.arrive(1, 1, b"garbage".as_slice());
-    net.arrive(2, 1, script::answer(1, Answer::Ok(1), 1, 1));
+    net.arrive(2, 1, crate::script::answer(1, Answer::Ok(1), 1, 1));
     net.request(3, 1, 0, &[Do::Reply(1)]);
     net.message(4, 3, &[Do::Force(1)]);
     let mut flipped = Frame::Peer(vec![Do::Force(1)]).encode().to_vec();
