@@ -3,8 +3,9 @@
 use std::fs;
 use std::path::Path;
 
-/// Checks every file of a crate. `layers` are its top-level modules, lowest first. `forced` lists
-/// the upward imports that the public API requires, as file and layer.
+/// Checks every file of a crate. `layers` are its top-level modules, lowest first; modules that
+/// share a layer are separated by spaces. `forced` lists the upward imports that the public API
+/// requires, as file and module.
 fn assert_layered(name: &str, layers: &[&str], forced: &[(&str, &str)]) {
     let src = Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates").join(name).join("src");
     let (mut pending, mut upward) = (vec![src.clone()], Vec::new());
@@ -23,17 +24,36 @@ fn assert_layered(name: &str, layers: &[&str], forced: &[(&str, &str)]) {
     assert_eq!(upward, forced, "the layers of {name} are {layers:?}");
 }
 
-/// Returns what a file names under `crate::` that is not its own layer or a lower one. Re-exports
-/// of the crate root count too, because they hide the layer.
+/// Returns what a file names in the crate root, through `crate::` or `super::`, that is not in its
+/// own layer or a lower one. The root's re-exports, globs and groups count, because they hide the
+/// layer.
 fn upward_imports(layers: &[&str], file: &str, text: &str) -> Vec<String> {
     let first_word = |text: &str| -> String {
         text.chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect()
     };
-    let own = layers.iter().position(|layer| *layer == first_word(file));
-    let allowed = &layers[..=own.unwrap_or_else(|| panic!("{file} is in no layer"))];
-    let code = text.lines().filter(|line| !line.trim_start().starts_with("//"));
-    let imports = code.flat_map(|line| line.split("crate::").skip(1)).map(first_word);
-    imports.filter(|layer| !allowed.contains(&layer.as_str())).collect()
+    let layer = |module: &str| layers.iter().position(|it| it.split(' ').any(|it| it == module));
+    let own = layer(&first_word(file)).unwrap_or_else(|| panic!("{file} is in no layer"));
+    let depth = file.trim_end_matches("/mod.rs").split('/').count();
+    // The closing lines of the enclosing inline modules, as rustfmt indents them.
+    let (mut closers, mut imports) = (Vec::new(), Vec::new());
+    for line in text.lines().filter(|line| !line.trim_start().starts_with("//")) {
+        let to_root = "super::".repeat(depth + closers.len());
+        imports.extend(line.replace(&to_root, "crate::").split("crate::").skip(1).map(first_word));
+        closers.pop_if(|closer| closer == line);
+        if let [.., "mod", _, "{"] = line.split(' ').collect::<Vec<_>>()[..] {
+            closers.push(line.replace(line.trim_start(), "}"));
+        }
+    }
+    imports.retain(|module| layer(module).is_none_or(|layer| layer > own));
+    imports
+}
+
+#[test]
+fn kernel_is_layered() {
+    let model = "clock descriptor epoll eventfd fs log machine net pipe program progress readiness \
+        resources scheduler signal state timerfd trigger watch";
+    let layers = ["errno", "memory", "payload", "os", model, "syscall", "host", "control"];
+    assert_layered("kernel", &layers, &[]);
 }
 
 #[test]
@@ -71,4 +91,7 @@ fn explorer_is_layered() {
 fn upward_imports_are_found() {
     let text = "/// [`crate::top`]\nuse crate::low::A;\nuse crate::top::B;\nuse crate::Root;\n";
     assert_eq!(upward_imports(&["low", "mid", "top"], "mid/file.rs", text), ["top", "Root"]);
+    let text = "mod tests {\n    use super::A;\n    super::super::top::f();\n}\nuse super::peer;";
+    assert_eq!(upward_imports(&["low", "peer", "top"], "low/mod.rs", text), ["top", "peer"]);
+    assert_eq!(upward_imports(&["low peer", "top"], "low.rs", text), ["top"]);
 }

@@ -10,7 +10,7 @@ use crate::machine::Id;
 use crate::program::signals::Info;
 use crate::program::{INIT, Program, ProgramCall};
 use crate::scheduler::{Preemption, Schedule};
-use crate::syscall::Trigger;
+use crate::trigger::Trigger;
 use crate::watch::DiskHistory;
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;

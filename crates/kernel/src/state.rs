@@ -1,6 +1,5 @@
 //! The state of a simulation, and its timers.
 
-use crate::Config;
 use crate::descriptor::{Descriptors, FileId};
 use crate::fs::{FileSystem, Loss, Unsynced};
 use crate::log::Record;
@@ -9,11 +8,32 @@ use crate::net::{self, Net};
 use crate::program::{Pid, Programs};
 use crate::scheduler::{Channel, Scheduler, ThreadId};
 use crate::signal::Signals;
-use crate::syscall::Triggers;
+use crate::trigger::Triggers;
 use crate::watch::Watch;
 use std::collections::{BTreeMap, VecDeque};
 use std::net::Ipv4Addr;
-use world::Uses;
+use std::time::Duration;
+use world::{Network, Uses};
+
+/// The settings of a simulation.
+#[derive(Clone, Debug, Default)]
+pub struct Config {
+    /// The source of all random choices.
+    pub seed: u64,
+    /// The latency of packets, and how often one is delayed or lost.
+    pub network: Network,
+    /// How long a sync takes.
+    pub sync: Duration,
+    /// Whether each [`Record`] gets a stack trace. This does not affect the run.
+    pub backtraces: bool,
+    /// The limit in real time, after which the simulation ends with a [`Halt`](crate::Halt).
+    pub deadline: Option<Duration>,
+    /// Whether to intercept only calls of the C library's functions, and not raw system calls, as
+    /// on a host without Syscall User Dispatch.
+    pub interpose_only: bool,
+    /// Whether the output of programs is also written to standard error.
+    pub echo: bool,
+}
 
 pub(crate) struct Kernel {
     /// Nanoseconds since the simulation started, independent of any machine's clock.

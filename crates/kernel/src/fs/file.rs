@@ -2,7 +2,7 @@
 
 use super::pages::{PAGE, Pages, Write};
 use crate::errno::{Errno, Stop, SysResult};
-use crate::host::files::{self as host, MemoryFile};
+use crate::os::files::{self as host, MemoryFile};
 use std::io;
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};

@@ -105,7 +105,7 @@ impl Kernel {
                 && let Ok(file) = self.fs[map.inode].file()
                 && let Some(mirror) = file.mirror()
             {
-                crate::host::maps::make_private(map.addresses, mirror, map.offset);
+                crate::os::maps::make_private(map.addresses, mirror, map.offset);
             }
         }
     }

@@ -61,7 +61,7 @@ pub(crate) struct FileSystem {
     settings: BTreeMap<Pid, Settings>,
     /// The host files that programs have opened, keyed by their simulated paths.
     pub(crate) inputs: BTreeMap<String, PathBuf>,
-    host: crate::host::files::Environment,
+    host: crate::os::files::Environment,
     /// The directory that holds the disks' mount points.
     mount_points: Ino,
     /// `/proc/self/fd`.
@@ -116,7 +116,7 @@ impl FileSystem {
             changes: 0,
             settings: BTreeMap::new(),
             inputs: BTreeMap::new(),
-            host: crate::host::files::Environment::current(),
+            host: crate::os::files::Environment::current(),
             mount_points: ROOT,
             descriptor_links: ROOT,
             locks: locks::Locks::default(),

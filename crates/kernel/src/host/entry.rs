@@ -1,12 +1,13 @@
 //! Runs one system call of a simulated thread to completion.
 
-use super::memory::LocalMemory;
-use super::simulation::{Reason, halt, is_out_of_time};
+use super::simulation::{Reason, halt};
+use super::stacks;
 use super::threads::{InKernel, Locked, current, with_kernel};
-use super::{raw, stacks};
 use crate::errno::{Errno, Stop};
+use crate::os::{is_out_of_time, memory::LocalMemory, raw};
+use crate::progress::Progress;
 use crate::signal::Action;
-use crate::syscall::{self, Call, Progress};
+use crate::syscall::{self, Call};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 /// Makes a simulated system call, and returns its result or the negated error number.

@@ -1,4 +1,4 @@
-//! The boundary between the simulation and the real process. All `unsafe` code is here.
+//! Runs a simulation on this process's threads, and intercepts their system calls.
 //!
 //! Simulated threads are real threads, of which one runs at a time (`threads`). Their system calls
 //! reach the table (`entry`) in three ways:
@@ -9,20 +9,13 @@
 //!   those that glibc makes internally, as in `pthread_mutex_lock`. It needs x86-64.
 //! - `vdso` turns the clock reads that would bypass the kernel into system calls.
 //!
-//! Programs run in processes of their own (`child`).
-//!
 //! While the simulated kernel itself runs, a thread's calls go to the real kernel.
 
 #![expect(unsafe_code, reason = "this module is the boundary with the C library")]
 
-pub(crate) mod child;
 mod entry;
-pub(crate) mod files;
 mod interpose;
-pub(crate) mod maps;
-mod memory;
 mod process;
-mod raw;
 mod simulation;
 mod stacks;
 mod threads;
@@ -31,7 +24,6 @@ mod traps;
 #[cfg(target_arch = "x86_64")]
 mod vdso;
 
-pub use child::programs_are_supported;
 pub use process::{disable_aslr, exit, fork_each, gaps};
 pub use simulation::{Halt, simulate};
 pub use stacks::{call_site, source_lines, thread_dump};

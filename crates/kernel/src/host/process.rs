@@ -1,6 +1,6 @@
 //! The real processes in which simulations run, and what the host allows them.
 
-use super::raw;
+use crate::os::raw;
 use std::io::{self, PipeReader, Write as _};
 use std::os::fd::AsRawFd as _;
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
@@ -40,7 +40,7 @@ pub fn gaps() -> Vec<&'static str> {
     #[cfg(not(target_arch = "x86_64"))]
     gaps.push(NO_DISPATCH);
     #[cfg(target_arch = "x86_64")]
-    if !super::traps::are_available() {
+    if !raw::has_user_dispatch() {
         gaps.push(NO_DISPATCH);
     } else if super::vdso::open_memory().is_err() {
         gaps.push(
@@ -76,7 +76,7 @@ pub fn exit(status: i32) -> ! {
 pub fn fork_each(job: impl Fn() -> bool) -> io::Result<ExitStatus> {
     const MORE: i32 = 100;
     io::stdout().flush()?;
-    super::simulation::prepare(&crate::Config::default());
+    super::simulation::prepare(&crate::state::Config::default());
     loop {
         let (has_ended, is_alive) = io::pipe()?;
         // SAFETY: the child has only this thread. glibc keeps `malloc` usable in it, and a lock

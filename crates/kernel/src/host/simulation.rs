@@ -1,13 +1,13 @@
 //! Starts a simulation, watches it, and ends it when it cannot go on.
 
 use super::threads::{Locked, RUNNING, Routine, SIMULATION, run_first};
-use super::{interpose, raw, stacks};
-use crate::Config;
-use crate::state::Kernel;
+use super::{interpose, stacks};
+use crate::os::{OUT_OF_TIME, raw};
+use crate::state::{Config, Kernel};
 use libc::c_void;
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::sync::{Condvar, Mutex, MutexGuard, Once, PoisonError};
 use std::time::Duration;
 
@@ -54,7 +54,6 @@ static EXCLUSIVE: Mutex<()> = Mutex::new(());
 /// How the simulation has ended, once it has.
 static END: Mutex<Option<Result<(), Reason>>> = Mutex::new(None);
 static ENDED: Condvar = Condvar::new();
-static OUT_OF_TIME: AtomicBool = AtomicBool::new(false);
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
@@ -167,10 +166,6 @@ pub(super) fn halt(simulation: Locked, reason: Reason) -> ! {
     drop(simulation);
     report(Err(reason));
     raw::park_forever()
-}
-
-pub(super) fn is_out_of_time() -> bool {
-    OUT_OF_TIME.load(Ordering::Relaxed)
 }
 
 /// Waits for the simulation to end. When this returns an error, no simulated thread runs again.

@@ -2,8 +2,8 @@
 //!
 //! Capturing a stack allocates nothing, so it does not change the addresses that a program sees.
 
-use super::raw;
 use super::threads::{InKernel, RUNNING, SIMULATION};
+use crate::os::raw;
 use crate::scheduler::{Channel, Status};
 use crate::state::Kernel;
 use crate::syscall;

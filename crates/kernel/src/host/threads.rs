@@ -1,10 +1,11 @@
 //! Runs simulated threads on real ones. The running thread wakes its successor and parks itself.
 
-use super::raw::{self, Gate, real};
-use super::simulation::{Reason, halt, is_out_of_time};
+use super::simulation::{Reason, halt};
 use super::stacks::{self, object_at};
 use crate::errno::Stop;
 use crate::machine::Id;
+use crate::os::is_out_of_time;
+use crate::os::raw::{self, Gate, real};
 use crate::scheduler::{Channel, Status, ThreadId};
 use crate::state::Kernel;
 use libc::{c_int, c_void, pthread_attr_t, pthread_t};

@@ -2,12 +2,12 @@
 
 use super::entry::system_call;
 use super::threads::{InKernel, SELECTOR, current};
-use super::{raw, vdso};
+use super::vdso;
+use crate::os::raw::{self, PR_SET_SYSCALL_USER_DISPATCH};
 use libc::{c_int, c_void, siginfo_t, ucontext_t};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-const PR_SET_SYSCALL_USER_DISPATCH: usize = 59;
 /// The `si_code` of a call that Syscall User Dispatch has caught.
 const SYS_USER_DISPATCH: c_int = 2;
 /// The length of glibc's signal trampoline, up to and including the address after its `syscall`.
@@ -26,19 +26,13 @@ struct Installed {
     vdso_patched: bool,
 }
 
-/// Returns whether the real kernel has Syscall User Dispatch (Linux 5.11).
-pub(super) fn are_available() -> bool {
-    // SAFETY: this only turns dispatch off for a thread that does not use it.
-    unsafe { raw::syscall(libc::SYS_prctl, [PR_SET_SYSCALL_USER_DISPATCH, 0, 0, 0, 0, 0]) == 0 }
-}
-
 pub(super) fn are_enabled() -> bool {
     ENABLED.load(Ordering::Relaxed)
 }
 
 /// Enables or disables traps for the next simulation. They stay off if the host lacks them.
 pub(super) fn prepare(wanted: bool) {
-    let enabled = wanted && are_available();
+    let enabled = wanted && raw::has_user_dispatch();
     if enabled {
         // SAFETY: both signals are synchronous, and the handlers pass on what is not theirs.
         INSTALLED.get_or_init(|| unsafe {

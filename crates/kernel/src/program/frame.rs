@@ -44,7 +44,7 @@ fn reset_floating_point(memory: &dyn Memory, vectors: Addr) -> Result<(), Errno>
 
 impl Kernel {
     /// Delivers a signal to a thread. Fails with [`Stop::Exit`] if that ends its process.
-    pub(super) fn deliver_signal(&mut self, thread: ThreadId, info: Info) -> SysResult<()> {
+    pub(crate) fn deliver_signal(&mut self, thread: ThreadId, info: Info) -> SysResult<()> {
         let pid = self.programs.task(thread).pid;
         let fatal = match self.programs.process(pid).effect(info.signal) {
             Effect::Ignore => return Ok(()),

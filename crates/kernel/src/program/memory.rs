@@ -3,9 +3,10 @@
 use super::Pid;
 use super::registers::Register;
 use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
-use crate::host::child;
 use crate::memory::{Addr, AddressSpace, Mapping, Memory};
+use crate::os::child;
 use crate::resources::Resources;
+use crate::scheduler::{Channel, FutexKey};
 use crate::state::Kernel;
 use libc::{MAP_FIXED, MAP_FIXED_NOREPLACE, MAP_NORESERVE, MAP_PRIVATE, PROT_READ, PROT_WRITE};
 use std::cell::RefCell;
@@ -18,7 +19,7 @@ pub(super) const EXECUTABLE: usize = 0x5555_0000_0000;
 /// The range of `brk`.
 const HEAP: Range<usize> = 0x5600_0000_0000..0x5700_0000_0000;
 /// Where the dynamic linker goes.
-pub(super) const LINKER: Range<usize> = 0x5f00_0000_0000..0x6000_0000_0000;
+pub(crate) const LINKER: Range<usize> = 0x5f00_0000_0000..0x6000_0000_0000;
 /// The range for `mmap`. No address in it is used twice.
 const MAPS: Range<usize> = 0x6000_0000_0000..0x6c00_0000_0000;
 /// The first thread's stack, with the default `RLIMIT_STACK`.
@@ -241,6 +242,22 @@ impl AddressSpace for Remote {
 }
 
 impl Kernel {
+    /// Returns the channel on which threads wait for a word of the current process.
+    pub(crate) fn futex_channel(&self, word: Addr, private: bool) -> Channel {
+        let Some(pid) = self.current() else { return Channel::Futex(word) };
+        let space = &self.programs.processes[&pid].space;
+        if private {
+            return Channel::ProgramFutex(FutexKey::Memory(space.id, word));
+        }
+        let mut maps = self.maps_within(word.0..word.0.saturating_add(1));
+        Channel::ProgramFutex(match maps.find(|map| map.shared) {
+            Some(map) => {
+                FutexKey::File(map.inode, map.offset + (word.0 - map.addresses.start) as u64)
+            }
+            None => FutexKey::Memory(space.owner(word), word),
+        })
+    }
+
     /// Applies a process's `RLIMIT_STACK`, `RLIMIT_AS` and `RLIMIT_DATA` to its real process.
     pub(crate) fn limit_memory(&mut self, pid: Pid) -> SysResult<()> {
         /// The size of an unlimited stack.

@@ -2,8 +2,8 @@
 //!
 //! The scheduler treats a program's thread like any other, but no thread of our process backs it.
 //! When it reaches the front of the ready queue, whichever of our threads is scheduling runs it,
-//! one `step` at a time. Its system calls go to the same table as those of a closure (Rust code
-//! that runs in our process). Their handlers reach its memory through `memory::Remote`.
+//! in `syscall::program::step`. Its system calls go to the same table as those of a closure (Rust
+//! code that runs in our process). Their handlers reach its memory through `memory::Remote`.
 //!
 //! The real process has only memory and registers. Descriptors, signals, timers, process ids and
 //! addresses are all modelled here. So `exec` simply starts another real process.
@@ -17,17 +17,16 @@ pub(crate) mod registers;
 pub(crate) mod robust;
 pub(crate) mod signals;
 mod start;
-mod step;
 pub(crate) mod timers;
 
 pub(crate) use exec::Image;
 pub use start::Program;
-pub use step::ProgramCall;
 
 use crate::errno::SysResult;
-use crate::host::child;
 use crate::machine::Id;
 use crate::memory::Addr;
+use crate::os::child;
+use crate::progress::Progress;
 use crate::resources::Resources;
 use crate::scheduler::{Channel, FutexKey, ThreadId};
 use crate::signal::Action;
@@ -97,9 +96,9 @@ pub(crate) struct Task {
     pub(crate) tid: Pid,
     pub(crate) real: Arc<child::Thread>,
     pub(crate) registers: Registers,
-    state: step::State,
+    pub(crate) state: State,
     /// How often it has been found spinning since its last trap.
-    spins: u32,
+    pub(crate) spins: u32,
     pub(crate) name: [u8; 16],
     /// The word to clear and wake when the thread exits.
     pub(crate) clear_tid: Addr,
@@ -109,9 +108,42 @@ pub(crate) struct Task {
     pub(crate) pending: Vec<Info>,
     pub(crate) signal_stack: SignalStack,
     /// The mask to restore after a call that has replaced it, such as `ppoll`.
-    saved_mask: Option<u64>,
+    pub(crate) saved_mask: Option<u64>,
     /// The vector registers saved on entry to each running signal handler, by frame address.
     saved_vectors: BTreeMap<usize, Vec<u8>>,
+}
+
+/// What a thread does when it is next scheduled.
+pub(crate) enum State {
+    /// It has not run yet.
+    New,
+    /// It handles its pending signals, and continues to run.
+    Ready,
+    /// It attempts its call, for the first time or again.
+    Calling(Box<Pending>),
+}
+
+/// A system call that has not returned.
+pub(crate) struct Pending {
+    pub(crate) number: i64,
+    pub(crate) arguments: [usize; 6],
+    pub(crate) progress: Progress,
+    pub(crate) preemptible: bool,
+    /// Whether the dynamic linker made it. Those calls depend on the host's processor and library
+    /// cache, so they take no time and are not logged.
+    pub(crate) is_linking: bool,
+}
+
+/// A system call that a program has completed.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub struct ProgramCall {
+    /// Nanoseconds since the simulation started.
+    pub at: u64,
+    /// The program's machine.
+    pub machine: Id,
+    pub(crate) thread: u32,
+    pub(crate) number: i64,
+    pub(crate) result: i64,
 }
 
 impl Task {
@@ -121,7 +153,7 @@ impl Task {
             tid,
             real,
             registers,
-            state: step::State::New,
+            state: State::New,
             spins: 0,
             name: [0; 16],
             clear_tid: Addr(0),

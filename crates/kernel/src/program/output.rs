@@ -1,8 +1,8 @@
 //! The standard output and standard error of programs, which are logged line by line.
 
 use super::Pid;
-use crate::host::files::write_stream;
 use crate::log::Activity;
+use crate::os::files::write_stream;
 use crate::state::Kernel;
 
 /// The length at which a line is broken.

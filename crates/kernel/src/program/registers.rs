@@ -1,7 +1,7 @@
 //! The registers of an x86-64 thread.
 
-use crate::host::child::Context;
 use crate::memory::Addr;
+use crate::os::child::Context;
 use std::ops::{Index, IndexMut};
 
 /// A position in `gregset_t`.
@@ -23,7 +23,7 @@ pub(crate) enum Register {
 }
 
 #[derive(Clone, Copy, Default)]
-pub(crate) struct Registers(pub(super) Context);
+pub(crate) struct Registers(pub(crate) Context);
 
 impl Index<Register> for Registers {
     type Output = u64;
@@ -62,7 +62,7 @@ impl Registers {
     }
 
     /// Returns the arguments of a system call.
-    pub(super) fn arguments(&self) -> [usize; 6] {
+    pub(crate) fn arguments(&self) -> [usize; 6] {
         use Register::{R8, R9, R10, Rdi, Rdx, Rsi};
         [Rdi, Rsi, Rdx, R10, R8, R9].map(|register| self[register] as usize)
     }

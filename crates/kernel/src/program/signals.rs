@@ -1,8 +1,8 @@
 //! Sends signals to programs. A thread takes a signal only when it returns from a trap.
 
-use super::{Pid, Process, Programs};
+use super::{Pid, Process, Programs, State};
 use crate::memory::{Addr, plain};
-use crate::scheduler::ThreadId;
+use crate::scheduler::{Channel, Status, ThreadId};
 use crate::signal::{Action, FIRST_REAL_TIME, bit, is_ignored_by_default};
 use crate::state::Kernel;
 
@@ -125,7 +125,7 @@ impl Kernel {
         let Some(pid) = self.programs.find(thread).map(|task| task.pid) else { return };
         if self.must_queue(pid, &[thread], info.signal) {
             enqueue(&mut self.programs.task(thread).pending, info);
-            self.wake_all(crate::scheduler::Channel::Signals(pid));
+            self.wake_all(Channel::Signals(pid));
             if self.signals.mask(thread) & bit(info.signal) == 0 {
                 self.interrupt(thread);
             }
@@ -157,7 +157,7 @@ impl Kernel {
         let taker = |info: &Info| threads.iter().copied().find(|it| accepts(*it, info.signal));
         let takers: Vec<ThreadId> = pending.iter().filter_map(taker).collect();
         takers.into_iter().for_each(|thread| self.interrupt(thread));
-        self.wake_all(crate::scheduler::Channel::Signals(pid));
+        self.wake_all(Channel::Signals(pid));
     }
 
     /// Takes a pending signal of a thread or of its process, among those in a set.
@@ -184,7 +184,7 @@ impl Kernel {
     }
 
     /// Takes the next signal that a thread has not blocked, and drops those that it ignores.
-    pub(super) fn take_due_signal(&mut self, thread: ThreadId) -> Option<Info> {
+    pub(crate) fn take_due_signal(&mut self, thread: ThreadId) -> Option<Info> {
         let (pid, set) = (self.programs.task(thread).pid, !self.signals.mask(thread));
         loop {
             let info = self.take_signal(thread, set)?;
@@ -203,6 +203,18 @@ impl Kernel {
             for id in discarded.iter().filter_map(Info::timer) {
                 self.rearm_program_timer(pid, id);
             }
+        }
+    }
+
+    /// Wakes a thread from an interruptible wait. The thread attempts its call again from the
+    /// start, and takes a signal if the call would still block.
+    fn interrupt(&mut self, thread: ThreadId) {
+        if let State::Calling(call) = &mut self.programs.task(thread).state
+            && call.progress.interruptible
+            && self.scheduler.threads[thread].status == Status::Blocked
+        {
+            call.progress.restarted = false;
+            self.unblock(thread);
         }
     }
 }

@@ -132,7 +132,7 @@ impl Kernel {
     }
 
     /// Fires a process's timers of CPU time that are due, and enforces `RLIMIT_CPU`.
-    pub(super) fn check_cpu_time(&mut self, pid: Pid) {
+    pub(crate) fn check_cpu_time(&mut self, pid: Pid) {
         let timers = self.programs.process(pid).timers.iter().filter(|(_, timer)| {
             matches!(timer.clock, Clock::ProcessCpu(_) | Clock::ThreadCpu(_))
                 && timer.signal.is_some()

@@ -8,74 +8,14 @@ use super::Call;
 use crate::errno::{Stop, SysResult, fail};
 use crate::fs::Ino;
 use crate::log::Activity;
-use crate::machine::Id;
 use crate::scheduler::Channel;
-use std::collections::VecDeque;
+use crate::trigger::Action;
 use world::Edge;
 use world::parts::{IoError, Syscall};
 
 /// The number of calls after which an injected `LastingEio` or `LastingEnospc` error clears by
 /// itself, so that a retry loop cannot last forever.
 const LASTING_CALLS: u32 = 1000;
-
-/// A fault that fires at one of a machine's future system calls.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Trigger {
-    /// The kinds of calls to count.
-    pub calls: Vec<Syscall>,
-    /// The call to act at, counted from 1.
-    pub nth: u32,
-    /// The action to take at that call.
-    pub action: Action,
-}
-
-/// The effect of a [`Trigger`].
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Action {
-    /// The thread stops at the given edge of the call, and [`next_stop`](crate::next_stop) returns
-    /// the given number. If it stops during a write, only the first pages have been written. If it
-    /// stops during a sync, the sync has made nothing durable yet.
-    Stop(Edge, usize),
-    /// The call gets an error.
-    Fail(IoError),
-}
-
-#[derive(Default)]
-pub(crate) struct Triggers {
-    pub(crate) armed: Vec<(Id, Trigger)>,
-    /// The stops that the harness has not handled yet.
-    pub(crate) stops: VecDeque<usize>,
-}
-
-/// The faults of one call.
-#[derive(Default)]
-pub(super) struct Faulting {
-    /// The kind of call that this one was last counted as. A synchronous write is counted as a
-    /// write, and then as a sync.
-    entered: Option<Syscall>,
-    stops: Vec<(Edge, usize)>,
-    pub(super) error: Option<IoError>,
-    /// The number of bytes that an interrupted write has stored.
-    pub(super) stored: usize,
-    /// The call's result, saved while its thread is stopped after the call.
-    result: Option<SysResult>,
-}
-
-impl Faulting {
-    /// Returns whether a write is to be interrupted or cut short.
-    pub(super) fn splits_write(&self) -> bool {
-        self.error == Some(IoError::Short) || self.stops.iter().any(|it| it.0 == Edge::During)
-    }
-
-    /// Returns the `errno` of the injected error.
-    pub(super) fn errno(&self) -> Option<i32> {
-        match self.error? {
-            IoError::Eio | IoError::LastingEio => Some(libc::EIO),
-            IoError::Enospc | IoError::LastingEnospc => Some(libc::ENOSPC),
-            IoError::Short => None,
-        }
-    }
-}
 
 /// Makes one attempt at a system call, with the faults that are placed at it.
 pub(crate) fn attempt(call: &mut Call<'_>, number: i64, registers: [usize; 6]) -> SysResult {

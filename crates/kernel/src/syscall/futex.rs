@@ -3,8 +3,7 @@
 use super::Call;
 use crate::errno::{Stop, SysResult, fail, unsupported};
 use crate::memory::{Addr, Timespec};
-use crate::scheduler::{Channel, FutexKey};
-use crate::state::Kernel;
+use crate::scheduler::Channel;
 
 pub(super) fn futex(
     call: &mut Call<'_>,
@@ -53,24 +52,6 @@ fn channel(call: &Call<'_>, word: Addr, operation: i32) -> SysResult<Channel> {
         return fail(libc::EINVAL);
     }
     Ok(call.kernel.futex_channel(word, operation & libc::FUTEX_PRIVATE_FLAG != 0))
-}
-
-impl Kernel {
-    /// Returns the channel on which threads wait for a word of the current process.
-    pub(crate) fn futex_channel(&self, word: Addr, private: bool) -> Channel {
-        let Some(pid) = self.current() else { return Channel::Futex(word) };
-        let space = &self.programs.processes[&pid].space;
-        if private {
-            return Channel::ProgramFutex(FutexKey::Memory(space.id, word));
-        }
-        let mut maps = self.maps_within(word.0..word.0.saturating_add(1));
-        Channel::ProgramFutex(match maps.find(|map| map.shared) {
-            Some(map) => {
-                FutexKey::File(map.inode, map.offset + (word.0 - map.addresses.start) as u64)
-            }
-            None => FutexKey::Memory(space.owner(word), word),
-        })
-    }
 }
 
 /// Waits on a futex word. `absolute` is `None` for a relative timeout, `Some(true)` for a deadline

@@ -8,7 +8,7 @@ mod limits;
 mod names;
 mod poll;
 mod process;
-pub(crate) mod program;
+mod program;
 mod sched;
 mod signals;
 mod sockets;
@@ -16,14 +16,14 @@ mod special;
 mod table;
 mod time;
 
-pub use faults::{Action, Trigger};
-pub(crate) use faults::{Triggers, attempt};
+pub(crate) use faults::attempt;
 pub(crate) use table::name;
 
 use crate::errno::{Stop, SysResult, fail};
 use crate::machine::{Id, Machine};
 use crate::memory::{Addr, Memory};
 use crate::program::Pid;
+use crate::progress::Progress;
 use crate::scheduler::{Channel, ThreadId};
 use crate::state::{Event, Kernel};
 
@@ -35,27 +35,6 @@ pub(crate) struct Call<'a> {
     /// The caller's machine.
     pub(crate) here: Id,
     pub(crate) progress: &'a mut Progress,
-}
-
-/// What a call remembers between its attempts.
-#[derive(Default)]
-pub(crate) struct Progress {
-    /// Whether the call has blocked before.
-    pub(crate) restarted: bool,
-    /// Whether a signal can end its current wait.
-    pub(crate) interruptible: bool,
-    /// The number of bytes or messages transferred so far.
-    pub(crate) done: usize,
-    deadline: Option<u64>,
-    /// While the call waits for a sync, the mark of the last change that the sync covers.
-    sync: Option<crate::fs::Mark>,
-    /// Whether the call has already changed its file, so that only the sync remains.
-    has_written: bool,
-    /// The TCP socket that `close` waits for, under `SO_LINGER`.
-    lingering: Option<usize>,
-    /// The bytes of its file that the call has written, which a synchronous write then syncs.
-    written: Option<std::ops::Range<u64>>,
-    faults: faults::Faulting,
 }
 
 impl Call<'_> {

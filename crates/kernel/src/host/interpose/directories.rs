@@ -5,9 +5,9 @@
 //! open, read and close glibc's own streams, so they never see ours.
 
 use super::library::replace;
-use crate::host::raw::{self, real};
 use crate::host::threads::{InKernel, with_kernel};
 use crate::memory::Plain as _;
+use crate::os::raw::{self, real};
 use libc::{c_char, c_int, dirent64};
 use std::ffi::CString;
 use std::mem::offset_of;

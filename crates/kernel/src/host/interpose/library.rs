@@ -1,10 +1,10 @@
 //! The C library's functions that do more than make one system call.
 
 use super::call;
-use crate::host::raw::{self, real};
 use crate::host::simulation::{Reason, halt};
 use crate::host::threads::{self, InKernel, Routine};
 use crate::machine::Id;
+use crate::os::raw::{self, real};
 use libc::{addrinfo, c_char, c_int, c_long, c_uint, c_void, pthread_attr_t, pthread_t};
 use std::ffi::{CStr, CString};
 use std::net::IpAddr;

@@ -8,8 +8,8 @@ mod library;
 mod wrappers;
 
 use super::entry::system_call;
-use super::raw;
 use super::threads::InKernel;
+use crate::os::raw;
 
 /// Makes a simulated system call, and reports an error as the C library does: -1 and `errno`.
 ///

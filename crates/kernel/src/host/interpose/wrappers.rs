@@ -1,8 +1,8 @@
 //! The C library's thin wrappers around system calls.
 
 use super::call;
-use crate::host::raw::{self, real};
 use crate::host::threads::InKernel;
+use crate::os::raw::{self, real};
 use libc::{AT_EMPTY_PATH, AT_FDCWD, AT_REMOVEDIR, AT_SYMLINK_NOFOLLOW};
 
 type Int = libc::c_int;

@@ -5,9 +5,9 @@ use super::{Call, Opened, unsigned, with_opened};
 use crate::descriptor::FileId;
 use crate::errno::{Stop, SysResult, fail, unsupported};
 use crate::fs::{Body, Device, Ino, Mark, PAGE, Rule, Write};
-use crate::host;
 use crate::machine::Purpose;
 use crate::memory::{Addr, Buffers};
+use crate::os::files::write_stream;
 use crate::syscall::io::{read_file, with_file, write_file};
 use world::Edge;
 use world::parts::{IoError, Syscall};
@@ -192,7 +192,7 @@ fn write_at(call: &mut Call<'_>, opened: Opened, buffers: &Buffers, at: Option<u
     let bytes = buffers.gather(call.memory, 0, len)?;
     match call.kernel.current() {
         Some(pid) => call.kernel.print(pid, &bytes),
-        None => host::files::write_stream(stream, &bytes),
+        None => write_stream(stream, &bytes),
     }
     Ok(len)
 }

@@ -1,10 +1,11 @@
 //! The calls that only separate programs can make, or that are modelled more fully for programs
 //! than for closures, which run in our own process.
 
-pub(crate) mod interrupts;
+pub(super) mod interrupts;
 mod memory;
 mod process;
 mod signals;
+mod step;
 mod timers;
 
 pub(super) use memory::*;

@@ -8,8 +8,8 @@
 use super::protocol::{INTERRUPT, RESUME};
 use super::{Context, Thread};
 use crate::errno::SysResult;
-use crate::host::raw;
 use crate::memory::Addr;
+use crate::os::raw;
 
 /// The length of the longest cycle that is recognised, in instructions.
 const MAX_CYCLE: usize = 2000;

@@ -21,14 +21,14 @@ macro_rules! real {
         std::mem::transmute::<*mut libc::c_void, Function>(address)($($argument),*)
     }};
 }
-pub(super) use real;
+pub(crate) use real;
 
-pub(super) fn errno() -> i32 {
+pub(crate) fn errno() -> i32 {
     // SAFETY: the pointer is to this thread's `errno`, which lives as long as the thread.
     unsafe { *libc::__errno_location() }
 }
 
-pub(super) fn set_errno(errno: i32) {
+pub(crate) fn set_errno(errno: i32) {
     // SAFETY: as in `errno`.
     unsafe { *libc::__errno_location() = errno }
 }
@@ -37,7 +37,7 @@ pub(super) fn set_errno(errno: i32) {
 ///
 /// # Safety
 /// The call must be sound with these arguments.
-pub(super) unsafe fn syscall(number: c_long, [a, b, c, d, e, f]: [usize; 6]) -> isize {
+pub(crate) unsafe fn syscall(number: c_long, [a, b, c, d, e, f]: [usize; 6]) -> isize {
     // SAFETY: `syscall` takes a number and six words. The caller vouches for their meaning.
     let result = unsafe {
         real!(syscall(
@@ -48,13 +48,13 @@ pub(super) unsafe fn syscall(number: c_long, [a, b, c, d, e, f]: [usize; 6]) -> 
 }
 
 /// Returns the real id of this thread.
-pub(super) fn thread_id() -> i32 {
+pub(crate) fn thread_id() -> i32 {
     // SAFETY: `gettid` has no arguments and no effect.
     unsafe { syscall(libc::SYS_gettid, [0; 6]) as i32 }
 }
 
 /// Sends a real signal to a thread of this process, and returns whether the thread exists.
-pub(super) fn signal_thread(thread: i32, signal: i32) -> bool {
+pub(crate) fn signal_thread(thread: i32, signal: i32) -> bool {
     // SAFETY: neither call touches memory.
     unsafe {
         let process = syscall(libc::SYS_getpid, [0; 6]) as usize;
@@ -62,14 +62,24 @@ pub(super) fn signal_thread(thread: i32, signal: i32) -> bool {
     }
 }
 
+#[cfg(target_arch = "x86_64")]
+pub(crate) const PR_SET_SYSCALL_USER_DISPATCH: usize = 59;
+
+/// Returns whether the real kernel has Syscall User Dispatch (Linux 5.11).
+#[cfg(target_arch = "x86_64")]
+pub(crate) fn has_user_dispatch() -> bool {
+    // SAFETY: this only turns dispatch off for a thread that does not use it.
+    unsafe { syscall(libc::SYS_prctl, [PR_SET_SYSCALL_USER_DISPATCH, 0, 0, 0, 0, 0]) == 0 }
+}
+
 /// A handler for real signals.
-pub(super) type SignalHandler = unsafe extern "C" fn(i32, *mut libc::siginfo_t, *mut libc::c_void);
+pub(crate) type SignalHandler = unsafe extern "C" fn(i32, *mut libc::siginfo_t, *mut libc::c_void);
 
 /// Installs a real signal handler, and returns the previous action.
 ///
 /// # Safety
 /// The handler must be sound wherever the signal can arrive.
-pub(super) unsafe fn install(signal: i32, handler: SignalHandler, flags: i32) -> libc::sigaction {
+pub(crate) unsafe fn install(signal: i32, handler: SignalHandler, flags: i32) -> libc::sigaction {
     // SAFETY: all zeros is a valid `sigaction`, and both pointers are to local ones.
     unsafe {
         let [mut action, mut previous]: [libc::sigaction; 2] = std::mem::zeroed();
@@ -82,16 +92,16 @@ pub(super) unsafe fn install(signal: i32, handler: SignalHandler, flags: i32) ->
 
 /// A binary semaphore on a real futex. Each thread waits at its own gate while it is not running.
 #[derive(Default)]
-pub(super) struct Gate(AtomicU32);
+pub(crate) struct Gate(AtomicU32);
 
 impl Gate {
-    pub(super) fn open(&self) {
+    pub(crate) fn open(&self) {
         self.0.store(1, Ordering::Release);
         self.futex(libc::FUTEX_WAKE, 1);
     }
 
     /// Waits until the gate is open, and closes it again.
-    pub(super) fn pass(&self) {
+    pub(crate) fn pass(&self) {
         while self.0.swap(0, Ordering::Acquire) == 0 {
             self.futex(libc::FUTEX_WAIT, 0);
         }
@@ -105,7 +115,7 @@ impl Gate {
 }
 
 /// Blocks this thread until the process exits.
-pub(super) fn park_forever() -> ! {
+pub(crate) fn park_forever() -> ! {
     loop {
         Gate::default().pass();
     }

@@ -1,50 +1,19 @@
 //! Runs a program's thread, from one trap to the next.
 
-use super::memory::LINKER;
-use super::registers::Register::{Rax, Rcx, Rdx, Rip};
-use super::signals::{Effect, Info};
+use super::interrupts;
 use crate::errno::{Errno, Stop, SysResult, unsupported};
-use crate::host::child::{READ_TIME, Trap};
-use crate::machine::Id;
 use crate::memory::Memory;
+use crate::os::child::{READ_TIME, Trap};
+use crate::program::memory::LINKER;
+use crate::program::registers::Register::{Rax, Rcx, Rdx, Rip};
+use crate::program::signals::{Effect, Info};
+use crate::program::{Pending, ProgramCall, State};
+use crate::progress::Progress;
 use crate::scheduler::{Status, ThreadId};
 use crate::signal::bit;
 use crate::state::Kernel;
-use crate::syscall::{self, Call, Progress, program::interrupts};
+use crate::syscall::{self, Call};
 use std::fmt;
-
-/// What a thread does when it is next scheduled.
-pub(super) enum State {
-    /// It has not run yet.
-    New,
-    /// It handles its pending signals, and continues to run.
-    Ready,
-    /// It attempts its call, for the first time or again.
-    Calling(Box<Pending>),
-}
-
-/// A system call that has not returned.
-pub(super) struct Pending {
-    number: i64,
-    arguments: [usize; 6],
-    progress: Progress,
-    preemptible: bool,
-    /// Whether the dynamic linker made it. Those calls depend on the host's processor and library
-    /// cache, so they take no time and are not logged.
-    is_linking: bool,
-}
-
-/// A system call that a program has completed.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub struct ProgramCall {
-    /// Nanoseconds since the simulation started.
-    pub at: u64,
-    /// The program's machine.
-    pub machine: Id,
-    thread: u32,
-    number: i64,
-    result: i64,
-}
 
 impl fmt::Display for ProgramCall {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -239,18 +208,6 @@ impl Kernel {
         match self.programs.task(thread).real.call(number, args) {
             Err(Stop::Error(Errno(errno))) => Ok(-i64::from(errno)),
             result => result.map(|value| value as i64),
-        }
-    }
-
-    /// Wakes a thread from an interruptible wait. The thread attempts its call again from the
-    /// start, and takes a signal if the call would still block.
-    pub(super) fn interrupt(&mut self, thread: ThreadId) {
-        if let State::Calling(call) = &mut self.programs.task(thread).state
-            && call.progress.interruptible
-            && self.scheduler.threads[thread].status == Status::Blocked
-        {
-            call.progress.restarted = false;
-            self.unblock(thread);
         }
     }
 

@@ -10,8 +10,7 @@ mod spin;
 pub(crate) use protocol::{CONTEXT_WORDS, READ_TIME, VDSO};
 
 use super::files::MemoryFile;
-use super::raw;
-use super::simulation::is_out_of_time;
+use super::{is_out_of_time, raw};
 use crate::errno::{Errno, Stop, SysResult, fail};
 use crate::memory::{Addr, Mapping};
 use protocol::{CALL, CLONE, EXIT, HOST, MAP, PROGRAM, SLOTS, STACK_SIZE, Shared, Slot};
@@ -37,7 +36,7 @@ const MIN_POLLS: u32 = 30;
 /// A description of what programs need from the host.
 pub fn programs_are_supported() -> Result<(), &'static str> {
     #[cfg(target_arch = "x86_64")]
-    if !LOADER.is_empty() && super::traps::are_available() {
+    if !LOADER.is_empty() && raw::has_user_dispatch() {
         return Ok(());
     }
     Err("`machine.run` needs x86-64 Linux 5.11 or later, with Syscall User Dispatch")

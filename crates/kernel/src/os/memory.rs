@@ -5,7 +5,7 @@ use crate::memory::{Addr, Memory};
 use std::ptr;
 
 /// This process's memory, during one system call.
-pub(super) struct LocalMemory(());
+pub(crate) struct LocalMemory(());
 
 impl LocalMemory {
     /// Grants access to the caller's memory.
@@ -13,7 +13,7 @@ impl LocalMemory {
     /// # Safety
     /// The value may be used for one system call only. Each address among its arguments must be
     /// valid for the accesses that Linux would make, or lie outside the range of user addresses.
-    pub(super) unsafe fn new() -> Self {
+    pub(crate) unsafe fn new() -> Self {
         Self(())
     }
 }

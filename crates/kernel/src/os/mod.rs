@@ -1,0 +1,18 @@
+//! What the simulation needs from the real operating system: files, memory and child processes.
+
+#![expect(unsafe_code, reason = "this module calls the C library and the real kernel")]
+
+pub(crate) mod child;
+pub(crate) mod files;
+pub(crate) mod maps;
+pub(crate) mod memory;
+pub(crate) mod raw;
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+/// Whether the current simulation's deadline has passed, in real time.
+pub(crate) static OUT_OF_TIME: AtomicBool = AtomicBool::new(false);
+
+pub(crate) fn is_out_of_time() -> bool {
+    OUT_OF_TIME.load(Ordering::Relaxed)
+}

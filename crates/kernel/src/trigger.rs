@@ -1,0 +1,66 @@
+//! Faults that are placed at system calls. `syscall::faults` injects them.
+
+use crate::errno::SysResult;
+use crate::machine::Id;
+use std::collections::VecDeque;
+use world::Edge;
+use world::parts::{IoError, Syscall};
+
+/// A fault that fires at one of a machine's future system calls.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Trigger {
+    /// The kinds of calls to count.
+    pub calls: Vec<Syscall>,
+    /// The call to act at, counted from 1.
+    pub nth: u32,
+    /// The action to take at that call.
+    pub action: Action,
+}
+
+/// The effect of a [`Trigger`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Action {
+    /// The thread stops at the given edge of the call, and [`next_stop`](crate::next_stop) returns
+    /// the given number. If it stops during a write, only the first pages have been written. If it
+    /// stops during a sync, the sync has made nothing durable yet.
+    Stop(Edge, usize),
+    /// The call gets an error.
+    Fail(IoError),
+}
+
+#[derive(Default)]
+pub(crate) struct Triggers {
+    pub(crate) armed: Vec<(Id, Trigger)>,
+    /// The stops that the harness has not handled yet.
+    pub(crate) stops: VecDeque<usize>,
+}
+
+/// The faults of one call.
+#[derive(Default)]
+pub(crate) struct Faulting {
+    /// The kind of call that this one was last counted as. A synchronous write is counted as a
+    /// write, and then as a sync.
+    pub(crate) entered: Option<Syscall>,
+    pub(crate) stops: Vec<(Edge, usize)>,
+    pub(crate) error: Option<IoError>,
+    /// The number of bytes that an interrupted write has stored.
+    pub(crate) stored: usize,
+    /// The call's result, saved while its thread is stopped after the call.
+    pub(crate) result: Option<SysResult>,
+}
+
+impl Faulting {
+    /// Returns whether a write is to be interrupted or cut short.
+    pub(crate) fn splits_write(&self) -> bool {
+        self.error == Some(IoError::Short) || self.stops.iter().any(|it| it.0 == Edge::During)
+    }
+
+    /// Returns the `errno` of the injected error.
+    pub(crate) fn errno(&self) -> Option<i32> {
+        match self.error? {
+            IoError::Eio | IoError::LastingEio => Some(libc::EIO),
+            IoError::Enospc | IoError::LastingEnospc => Some(libc::ENOSPC),
+            IoError::Short => None,
+        }
+    }
+}
