@@ -103,13 +103,17 @@ fn register_op(_: u64, byte: u8) -> RegisterOp {
 fn register_ret(op: &RegisterOp, byte: u8) -> RegisterRet {
     match op {
         RegisterOp::Read => RegisterRet::Value(u64::from(byte % 8)),
-        RegisterOp::CompareAndSet(..) if byte % 2 == 0 => RegisterRet::Refused,
+        RegisterOp::CompareAndSet(..) if byte.is_multiple_of(2) => RegisterRet::Refused,
         RegisterOp::Write(_) | RegisterOp::CompareAndSet(..) => RegisterRet::Done,
     }
 }
 
 fn queue_op(_: u64, byte: u8) -> QueueOp {
-    if byte % 2 == 0 { QueueOp::Enqueue(u64::from(byte >> 1 & 7)) } else { QueueOp::Dequeue }
+    if byte.is_multiple_of(2) {
+        QueueOp::Enqueue(u64::from(byte >> 1 & 7))
+    } else {
+        QueueOp::Dequeue
+    }
 }
 
 fn queue_ret(op: &QueueOp, byte: u8) -> QueueRet {
@@ -121,7 +125,7 @@ fn queue_ret(op: &QueueOp, byte: u8) -> QueueRet {
 }
 
 fn stack_op(_: u64, byte: u8) -> StackOp {
-    if byte % 2 == 0 { StackOp::Push(u64::from(byte >> 1 & 7)) } else { StackOp::Pop }
+    if byte.is_multiple_of(2) { StackOp::Push(u64::from(byte >> 1 & 7)) } else { StackOp::Pop }
 }
 
 fn stack_ret(op: &StackOp, byte: u8) -> StackRet {
@@ -150,26 +154,26 @@ fn set_ret(op: &SetOp, byte: u8) -> SetRet {
 }
 
 fn mutex_op(client: u64, byte: u8) -> MutexOp {
-    if byte % 2 == 0 { MutexOp::Acquire(client) } else { MutexOp::Release(client) }
+    if byte.is_multiple_of(2) { MutexOp::Acquire(client) } else { MutexOp::Release(client) }
 }
 
 fn mutex_ret(_: &MutexOp, byte: u8) -> MutexRet {
-    if byte % 4 == 0 { MutexRet::Refused } else { MutexRet::Done }
+    if byte.is_multiple_of(4) { MutexRet::Refused } else { MutexRet::Done }
 }
 
 fn counter_op(_: u64, byte: u8) -> CounterOp {
-    if byte % 2 == 0 { CounterOp::Read } else { CounterOp::Add(i64::from(byte >> 1 & 3)) }
+    if byte.is_multiple_of(2) { CounterOp::Read } else { CounterOp::Add(i64::from(byte >> 1 & 3)) }
 }
 
 fn counter_ret(op: &CounterOp, byte: u8) -> CounterRet {
     match op {
-        CounterOp::Add(_) if byte % 2 == 0 => CounterRet::Done,
+        CounterOp::Add(_) if byte.is_multiple_of(2) => CounterRet::Done,
         CounterOp::Add(_) | CounterOp::Read => CounterRet::Total(i64::from(byte >> 1 & 7)),
     }
 }
 
 fn fetch_and_add_op(_: u64, byte: u8) -> FetchAndAddOp {
-    if byte % 4 == 0 {
+    if byte.is_multiple_of(4) {
         FetchAndAddOp::Read
     } else {
         FetchAndAddOp::FetchAndAdd(i64::from(byte >> 2 & 3))

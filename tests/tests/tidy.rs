@@ -33,7 +33,7 @@ const ONLY: [(&str, &[&str]); 5] = [
 /// The code under test, in `crates/catalog`. No harness library may depend on it.
 const CATALOG: [&str; 4] = ["mutants", "protocols", "registry", "scenarios"];
 /// Packages that may use the catalog freely.
-const CATALOG_USERS: [&str; 3] = ["benches", "fuzz", "tests"];
+const CATALOG_USERS: [&str; 4] = ["benches", "fuzz", "tests", "typecheck"];
 /// Packages whose binary runs the catalog. The dependency must be optional or for one `cfg`, so
 /// that their library does not have it. One trial of `observe` runs the 2PC coordinator.
 const CATALOG_BINARIES: [&str; 3] = ["cli", "engine-madsim", "observe"];
@@ -45,6 +45,11 @@ const PEERS_NAMED_BY: [&str; 3] = ["benches", "explorer", "shell"];
 /// The crates that may print: the command lines, the benchmarks, and the library that reports
 /// results in a user's test.
 const PRINTERS: [&str; 5] = ["check", "cli", "benches", "observe", "tribunal"];
+
+/// Packages that stand for users' code. They are kept as their authors wrote them, because an edit
+/// could hide the incompatibility or the bug that they exist to show.
+const FROZEN: [&str; 4] =
+    ["tests/like-linux/", "tests/search/caspaxos/", "tests/stores-prototype/", "tests/surface/"];
 
 const COLUMNS: usize = 100;
 const LINES: usize = 600;
@@ -233,7 +238,8 @@ fn hold(complaints: impl IntoIterator<Item = String>) {
 
 #[test]
 fn sources_are_tidy() {
-    let sources = files(".rs");
+    let mut sources = files(".rs");
+    sources.retain(|file| !FROZEN.iter().any(|package| file.path.starts_with(package)));
     let rules = [module_doc, columns, leftovers, printing];
     let each = sources.iter().flat_map(|file| rules.iter().flat_map(move |rule| rule(file)));
     hold(each.chain(lengths(&sources, &LONG)));
