@@ -1,33 +1,5 @@
-#!/usr/bin/env bash
-# Tests published crates: builds examples/crates and runs the campaigns in its gallery.tsv. Each bug
-# must be found and shrunk, and each fixed version must hold. Then writes the table in
-# docs/appendix/crate-bugs.md. The smallest case of each bug is kept in its package.
-#
-#   ci/crates.sh [--replay | --resume] [PATTERN]
-#
-#   --replay  no campaigns: only build, replay the kept cases, and repeat new bugs without Tribunal
-#   --resume  take the results in target/gallery/results, and run only the campaigns that have none
-#   PATTERN   only packages whose name contains this
-#
-# With --replay or a pattern, the table is left as it is.
-# Exit codes: 0 every verdict is as expected · 1 one is not · 70 a tool failed.
-set -euo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
-export CI="${CI:-true}"
-export CARGO_INCREMENTAL="${CARGO_INCREMENTAL:-0}"
-command -v jq >/dev/null || { echo 'crates: needs jq to read the results' >&2 && exit 70; }
+# Checks the published crates of examples/crates.
 
-campaigns=true resume=false
-[ "${1:-}" = --resume ] && resume=true && shift
-[ "${1:-}" = --replay ] && campaigns=false && shift
-pattern=${1:-}
-gallery=$PWD/examples/crates
-results=$PWD/target/gallery/results
-page=docs/appendix/crate-bugs.md
-list=$(grep -v '^#' "$gallery/gallery.tsv")
-mkdir -p "$results"
-
-wrong=0
 complain() {
   echo "  WRONG: $*"
   wrong=1
@@ -150,38 +122,65 @@ evidence() {
     END { print good ": " (known ? known : "the smallest case only") }' <<<"$list"
 }
 
-for adapter in "$gallery"/*.rs; do
-  [ "$(wc -l <"$adapter")" -lt 150 ] || complain "$adapter has 150 lines or more"
-done
+# Tests published crates: builds examples/crates and runs the campaigns in its gallery.tsv. Each bug
+# must be found and shrunk, and each fixed version must hold. Then writes the table in
+# docs/appendix/crate-bugs.md. The smallest case of each bug is kept in its package.
+#
+# Usage: ci/check crates [--replay | --resume] [PATTERN]
+#
+#   --replay  no campaigns: only build, replay the kept cases, and repeat new bugs without Tribunal
+#   --resume  take the results in target/gallery/results, and run only the campaigns that have none
+#   PATTERN   only packages whose name contains this
+#
+# With --replay or a pattern, the table is left as it is.
+# Exit codes: 0 every verdict is as expected · 1 one is not · 70 a tool failed.
+check_crates() {
+  provision apt-get install jq
+  need jq
+  campaigns=true resume=false
+  [ "${1:-}" = --resume ] && resume=true && shift
+  [ "${1:-}" = --replay ] && campaigns=false && shift
+  pattern=${1:-}
+  gallery=$PWD/examples/crates
+  results=$PWD/target/gallery/results
+  page=docs/appendix/crate-bugs.md
+  list=$(grep -v '^#' "$gallery/gallery.tsv")
+  mkdir -p "$results"
+  wrong=0
 
-rows=() ran=0
-while IFS=$'\t' read -r -u 3 package scenario cases expected enough good what; do
-  [[ $package == *"$pattern"* ]] || continue
-  crate=${package%%-[0-9]*} out=$results/$package-${scenario%%::*} found='' ran=1
-  kept=$gallery/$package/${scenario%%::*}.toml
-  echo "$package: $scenario (at $SECONDS s)"
-  build "$package"
-  if [[ $expected == holds* ]]; then
-    if $campaigns; then must_hold; fi
-    continue
+  for adapter in "$gallery"/*.rs; do
+    [ "$(wc -l <"$adapter")" -lt 150 ] || complain "$adapter has 150 lines or more"
+  done
+
+  rows=() ran=0
+  while IFS=$'\t' read -r -u 3 package scenario cases expected enough good what; do
+    [[ $package == *"$pattern"* ]] || continue
+    crate=${package%%-[0-9]*} out=$results/$package-${scenario%%::*} found='' ran=1
+    kept=$gallery/$package/${scenario%%::*}.toml
+    echo "$package: $scenario (at $SECONDS s)"
+    build "$package"
+    if [[ $expected == holds* ]]; then
+      if $campaigns; then must_hold; fi
+      continue
+    fi
+    if $campaigns; then must_be_found; fi
+    must_replay
+    [[ -n $found && -f $kept ]] || continue
+    row="| [$crate](https://crates.io/crates/$crate) | ${package#"$crate"-} | $what"
+    rows+=("$row | 1 of $((cases / found)) | [$(size "$kept")](../..${kept#"$PWD"}) | $(evidence) |")
+  done 3<<<"$list"
+  [ $ran = 1 ] || complain "no package has '$pattern' in its name"
+
+  if $campaigns && [ -z "$pattern" ] && [ $wrong -eq 0 ]; then
+    # The text around the table stays.
+    {
+      sed '/^| crate | version |/,$d' "$page"
+      echo '| crate | version | what breaks | found in | the smallest case | holds in |'
+      echo '|---|---|---|---|---|---|'
+      printf '%s\n' "${rows[@]}"
+      sed '1,/^| crate | version |/d' "$page" | sed -n '/^$/,$p'
+    } >"$page.new"
+    mv "$page.new" "$page"
   fi
-  if $campaigns; then must_be_found; fi
-  must_replay
-  [[ -n $found && -f $kept ]] || continue
-  row="| [$crate](https://crates.io/crates/$crate) | ${package#"$crate"-} | $what"
-  rows+=("$row | 1 of $((cases / found)) | [$(size "$kept")](../..${kept#"$PWD"}) | $(evidence) |")
-done 3<<<"$list"
-[ $ran = 1 ] || complain "no package has '$pattern' in its name"
-
-if $campaigns && [ -z "$pattern" ] && [ $wrong -eq 0 ]; then
-  # The text around the table stays.
-  {
-    sed '/^| crate | version |/,$d' "$page"
-    echo '| crate | version | what breaks | found in | the smallest case | holds in |'
-    echo '|---|---|---|---|---|---|'
-    printf '%s\n' "${rows[@]}"
-    sed '1,/^| crate | version |/d' "$page" | sed -n '/^$/,$p'
-  } >"$page.new"
-  mv "$page.new" "$page"
-fi
-exit $wrong
+  exit $wrong
+}

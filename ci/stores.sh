@@ -1,31 +1,4 @@
-#!/usr/bin/env bash
-# Sweeps the published stores of examples/stores, and repeats their bugs without Tribunal.
-# Usage: ci/stores.sh [--bench]
-#   --bench  measures disk images per CPU second instead, beside the cases per CPU second of the
-#            prototype in ../shared/stores, if that is present
-set -euo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/.."
-
-root=$PWD
-prototype=$(realpath -m "${TRIBUNAL_SHARED:-../shared}/stores")
-work=$(mktemp -d)
-trap 'rm -rf "$work"' EXIT
-export CARGO_TARGET_DIR=${CARGO_TARGET_DIR:-$root/target}/packages CI=true RUST_BACKTRACE=0
-programs=$CARGO_TARGET_DIR/debug/examples
-
-fail() {
-  echo "stores: $*" >&2
-  exit 1
-}
-
-# Copies a package and enters the copy, in which versions can be changed.
-enter_copy() {
-  cd "$(mktemp -d -p "$work")"
-  tar -C "$1" --exclude=./target -c . | tar -x
-  chmod -R u+w .
-  cp "$root/Cargo.lock" .
-  sed -i "s|path = \"[^\"]*/crates/tribunal\"|path = \"$root/crates/tribunal\"|" Cargo.toml
-}
+# Checks the published storage engines of examples/stores.
 
 # Times one test. Sets `cpu` (seconds) and `peak` (MB of the largest process), and writes $work/out.
 # Usage: measure TEST_TARGET TEST [ARGUMENTS OF cargo test]
@@ -53,11 +26,7 @@ bench() {
     count=$(grep -oP '\d+(?= distinct images)' "$work/out") || fail "$store: $(cat "$work/out")"
     print_rate "$store, sweep" "$count" 'distinct images'
   done
-  if [ ! -d "$prototype" ]; then
-    echo "prototype: ignored, because $prototype is missing"
-    return
-  fi
-  enter_copy "$prototype"
+  enter_copy tests/stores-prototype
   # Both packages get the same profile, which is the end of each manifest.
   sed -i '/^\[profile/,$d' Cargo.toml
   sed -n '/^\[profile/,$p' "$root/examples/stores/Cargo.toml" | grep -v '^redb' |
@@ -173,9 +142,18 @@ sweep() {
   repeat_old
 }
 
-enter_copy "$root/examples/stores"
-case ${1:-} in
-  '') sweep ;;
-  --bench) bench ;;
-  *) fail 'usage: ci/stores.sh [--bench]' ;;
-esac
+# Usage: ci/check stores [--bench]
+# Sweeps the stores, and repeats their bugs without Tribunal. `--bench` measures disk images per CPU
+# second instead, beside the cases per CPU second of the service tests in tests/stores-prototype.
+check_stores() {
+  provision apt-get install strace jq time
+  unset CARGO_INCREMENTAL
+  export CI=true RUST_BACKTRACE=0
+  enter_copy examples/stores
+  programs=$CARGO_TARGET_DIR/debug/examples
+  case ${1:-} in
+    '') need strace; sweep ;;
+    --bench) need jq time; bench ;;
+    *) fail 'usage: ci/check stores [--bench]' 64 ;;
+  esac
+}

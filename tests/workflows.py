@@ -1,15 +1,17 @@
-"""Tests the workflows, and their scripts against mocks of `gh` and `cargo`."""
+"""Tests `ci/check`, the workflows, and their scripts against mocks of `gh` and `cargo`."""
 
 import json
 import os
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
 import unittest
 from pathlib import Path
 
-SCRIPTS = Path(__file__).resolve().parent.parent / "examples/workflows"
+ROOT = Path(__file__).resolve().parent.parent
+SCRIPTS = ROOT / "examples/workflows"
 
 # Keeps issues as JSON lines, and refuses a title with "refused" in it.
 GH = """
@@ -132,9 +134,60 @@ class Scripts(unittest.TestCase):
             self.assertEqual(self.search(minutes, 64), [])
 
 
+def check(*arguments: str, root: Path = ROOT) -> subprocess.CompletedProcess[str]:
+    return subprocess.run([root / "ci/check", *arguments], capture_output=True, text=True)
+
+
+def checks(tier: str = "") -> list[str]:
+    rows = (line.split() for line in check("list").stdout.splitlines())
+    return [row[0] for row in rows if tier in ("", row[1])]
+
+
+class Check(unittest.TestCase):
+    def gate(self, *arguments: str, **bodies: str) -> tuple[int, dict[str, str]]:
+        """Runs a copy of `ci/check` with these bodies for the gate's checks."""
+        root = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        shutil.copytree(ROOT / "ci", root / "ci")
+        subprocess.run(["git", "init", "--quiet", root], check=True)
+        (root / "ci/.gitignore").write_text("*")
+        functions = (f"check_{it}() {{ {bodies.get(it, 'true')}; }}\n" for it in checks("gate"))
+        (root / "ci/gate.sh").write_text("".join(functions))
+        done = check(*arguments, root=root)
+        return done.returncode, dict(re.findall(r"^(\w+) +\d+ s  (.*)$", done.stderr, re.M))
+
+    def test_a_failure_fails_the_tier_and_the_other_checks_still_run(self) -> None:
+        code, results = self.gate("gate", lint="false; true", test="exit 77", surface="touch new")
+        self.assertEqual((code, list(results)), (1, checks("gate")))
+        failed = [name for name, result in results.items() if result.startswith("FAILED")]
+        self.assertEqual(failed, ["lint", "test", "surface"])
+
+    def test_a_skip_is_reported_with_its_reason(self) -> None:
+        bodies = {"lint": "need sh no-such-tool; false", "test": "skip_part no data"}
+        code, results = self.gate("gate", **bodies)
+        self.assertEqual(code, 0)
+        self.assertEqual(results["lint"], "skipped: needs no-such-tool")
+        self.assertEqual(results["test"], "passed, but skipped a part: no data")
+        self.assertEqual(results["surface"], "passed")
+        self.assertEqual(self.gate("lint", **bodies)[0], 77)
+
+    def test_a_bad_command_line_is_refused(self) -> None:
+        for arguments in [[], [""], ["no-such-check"], ["gate", "lint"], ["--install"]]:
+            self.assertEqual(self.gate(*arguments), (64, {}))
+
+    def test_every_check_is_listed(self) -> None:
+        text = "".join(file.read_text() for file in ROOT.glob("ci/*.sh"))
+        functions = re.findall(r"^check_(\w+)\(\)", text, re.M)
+        self.assertCountEqual([name.replace("_", "-") for name in functions], checks())
+
+
 class Workflows(unittest.TestCase):
+    def test_the_nightly_workflow_runs_its_whole_tier(self) -> None:
+        text = (ROOT / ".github/workflows/nightly.yml").read_text()
+        matrix = re.findall(r"[\w-]+", text.partition("check: [")[2].partition("]")[0])
+        self.assertCountEqual([*matrix, "seeds"], checks("nightly"))
+
     def test_no_two_jobs_share_a_name(self) -> None:
-        files = [*SCRIPTS.glob("*.yml"), *(SCRIPTS / "../../.github/workflows").glob("*.yml")]
+        files = [*SCRIPTS.glob("*.yml"), *(ROOT / ".github/workflows").glob("*.yml")]
         self.assertGreater(len(files), 2)
         for file in files:
             jobs = re.findall(r"^  ([\w-]+):$", file.read_text().partition("\njobs:\n")[2], re.M)

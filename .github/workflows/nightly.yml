@@ -9,7 +9,7 @@ on:
         description: How long to search, in whole minutes
         default: "120"
       campaign:
-        description: The stream of seeds; empty for one that nobody has tried
+        description: The name from which seeds are derived; empty for a new one
         default: ""
 
 permissions: {}
@@ -23,8 +23,35 @@ env:
   TOOLCHAIN: 1.95.0
 
 jobs:
-  search:
-    name: search
+  check:
+    name: ${{ matrix.check }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    permissions:
+      contents: read # for the checkout
+    strategy:
+      fail-fast: false
+      matrix:
+        check: [engines, mutants, observe, page, platforms, msrv, policy, packages, documents,
+          tokio, syscalls, like-linux, power-cut, programs, crates, stores, fuzz-canary, search,
+          power, benchmarks, turmoil, stateright]
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - name: Install the toolchain
+        run: |
+          rustup toolchain install "$TOOLCHAIN" --profile minimal --component clippy,rustfmt
+          rustup default "$TOOLCHAIN"
+      - name: Run the check
+        env:
+          CHECK: ${{ matrix.check }}
+          AS_ROOT: ${{ matrix.check == 'power-cut' && 'sudo' || '' }}
+        run: $AS_ROOT ci/check --install "$CHECK"
+
+  # This check has its own job, because it keeps corpora and reports findings.
+  seeds:
+    name: seeds
     runs-on: ubuntu-24.04
     timeout-minutes: 355
     permissions:
@@ -33,11 +60,10 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - name: Install the toolchains
+      - name: Install the toolchain
         run: |
           rustup toolchain install "$TOOLCHAIN" --profile minimal
           rustup default "$TOOLCHAIN"
-          rustup toolchain install nightly --profile minimal
       - name: Restore the fuzzers' corpora
         uses: actions/cache/restore@cdf6c1fa76f9f475f3d7449005a359c84ca0f306 # v5.0.3
         with:
@@ -50,11 +76,7 @@ jobs:
         env:
           MINUTES: ${{ inputs.minutes || '120' }}
           CAMPAIGN: ${{ inputs.campaign || format('night-{0}-{1}', github.run_id, github.run_attempt) }}
-        run: ci/nightly.sh --minutes "$MINUTES" --campaign "$CAMPAIGN" --out target/night
-      - name: Check that the fuzzer finds a planted bug
-        if: success() || failure()
-        timeout-minutes: 40
-        run: ci/fuzz-canary.sh
+        run: ci/check --install seeds --minutes "$MINUTES" --campaign "$CAMPAIGN" --out target/night
       - name: Show the report
         if: always()
         run: |
@@ -81,8 +103,8 @@ jobs:
 
   issues:
     name: issues
-    needs: search
-    if: always() && needs.search.result != 'success'
+    needs: seeds
+    if: always() && needs.seeds.result != 'success'
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions:
@@ -101,37 +123,3 @@ jobs:
         env:
           GH_TOKEN: ${{ github.token }}
         run: python3 examples/workflows/file_issues.py findings/night/repros
-
-  power:
-    name: search benchmark
-    runs-on: ubuntu-24.04
-    timeout-minutes: 60
-    permissions:
-      contents: read # for the checkout
-    steps:
-      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
-        with:
-          persist-credentials: false
-      - name: Install the toolchain
-        run: |
-          rustup toolchain install "$TOOLCHAIN" --profile minimal
-          rustup default "$TOOLCHAIN"
-      - name: Compare with random cases on the tuning set
-        run: ci/search.sh tuning
-
-  crates:
-    name: published crates
-    runs-on: ubuntu-24.04
-    timeout-minutes: 120
-    permissions:
-      contents: read # for the checkout
-    steps:
-      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
-        with:
-          persist-credentials: false
-      - name: Install the toolchain
-        run: |
-          rustup toolchain install "$TOOLCHAIN" --profile minimal
-          rustup default "$TOOLCHAIN"
-      - name: Check that known bugs are found and fixed versions hold
-        run: ci/crates.sh

@@ -7,7 +7,7 @@
 //! A find is shrunk and saved as a repro; see `tribunal::fuzz`. `FUZZ_REPROS` names another
 //! directory for it.
 //!
-//! With the feature `broken`, every protocol runs with a planted bug, which `ci/fuzz-canary.sh`
+//! With the feature `broken`, every protocol runs with a planted bug, which `ci/check fuzz-canary`
 //! expects to be found within a minute.
 
 #![no_main]

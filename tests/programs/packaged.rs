@@ -1,4 +1,4 @@
-//! A trial that `ci/packages.sh` adds to packages that get Tribunal from git or from a registry.
+//! A trial that `ci/check packages` adds to packages that get Tribunal from git or from a registry.
 
 use std::process::Command;
 use std::time::Duration;

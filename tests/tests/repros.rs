@@ -1,5 +1,5 @@
 //! One test for each saved case under `tests/repros`. Cases for other engines than `heap` run in
-//! `ci/engines.sh`, and those of planted bugs in `ci/mutants.sh`.
+//! `ci/check engines`, and those of planted bugs in `ci/check mutants`.
 
 use explorer::repro;
 use libtest_mimic::{Arguments, Failed, Trial};

@@ -1,4 +1,4 @@
-//! Guards the power of the default search, on one protocol of the benchmark in `ci/search.sh`.
+//! Guards the power of the default search, on one protocol of the benchmark in `ci/check search`.
 
 #[path = "../search/tuning/src/ledger.rs"]
 mod ledger;

@@ -1,4 +1,4 @@
-//! The service template's trial on turmoil, for `ci/turmoil.sh`: three clients, a crash and a
+//! The service template's trial on turmoil, for `ci/check turmoil`: three clients, a crash and a
 //! partition within two seconds, and the same checker.
 
 use std::cell::RefCell;

@@ -1,7 +1,7 @@
 //! Runs a program on a simulated machine without faults, and shows its output.
 //!
 //! Usage: `run PROGRAM [ARGUMENT]...`. The exit status is the program's, or 125 if the simulation
-//! cannot run it to its end. `ci/syscalls.sh` runs other projects' tests with this.
+//! cannot run it to its end. `ci/check syscalls` runs other projects' tests with this.
 
 use std::process::ExitCode;
 

@@ -1,5 +1,5 @@
 // Opens pages in Chromium: no request leaves them, nothing goes wrong in them, and what happened
-// stands there. `node test.mjs PAGE…`; `ci/page.sh` gives it pages of saved cases, of a history and of
+// stands there. `node test.mjs PAGE…`; `ci/check page` gives it pages of saved cases, of a history and of
 // a campaign. From the first of each kind it makes one with texts that would like to be markup, and one
 // with 200,000 messages.
 

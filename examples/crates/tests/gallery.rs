@@ -5,7 +5,7 @@ use std::process::Command;
 
 #[test]
 fn each_saved_case_fails_on_its_version_and_holds_on_the_later_one() {
-    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../ci/crates.sh");
-    let status = Command::new(script).arg("--replay").status().expect("the script runs");
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../ci/check");
+    let status = Command::new(script).args(["crates", "--replay"]).status().expect("it runs");
     assert!(status.success(), "{status}");
 }

@@ -1,7 +1,7 @@
 //! Opens a store without Tribunal, lists its keys, and commits new ones.
 //!
-//! Usage: `by_hand STORE DIRECTORY [KEY]...`. `ci/stores.sh` runs it under strace, which kills it
-//! at a system call or makes the call fail.
+//! Usage: `by_hand STORE DIRECTORY [KEY]...`. `ci/check stores` runs it under strace, which kills
+//! it at a system call or makes the call fail.
 
 use std::sync::mpsc::{Sender, channel};
 use std::{io, path::Path};

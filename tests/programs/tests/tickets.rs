@@ -102,7 +102,7 @@ async fn a_pid_file_from_before_a_crash_is_stale(trial: Trial) -> Verdict {
     unique(&trial).await
 }
 
-/// This and the next are the pair whose cost `ci/programs.sh` compares.
+/// This and the next are the pair whose cost `ci/check programs` compares.
 #[tribunal::test(seeds = 10, faults = "power_loss,cut,pause")]
 async fn as_a_program(trial: Trial) -> Verdict {
     one_server(trial, "durable").await

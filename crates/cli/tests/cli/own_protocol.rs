@@ -1,5 +1,5 @@
 //! `tribunal init` writes a copy of `examples/own-protocol`. The `tribunal` crate runs that
-//! example's tests, and `ci/packages.sh` builds it as a user would.
+//! example's tests, and `ci/check packages` builds it as a user would.
 
 use crate::common::{command, run, scratch_dir};
 use std::fs;

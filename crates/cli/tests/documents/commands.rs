@@ -1,7 +1,7 @@
 //! Tests that every command in the documentation runs. Each one is either run here with only a few
 //! cases, or must appear in a script in `ci/`.
 //!
-//! `serve`, `ask` and `--engine` run here only with the feature `real`, as in `ci/engines.sh`.
+//! `serve`, `ask` and `--engine` run here only with the feature `real`, as in `ci/check engines`.
 
 use crate::tutorials::is_tutorial;
 use crate::{documents, root, spans, typed};
@@ -268,5 +268,5 @@ fn a_script_runs_every_other_command() {
             }
         }
     }
-    assert!(wrong.is_empty(), "add these to ci/documents.sh:\n{}", wrong.join("\n"));
+    assert!(wrong.is_empty(), "add these to ci/users.sh:\n{}", wrong.join("\n"));
 }

@@ -92,7 +92,7 @@ fn follow(text: &str) {
     }
 }
 
-/// Tutorials that build a package need the feature `long-tests`, as in `ci/documents.sh`.
+/// Tutorials that build a package need the feature `long-tests`, as in `ci/check documents`.
 #[test]
 fn tutorials_print_what_they_show() {
     let mut pages = documents();

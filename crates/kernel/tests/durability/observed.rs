@@ -1,6 +1,6 @@
 //! Runs the experiments of `../power-cut` on the simulated disk, and compares its states with what
-//! ext4, XFS and Btrfs kept, and with the table in the manual. `ci/power-cut.sh` compares the same
-//! observations with the real file systems.
+//! ext4, XFS and Btrfs kept, and with the table in the manual. `ci/check power-cut` compares the
+//! same observations with the real file systems.
 
 // The experiments run as a program.
 #![cfg(target_arch = "x86_64")]

@@ -1,51 +1,6 @@
-#!/usr/bin/env bash
-# The nightly search: campaigns with new seeds for every scenario, then the fuzz targets.
-#
-#   ci/nightly.sh --minutes M [--campaign C] [--out DIR]
-#
-#   --minutes M    the time to search, in whole minutes, excluding builds
-#   --campaign C   the name from which seeds are derived; the same name gives the same cases
-#                  (default: the current date and time)
-#   --out DIR      the directory for report.md, logs and failing cases
-#                  (default: target/nightly/C); it must not contain an earlier report
-#
-# The fuzz corpora are kept between runs, in target/fuzz-corpus.
-#
-# Exit codes: 0 no unexpected failure · 1 a failure was found · 2 a campaign was inconclusive · 64
-# usage error · 70 a tool failed · 74 DIR is not writable. 1 takes precedence over 70, and 70 over 2.
-set -uo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 70
+# Checks that search cases which nobody has tried.
 
-# Saves failing cases below target/ instead of in the source tree.
-export CI="${CI:-true}"
-
-usage() {
-  printf 'nightly: %s\n' "$1" >&2
-  sed -n '4,10s/^# \{0,1\}//p' ci/nightly.sh >&2
-  exit 64
-}
-
-minutes='' campaign='' out=''
-while [ $# -gt 0 ]; do
-  case "$1" in
-    --minutes | --campaign | --out) [ $# -ge 2 ] || usage "$1 needs a value" ;;
-  esac
-  case "$1" in
-    --minutes) minutes=$2 && shift 2 ;;
-    --campaign) campaign=$2 && shift 2 ;;
-    --out) out=$2 && shift 2 ;;
-    *) usage "unknown argument $1" ;;
-  esac
-done
-[[ $minutes =~ ^[1-9][0-9]{0,4}$ ]] || usage "--minutes takes a whole number from 1 to 99999, not '$minutes'"
-campaign=${campaign:-night-$(date -u +%Y%m%d-%H%M%S)}
-[[ $campaign =~ ^[A-Za-z0-9._-]+$ ]] || usage "--campaign takes letters, digits, '.', '_' and '-', not '$campaign'"
-out=${out:-target/nightly/$campaign}
-[ ! -e "$out/report.md" ] || usage "$out already contains a report"
-command -v jq >/dev/null || { echo 'nightly: needs jq to read the results' >&2 && exit 70; }
-mkdir -p "$out/repros" "$out/fuzz" || exit 74
-
-found=() searched=() fuzzed=() vacuous=() broken=() skipped=() # sentences of the report; `found` are rows of its table
+has_nightly() { RUSTUP_AUTO_INSTALL=0 cargo +nightly --version >/dev/null 2>&1; }
 
 # Prints a campaign's unexpected violations from its JSON lines: as table rows, or with `saved` as the
 # paths of their repros. Truncated lines are skipped.
@@ -162,9 +117,8 @@ build() {
 
 # Builds the fuzz targets if the toolchain allows it, and installs cargo-fuzz if necessary.
 fuzz_ready() {
-  if [ ! -f fuzz/Cargo.toml ]; then
-    skipped+=("fuzzing: there is no fuzz/Cargo.toml") && return 1
-  elif ! cargo +nightly --version >/dev/null 2>&1; then
+  if ! has_nightly; then
+    skip_part 'fuzzing needs the nightly toolchain'
     skipped+=("fuzzing: no nightly toolchain (rustup toolchain install nightly)") && return 1
   elif ! cargo fuzz --version >/dev/null 2>&1 &&
     ! build fuzz/install.log cargo install cargo-fuzz --locked; then
@@ -201,26 +155,87 @@ report() {
   section 'Searched' "${searched[@]}" "${fuzzed[@]}"
 }
 
-began=$(date -u +%Y-%m-%dT%H:%M:%SZ)
-if build build.log cargo build --profile campaign --bin tribunal --features cli/real --locked; then
-  search=$((minutes * 60)) each=0
-  targets=(case case_toml checker_vs_brute_force codec history_edn history_jsonl history_log)
-  if fuzz_ready; then
-    each=$((search / (3 * ${#targets[@]}))) # a third of the night, shared by the targets
-    search=$((search - ${#targets[@]} * each))
-  fi
-  campaigns
-  if [ $each -gt 0 ]; then
-    for target in "${targets[@]}"; do fuzz "$target" "$each"; done
-  fi
-else
-  broken+=("the build failed: see \`build.log\`")
-fi
+# Usage: ci/check seeds [--minutes M] [--campaign C] [--out DIR]
+#
+#   --minutes M    the time to search, in whole minutes, excluding builds (default: 60)
+#   --campaign C   the name from which seeds are derived; the same name gives the same cases
+#                  (default: the current date and time)
+#   --out DIR      the directory for report.md, logs and failing cases
+#                  (default: target/nightly/C); it must not contain an earlier report
+#
+# The fuzz corpora are kept between runs, in target/fuzz-corpus.
+#
+# Exit codes: 0 no unexpected failure · 1 a failure was found · 2 a campaign was inconclusive · 64
+# usage error · 70 a tool failed · 74 DIR is not writable. 1 takes precedence over 70, and 70 over 2.
+check_seeds() {
+  provision apt-get install jq
+  provision rustup toolchain install nightly --profile minimal
+  need jq
+  set +e # a failure goes into the report
 
-report >"$out/report.md" || exit 74
-cat "$out/report.md"
-printf '\nreport  %s\n' "$out/report.md"
+  local minutes=60 campaign='' out=''
+  while [ $# -gt 0 ]; do
+    [[ $1 =~ ^--(minutes|campaign|out)$ ]] || fail "unknown argument $1" 64
+    [ $# -ge 2 ] || fail "$1 needs a value" 64
+    declare "${1#--}=$2" && shift 2
+  done
+  [[ $minutes =~ ^[1-9][0-9]{0,4}$ ]] || fail "--minutes takes a whole number from 1 to 99999, not '$minutes'" 64
+  campaign=${campaign:-night-$(date -u +%Y%m%d-%H%M%S)}
+  [[ $campaign =~ ^[A-Za-z0-9._-]+$ ]] || fail "--campaign takes letters, digits, '.', '_' and '-', not '$campaign'" 64
+  out=${out:-target/nightly/$campaign}
+  [ ! -e "$out/report.md" ] || fail "$out already contains a report" 64
+  mkdir -p "$out/repros" "$out/fuzz" || exit 74
 
-if [ ${#found[@]} -gt 0 ]; then exit 1; fi
-if [ ${#broken[@]} -gt 0 ]; then exit 70; fi
-if [ ${#vacuous[@]} -gt 0 ]; then exit 2; fi
+  # The lines of the report's sections.
+  found=() searched=() fuzzed=() vacuous=() broken=() skipped=()
+  began=$(date -u +%Y-%m-%dT%H:%M:%SZ)
+  if build build.log cargo build --profile campaign --bin tribunal --features cli/real --locked; then
+    search=$((minutes * 60)) each=0
+    targets=(case case_toml checker_vs_brute_force codec history_edn history_jsonl history_log)
+    if fuzz_ready; then
+      each=$((search / (3 * ${#targets[@]}))) # a third of the night, shared by the targets
+      search=$((search - ${#targets[@]} * each))
+    fi
+    campaigns
+    if [ $each -gt 0 ]; then
+      for target in "${targets[@]}"; do fuzz "$target" "$each"; done
+    fi
+  else
+    broken+=("the build failed: see \`build.log\`")
+  fi
+
+  report >"$out/report.md" || exit 74
+  cat "$out/report.md"
+  printf '\nreport  %s\n' "$out/report.md"
+
+  if [ ${#found[@]} -gt 0 ]; then exit 1; fi
+  if [ ${#broken[@]} -gt 0 ]; then exit 70; fi
+  if [ ${#vacuous[@]} -gt 0 ]; then exit 2; fi
+}
+
+# Usage: ci/check fuzz-canary [SECONDS]
+# With a bug planted in every protocol, the fuzz target `case` must find one in this time (default:
+# 60), and its repro must replay.
+check_fuzz_canary() {
+  local seconds=${1:-60} began repro
+  [[ $seconds =~ ^[1-9][0-9]{0,3}$ ]] || fail "SECONDS takes a number from 1 to 9999, not $seconds" 64
+  provision rustup toolchain install nightly --profile minimal
+  cargo fuzz --version >/dev/null 2>&1 || provision cargo install cargo-fuzz --locked
+  has_nightly || skip 'needs the nightly toolchain'
+  need cargo-fuzz
+  mkdir "$work/corpus"
+
+  cargo +nightly fuzz build --sanitizer none --features broken case || exit 70
+  began=$SECONDS
+  export FUZZ_REPROS=$work/repros
+  if cargo +nightly fuzz run --sanitizer none --features broken case "$work/corpus" \
+    fuzz/corpus/case -- -max_total_time="$seconds" -artifact_prefix="$work/" >"$work/log" 2>&1; then
+    tail -5 "$work/log"
+    fail "the planted bug was not found in $seconds s"
+  fi
+  echo "the fuzzer took $((SECONDS - began)) s"
+  repro=$(find "$work" -name '*.toml' -print -quit)
+  [ -n "$repro" ] || { tail -20 "$work/log" && fail 'the run ended without a finding'; }
+  grep -m1 '^signature' "$repro"
+  finds cargo run --release --locked --quiet -- replay "$repro" || fail 'the repro does not replay'
+}

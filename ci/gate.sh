@@ -1,0 +1,85 @@
+# The gate, which every commit must pass. It changes no source file.
+
+# Fastest first. Any warning fails.
+check_lint() {
+  cargo fmt --all --check
+  cargo fmt --manifest-path fuzz/Cargo.toml --check
+  rustfmt --edition 2024 --check tests/search/{src/main,{tuning,unseen}/src/lib}.rs \
+    tests/stateright/src/main.rs crates/kernel/loader/main.rs tests/programs/packaged.rs \
+    examples/redis-payments/*/*.rs
+  shellcheck .ci/run ci/check ci/*.sh examples/workflows/*.sh
+
+  # The page's TypeScript: types, lints, and whether the committed bundle matches its source.
+  (cd crates/page/web && npm ci --silent && npm run --silent check)
+
+  # The fuzz targets are a workspace of their own, with their own lock file.
+  cargo metadata --manifest-path fuzz/Cargo.toml --locked --format-version 1 >/dev/null
+  for file in fuzz/fuzz_targets/*.rs; do
+    grep -qF "../../$file" tests/typecheck/Cargo.toml || fail "add $file to tests/typecheck"
+  done
+
+  # The loader is compiled by the kernel's build script, so cargo does not lint it.
+  [ "$(uname -m)" != x86_64 ] || clippy-driver --edition 2024 --emit metadata \
+    -o "$work/loader.rmeta" -C panic=abort -D warnings crates/kernel/loader/main.rs
+
+  # One run also covers the benchmarks, the planted bugs, the fuzz targets, the templates' sources
+  # and the released signatures.
+  local features=cli/real,cli/on-demand,tribunal/real,observe/trial,tests/engines
+  cargo clippy --workspace --all-targets --locked \
+    --features "$features,tests/copies,typecheck/programs,surface/api" -- -D warnings
+  RUSTDOCFLAGS='-D warnings' cargo doc --workspace --exclude surface --no-deps --lib \
+    --features "$features" --locked
+}
+
+# `lint` has all of Tribunal's features on. This is the build that most users start with.
+check_template() {
+  enter_copy examples/own-service
+  cargo check --all-targets --config profile.dev.debug=false
+}
+
+# Other projects' histories are not in this repository. Without them their tests are ignored.
+check_test() {
+  cargo test # the README's command, word for word
+  local listed
+  listed=$(cargo test --test expected -- --list --ignored --format terse)
+  [[ $listed != *': test'* ]] || skip_part 'no third-party histories in ../shared or TRIBUNAL_SHARED'
+}
+
+# Selecting the packages of `cargo test` too keeps its features, so cargo reuses its build.
+check_surface() {
+  local surface=(cargo test --workspace --exclude benches --exclude typecheck --test surface)
+  # This test's server has a real bug: `fs::write` truncates its counter's file, and a crash before
+  # the write resets the counter. So the right verdict is a violation, which the second run requires.
+  local tickets=services::no_ticket_is_given_twice report
+  "${surface[@]}" -- --skip "$tickets"
+  report=$(CI=true TRIBUNAL_SEEDS=1000 "${surface[@]}" "$tickets" 2>&1) || true
+  if ! grep -A1 'write the length of last=0' <<<"$report" | grep 'FAULT crash' ||
+    ! grep 'VIOLATED   given twice' <<<"$report"; then
+    echo "$report" >&2
+    fail "$tickets must fail after a crash that leaves its file empty"
+  fi
+}
+
+check_workflows() { python3 -B tests/workflows.py; }
+
+# Uses the program that `cargo test` has built: `cargo run` has other features, and would compile
+# the libraries again. `cargo test` itself has samples of documents, power-cut, programs and search.
+check_samples() {
+  cargo test --quiet --no-run
+  local tribunal=$target/debug/tribunal
+  step "$tribunal" explore register --engine madsim --seeds 300
+  step "$tribunal" explore register --engine real --seeds 4
+  step "$tribunal" explore register two_phase_commit --campaign 0x5eed --seeds 2000 \
+    --out "$work/results.jsonl"
+  step "$tribunal" power register --mutants drop_force --seeds 2000 --campaigns 1
+  step "$tribunal" view c5538e8b --out "$work/case.html" </dev/null
+  finds "$tribunal" check crates/check/tests/histories/overwritten.edn --model cas-register \
+    --html "$work/history.html"
+  [[ -s $work/case.html && -s $work/history.html ]] || fail 'a page is missing'
+}
+
+# Clippy goes first, because what it rewrites still has to be formatted.
+check_fix() {
+  cargo clippy --fix --allow-dirty --allow-staged --workspace --exclude surface --all-targets
+  cargo fmt --all
+}

@@ -1,0 +1,205 @@
+# Checks that measure the figures of docs/results.md. They fail on a wrong verdict, never on a time.
+
+# Build and run as a user would.
+unset CI CARGO_INCREMENTAL
+
+# Builds a copy of the package $1, and keeps its program $2 as $3. Further arguments go to cargo.
+build() (
+  enter_copy "$1"
+  CARGO_PROFILE_DEV_DEBUG=false cargo build --quiet "${@:4}"
+  cp "$CARGO_TARGET_DIR/debug/$2" "$work/$3"
+)
+
+# Runs one campaign, and prints its label, its strategy, whether it failed, and its CPU time.
+campaign() {
+  local label=$1 program=$2 scenario=$3 strategy=$4 number=$5 TIMEFORMAT='%U %S' times status
+  local log=$label.$strategy.$number
+  local command=("./$program" explore "$scenario" --strategy "$strategy" --campaign "$number"
+    --seeds 100000000 --first --no-shrink --jobs 1 --json)
+  { time prlimit --cpu="$limit" "${command[@]}" >"$log" 2>&1; } 2>"$log.time"
+  status=$? times=$(grep -E '^[0-9.]+ ' "$log.time")
+  if grep -q '"kind":"repro"' "$log"; then
+    echo "$label $strategy 1 $times"
+  elif [ "$status" = 137 ]; then # killed at the limit
+    echo "$label $strategy 0 $limit 0"
+  else
+    cat "$log" >&2
+    return 255
+  fi
+}
+
+# Usage: ci/check search [tuning | unseen | caspaxos | gallery] [CAMPAIGNS]
+# Measures the default search against random cases, in CPU time to the first failure. A campaign
+# gets 20 CPU seconds, and a miss counts as that. A half takes up to half an hour on two cores.
+check_search() {
+  need jq prlimit
+  unset CARGO_TARGET_DIR
+  subjects=${1:-tuning} campaigns=${2:-10} limit=20
+
+  # Lists the bugs as lines of a label, a program and a scenario.
+  case $subjects in
+    tuning | unseen)
+      build tests/search subjects subjects
+      for protocol in tests/search/"$subjects"/repros/*; do
+        (cd "$work" && ./subjects explore "${protocol##*/}" --seeds 20000 >holds) ||
+          { cat "$work/holds" >&2 && exit 1; }
+      done
+      for folder in tests/search/"$subjects"/repros/*/*; do
+        scenario=$(sed -n 's/^scenario = "\(.*\)"$/\1/p' "$(find "$folder" -name '*.toml' | head -1)")
+        echo "$scenario subjects $scenario"
+      done >"$work/bugs"
+      ;;
+    caspaxos)
+      for bug in stale-promise accept-is-no-promise; do
+        build tests/search/caspaxos caspaxos "$bug" --features "$bug"
+        echo "$bug $bug caspaxos" >>"$work/bugs"
+      done
+      ;;
+    gallery)
+      # The bugs whose campaigns need at least 8,000 cases. `crates` builds their packages.
+      while read -r package scenario; do
+        ci/check crates --replay "$package" >&2 </dev/null
+        program=$(cd "examples/crates/$package" &&
+          cargo build --quiet --message-format json | jq -r '.executable // empty')
+        cp "$program" "$work/$package"
+        echo "$package $package $scenario"
+      done < <(awk -F '\t' '/^[^#]/ && $3 >= 8000 && $4 !~ /^holds/ { print $1, $2 }' \
+        examples/crates/gallery.tsv) >"$work/bugs"
+      ;;
+    *) fail "no subjects '$subjects': expected tuning, unseen, caspaxos or gallery" 64 ;;
+  esac
+
+  export -f campaign
+  export limit
+
+  # The two strategies alternate, so that both see the same machine.
+  cd "$work"
+  while read -r bug; do
+    for number in $(seq "$campaigns"); do
+      printf '%s %s %s\n' "$bug" random "$number" "$bug" portfolio "$number"
+    done
+  done <bugs | xargs -L1 -P "$(nproc)" bash -c 'campaign "$@"' campaign | tee results >&2
+
+  awk -v n="$campaigns" '
+    !($1 in seen) { seen[$1]; bugs[++count] = $1 }
+    { found[$1, $2] += $3; time[$1, $2] += log($4 + $5 + 0.001) / n }
+    END {
+      printf "%-38s %15s %15s %9s\n", "bug", "random", "default", "speed-up"
+      for (i = 1; i <= count; i++) {
+        bug = bugs[i]; random = time[bug, "random"]; own = time[bug, "portfolio"]
+        printf "%-38s %2d/%d %7.2f s %2d/%d %7.2f s %9.2f\n", bug, found[bug, "random"], n,
+          exp(random), found[bug, "portfolio"], n, exp(own), exp(random - own)
+        sum += random - own
+      }
+      printf "geometric mean of the speed-ups: %.2f\n", exp(sum / count)
+    }' results
+}
+
+# Usage: ci/check power [ARGUMENTS OF tribunal power]
+# `--table docs/appendix/planted-bugs.md` updates the table.
+check_power() {
+  CI=true cargo run --profile campaign --features cli/copies --locked -- power "$@"
+}
+
+check_benchmarks() {
+  export HISTORIES=${HISTORIES:-$(realpath -m "${TRIBUNAL_SHARED:-../shared}/histories")}
+  [ -d "$HISTORIES/porcupine/jepsen" ] || skip_part "no etcd histories in $HISTORIES"
+  step cargo bench -p benches --bench facts
+  step cargo bench -p benches --bench speed
+  step cargo bench -p benches --bench speed -- curve
+  step cargo bench -p check --bench scaling
+  step cargo bench -p check --bench scaling -- violated
+  step cargo bench -p benches --bench peers
+  step cargo bench -p benches --bench loopback
+}
+
+# Prints the CPU seconds of a test, and leaves its output in the file `output`.
+seconds() {
+  local TIMEFORMAT='%U %S'
+  { time cargo test --test "$1" what_is_acknowledged -- --nocapture > output 2>&1; } 2> usage ||
+    { cat output >&2 && return 1; }
+  awk '{ print $1 + $2 }' usage
+}
+
+# Usage: ci/check turmoil [CASES]
+# Compares the service template's trial with the same service on turmoil, in CPU time. Both run in
+# the template's profile with their simulator optimised, and with as many cases and calls.
+check_turmoil() {
+  export CASES=${1:-2000}
+  enter_copy examples/own-service
+  cp "$root/tests/turmoil/turmoil.rs" tests
+  cargo add --quiet --dev turmoil@0.7.2 --features unstable-fs
+  sed -i '/^kernel = /a turmoil = { opt-level = 2 }' Cargo.toml
+  # A file handle of turmoil does not follow a rename, so the port opens the log again.
+  sed -e 's/use std::fs::/use turmoil::fs::shim::std::fs::/' -e 's/use tokio::net::/use turmoil::net::/' \
+    -e 's/path.try_exists()?/fs::exists(\&path)/' -e 's/File::open(folder)?.sync_all()/fs::sync_dir(folder)/' \
+    -e 's/fs::rename(&copy, &path)?;/& let log = fs::OpenOptions::new().append(true).open(\&path)?;/' \
+    -e '/^\/\/!/d' src/lib.rs > ported.rs
+  sed -i "s/seeds = 200/seeds = $CASES/" tests/trial.rs
+  cargo test --no-run --test trial --test turmoil
+
+  ours=$(seconds trial)
+  CALLS=$(($(grep -Po 'of \K\d+(?= operations)' output) / CASES))
+  export CALLS
+  theirs=$(seconds turmoil)
+  awk -v ours="$ours" -v theirs="$theirs" -v cases="$CASES" -v calls="$CALLS" 'BEGIN {
+    printf "cases of %d calls per CPU second: Tribunal %.0f, turmoil %.0f, ratio %.2f\n",
+      calls, cases / ours, cases / theirs, theirs / ours }'
+}
+
+# Searches one small protocol for one bug with both tools, and prints their CPU times.
+check_stateright() {
+  enter_copy tests/stateright
+  cargo run
+}
+
+# Runs a command in both clones at the same time, so that both see the same machine.
+pair() {
+  local name=$1 side pids=()
+  shift
+  for side in old new; do
+    (
+      cd "$work/$side"
+      TIMEFORMAT='%U %S'
+      { time "$@" >"../$side.log" 2>&1; } 2>"../$side.time" || { tail "../$side.log" && false; }
+    ) &
+    pids+=($!)
+  done
+  wait "${pids[0]}"
+  wait "${pids[1]}"
+  paste "$work/old.time" "$work/new.time" | awk -v name="$name" \
+    '{ old = $1 + $2; new = $3 + $4; printf "%-28s %8.1f %8.1f %7.2f\n", name, old, new, new / old }'
+}
+
+first_test() {
+  local package=../first${1:-}-${PWD##*/}
+  # The clone has no origin, so `init` writes its path.
+  target/release/tribunal init "$@" "$package"
+  cp Cargo.lock "$package"
+  (cd "$package" && cargo test)
+}
+
+# Usage: ci/check compare COMMIT
+# Compares HEAD with an earlier commit, in CPU seconds of one paired run: the release build, a
+# user's first tests, and a fixed number of random cases.
+check_compare() {
+  [ $# = 1 ] || fail 'usage: ci/check compare COMMIT' 64
+  need jq
+  unset CARGO_TARGET_DIR
+  for side in "old:$1" new:HEAD; do
+    git clone --quiet --no-checkout . "$work/${side%%:*}"
+    git -C "$work/${side%%:*}" checkout --quiet "$(git rev-parse "${side#*:}")"
+    (cd "$work/${side%%:*}" && git remote remove origin && cargo fetch --quiet)
+  done
+
+  printf '%-28s %8s %8s %7s\n' 'CPU seconds' "$1" HEAD ratio
+  pair 'cargo build --release' cargo build --release
+  pair 'first test' first_test
+  pair 'first service test' first_test --service
+  # The correct scenarios of the earlier commit. One case each is too few for a verdict.
+  scenarios=$(cd "$work/old" && { target/release/tribunal explore --seeds 1 --json || true; } |
+    jq -r 'select(.kind == "report" and (.scenario | startswith("naive::") | not)).scenario')
+  for scenario in $scenarios; do
+    pair "$scenario" target/release/tribunal explore "$scenario" --strategy random --seeds 3000 --jobs 1
+  done | awk '{ print; sum += log($4) } END { printf "%-46s %7.2f\n", "geometric mean", exp(sum / NR) }'
+}

@@ -1,0 +1,224 @@
+# Checks that use Tribunal as its users do, from packages of their own.
+
+# Adds a trial of `machine.run` to a package, which needs the loader to be built from its dependency.
+add_program_trial() {
+  sed -i -E '/^tribunal = /s/features = \[/&"services", /' "$1/Cargo.toml"
+  cp tests/programs/packaged.rs "$1/tests/program.rs"
+}
+
+# The templates of `tribunal init` and the example services build and pass, also with an installed
+# `tribunal`.
+check_packages() {
+  export XDG_CACHE_HOME=$work/cache
+  cargo run -- init --tribunal "$root" "$work/my-protocol"
+  cp Cargo.lock "$work/my-protocol" # the versions that are built here
+  (cd "$work/my-protocol" && time cargo test)
+  (cd "$work/my-protocol" && time cargo run -- explore --engine madsim --seeds 300 transfers)
+
+  # The examples share one target folder, so that dependencies are built once.
+  export CARGO_TARGET_DIR="$work/target"
+  for service in own-service own-store own-service-axum payments bore sqlite tonic; do
+    (cd "examples/$service" && time cargo test)
+  done
+  (cd examples/own-store && cargo test torn -- --nocapture)
+  unset CARGO_TARGET_DIR
+
+  # A store with a bug saves a case, which the command line replays, draws and exports.
+  cargo run -- init --tribunal "$root" --store "$work/my-store"
+  cp Cargo.lock "$work/my-store"
+  sed -i 's/file.sync_data()/file.flush()/' "$work/my-store/src/lib.rs"
+  status=0
+  (cd "$work/my-store" && CI='' cargo test synced) || status=$?
+  [ "$status" = 101 ]
+  saved=$(find "$work/my-store/tests/repros" -name '*.toml')
+  cargo run -- replay "$saved" || status=$?
+  [ "$status" = 1 ]
+  cargo run -- view "$saved" --out "$work/store.html"
+  cargo run -- export "$saved" "$work/crashed"
+  [ -f "$work/crashed/wal" ]
+
+  # A program installed from git must have all engines and write packages that build, even after cargo
+  # has deleted its clone.
+  git clone --quiet --bare . "$work/tribunal.git"
+  cargo install --git "file://$work/tribunal.git" --locked --root "$work/installed" cli
+  installed=$work/installed/bin/tribunal
+  home=${CARGO_HOME:-$HOME/.cargo}
+  rm -rf "$home"/git/checkouts/tribunal-*
+  "$installed" explore bank --engine madsim --seeds 100
+  "$installed" init "$work/from-git"
+  cp Cargo.lock "$work/from-git"
+  add_program_trial "$work/from-git"
+  (cd "$work/from-git" && cargo test)
+
+  # The same goes for a program installed from a registry. A local registry stands in for crates.io,
+  # with the crates and the index that `cargo package` writes.
+  index=$work/index
+  commit() {
+    git -C "$index" add --all
+    git -C "$index" -c user.name=ci -c user.email=ci@localhost commit --quiet --message "$1"
+  }
+  git init --quiet "$index"
+  echo "{\"dl\": \"file://$work/packed/package/{crate}-{version}.crate\"}" > "$index/config.json"
+  commit "No crate yet"
+  ci/check stage "$work/stage" local
+  mkdir "$work/stage/.cargo"
+  printf '[registries.local]\nindex = "file://%s"\n' "$index" > "$work/stage/.cargo/config.toml"
+  (
+    cd "$work/stage"
+    mapfile -t crates < <(grep -hm1 '^name = ' crates/{.,catalog}/*/Cargo.toml | cut -d'"' -f2)
+    cargo package --quiet --no-verify --allow-dirty --registry local --target-dir "$work/packed" \
+      "${crates[@]/#/--package=}"
+  )
+  cp -r "$work/packed/package/tmp-registry/index/tr" "$index"
+  commit "Every crate"
+  rm -rf "$work/stage"
+  cargo install --index "file://$index" --locked --root "$work/published" tribunal-cli
+  published=$work/published/bin/tribunal
+  "$published" explore bank --engine madsim --seeds 100
+  status=0 # a planted bug is found
+  "$published" explore two_phase_commit --mutant A1 --seeds 1000 || status=$?
+  [ "$status" = 1 ]
+  "$published" init "$work/from-registry"
+  add_program_trial "$work/from-registry"
+  (cd "$work/from-registry" && cargo test)
+}
+
+# The gate and the other checks run the documents' other commands, and crates/cli/tests/documents.rs
+# checks that none is missing.
+check_documents() {
+  provision apt-get install gdb parallel
+  provision rustup component add clippy rustfmt llvm-tools
+  cargo nextest --version >/dev/null 2>&1 || provision cargo install cargo-nextest --locked
+  cargo fuzz --version >/dev/null 2>&1 || provision cargo install cargo-fuzz --locked
+  cargo llvm-cov --version >/dev/null 2>&1 || provision cargo install cargo-llvm-cov --locked
+  need gdb parallel cargo-nextest cargo-fuzz cargo-llvm-cov
+  export BROWSER=true # opens nothing
+
+  # The workspace.
+  step cargo build --release --timings
+  tribunal=$target/release/tribunal
+  step cargo run --release
+  DIFFERENTIAL_HISTORIES=10000 step cargo test --release -p checkers --features long-tests --test differential
+  step cargo run --release -p tests --features copies --example mutants -- A1
+  finds cargo run -p check -- crates/check/tests/histories/overwritten.edn --model cas-register
+  step cargo run -p observe --features trial --example own_server -- --time 10s || [ $? = 1 ]
+  step cargo test -p clocks
+  step cargo test -p kernel
+  step cargo test -p placement --test trial
+  step cargo test -p registry --test scenarios cost
+  step cargo test -p protocols
+  step cargo test -p mutants
+  step cargo doc -p tribunal --no-deps --open
+
+  # The tutorials, with their output.
+  step cargo test -p cli --features long-tests --test documents tutorials
+
+  # Shards in parallel: the command from docs/guides/ci.md, with fewer cases.
+  mkdir "$work/bin"
+  ln -s "$tribunal" "$work/bin/tribunal"
+  (
+    cd "$work"
+    PATH=$work/bin:$PATH
+    step parallel tribunal explore bank --seeds 7000 --shard '{}/7' --out 'shard-{}.jsonl' \
+      ::: 1 2 3 4 5 6 7
+    step tribunal merge shard-*.jsonl
+  )
+
+  # A user's packages.
+  "$tribunal" init --tribunal "$root" "$work/my-protocol"
+  "$tribunal" init --tribunal "$root" --service "$work/my-service"
+  export CARGO_TARGET_DIR=$work/target
+  (
+    cd "$work/my-protocol"
+    step cargo run -- list
+    step cargo test careless -- --nocapture
+    TRIBUNAL_SEED=0x29 cargo test no_money -- --nocapture
+    step cargo nextest run
+    step cargo run --release -- explore transfers --seeds 2000
+    finds cargo run --release -- explore transfers --mutant persist_instead_of_force
+    saved=$(find target/tribunal/repros -name '*.toml' -print -quit)
+    id=$(basename "$saved" .toml)
+    finds cargo run --release -- replay "$id"
+    finds cargo run -- replay "$id"
+    step cargo run -- view "$id"
+    line=$(grep -n 'fn on_request' src/lib.rs | cut -d: -f1)
+    cargo run -- debug "$id" -- -batch -ex "break $PWD/src/lib.rs:$((line + 1))" -ex run -ex 'info args' |
+      grep '^request = '
+    finds cargo run -- shrink --refit "$saved"
+    step cargo llvm-cov run --show-missing-lines -- explore transfers --seeds 20000
+    step cargo llvm-cov --html
+    step cargo fuzz run --sanitizer none transfers -- -len_control=0 -max_total_time=60
+    # The fuzzer finds a planted bug, and both commands replay its repro.
+    sed -i 's/careful: true/careful: false/' fuzz/fuzz_targets/transfers.rs
+    finds cargo fuzz run --sanitizer none transfers -- -len_control=0 -max_total_time=60
+    saved=$(find target/tribunal/repros/naive -name '*.toml' -print -quit)
+    finds cargo run -- replay "$saved"
+    finds cargo fuzz run --sanitizer none transfers "$saved"
+  )
+  (cd "$work/my-service" && step cargo test early -- --nocapture)
+  (cd examples/own-service-axum && step cargo test lost_update -- --nocapture)
+  (cd examples/payments && step cargo test check_then_act -- --nocapture)
+
+  # Published crates: the results page, then the guide with its own manifest.
+  (
+    cd examples/crates/omnipaxos-0.2.3
+    finds cargo run -- explore omnipaxos --seeds 2000
+    finds cargo run -- replay omnipaxos.toml
+  )
+  git clone --quiet . "$work/tribunal"
+  mkdir "$work/on-trial"
+  sed -n '/^# Cargo.toml$/,/^tribunal = /p' docs/guides/published-crates.md >"$work/on-trial/Cargo.toml"
+  (
+    cd "$work/on-trial"
+    mkdir src && cp ../tribunal/examples/crates/yrs.rs src/main.rs
+    finds cargo run -- explore yrs --seeds 1000 --repros tests/repros
+    sed -i 's/=0.24.0/=0.25.0/' Cargo.toml
+    step cargo run -- replay tests/repros/yrs/*.toml
+  )
+
+  # This one changes source files, so it gets the clone.
+  (cd "$work/tribunal" && step ci/check fix)
+}
+
+# Usage: ci/check stage FOLDER [REGISTRY]
+# Writes the crates to a new folder, with names that are free on the registry (default: crates.io),
+# versions, licences and the templates of `tribunal init`. Only manifests change. Then run
+# `cargo publish --workspace` there.
+check_stage() {
+  [ $# -ge 1 ] || fail 'usage: ci/check stage FOLDER [REGISTRY]' 64
+  folder=$1 registry=${2:-}
+  mkdir -p "$folder"
+  git archive HEAD | tar -x -C "$folder"
+  cd "$folder"
+
+  # Nobody depends on these.
+  rm -rf crates/benches
+  sed -i '/"crates\/benches",/d' Cargo.toml
+  sed -i 's/^publish.workspace = true$/publish = false/' tests/Cargo.toml
+  sed -i 's/^publish = false$/publish = true/' Cargo.toml
+  version=$(sed -n 's/^version = "\(.*\)"$/\1/p' Cargo.toml | head -1)
+  other=${registry:+, registry = \"$registry\"}
+  sed -i -E "s/^([a-z-]+) = \{ path = (\"crates\/[a-z\/-]+\")/\1 = { package = \"tribunal-\1\", version = \"$version\"$other, path = \2/" Cargo.toml
+
+  for manifest in crates/*/Cargo.toml crates/catalog/*/Cargo.toml; do
+    cp LICENSE-* "${manifest%/*}"
+    name=$(sed -n 's/^name = "\(.*\)"$/\1/p' "$manifest" | head -1)
+    # Keep the library names, which the code uses.
+    if [ "$name" != tribunal ]; then
+      sed -i "0,/^name = /s/^name = .*/name = \"tribunal-$name\"/" "$manifest"
+      grep -q '^\[lib\]$' "$manifest" || printf '\n[lib]\n' >> "$manifest"
+      grep -A1 '^\[lib\]$' "$manifest" | grep -q '^name' || sed -i "s/^\[lib\]$/[lib]\nname = \"$name\"/" "$manifest"
+    fi
+  done
+
+  # A program that is installed from a registry is built with its package's profile.
+  sed -n '/^\[profile\.release\]$/,/^$/p' Cargo.toml >> crates/cli/Cargo.toml
+
+  # Cargo leaves out folders that have their own Cargo.toml, so the templates are copied as .txt.
+  for example in own-protocol own-service own-store workflows; do
+    find "examples/$example" -type f | while read -r file; do
+      mkdir -p "crates/cli/templates/$(dirname "${file#examples/}")"
+      cp "$file" "crates/cli/templates/${file#examples/}.txt"
+    done
+  done
+}

@@ -1,0 +1,117 @@
+# Checks of the workspace that need another build, or other tools, than the gate's.
+
+# Runs every scenario on `madsim` and on `real`, and the same cases on all engines.
+check_engines() {
+  # As a user would type it: the default build lacks this engine, and builds it on demand.
+  cargo run --release -- explore register --engine real --seeds 4
+
+  cargo test -p tests --features engines --test madsim --test repros
+  cargo test -p cli --features real --test real --test members --test engines --test madsim \
+    --test documents
+  cargo test -p explorer --features real
+  cargo test -p shell --features tls --test tls
+
+  # Installs the madsim worker as docs/reference/engines.md says.
+  CARGO_TARGET_DIR=$PWD/target/madsim
+  CARGO_BUILD_TARGET=$(rustc -vV | sed -n 's/^host: //p')
+  CARGO_INSTALL_ROOT=$work
+  export CARGO_TARGET_DIR CARGO_BUILD_TARGET CARGO_INSTALL_ROOT
+  RUSTFLAGS='--cfg madsim' cargo install --locked --path crates/engine-madsim
+}
+
+# The expected checkers and strategies find the planted bugs, harmless changes stay green, and saved
+# cases of the rarest bugs replay.
+check_mutants() {
+  # Selecting the whole workspace keeps the gate's features, so cargo reuses the gate's build.
+  cargo test --features tests/copies --test mutants --test repros
+}
+
+# Tests `observe` with the example server and with every named trial. Servers that the packages start
+# are not touched: each trial starts its own, on free ports.
+check_observe() {
+  # The etcd client needs the two protobuf packages, and the fault `power_loss` needs `strace`.
+  provision apt-get install redis-server postgresql etcd-server zookeeper default-jre-headless \
+    strace protobuf-compiler libprotobuf-dev
+  need /usr/bin/redis-server /usr/lib/postgresql /usr/bin/etcd /usr/share/java/zookeeper.jar java \
+    strace protoc
+
+  features=etcd,postgres,redis,zookeeper
+  cargo clippy --package observe --features "$features" --all-targets --locked -- -D warnings
+  cargo test --package observe --features "$features" --locked
+
+  # As in docs/guides/servers.md, the command line builds the client and runs the trial. A short run
+  # may miss the lost write, so any verdict passes here; the tests above require the correct one.
+  tribunal() { cargo run --quiet -- "$@"; }
+  tribunal observe redis_fail_over --time 10s || [ $? -le 2 ]
+}
+
+# Pages of saved cases, histories and a campaign must open without network requests or errors.
+check_page() {
+  local browsers=(chromium chromium-browser google-chrome) pages=$work
+  has_browser() { [ -n "$(type -P "${browsers[@]}")" ]; }
+  has_browser || provision apt-get install chromium
+  has_browser || skip 'needs Chromium'
+  need node npm
+  (cd crates/page/web && npm ci --silent)
+  cargo build --bin tribunal
+  # Planted bugs are built once, for all scenarios that have a saved one.
+  planted=$(find tests/repros/mutants -mindepth 1 -maxdepth 1 -printf '%f,')
+  find tests/repros -name '*.toml' -printf '%P\n' | sort | while read -r case; do
+    TRIBUNAL_ONLY=$planted "$target/debug/tribunal" view "tests/repros/$case" \
+      --out "$pages/$(tr / . <<<"${case%.toml}").html" >/dev/null </dev/null
+  done
+
+  # These commands find violations, so exit code 1 is expected.
+  found() { "$@" >/dev/null || [[ $? == 1 ]]; }
+  found "$target/debug/tribunal" check crates/check/tests/histories/write-skew.json \
+    --txn list-append --isolation serializable --html "$pages/history.html"
+  found "$target/debug/tribunal" check crates/check/tests/histories/overwritten.edn \
+    --model cas-register --html "$pages/nemesis.html"
+  found "$target/debug/tribunal" explore naive::queue_pop_then_process naive::snapshot_isolation \
+    --seeds 2000 --repros "$pages/repros" --report "$pages/report"
+  node crates/page/web/test.mjs "$pages"/*.html "$pages"/report/*.html
+}
+
+# Without rustup, conda-forge has the standard libraries as rust-std-<target>, for its own package
+# rust.
+check_platforms() {
+  local triples=(aarch64-apple-darwin aarch64-unknown-linux-gnu x86_64-pc-windows-msvc) triple
+  provision rustup target add "${triples[@]}"
+  for triple in "${triples[@]}"; do need "$(rustc --print sysroot)/lib/rustlib/$triple"; done
+
+  export CARGO_TARGET_DIR=$target/platforms
+  # Warnings fail too: code that one platform leaves unused is usually a missing `cfg`.
+  export CARGO_BUILD_RUSTFLAGS='-D warnings'
+  # ring's build script needs a C compiler for the target. Overriding its `links` name skips it.
+  ring=$(cargo metadata --locked --format-version 1 --features cli/real |
+    grep -o '"links":"ring_core[^"]*' | cut -d'"' -f4)
+  for triple in "${triples[@]}"; do
+    printf '\n== %s\n' "$triple"
+    features=()
+    [[ $triple == *windows* ]] ||
+      features=(--features cli/real --config "target.$triple.$ring.rustc-link-lib=[]")
+    cargo check --locked --target "$triple" "${features[@]}"
+    for template in own-protocol own-service own-store; do
+      cargo check --target "$triple" --all-targets --manifest-path "examples/$template/Cargo.toml"
+    done
+  done
+}
+
+check_msrv() {
+  local oldest
+  oldest=$(sed -nE 's/^rust-version = "(.*)"$/\1/p' Cargo.toml)
+  provision rustup toolchain install "$oldest" --profile minimal
+  RUSTUP_AUTO_INSTALL=0 cargo "+$oldest" --version || skip "needs Rust $oldest, from rustup"
+  cargo "+$oldest" check --locked
+}
+
+check_policy() {
+  provision cargo install cargo-deny --locked --version 0.20.2
+  provision pipx install check-jsonschema==0.39.0
+  provision pipx install zizmor==1.32.0
+  need cargo-deny check-jsonschema zizmor
+  cargo deny --locked check
+  local workflows=(.github/workflows/*.yml examples/workflows/*.yml)
+  check-jsonschema --builtin-schema vendor.github-workflows "${workflows[@]}"
+  zizmor --offline --no-progress "${workflows[@]}"
+}
