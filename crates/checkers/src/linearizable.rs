@@ -19,6 +19,7 @@ mod part;
 mod report;
 mod search;
 mod sequential;
+mod sparing;
 mod sweep;
 mod taken;
 mod turns;

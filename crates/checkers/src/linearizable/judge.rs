@@ -6,7 +6,7 @@
 //! - Next comes the model's decision procedure, if it has one for these operations. If it declines
 //!   a prefix, it is asked about the whole part only once a first search has failed.
 //! - If many outcomes are unknown, a depth-first search that assumes that those operations took
-//!   effect soon or never. It can only find an order.
+//!   effect soon or never, and then one that uses them sparingly. Both can only find an order.
 //! - Just-in-time linearization, whose cost depends on the number of concurrent operations. With
 //!   unknown outcomes it may have to drop configurations. An order that it finds is still valid,
 //!   but finding none proves nothing unless it also finds none when each unknown-outcome operation
@@ -94,6 +94,17 @@ enum Found {
     Order(Vec<usize>),
     Wrong(Wrong),
     GaveUp(GaveUp),
+}
+
+/// When a depth-first search lets operations of unknown outcome take effect.
+#[derive(Clone, Copy)]
+enum Unknowns {
+    /// At any time. Only this search can prove that no order exists.
+    Freely,
+    /// Within so many events, or never.
+    Within(usize),
+    /// Only where the search is stuck without them.
+    Sparingly,
 }
 
 /// The initial depth-first tries: the maximum part length, and the steps per operation.
@@ -200,23 +211,29 @@ impl<M: Model> Work<'_, '_, M> {
         if promising && let Some(found) = self.decide() {
             return found;
         }
-        if let Some(found) = self.within_horizon(HORIZONS[0]) {
-            return found;
+        let many_unknown = self.has_many_unknown();
+        if many_unknown {
+            self.methods.push(Method::DepthFirst);
+            if let Some(found) = self.find_order(Unknowns::Within(HORIZONS[0])) {
+                return found;
+            }
         }
         // A procedure that cannot find an order may still find a conflict.
         let mut asked = promising;
         let mut decide = |work: &mut Self| {
             if std::mem::replace(&mut asked, true) { None } else { work.decide() }
         };
-        if self.has_many_unknown()
-            && let Some(found) = decide(self).or_else(|| self.within_horizon(HORIZONS[1]))
+        if many_unknown
+            && let Some(found) = decide(self)
+                .or_else(|| self.find_order(Unknowns::Within(HORIZONS[1])))
+                .or_else(|| self.find_order(Unknowns::Sparingly))
         {
             return found;
         }
         if FIRST_TRIES.iter().all(|(most, _)| length > *most) {
             self.methods.push(Method::DepthFirst);
             let steps = (LATE_TRY * length as u64).min(self.left / 2);
-            let found = self.search::<Words>(steps, None, PATIENCE);
+            let found = self.search::<Words>(steps, Unknowns::Freely, PATIENCE);
             if !matches!(found, Found::GaveUp(_)) {
                 return found;
             }
@@ -328,9 +345,9 @@ impl<M: Model> Work<'_, '_, M> {
     fn depth_first(&mut self, steps: u64) -> Found {
         self.methods.push(Method::DepthFirst);
         if self.part.len() <= u128::BITS as usize {
-            self.search::<u128>(steps, None, u64::MAX)
+            self.search::<u128>(steps, Unknowns::Freely, u64::MAX)
         } else {
-            self.search::<Words>(steps, None, u64::MAX)
+            self.search::<Words>(steps, Unknowns::Freely, u64::MAX)
         }
     }
 
@@ -339,24 +356,23 @@ impl<M: Model> Work<'_, '_, M> {
         self.part.len() >= HORIZONS[0] && unknown.count() >= MANY_UNKNOWN
     }
 
-    /// Looks for an order in which operations of unknown outcome take effect soon or never.
-    fn within_horizon(&mut self, horizon: usize) -> Option<Found> {
-        if !self.has_many_unknown() {
-            return None;
-        }
-        if horizon == HORIZONS[0] {
-            self.methods.push(Method::DepthFirst);
-        }
+    /// Looks for an order with an incomplete search.
+    fn find_order(&mut self, unknowns: Unknowns) -> Option<Found> {
         let steps = (HORIZON_EACH * self.part.len() as u64).min(self.left / 4);
-        let found = self.search::<Words>(steps, Some(horizon), PATIENCE);
+        let found = self.search::<Words>(steps, unknowns, PATIENCE);
         matches!(found, Found::Order(_)).then_some(found)
     }
 
-    fn search<T: Taken>(&mut self, steps: u64, horizon: Option<usize>, patience: u64) -> Found {
+    fn search<T: Taken>(&mut self, steps: u64, unknowns: Unknowns, patience: u64) -> Found {
         let Part { model, .. } = self.part;
         let mut search = Search::<M, T>::new(model, self.part.initial(), self.part.calls());
         search.memory = self.options.budget.memory;
-        (search.horizon, search.patience) = (horizon, patience);
+        search.patience = patience;
+        match unknowns {
+            Unknowns::Freely => {}
+            Unknowns::Within(horizon) => search.horizon = Some(horizon),
+            Unknowns::Sparingly => search.spare(),
+        }
         let mut left = steps;
         let end = search.run(&mut left);
         self.left -= steps - left;

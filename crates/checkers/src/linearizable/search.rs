@@ -16,6 +16,7 @@
 //!   not backtrack stores nothing.
 
 use super::part::{Call, OPEN};
+use super::sparing::Sparing;
 use super::taken::Taken;
 use crate::Model;
 use rustc_hash::FxHashSet;
@@ -87,6 +88,8 @@ pub(super) struct Search<'a, M: Model, T: Taken> {
     /// If set, an operation of unknown outcome takes effect within so many events or never. The
     /// search is then incomplete, so [`End::Impossible`] proves nothing.
     pub horizon: Option<usize>,
+    /// Set by [`Search::spare`].
+    sparing: Option<Sparing>,
     /// The steps for which the search goes on without getting further, before it gives up.
     pub patience: u64,
     /// The fewest operations that were missing so far, and the steps left at that time.
@@ -136,6 +139,7 @@ impl<'a, M: Model, T: Taken> Search<'a, M, T> {
             steps: 0,
             memory: usize::MAX,
             horizon: None,
+            sparing: None,
             patience: u64::MAX,
             record: (usize::MAX, 0),
             watched: None,
@@ -157,10 +161,21 @@ impl<'a, M: Model, T: Taken> Search<'a, M, T> {
         self.links[last].next = end;
     }
 
-    /// Returns the first optional operation that is not placed and is within the horizon of the
-    /// event `now`, or the end of their list.
+    /// Makes the search use operations of unknown outcome only where it is stuck without them. It
+    /// is then incomplete, so [`End::Impossible`] proves nothing.
+    pub fn spare(&mut self) {
+        let unknown: Vec<_> = self.entries[..self.optional].iter().map(|entry| entry.op).collect();
+        self.sparing = Some(Sparing::new(self.model, &unknown));
+    }
+
+    /// Returns the first optional operation that may be placed at the event `now`, or the end of
+    /// their list.
     fn first_optional(&self, now: usize) -> usize {
         let end = self.entries.len();
+        if let Some(sparing) = &self.sparing {
+            let used = self.placed.len() - (end - self.optional - self.missing);
+            return if sparing.permits(used, now) { self.links[end].next } else { end };
+        }
         let Some(horizon) = self.horizon else { return self.links[end].next };
         let old = self.entries[..self.optional].partition_point(|it| it.invoked + horizon < now);
         (old..self.optional).find(|&i| !self.taken.has(i)).unwrap_or(end)
@@ -211,6 +226,15 @@ impl<'a, M: Model, T: Taken> Search<'a, M, T> {
                 // Do not memoize an immediate dead end: rediscovering it is as cheap as a lookup.
                 let mut remember = false;
                 loop {
+                    if let Some(sparing) = &mut self.sparing
+                        && sparing.is_final(self.choices.len())
+                    {
+                        if !sparing.relax(self.furthest) {
+                            return End::Impossible { culprit: self.furthest };
+                        }
+                        self.dead.clear();
+                        break;
+                    }
                     let Some(choice) = self.go_back(remember) else {
                         return End::Impossible { culprit: self.furthest };
                     };
@@ -270,6 +294,7 @@ impl<'a, M: Model, T: Taken> Search<'a, M, T> {
     fn place_one_from(&mut self, mut i: usize, bound: &mut usize) -> bool {
         while i < self.entries.len() && self.entries[i].invoked < *bound {
             if !self.entries[i].observes
+                && !self.has_unplaced_twin(i)
                 && let Some(next) = self.step(i)
                 && !self.is_pointless(i, &next)
             {
@@ -283,6 +308,12 @@ impl<'a, M: Model, T: Taken> Search<'a, M, T> {
             i = self.links[i].next;
         }
         false
+    }
+
+    /// Returns whether a sparing search can place an earlier, interchangeable operation instead.
+    fn has_unplaced_twin(&self, i: usize) -> bool {
+        let twin = self.sparing.as_ref().and_then(|sparing| *sparing.twins.get(i)?);
+        twin.is_some_and(|twin| !self.taken.has(twin))
     }
 
     /// Returns `true` if placing `i`, which leads to `next`, makes an optional operation redundant:

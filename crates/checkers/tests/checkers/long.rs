@@ -3,8 +3,8 @@
 use crate::truth::{self, Object, Shape};
 use crate::{objects, txn};
 use checkers::isolation::{Level, ListOp, RwOp, Transactional};
-use checkers::models::{Access, KeyValueOp, KeyValueRet};
-use checkers::{Decision, Model, linearizable};
+use checkers::models::{Access, KeyValueOp, KeyValueRet, Register, RegisterOp, RegisterRet};
+use checkers::{Decision, Method, Model, Options, check, linearizable, validate};
 use history::{Actor, Event, History, What};
 
 const SHAPE: Shape = Shape { operations: 7, clients: 3, unknown: 15, wrong: 1 };
@@ -82,4 +82,42 @@ fn conflicts_in_long_histories_are_violations() {
             (KeyValueOp::Put(key.clone(), format!("#{value}#")), KeyValueRet::Done)
         });
     }
+}
+
+/// Returns a history of a register that starts with eight timed-out writes of 1 and a timed-out
+/// change from 1 to 3. Much later, each of the `stale` values is read after a write of 2.
+fn late_effects(stale: &[u64]) -> History<RegisterOp, RegisterRet> {
+    use {RegisterOp::*, RegisterRet::*};
+    let (mut events, mut next) = (Vec::new(), 0);
+    let mut concurrently = |calls: &[(RegisterOp, Option<RegisterRet>)]| {
+        let actor = Actor::Role(0);
+        let event = |(op, what)| Event { at: 0, op, actor, process: op, call: op, what };
+        let begins = calls.iter().map(|(op, _)| What::Invoke(op.clone()));
+        let ends = calls.iter().map(|(_, ret)| ret.clone().map_or(What::Info, What::Ok));
+        events.extend((next..).zip(begins).chain((next..).zip(ends)).map(event));
+        next += calls.len() as u32;
+    };
+    concurrently(&vec![(Write(1), None); 8]);
+    concurrently(&[(CompareAndSet(1, 3), None)]);
+    for &value in stale {
+        // A timed-out write would explain each of these reads too.
+        for _ in 0..200 {
+            concurrently(&[(Write(1), Some(Done)), (Write(2), Some(Done))]);
+            concurrently(&[(Read, Some(Value(1)))]);
+        }
+        concurrently(&[(Write(2), Some(Done))]);
+        concurrently(&[(Read, Some(Value(value)))]);
+    }
+    History { events }
+}
+
+#[test]
+fn timed_out_writes_are_saved_for_the_reads_that_need_them() {
+    let (model, options) = (Register(0), Options { orders: true, ..Options::default() });
+    let history = late_effects(&[1, 1, 1, 3, 1, 1, 1, 1]);
+    let report = check(&model, &history, &options);
+    assert!(report.verdict.holds(), "{:?}", report.verdict);
+    assert_eq!(validate(&model, &history, &report.orders), Ok(()));
+    assert_eq!(report.parts[0].methods, [Method::DepthFirst]);
+    assert!(linearizable(&model, &late_effects(&[1; 9])).is_violated());
 }
