@@ -1,7 +1,7 @@
 //! Plants one anomaly in a valid history.
 
 use crate::formats::fields;
-use crate::run::Line;
+use crate::run::{CLIENTS, Line};
 use serde_json::{Value, json};
 
 /// A number that no workload uses as a value, key or process.
@@ -59,20 +59,27 @@ impl<'a> Valid<'a> {
     /// Returns the name and the history of each anomaly that the workload can have.
     pub fn with_anomalies(&self, transactions: bool) -> impl Iterator<Item = (String, String)> {
         let mut edits = Vec::new();
+        let forks = !transactions && self.mentions("[:w ");
+        let drained = self.lines.last().is_some_and(|line| line.f == "drain");
         for (nth, place) in PLACES.into_iter().enumerate() {
             let at = self.lines.len() * place / 100;
             let mut add = |name: &str, edit: Option<Edit>| {
                 edits.extend(edit.map(|edit| (format!("{name} at {place} %"), edit)));
             };
-            add("phantom value", self.phantom(at));
+            // A second value of a key is outside the long-fork workload, so its verdict is unknown.
+            add("phantom value", self.phantom(at).filter(|_| !forks));
             add("stale read", self.replayed(at, at.saturating_sub(100)));
             add("very stale read", self.replayed(at, at / 10));
             add("future read", self.replayed(at, (at + self.lines.len()) / 2));
-            add("lost write", self.lost(at));
+            // So is that of `total-queue` if a dequeue that timed out may have taken the element.
+            add("lost write", self.lost(at).filter(|_| !drained));
+            add("lost elements", self.unmatched(at, "enqueue", "dequeue", Value::from));
+            let holder = |fresh| json!({ ":client": fresh, ":fence": fresh });
+            add("many holders", self.unmatched(at, "acquire", "release", holder));
             for (name, from) in [("stale", at.saturating_sub(200)), ("very stale", at / 10)] {
                 add(&format!("{name} read in a transaction"), self.extended(at, from));
             }
-            if !transactions && self.mentions("[:w ") {
+            if forks {
                 add("long fork", Some(self.script(at, FORK)));
             }
             let some = TRANSACTIONS.iter().skip(nth).step_by(PLACES.len());
@@ -107,12 +114,18 @@ impl<'a> Valid<'a> {
     }
 
     /// Inserts before line `at` a copy of an operation with a result, from line `from` on.
-    /// Transactions must only read, so that their written values stay unique.
+    /// Sends and transactions that write are skipped, so that written values stay unique.
     fn replayed(&self, at: usize, from: usize) -> Option<Edit> {
         let reads = |micro: &Value| micro[0] == ":r" || micro[0] == ":read";
-        let (_, begin, end) = self.results(from).find(|(_, _, end)| {
-            end.f != "txn" || end.value.as_array().is_some_and(|all| all.iter().all(reads))
+        let (_, begin, end) = self.results(from).find(|(_, _, end)| match end.f {
+            "txn" => end.value.as_array().is_some_and(|all| all.iter().all(reads)),
+            f => f != "send",
         })?;
+        // A new consumer may start anywhere, so an existing one gets the result.
+        if end.f == "poll" {
+            let (at, _, poll) = self.results(at).find(|(_, _, end)| end.f == "poll")?;
+            return Some((at, vec![Line { value: end.value.clone(), ..poll.clone() }]));
+        }
         Some(self.inserted(at, begin.f, &begin.value, &end.value))
     }
 
@@ -156,15 +169,25 @@ impl<'a> Valid<'a> {
         )
     }
 
+    /// Inserts more operations `f` in a row than the concurrent and the timed-out operations `undo`
+    /// can account for.
+    fn unmatched(
+        &self,
+        at: usize,
+        f: &'static str,
+        undo: &str,
+        value: fn(usize) -> Value,
+    ) -> Option<Edit> {
+        self.lines.iter().find(|line| line.f == f)?;
+        let timeouts = self.lines.iter().filter(|line| line.kind == "info" && line.f == undo);
+        let values = (FRESH..).take(timeouts.count() + CLIENTS + 2).map(value);
+        let lines = values.flat_map(|value| operation(f, &value, &value));
+        Some((at, lines.chain([self.lines[at].clone()]).collect()))
+    }
+
     fn inserted(&self, at: usize, f: &'static str, argument: &Value, result: &Value) -> Edit {
-        let line = |kind, value: &Value| Line {
-            process: FRESH,
-            kind,
-            f,
-            value: value.clone(),
-            ..Line::default()
-        };
-        (at, vec![line("invoke", argument), line("ok", result), self.lines[at].clone()])
+        let [begin, end] = operation(f, argument, result);
+        (at, vec![begin, end, self.lines[at].clone()])
     }
 
     /// Inserts one of [`TRANSACTIONS`] before line `at`.
@@ -194,6 +217,16 @@ impl<'a> Valid<'a> {
         lines.push(self.lines[at].clone());
         (at, lines)
     }
+}
+
+/// Returns the lines of a successful operation of a new process.
+fn operation(f: &'static str, argument: &Value, result: &Value) -> [Line; 2] {
+    let line = Line { process: FRESH, f, ..Line::default() };
+    [("invoke", argument), ("ok", result)].map(|(kind, value)| Line {
+        kind,
+        value: value.clone(),
+        ..line.clone()
+    })
 }
 
 /// Replaces the last number or string of `result` that the operation's `argument` does not have.

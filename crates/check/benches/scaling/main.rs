@@ -9,7 +9,8 @@
 //!
 //! With `violated`, each row instead plants one anomaly at a time in the larger history. It fails
 //! if a check then takes more than three times as long plus a second, evidence and page included.
-//! A history still holds if its level allows the anomaly, or if concurrency hides it.
+//! It also fails if a verdict is unknown, or if none is a violation. A history still holds if its
+//! level allows the anomaly, or if concurrency or a timeout explains it.
 
 mod anomalies;
 mod formats;
@@ -175,7 +176,7 @@ fn violated(row: &Row, operations: usize, file: &Path) -> anyhow::Result<()> {
                     misses.push(format!("{name}: {milliseconds:.0} ms"));
                 }
                 if code == check::UNKNOWN {
-                    println!("  unknown: {name}");
+                    misses.push(format!("{name}: unknown"));
                 }
             }
             Err(error) => misses.push(format!("{name}: {error}")),
@@ -183,7 +184,8 @@ fn violated(row: &Row, operations: usize, file: &Path) -> anyhow::Result<()> {
     }
     let ([holds, violated, unknown], valid) = (counts, valid.milliseconds);
     println!("{:56}{valid:8.0}{slowest:8.0}{violated:9}{holds:8}{unknown:8}", row.name());
-    ensure!(misses.is_empty(), "over {limit:.0} ms:\n  {}", misses.join("\n  "));
+    ensure!(misses.is_empty(), "unknown or over {limit:.0} ms:\n  {}", misses.join("\n  "));
+    ensure!(violated > 0, "no anomaly is a violation");
     Ok(())
 }
 
