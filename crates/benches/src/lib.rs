@@ -1,4 +1,5 @@
-//! The workload and the timing of the benchmark `peers`. All benchmarks are in `benches/`.
+//! The workload and the timing of the benchmark `peers`. The benchmarks are in `benches/`, except
+//! for `scaling`, which is in the crate `check`.
 //!
 //! **Workload.** Each of five nodes in a ring sends requests to its successor, one at a time, so
 //! five messages are always in flight. With `calls` requests per node, a run delivers `10 * calls`
