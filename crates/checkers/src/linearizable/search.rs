@@ -227,7 +227,7 @@ impl<'a, M: Model, T: Taken> Search<'a, M, T> {
                 let mut remember = false;
                 loop {
                     if let Some(sparing) = &mut self.sparing
-                        && sparing.is_final(self.choices.len())
+                        && sparing.is_final(self.choices.len(), self.furthest)
                     {
                         if !sparing.relax(self.furthest) {
                             return End::Impossible { culprit: self.furthest };

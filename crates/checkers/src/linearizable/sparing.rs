@@ -39,9 +39,12 @@ impl Sparing {
         self.permits.get(used).is_some_and(|from| *from <= now)
     }
 
-    /// Returns whether the last of `choices` choices is final, and makes all but the recent ones so.
-    pub fn is_final(&mut self, choices: usize) -> bool {
-        self.floor = self.floor.max(choices.saturating_sub(DEPTH));
+    /// Returns whether the last of `choices` choices is final. If the completion `furthest` is past
+    /// the last obstacle, first makes all but the recent choices final.
+    pub fn is_final(&mut self, choices: usize, furthest: usize) -> bool {
+        if furthest > self.stuck.0 {
+            self.floor = self.floor.max(choices.saturating_sub(DEPTH));
+        }
         choices == self.floor
     }
 
