@@ -2,7 +2,7 @@
 
 use crate::resources::Resources;
 use crate::scheduler::Schedule;
-use node::{Dice, mix};
+use node::{Rng, mix};
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use world::Clock;
@@ -96,7 +96,7 @@ impl Machine {
     }
 
     /// Returns the RNG for this incarnation's next draw.
-    pub(crate) fn dice(&mut self, seed: u64, purpose: Purpose) -> Dice {
+    pub(crate) fn rng(&mut self, seed: u64, purpose: Purpose) -> Rng {
         let purpose = match purpose {
             Purpose::Program => 0,
             Purpose::Link(to) => 1 + to.0 as u64,
@@ -104,7 +104,7 @@ impl Machine {
         let key = mix(self.key(seed), purpose);
         let nth = self.draws.entry(purpose).or_default();
         *nth += 1;
-        Dice::new(mix(key, *nth))
+        Rng::new(mix(key, *nth))
     }
 
     pub(crate) fn end_incarnation(&mut self) {

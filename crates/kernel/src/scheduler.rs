@@ -12,7 +12,7 @@ use crate::memory::Addr;
 use crate::program::Pid;
 use crate::resources::Attributes;
 use crate::state::{Event, Kernel, TimerId};
-use node::Dice;
+use node::Rng;
 use std::collections::VecDeque;
 use std::time::Duration;
 use world::parts::nanos;
@@ -361,7 +361,7 @@ impl Kernel {
         if listed.is_some() || *one_in == 0 || machine.threads < 2 {
             return listed.copied();
         }
-        let mut dice = Dice::at(machine.key(self.config.seed), [thread.into(), call.into()]);
+        let mut rng = Rng::at(machine.key(self.config.seed), [thread.into(), call.into()]);
         let Scheduler { threads, last_readied, .. } = &self.scheduler;
         let has_woken_sibling =
             last_readied.is_some_and(|it| threads[it].machine == threads[id].machine);
@@ -370,14 +370,14 @@ impl Kernel {
         // interleavings need that several times in a row, so each process draws one preemption rate
         // and uses it for all its wakes.
         let (chosen, delays) = match call {
-            0 => (dice.below(2) == 0, DELAYS_US),
+            0 => (rng.below(2) == 0, DELAYS_US),
             _ if after && has_woken_sibling => {
                 let rate = machine.key(self.config.seed) as usize % WAKE_PER_MILLE.len();
-                (dice.per_mille(WAKE_PER_MILLE[rate]), WAKE_DELAYS_US)
+                (rng.per_mille(WAKE_PER_MILLE[rate]), WAKE_DELAYS_US)
             }
-            _ => (dice.below(u64::from(*one_in)) == 0 && (dice.below(2) == 0) == after, DELAYS_US),
+            _ => (rng.below(u64::from(*one_in)) == 0 && (rng.below(2) == 0) == after, DELAYS_US),
         };
-        let delay = Duration::from_micros(delays[dice.below(4) as usize]);
+        let delay = Duration::from_micros(delays[rng.below(4) as usize]);
         chosen.then_some(Preemption { incarnation, thread, call, after, delay })
     }
 }

@@ -131,3 +131,8 @@ fn seed(text: &str) -> Result<u64, String> {
     };
     parsed.map_err(|_| "expected a number, such as 0x29".to_owned())
 }
+
+#[test]
+fn partition_is_read_as_cut() {
+    assert_eq!("partition".parse(), Ok(Fault::Cut));
+}

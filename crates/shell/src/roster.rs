@@ -14,7 +14,7 @@
 //!
 //! An older copy goes unnoticed until it meets a peer that remembers more. A sighting of its start
 //! would make the other peers refuse the latest directory, which lacks that start. So a node
-//! announces a start only when every peer has confirmed its log, or when it has synced a new record.
+//! announces a start only when every peer has confirmed its log, or it has synced a new record.
 
 use crate::identity::Identity;
 use crate::log::Position;

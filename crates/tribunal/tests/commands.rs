@@ -1,6 +1,6 @@
-//! Every command works on a saved case of each kind of subject: a protocol, a service, a program and
-//! a store. This program plays every part: the command line, the package's test program, and a
-//! stand-in for cargo points to it.
+//! Every command works on a saved case of each kind of subject: a protocol, a service, a program
+//! and a store. This program is both the command line and the package's test program, to which a
+//! stand-in for cargo points.
 
 #![cfg(all(target_os = "linux", target_env = "gnu", target_arch = "x86_64"))]
 #![expect(clippy::disallowed_methods, reason = "the environment selects the part")]

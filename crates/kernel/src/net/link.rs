@@ -6,7 +6,7 @@ use super::udp::Datagram;
 use crate::log::{Activity, preview};
 use crate::machine::{Id, Purpose};
 use crate::state::{self, Kernel};
-use node::Dice;
+use node::Rng;
 use world::parts::nanos;
 
 pub(crate) struct Packet {
@@ -30,31 +30,31 @@ impl Kernel {
         from == to && self.config.network.delay == 0
     }
 
-    pub(super) fn link_dice(&mut self, from: Id, to: Id) -> Dice {
-        self.machines[from.0].dice(self.config.seed, Purpose::Link(to))
+    pub(super) fn link_dice(&mut self, from: Id, to: Id) -> Rng {
+        self.machines[from.0].rng(self.config.seed, Purpose::Link(to))
     }
 
     /// Draws the latency of a packet that is not delayed.
-    pub(super) fn latency(&self, from: Id, to: Id, dice: &mut Dice) -> u64 {
+    pub(super) fn latency(&self, from: Id, to: Id, rng: &mut Rng) -> u64 {
         if from == to {
-            return 10_000 + dice.below(20_000);
+            return 10_000 + rng.below(20_000);
         }
         let network = &self.config.network;
         let (fastest, slowest) = (nanos(network.fastest), nanos(network.slowest));
         let extra = self.net.extra_latency.get(&(from, to)).copied().unwrap_or(0);
-        (fastest + dice.below(slowest.saturating_sub(fastest) + 1)).saturating_add(extra)
+        (fastest + rng.below(slowest.saturating_sub(fastest) + 1)).saturating_add(extra)
     }
 
     /// Draws whether a fault with this chance, in thousandths, hits a packet.
-    pub(super) fn strikes(&self, per_mille: u16, dice: &mut Dice) -> bool {
-        dice.per_mille(per_mille) && !self.net.is_healed
+    pub(super) fn strikes(&self, per_mille: u16, rng: &mut Rng) -> bool {
+        rng.per_mille(per_mille) && !self.net.is_healed
     }
 
     /// Draws the time that the `delay` fault adds to a packet's latency.
-    pub(super) fn delay(&self, from: Id, to: Id, dice: &mut Dice) -> u64 {
+    pub(super) fn delay(&self, from: Id, to: Id, rng: &mut Rng) -> u64 {
         let network = &self.config.network;
-        let delayed = from != to && self.strikes(network.delay, dice);
-        if delayed { dice.below(nanos(network.tail).max(1)) } else { 0 }
+        let delayed = from != to && self.strikes(network.delay, rng);
+        if delayed { rng.below(nanos(network.tail).max(1)) } else { 0 }
     }
 
     pub(super) fn schedule_arrival(&mut self, at: u64, packet: Packet) {

@@ -235,17 +235,17 @@ impl Kernel {
         if self.is_immediate(from, to) {
             return self.net.loopback.push_back(packet());
         }
-        let mut dice = self.link_dice(from, to);
+        let mut rng = self.link_dice(from, to);
         let network = &self.config.network;
         let copies = match from == to {
             true => 1,
-            false if self.strikes(network.loss, &mut dice) => 0,
-            false => 1 + usize::from(self.strikes(network.duplicate, &mut dice)),
+            false if self.strikes(network.loss, &mut rng) => 0,
+            false => 1 + usize::from(self.strikes(network.duplicate, &mut rng)),
         };
         for _ in 0..copies {
             // Loopback has a fixed latency here, so that it keeps datagrams in order.
-            let latency = if from == to { 10_000 } else { self.latency(from, to, &mut dice) };
-            let latency = latency.saturating_add(self.delay(from, to, &mut dice));
+            let latency = if from == to { 10_000 } else { self.latency(from, to, &mut rng) };
+            let latency = latency.saturating_add(self.delay(from, to, &mut rng));
             self.schedule_arrival(self.now.saturating_add(latency), packet());
         }
     }

@@ -101,8 +101,8 @@ impl Kernel {
         let memory = Remote::new(real.clone(), space.clone());
         let program = elf.load(&memory, EXECUTABLE)?;
         let linker = linker.map(|linker| linker.load(&memory, LINKER.start)).transpose()?;
-        let mut dice = self.machines[here.0].dice(self.config.seed, Purpose::Program);
-        let random = [dice.bits().to_le_bytes(), dice.bits().to_le_bytes()].concat();
+        let mut rng = self.machines[here.0].rng(self.config.seed, Purpose::Program);
+        let random = [rng.bits().to_le_bytes(), rng.bits().to_le_bytes()].concat();
         let stack = build_stack(&mut image, path, &random, &program, linker.as_ref());
         let top = STACK.end - stack.len();
         memory.map_zeros(STACK, libc::PROT_READ | libc::PROT_WRITE)?;

@@ -77,9 +77,9 @@ pub(super) fn getrandom(call: &mut Call<'_>, buffer: Addr, len: usize, flags: u3
         return fail(libc::EINVAL);
     }
     let (seed, buffers) = (call.kernel.config.seed, Buffers::single(buffer, len));
-    let mut dice = call.machine().dice(seed, Purpose::Program);
+    let mut rng = call.machine().rng(seed, Purpose::Program);
     for done in (0..buffers.len()).step_by(256) {
-        let words: [_; 32] = std::array::from_fn(|_| dice.bits().to_le_bytes());
+        let words: [_; 32] = std::array::from_fn(|_| rng.bits().to_le_bytes());
         buffers.scatter(call.memory, done, words.as_flattened())?;
     }
     Ok(buffers.len())

@@ -1,7 +1,7 @@
 //! Which names survive a power loss.
 
 use super::*;
-use node::Dice;
+use node::Rng;
 use std::collections::BTreeSet;
 
 /// Replaces `state` in a directory by a rename, without syncing any directory.
@@ -135,17 +135,17 @@ fn the_last_changes_of_names_are_lost() {
 
 /// Creates, renames and syncs at random, and returns the contents of the files that it has synced.
 /// It never removes or replaces a file.
-fn shuffle(root: &Path, mut dice: Dice) -> Vec<String> {
+fn shuffle(root: &Path, mut rng: Rng) -> Vec<String> {
     use rustix::fs::{CWD, RenameFlags, renameat_with};
     let mut synced = Vec::new();
     for step in 0..80 {
         let mut path = || {
-            let names = (0..=dice.below(3)).map(|_| ["a", "b", "c"][dice.below(3) as usize]);
+            let names = (0..=rng.below(3)).map(|_| ["a", "b", "c"][rng.below(3) as usize]);
             root.join(names.collect::<PathBuf>())
         };
         let (path, other, text) = (path(), path(), format!("<{step}>"));
         let rename = |flags| renameat_with(CWD, &path, CWD, &other, flags).map_err(Into::into);
-        let _may_fail = match dice.below(12) {
+        let _may_fail = match rng.below(12) {
             0..4 => fs::create_dir(&path),
             4 if !path.exists() => write_synced(&path, &text).map(|()| synced.push(text)),
             4 | 5 => fs::remove_dir(&path),
@@ -164,7 +164,7 @@ fn no_rename_loses_or_duplicates_a_synced_file() {
         let mut checked = 0;
         for seed in 0..200 {
             let server = Server::new(2 + seed as u8, &format!("server-{seed}"));
-            let synced = server.run(move |root| Ok(shuffle(root, Dice::new(seed))));
+            let synced = server.run(move |root| Ok(shuffle(root, Rng::new(seed))));
             control::lose_power(server.id, &[Loss::Part, Loss::Everything][seed as usize % 2]);
             let tree = server.tree();
             for text in &synced {
@@ -182,7 +182,7 @@ fn nothing_is_lost_after_a_sync_of_the_whole_disk() {
     simulate(1, |server| {
         for seed in 0..20 {
             server.run(move |root| {
-                shuffle(root, Dice::new(seed));
+                shuffle(root, Rng::new(seed));
                 fs::write(root.join("last"), seed.to_string())?;
                 match seed % 2 {
                     0 => rustix::fs::syncfs(File::open(root)?)?,

@@ -69,7 +69,7 @@ async fn a_correct_replacement_survives_every_fault(trial: Trial) -> Verdict {
 
 reports!(a_crash_falls_between_unlink_and_rename, {faults: "crash", seeds: 200, shrink: true}, {},
     |trial| tickets(trial, |file| replace(file, &load(file)?, || _ = fs::remove_file(file))),
-    ["VIOLATED   given twice", "(removes n)", "FAULT crash"]);
+    ["VIOLATED   given twice", "fsync ", "(removes n)", "FAULT crash"]);
 
 reports!(a_read_can_fail, {faults: "client_crash", seeds: 200, shrink: true}, {io_errors: true},
     |trial| tickets(trial, |file| replace(file, &load(file).unwrap_or_default(), || {})),

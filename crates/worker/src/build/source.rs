@@ -101,8 +101,8 @@ impl Source {
     }
 }
 
-/// Returns a repository's URL in a form that cargo accepts, which excludes `user@host:path`. Returns
-/// `None` if the text is not a URL.
+/// Returns a repository's URL in a form that cargo accepts, which excludes `user@host:path`.
+/// Returns `None` if the text is not a URL.
 fn cargo_url(text: &str) -> Option<String> {
     if text.contains("://") {
         return Some(text.to_owned());

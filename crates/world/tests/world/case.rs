@@ -172,6 +172,16 @@ fn a_case_survives_its_own_file() {
 }
 
 #[test]
+fn partition_is_read_as_cut() {
+    assert_eq!("partition".parse(), Ok(FaultKind::Cut));
+    let (nodes, lasts) = (vec![n(1)], Duration::from_secs(1));
+    let cut = Kind::Cut { nodes, direction: Direction::Both, lasts };
+    let text = toml::to_string(&cut).expect("TOML");
+    assert!(text.contains("[cut]"), "{text}");
+    assert_eq!(toml::from_str(&text.replace("cut", "partition")), Ok(cut));
+}
+
+#[test]
 fn a_case_reads_like_a_story() {
     let case = still(2, vec![(10, 1, vec![Do::Ok(1)])])
         .with(effect(Edge::During, 1, EffectKind::Force, 2), Kind::Restart { node: n(1) });

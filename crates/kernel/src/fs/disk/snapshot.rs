@@ -7,7 +7,7 @@ use super::{ContentLog, Disk, NameLog, Profile, Rule, states};
 use crate::fs::pages::Pages;
 use crate::fs::{Body, FileSystem, Ino, Mark, Mount, PAGE, SyncTarget, Write};
 use crate::machine::Id;
-use node::{Dice, mix};
+use node::{Rng, mix};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -205,9 +205,9 @@ impl Writeback<'_> {
             Aftermath { names: Vec::new(), files: BTreeMap::new(), is_corrected: false };
         for (file, list) in &lists {
             // Each file has its own draws, so what happens to it does not depend on the others.
-            let mut dice = Dice::new(mix(key, file.map_or(0, |file| inodes[&file].number)));
+            let mut rng = Rng::new(mix(key, file.map_or(0, |file| inodes[&file].number)));
             let survivors = &mut |all: usize| match loss {
-                Loss::Part => dice.below(all as u64 + 1) as usize,
+                Loss::Part => rng.below(all as u64 + 1) as usize,
                 _ => 0,
             };
             let choice = match loss {

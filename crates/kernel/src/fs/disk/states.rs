@@ -5,7 +5,7 @@
 //! or the journal is committed before the pages are written back.
 
 use super::snapshot::{Unit, Writeback};
-use node::Dice;
+use node::Rng;
 use std::ops::Range;
 use world::parts::Lost;
 
@@ -40,15 +40,15 @@ impl Writeback<'_> {
 /// time in three, it instead keeps all directory operations and loses all file data, as when a
 /// journal commits before writeback has begun.
 pub(super) fn draw(writeback: &Writeback<'_>, key: u64) -> Vec<Lost> {
-    let (mut families, mut dice) = (Vec::from(families(writeback, 0, key)), Dice::new(key));
-    if dice.below(3) == 0 {
+    let (mut families, mut rng) = (Vec::from(families(writeback, 0, key)), Rng::new(key));
+    if rng.below(3) == 0 {
         let data = (0..).zip(&writeback.units).filter(|(_, unit)| unit.file.is_some());
         return data.map(|(write, _)| Lost { write, sectors: 0 }).collect();
     }
     families.push(vec![State::Prefix { kept: 0, sectors: 0 }]);
     families.retain(|family| !family.is_empty());
-    let family = &families[dice.below(families.len() as u64) as usize];
-    family[dice.below(family.len() as u64) as usize].list(writeback)
+    let family = &families[rng.below(families.len() as u64) as usize];
+    family[rng.below(family.len() as u64) as usize].list(writeback)
 }
 
 /// Iterates over at most `most` evenly spaced items, including the first and the last.
@@ -89,13 +89,13 @@ impl State {
             }
             Self::Single(write) => vec![lost(write, 0)],
             Self::Subset(key) => {
-                let mut dice = Dice::new(key);
+                let mut rng = Rng::new(key);
                 // Vary the rate of loss. Always losing half of the writes would nearly always cut
                 // every chain at its start.
-                let one_in = [2, 4, units.len() as u64 / 2 + 1][dice.below(3) as usize];
+                let one_in = [2, 4, units.len() as u64 / 2 + 1][rng.below(3) as usize];
                 let draw = |write: usize| {
-                    let tear = dice.below(u64::from(units[write].boundaries) + 1) * dice.below(2);
-                    (dice.below(one_in) == 0).then(|| lost(write, tear as u32))
+                    let tear = rng.below(u64::from(units[write].boundaries) + 1) * rng.below(2);
+                    (rng.below(one_in) == 0).then(|| lost(write, tear as u32))
                 };
                 (0..units.len()).filter_map(draw).collect()
             }

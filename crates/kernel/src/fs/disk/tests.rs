@@ -5,7 +5,7 @@ use super::contents::{ALL_PAGES, ContentLog, SECTOR};
 use super::loss::Choice;
 use crate::fs::pages::Pages;
 use crate::fs::{Mark, PAGE, Write};
-use node::Dice;
+use node::Rng;
 use std::collections::BTreeSet;
 use world::parts::DiskModel;
 
@@ -50,11 +50,11 @@ impl File {
 /// possible contents after a power loss.
 fn outcomes(len: u64, change: impl Fn(&mut File)) -> BTreeSet<String> {
     let outcome = |seed| {
-        let (mut file, mut dice) = (File::default(), Dice::new(seed));
+        let (mut file, mut rng) = (File::default(), Rng::new(seed));
         file.write(0, "a", len);
         file.sync();
         change(&mut file);
-        file.lose(|all| dice.below(all as u64 + 1) as usize)
+        file.lose(|all| rng.below(all as u64 + 1) as usize)
     };
     (0..300).map(outcome).collect()
 }
@@ -205,13 +205,13 @@ fn new_data_does_not_reach_a_file_whose_truncation_is_lost() {
 #[test]
 fn the_extremes_of_a_loss_are_the_last_sync_and_the_cache() {
     for seed in 0..200 {
-        let (mut dice, mut file) = (Dice::new(seed), File::default());
+        let (mut rng, mut file) = (Rng::new(seed), File::default());
         let disk = [None, Some(DiskModel::Default), Some(DiskModel::Xfs)][seed as usize / 2 % 3];
         file.profile = Profile::of_case(disk, seed % 4 < 2);
         let (mut model, mut synced) = (Vec::new(), Vec::new());
         for letter in 'a'..='t' {
-            let (start, len) = (dice.below(3 * PAGE) as usize, 1 + dice.below(2 * PAGE) as usize);
-            match dice.below(8) {
+            let (start, len) = (rng.below(3 * PAGE) as usize, 1 + rng.below(2 * PAGE) as usize);
+            match rng.below(8) {
                 0 => {
                     file.sync();
                     synced.clone_from(&model);
@@ -244,15 +244,15 @@ fn the_extremes_of_a_loss_are_the_last_sync_and_the_cache() {
 #[test]
 fn a_sync_of_a_range_keeps_its_pages_and_disturbs_no_others() {
     for seed in 0..200 {
-        let (mut dice, mut file) = (Dice::new(seed), File::default());
+        let (mut rng, mut file) = (Rng::new(seed), File::default());
         for letter in 'a'..='t' {
-            let (start, len) = (dice.below(3 * PAGE), 1 + dice.below(2 * PAGE));
-            match dice.below(6) {
+            let (start, len) = (rng.below(3 * PAGE), 1 + rng.below(2 * PAGE));
+            match rng.below(6) {
                 0 => file.apply(Write::Length(start)),
                 1 => file.apply(Write::Hole(start..start + len)),
                 _ => file.write(start, &letter.to_string(), len),
             }
-            let page = dice.below(12);
+            let page = rng.below(12);
             if page < 4 {
                 file.log.commit(Mark(file.mark), &(page..page + 1));
                 let read = |pages: &Pages| {

@@ -70,9 +70,9 @@ impl Kernel {
         socket.sender.next = end + u64::from(fin);
         let (from, to) = (socket.common.machine, socket.peer_machine());
         if let Some(to) = to.filter(|to| bytes.len() > 1 && !self.is_immediate(from, *to)) {
-            let mut dice = self.link_dice(from, to);
-            if dice.below(SPLIT_ONE_IN) == 0 {
-                let rest = bytes.split_off(1 + dice.below(bytes.len() as u64 - 1) as usize);
+            let mut rng = self.link_dice(from, to);
+            if rng.below(SPLIT_ONE_IN) == 0 {
+                let rest = bytes.split_off(1 + rng.below(bytes.len() as u64 - 1) as usize);
                 self.send_segment(id, Content::Data { sequence, bytes, fin: false });
                 (sequence, bytes) = (end - rest.len() as u64, rest);
             }
@@ -107,12 +107,12 @@ impl Kernel {
         if self.is_immediate(from, to) {
             return self.net.loopback.push_back(packet);
         }
-        let mut dice = self.link_dice(from, to);
-        let mut at = self.now.saturating_add(self.latency(from, to, &mut dice));
+        let mut rng = self.link_dice(from, to);
+        let mut at = self.now.saturating_add(self.latency(from, to, &mut rng));
         // Nothing queues behind a bare acknowledgement, since the next segment repeats it.
         if !is_ack {
-            let lost = from != to && self.strikes(self.config.network.loss, &mut dice);
-            let late = self.delay(from, to, &mut dice) + if lost { MIN_TIMEOUT } else { 0 };
+            let lost = from != to && self.strikes(self.config.network.loss, &mut rng);
+            let late = self.delay(from, to, &mut rng) + if lost { MIN_TIMEOUT } else { 0 };
             at = at.saturating_add(late);
         }
         let last = &mut self.net.connections.arrivals[number][usize::from(initiator)];

@@ -165,8 +165,8 @@ fn read_device(call: &mut Call<'_>, device: Device, len: usize) -> Vec<u8> {
         Device::Zero | Device::Full => vec![0; len],
         Device::Random | Device::Urandom => {
             let seed = call.kernel.config.seed;
-            let mut dice = call.machine().dice(seed, Purpose::Program);
-            std::iter::repeat_with(|| dice.bits().to_le_bytes()).flatten().take(len).collect()
+            let mut rng = call.machine().rng(seed, Purpose::Program);
+            std::iter::repeat_with(|| rng.bits().to_le_bytes()).flatten().take(len).collect()
         }
     }
 }

@@ -5,13 +5,13 @@
 use super::compare_transcripts;
 use super::operations::{At, Bytes, MAP_LEN, Operation, Runner, SLOTS};
 use libc::*;
-use node::Dice;
+use node::Rng;
 
 const SEQUENCES: u64 = 300;
 const SEQUENCES_PER_SIMULATION: u64 = 50;
 const OPERATIONS: usize = 80;
 
-struct Generator(Dice);
+struct Generator(Rng);
 
 impl Generator {
     fn below(&mut self, bound: usize) -> usize {
@@ -189,7 +189,7 @@ fn random_sequences() {
             for seed in first..end.min(first + SEQUENCES_PER_SIMULATION) {
                 transcript.push(format!("# seed {seed}"));
                 let mut runner = Runner::new(root.join(seed.to_string()));
-                let operations = Generator(Dice::new(node::mix(0, seed))).sequence();
+                let operations = Generator(Rng::new(node::mix(0, seed))).sequence();
                 transcript.extend(operations.iter().map(|operation| runner.run(operation)));
                 runner.finish(&mut transcript);
             }

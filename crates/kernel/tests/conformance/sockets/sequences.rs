@@ -5,7 +5,7 @@ use super::sys::{self, Fd, Name};
 use super::{Log, pause};
 use crate::harness::simulated;
 use libc::*;
-use node::Dice;
+use node::Rng;
 use std::cell::Cell;
 use std::path::Path;
 use std::rc::Rc;
@@ -54,7 +54,7 @@ struct File {
 }
 
 struct Sequence {
-    dice: Dice,
+    rng: Rng,
     files: Vec<File>,
     opened: u64,
     epoll: Fd,
@@ -91,7 +91,7 @@ fn is_unconnected(fd: &Fd) -> bool {
 
 impl Sequence {
     fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
-        choices[self.dice.below(choices.len() as u64) as usize]
+        choices[self.rng.below(choices.len() as u64) as usize]
     }
 
     fn add(&mut self, kind: Kind, fd: Fd) -> u64 {
@@ -116,7 +116,7 @@ impl Sequence {
 
     /// Opens a file, or a connected pair.
     fn open(&mut self, kind: Kind) -> String {
-        let paired = self.dice.below(2) == 0;
+        let paired = self.rng.below(2) == 0;
         let fds = match kind {
             Kind::Tcp(ip) if paired => {
                 let (listener, client) = (Self::tcp(ip), Self::tcp(ip));
@@ -124,7 +124,7 @@ impl Sequence {
                 assert_eq!(client.connect(&listener.name()), Err(EINPROGRESS));
                 listener.wait(POLLIN, 10_000);
                 let server = listener.accept(SOCK_NONBLOCK).unwrap().0;
-                let keeps_listener = self.dice.below(3) == 0;
+                let keeps_listener = self.rng.below(3) == 0;
                 [client, server].into_iter().chain(keeps_listener.then_some(listener)).collect()
             }
             Kind::Tcp(ip) => vec![Self::tcp(ip)],
@@ -155,13 +155,13 @@ impl Sequence {
         };
         let all: Vec<_> =
             self.files.iter().filter(|file| file.kind == kind).filter(holds).collect();
-        let file = all.get(self.dice.below(all.len().max(1) as u64) as usize)?;
+        let file = all.get(self.rng.below(all.len().max(1) as u64) as usize)?;
         Some((file.label, file.fd.name()))
     }
 
     fn payload(&mut self, kind: Kind) -> Vec<u8> {
         let len = match kind {
-            Kind::Event if self.dice.below(8) > 0 => {
+            Kind::Event if self.rng.below(8) > 0 => {
                 return self.pick(&[0, 1, 3, u64::MAX - 2, u64::MAX]).to_ne_bytes().to_vec();
             }
             Kind::Pipe => self.pick(&[0, 1, 100, 3000, 4096, 5000, 40_000, 70_000]),
@@ -169,21 +169,21 @@ impl Sequence {
             Kind::Unix(SOCK_SEQPACKET) => self.pick(&[1, 7, 100, 500]),
             _ => self.pick(&[0, 1, 7, 100, 500]),
         };
-        let first = self.dice.bits() as u8;
+        let first = self.rng.bits() as u8;
         let mut bytes = [0, 1, 2, 3, 4, 5, 6].map(|at| first ^ at).repeat(len / 7 + 1);
         bytes.truncate(len);
         bytes
     }
 
     fn step(&mut self, theme: &[Kind]) -> String {
-        if self.files.len() < 2 || self.files.len() < 6 && self.dice.below(10) == 0 {
+        if self.files.len() < 2 || self.files.len() < 6 && self.rng.below(10) == 0 {
             let kind = self.pick(theme);
             return self.open(kind);
         }
-        let index = self.dice.below(self.files.len() as u64) as usize;
+        let index = self.rng.below(self.files.len() as u64) as usize;
         let File { label, kind, .. } = self.files[index];
         let is_socket = matches!(kind, Kind::Tcp(_) | Kind::Udp(_) | Kind::Unix(_));
-        let call = match self.dice.below(40) {
+        let call = match self.rng.below(40) {
             0..20 if is_socket => self.socket_call(index, kind),
             0 => self.socket_call(index, kind),
             _ => self.file_call(index, kind),
@@ -194,12 +194,12 @@ impl Sequence {
     }
 
     fn file_call(&mut self, index: usize, kind: Kind) -> String {
-        let (choice, bytes) = (self.dice.below(20), self.payload(kind));
+        let (choice, bytes) = (self.rng.below(20), self.payload(kind));
         let len = self.pick(&[0, 1, 8, 50, 4096, 100_000]);
         let interest = self.pick(&[EPOLLIN, EPOLLOUT, EPOLLIN | EPOLLOUT | EPOLLRDHUP, 0])
             | self.pick(&[0, EPOLLET, EPOLLET, EPOLLONESHOT]);
         let operation = self.pick(&[EPOLL_CTL_ADD, EPOLL_CTL_ADD, EPOLL_CTL_MOD, EPOLL_CTL_DEL]);
-        let other = self.dice.below(self.files.len() as u64) as usize;
+        let other = self.rng.below(self.files.len() as u64) as usize;
         let (epoll, on) = match &self.files[other] {
             File { kind: Kind::Epoll, fd, label, .. } => (fd, *label),
             _ => (&self.epoll, 0),
@@ -242,7 +242,7 @@ impl Sequence {
     }
 
     fn socket_call(&mut self, index: usize, kind: Kind) -> String {
-        let (choice, bytes, target) = (self.dice.below(20), self.payload(kind), self.target(kind));
+        let (choice, bytes, target) = (self.rng.below(20), self.payload(kind), self.target(kind));
         let len = self.pick(&[0, 1, 50, 1000]);
         let flags = self.pick(&[0, 0, MSG_PEEK, MSG_TRUNC, MSG_WAITALL]);
         let how = self.pick(&[SHUT_RD, SHUT_WR, SHUT_WR, SHUT_RDWR]);
@@ -299,7 +299,7 @@ impl Sequence {
 /// Runs a sequence, with a pause of `millis` after each step.
 fn run(seed: u64, millis: u64) -> Log {
     let mut sequence = Sequence {
-        dice: Dice::new(node::mix(0x50c, seed)),
+        rng: Rng::new(node::mix(0x50c, seed)),
         files: Vec::new(),
         opened: 0,
         epoll: sys::epoll(),
