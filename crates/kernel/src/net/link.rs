@@ -30,7 +30,7 @@ impl Kernel {
         from == to && self.config.network.delay == 0
     }
 
-    pub(super) fn link_dice(&mut self, from: Id, to: Id) -> Rng {
+    pub(super) fn link_rng(&mut self, from: Id, to: Id) -> Rng {
         self.machines[from.0].rng(self.config.seed, Purpose::Link(to))
     }
 

@@ -235,7 +235,7 @@ impl Kernel {
         if self.is_immediate(from, to) {
             return self.net.loopback.push_back(packet());
         }
-        let mut rng = self.link_dice(from, to);
+        let mut rng = self.link_rng(from, to);
         let network = &self.config.network;
         let copies = match from == to {
             true => 1,
