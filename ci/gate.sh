@@ -60,6 +60,12 @@ check_surface() {
   fi
 }
 
+# The tests on the real kernel depend on the host and its load, so they run at night.
+check_linux() {
+  [ "$(uname -m)" = x86_64 ] || skip 'needs x86-64'
+  cargo test --workspace --exclude benches --exclude typecheck --test linux -- --skip ::real
+}
+
 check_workflows() { python3 -B tests/workflows.py; }
 
 # Uses the program that `cargo test` has built: `cargo run` has other features, and would compile
