@@ -4,7 +4,7 @@
 use crate::plan::Checked;
 use crate::recorded::{Evidence, Opinion, Shown};
 use checkers::isolation::{Level, Standing, Witness};
-use checkers::{Explanation, Told, Verdict};
+use checkers::{Explanation, OperationText, Verdict};
 use history::recorded::{Format, Kind, Process, Recorded, read};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -56,7 +56,7 @@ pub(super) fn data(checked: &Checked, opinion: &Opinion, command: &str, text: &s
 
 /// Returns the lines on which the operations in the evidence begin and end.
 fn evidence_lines(evidence: &Evidence) -> BTreeSet<usize> {
-    let ends = |told: &Told| [Some(told.invoked), told.completed].into_iter().flatten();
+    let ends = |told: &OperationText| [Some(told.invoked), told.completed].into_iter().flatten();
     let lines: Vec<u32> = match &evidence.shown {
         Shown::NoOrder(explanation) => {
             let Explanation { culprit, core, ended_by, .. } = &**explanation;
@@ -139,7 +139,7 @@ impl Timeline {
         json!([label, event])
     }
 
-    fn checked_operation(&self, told: &Told, evidence: &Evidence) -> Value {
+    fn checked_operation(&self, told: &OperationText, evidence: &Evidence) -> Value {
         let answer = told.ret.as_deref().filter(|_| told.completed.is_some());
         let label = format!("{}: {} → {}", told.actor, told.op, answer.unwrap_or("unknown"));
         self.operation(evidence.line(told.invoked), label)
@@ -155,7 +155,7 @@ impl Timeline {
                 end.map_or(format!("line {begin}"), |end| format!("lines {begin} to {end}"));
             self.operation(begin, format!("{request} ({lines})"))
         });
-        let link = |told: &Told| self.checked_operation(told, evidence);
+        let link = |told: &OperationText| self.checked_operation(told, evidence);
         json!({
             "kind": "order",
             "culprit": link(culprit),

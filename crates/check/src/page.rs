@@ -3,7 +3,7 @@
 use crate::plan::Checked;
 use crate::recorded::{Evidence, Opinion, Shown};
 use checkers::isolation::{Level, Standing, Witness};
-use checkers::{Anomaly, Explanation, Told, Verdict};
+use checkers::{Anomaly, Explanation, OperationText, Verdict};
 use serde_json::{Value, json};
 
 /// The version of the JSON output.
@@ -69,8 +69,8 @@ pub(super) fn unchecked(file: &str, reason: &str, as_json: bool) -> String {
 }
 
 /// Formats an operation with its line numbers.
-fn told(told: &Told, evidence: &Evidence) -> String {
-    let Told { op, ret, actor, invoked, completed, .. } = told;
+fn told(told: &OperationText, evidence: &Evidence) -> String {
+    let OperationText { op, ret, actor, invoked, completed, .. } = told;
     let answer = match (ret, completed) {
         (Some(ret), Some(_)) => format!("-> {}", shortened(ret)),
         _ => "-> unknown".to_owned(),
@@ -218,7 +218,7 @@ pub(super) fn json(checked: &Checked, opinion: &Opinion) -> Value {
 fn evidence_json(evidence: &Evidence) -> Value {
     match &evidence.shown {
         Shown::NoOrder(explanation) => {
-            let told = |told: &Told| told_json(told, evidence);
+            let told = |told: &OperationText| told_json(told, evidence);
             let core: Vec<Value> = explanation.core.iter().map(told).collect();
             json!({
                 "no_order": {
@@ -242,7 +242,7 @@ fn evidence_json(evidence: &Evidence) -> Value {
     }
 }
 
-fn told_json(told: &Told, evidence: &Evidence) -> Value {
+fn told_json(told: &OperationText, evidence: &Evidence) -> Value {
     json!({
         "by": told.actor.to_string(),
         "op": told.op,

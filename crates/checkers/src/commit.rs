@@ -87,9 +87,13 @@ pub enum Outcome {
     Abort,
 }
 
+// An earlier name.
+#[doc(hidden)]
+pub use ClientResult as Told;
+
 /// The result that a client received for its operation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Told {
+pub enum ClientResult {
     /// The operation took effect.
     Ok,
     /// The operation failed and will never take effect.
@@ -367,7 +371,7 @@ impl<T: Ord + Copy + Debug, R: Ord + Copy + Debug, P: Display> Commit<T, R, P> {
     pub fn ended(
         &self,
         request: R,
-        told: Told,
+        told: ClientResult,
         effects: impl IntoIterator<Item = (usize, bool)>,
     ) -> Judged {
         let (mut there, mut missing) = (None, None);
@@ -376,12 +380,12 @@ impl<T: Ord + Copy + Debug, R: Ord + Copy + Debug, P: Display> Commit<T, R, P> {
             seen.get_or_insert(party);
         }
         match (told, there, missing) {
-            (Told::Ok, _, Some(party)) => {
+            (ClientResult::Ok, _, Some(party)) => {
                 let who = self.name(party);
                 let message = format!("{request:?} was acknowledged, but is not applied at {who}");
                 Err(anomaly("client verdict", message))
             }
-            (Told::Failed, Some(party), _) => self.failed_and_applied(request, party),
+            (ClientResult::Failed, Some(party), _) => self.failed_and_applied(request, party),
             (_, Some(at), Some(other)) => {
                 let (at, other) = (self.name(at), self.name(other));
                 let message = format!("{request:?} is applied at {at}, but not at {other}");
@@ -396,8 +400,8 @@ impl<T: Ord + Copy + Debug, R: Ord + Copy + Debug, P: Display> Commit<T, R, P> {
     /// # Errors
     ///
     /// `AC4 trivial abort` unless the operation was acknowledged.
-    pub fn unhindered(&self, request: R, told: Told) -> Judged {
-        if told == Told::Ok {
+    pub fn unhindered(&self, request: R, told: ClientResult) -> Judged {
+        if told == ClientResult::Ok {
             return Ok(());
         }
         let message = format!(

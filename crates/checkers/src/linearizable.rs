@@ -26,7 +26,7 @@ mod turns;
 mod used;
 mod validate;
 
-pub use explain::{Explanation, Told};
+pub use explain::{Explanation, OperationText};
 pub use online::Online;
 pub use options::{Budget, Consistency, Method, Options};
 pub use report::{PartReport, Report};

@@ -26,4 +26,4 @@ mod told;
 pub mod value;
 mod values;
 
-pub use told::{Answer, Told};
+pub use told::{Answer, ParsedHistory};

@@ -2,7 +2,7 @@
 
 use super::Opinion;
 use checkers::Verdict;
-use history::{Told, What};
+use history::{ParsedHistory, What};
 
 /// Downgrades a violation to an unknown verdict if `suspect` is set. `suspect` describes something
 /// that may explain the violation, such as a skipped operation.
@@ -20,8 +20,8 @@ pub(super) fn unless(suspect: Option<&str>, opinion: Opinion) -> Opinion {
 /// order. A violation then counts only if it remains when those events are treated as concurrent.
 pub(super) fn across_ties<Op, Ret>(
     ties: bool,
-    mut told: Told<Op, Ret>,
-    judge: impl Fn(&mut Told<Op, Ret>) -> Opinion,
+    mut told: ParsedHistory<Op, Ret>,
+    judge: impl Fn(&mut ParsedHistory<Op, Ret>) -> Opinion,
 ) -> Opinion {
     let opinion = judge(&mut told);
     if !ties || !opinion.verdict.is_violated() {

@@ -8,7 +8,7 @@ use super::{Dialect, Opinion, Recording, Terms, tally};
 use checkers::kafka::{self, Offset};
 use history::recorded::{Assumptions, Entry, Kind, Misread, Problem, Recorded};
 use history::value::{Scalar, Value};
-use history::{Answer, Told, What};
+use history::{Answer, ParsedHistory, What};
 use std::mem::{replace, take};
 
 type Op = kafka::Op<Scalar, Scalar>;
@@ -64,8 +64,8 @@ fn expose_info(entry: &mut Entry<'_>, _: &Assumptions) {
 
 /// Restores each completion's real outcome. For `:fail` and `:info`, moves the completion's steps
 /// to the invocation, where the checker expects them.
-fn restore_outcomes(told: Told<Of<Op>, Completion>) -> Told<Of<Op>, Vec<Step>> {
-    let Told { mut history, lines } = told;
+fn restore_outcomes(told: ParsedHistory<Of<Op>, Completion>) -> ParsedHistory<Of<Op>, Vec<Step>> {
+    let ParsedHistory { mut history, lines } = told;
     let mut invocations = Vec::new();
     for index in 0..history.events.len() {
         let event = &mut history.events[index];
@@ -82,7 +82,7 @@ fn restore_outcomes(told: Told<Of<Op>, Completion>) -> Told<Of<Op>, Vec<Step>> {
             _ => {}
         }
     }
-    Told { history: history.map(|op| op, |completion| completion.steps), lines }
+    ParsedHistory { history: history.map(|op| op, |completion| completion.steps), lines }
 }
 
 impl Recording for Op {

@@ -10,7 +10,7 @@ use super::{Evidence, Opinion, Recording, Shown, Terms, tally};
 use checkers::{Method, Model, Options, PartReport, Report, Verdict, check};
 use history::recorded::Misread;
 use history::value::Scalar;
-use history::{Event, History, Outcome, Told, What};
+use history::{Event, History, Outcome, ParsedHistory, What};
 use std::collections::BTreeMap;
 
 /// A type-erased history of the objects of one model.
@@ -54,7 +54,7 @@ where
 pub(super) fn with_unnamed<Op: Recording<Ret: Clone> + Clone>(
     terms: &Terms,
     mut parsed: Parsed<Op, Op::Ret>,
-    exact: impl FnOnce(Told<Of<Op>, Op::Ret>, &Doubts) -> Opinion,
+    exact: impl FnOnce(ParsedHistory<Of<Op>, Op::Ret>, &Doubts) -> Opinion,
     symbolic: impl FnOnce(Parsed<Op, Op::Ret>) -> Opinion,
 ) -> Opinion {
     if parsed.unnamed.is_empty() {
@@ -81,11 +81,11 @@ where
     M: Model<Op: Recording<Ret = M::Ret>> + Symbolic,
     Open<M>: Known<Op = Arg<M::Op>, Ret = M::Ret>,
 {
-    let Parsed { told: Told { history, lines }, unnamed, doubts } = parsed;
+    let Parsed { told: ParsedHistory { history, lines }, unnamed, doubts } = parsed;
     let history = history.map(|Of { object, op }| Of { object, op: Arg::Known(op) }, |ret| ret);
     let placeholder = |one: &Unnamed| one.with(&Scalar::Int(0)).or_else(M::any_operation);
     let operations = unnamed.iter().map(|one| placeholder(one).map(Arg::Unknown)).collect();
-    let told = insert(Told { history, lines }, &unnamed, operations);
+    let told = insert(ParsedHistory { history, lines }, &unnamed, operations);
     let constrained_by = |op: &AnyOp, ret: &AnyRet| {
         let typed = Open::<M>::asked(op).zip(Open::<M>::answered(ret));
         typed.is_some_and(|(op, ret)| op.op().constrained_by(ret))
@@ -98,22 +98,22 @@ where
 pub(super) fn objects<M: Known>(
     terms: &Terms,
     model: M,
-    Told { history, lines }: Told<Of<M::Op>, M::Ret>,
+    ParsedHistory { history, lines }: ParsedHistory<Of<M::Op>, M::Ret>,
     doubts: &Doubts,
     sayings: Sayings,
 ) -> Opinion {
     let history = history.map(|Of { object, op }| Of { object, op: M::op(op) }, M::ret);
-    erased(terms, &model.model(), Told { history, lines }, doubts, sayings)
+    erased(terms, &model.model(), ParsedHistory { history, lines }, doubts, sayings)
 }
 
 fn erased(
     terms: &Terms,
     model: &AnyModel,
-    told: Told<Of<AnyOp>, AnyRet>,
+    told: ParsedHistory<Of<AnyOp>, AnyRet>,
     doubts: &Doubts,
     sayings: Sayings,
 ) -> Opinion {
-    let opinion = across_ties(doubts.ties, told, |Told { history, lines }| {
+    let opinion = across_ties(doubts.ties, told, |ParsedHistory { history, lines }| {
         judge(model, terms, history, lines, doubts.queries, sayings)
     });
     unless(doubts.omitted.as_deref(), opinion)

@@ -8,7 +8,7 @@ use super::{Dialect, Opinion, Recording, Terms, declined, int};
 use checkers::models::{FencedOp, FencedRet, MutexOp, MutexRet, ReentrantFencedMutex};
 use history::recorded::{Misread, Problem, Process, Recorded};
 use history::value::Value;
-use history::{Answer, Told};
+use history::{Answer, ParsedHistory};
 use rustc_hash::FxBuildHasher;
 use std::hash::BuildHasher;
 
@@ -126,9 +126,9 @@ impl Recording for MayFence {
 /// Checks a history against a reentrant lock: the holder may acquire the lock a second time, and
 /// then gets the same fencing token.
 pub(super) fn reentrant_fenced(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
-    let Parsed { told: Told { history, lines }, doubts, .. } =
+    let Parsed { told: ParsedHistory { history, lines }, doubts, .. } =
         parse::<MayFence>(&terms.dialect, source, Reading::MODEL)?;
     let history = history.map(|Of { object, op }| Of { object, op: op.0 }, |ret| ret);
     let model = ReentrantFencedMutex::default();
-    Ok(objects(terms, model, Told { history, lines }, &doubts, Sayings::NONE))
+    Ok(objects(terms, model, ParsedHistory { history, lines }, &doubts, Sayings::NONE))
 }

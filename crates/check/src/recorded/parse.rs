@@ -8,7 +8,7 @@ use super::unnamed::Unnamed;
 use super::{Dialect, Recording};
 use history::recorded::{Assumptions, Entry, Kind, Misread, Problem, Process, Recorded};
 use history::value::{Scalar, Value};
-use history::{Answer, Event, History, Told, What};
+use history::{Answer, Event, History, ParsedHistory, What};
 use rustc_hash::FxHashMap;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -49,7 +49,7 @@ impl Reading {
 
 /// A typed history, with the uncertainties that remain after parsing.
 pub(super) struct Parsed<Op, Ret> {
-    pub(super) told: Told<Of<Op>, Ret>,
+    pub(super) told: ParsedHistory<Of<Op>, Ret>,
     /// The operations whose argument and outcome are both unknown. They are not in `told`.
     pub(super) unnamed: Vec<Unnamed>,
     pub(super) doubts: Doubts,
@@ -171,7 +171,7 @@ impl Results {
     }
 }
 
-type Built<Op> = (Told<Of<Op>, <Op as Recording>::Ret>, Results);
+type Built<Op> = (ParsedHistory<Of<Op>, <Op as Recording>::Ret>, Results);
 
 /// Builds a history from lines that need no normalising. With `keyed`, values are `[key value]`.
 fn build<'a, Op: Recording>(
@@ -260,21 +260,23 @@ fn split<'r, 'a, Op: Recording>(
 }
 
 /// Splits a history by object.
-pub(super) fn by_object<Op, Ret>(told: Told<Of<Op>, Ret>) -> BTreeMap<Scalar, Told<Op, Ret>> {
-    let Told { history, lines } = told;
+pub(super) fn by_object<Op, Ret>(
+    told: ParsedHistory<Of<Op>, Ret>,
+) -> BTreeMap<Scalar, ParsedHistory<Op, Ret>> {
+    let ParsedHistory { history, lines } = told;
     let of_many = |event: &Event<Of<Op>, Ret>| match &event.what {
         What::Invoke(Of { object, .. }) => *object != Scalar::Nil,
         _ => false,
     };
     if !history.events.iter().any(of_many) {
         let history = history.map(|Of { op, .. }| op, |ret| ret);
-        return BTreeMap::from([(Scalar::Nil, Told { history, lines })]);
+        return BTreeMap::from([(Scalar::Nil, ParsedHistory { history, lines })]);
     }
     // Each object's history, and its number of operations.
-    let mut objects: BTreeMap<Scalar, (Told<Op, Ret>, u32)> = BTreeMap::new();
+    let mut objects: BTreeMap<Scalar, (ParsedHistory<Op, Ret>, u32)> = BTreeMap::new();
     // Each operation's object, and its number within that object's history.
     let mut numbers: Vec<(Scalar, u32)> = Vec::new();
-    let empty = || (Told { history: History::new(), lines: Vec::new() }, 0);
+    let empty = || (ParsedHistory { history: History::new(), lines: Vec::new() }, 0);
     for (event, line) in history.events.into_iter().zip(lines) {
         let Event { at, op, actor, process, call, what } = event;
         let what = match what {

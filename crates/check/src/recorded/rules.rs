@@ -9,7 +9,7 @@ use super::{Opinion, Recording, Terms, tally};
 use checkers::{Cite, Verdict};
 use history::recorded::Misread;
 use history::value::Scalar;
-use history::{History, Told, What};
+use history::{History, ParsedHistory, What};
 use rustc_hash::FxHashMap;
 use std::cell::LazyCell;
 
@@ -35,7 +35,7 @@ pub(super) fn rule_parsed<Op: Recording>(
 
 /// Checks one object.
 pub(super) fn checked<Op: Recording>(
-    told: &Told<Op, Op::Ret>,
+    told: &ParsedHistory<Op, Op::Ret>,
     method: &str,
     check: impl FnOnce(&History<Op, Op::Ret>, Cite<'_>) -> Verdict,
 ) -> Opinion {
@@ -51,7 +51,7 @@ pub(super) fn checked<Op: Recording>(
 /// they are assumed to have added the elements that were observed but that nothing else added.
 pub(super) fn explained<Op: Recording>(
     parsed: Parsed<Op, Op::Ret>,
-    judge: impl Fn(&mut Told<Op, Op::Ret>) -> Opinion,
+    judge: impl Fn(&mut ParsedHistory<Op, Op::Ret>) -> Opinion,
 ) -> Opinion {
     let Parsed { mut told, unnamed, mut doubts } = parsed;
     let mut unused = 0;
@@ -73,9 +73,9 @@ pub(super) fn explained<Op: Recording>(
 /// Checks each object separately, and returns the worst verdict. An object with nothing to check
 /// does not make the verdict unknown.
 pub(super) fn each<Op, Ret>(
-    told: Told<Of<Op>, Ret>,
+    told: ParsedHistory<Of<Op>, Ret>,
     doubts: &Doubts,
-    judge: impl Fn(&mut Told<Op, Ret>) -> Opinion,
+    judge: impl Fn(&mut ParsedHistory<Op, Ret>) -> Opinion,
 ) -> Opinion {
     let opinions = by_object(told).into_iter().map(|(object, told)| {
         let mut opinion = across_ties(doubts.ties, told, &judge);
@@ -104,7 +104,10 @@ pub(super) fn each<Op, Ret>(
 /// Calls `check` with a function that formats an operation's client and line numbers for a message.
 /// This works because, in a recorded history, an operation's call number is the line of its
 /// invocation.
-pub(super) fn by_lines<Op, Ret, T>(told: &Told<Op, Ret>, check: impl FnOnce(Cite<'_>) -> T) -> T {
+pub(super) fn by_lines<Op, Ret, T>(
+    told: &ParsedHistory<Op, Ret>,
+    check: impl FnOnce(Cite<'_>) -> T,
+) -> T {
     let ends = LazyCell::new(|| {
         let events = told.history.events.iter().zip(&told.lines);
         let completions = events.filter(|(event, _)| !matches!(event.what, What::Invoke(_)));

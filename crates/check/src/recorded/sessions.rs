@@ -7,7 +7,7 @@ use checkers::isolation::{Level, Order, RwOp, Standing};
 use history::recorded::{Format, Misread, Problem};
 use history::sessions::{ABORTED, accesses};
 use history::value::{Scalar, Value};
-use history::{Actor, Event, History, Told, What};
+use history::{Actor, Event, History, ParsedHistory, What};
 use rustc_hash::{FxHashMap, FxHashSet};
 
 type Accesses = Vec<RwOp<Name, Name>>;
@@ -25,7 +25,10 @@ struct Transaction {
 
 /// Parses a history in [`Format::Sessions`] or [`Format::Plume`]. These have no times, so each
 /// transaction begins as soon as the previous one in its session has ended.
-pub(super) fn told(format: Format, text: &str) -> Result<Told<Of<Accesses>, Accesses>, Misread> {
+pub(super) fn told(
+    format: Format,
+    text: &str,
+) -> Result<ParsedHistory<Of<Accesses>, Accesses>, Misread> {
     let mut transactions = transactions(format, text)?;
     let mut next = vec![None; transactions.len()];
     let mut last: FxHashMap<u32, usize> = FxHashMap::default();
@@ -40,7 +43,8 @@ pub(super) fn told(format: Format, text: &str) -> Result<Told<Of<Accesses>, Acce
     for (nth, next) in next.into_iter().enumerate() {
         steps.extend([(nth, false)].into_iter().chain(next));
     }
-    let mut told = Told { history: History::new(), lines: Vec::with_capacity(steps.len()) };
+    let mut told =
+        ParsedHistory { history: History::new(), lines: Vec::with_capacity(steps.len()) };
     told.history.events.reserve(steps.len());
     let mut begun = 0;
     for (nth, begins) in steps {

@@ -13,7 +13,7 @@ use checkers::delivery::{self, SetTally};
 use checkers::models::{ListedSetOp, ListedSetRet, Set, SetOp, SetRet};
 use history::recorded::{Kind, Misread, Problem, Recorded};
 use history::value::{Scalar, Value};
-use history::{Answer, Event, History, Outcome, Told, What};
+use history::{Answer, Event, History, Outcome, ParsedHistory, What};
 use rustc_hash::FxHashSet;
 
 type Op = ListedSetOp<Scalar>;
@@ -24,7 +24,7 @@ const EMPTY: &str = "the empty set";
 /// Checks lines against the set model.
 pub(super) fn linearizable(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
     let parsed = parse::<Op>(&terms.dialect, source, Reading::MODEL)?;
-    let exact = |told: Told<Of<Op>, Ret>, doubts: &Doubts| {
+    let exact = |told: ParsedHistory<Of<Op>, Ret>, doubts: &Doubts| {
         let lists =
             |event: &Event<_, _>| matches!(event.what, What::Invoke(Of { op: Op::List, .. }));
         match told.history.events.iter().any(lists) {
@@ -37,8 +37,8 @@ pub(super) fn linearizable(terms: &Terms, source: Source<'_>) -> Result<Opinion,
 }
 
 /// Checks each element independently, for a history that never reads the whole set.
-fn by_element(terms: &Terms, told: Told<Of<Op>, Ret>, doubts: &Doubts) -> Opinion {
-    let Told { history, lines } = told;
+fn by_element(terms: &Terms, told: ParsedHistory<Of<Op>, Ret>, doubts: &Doubts) -> Opinion {
+    let ParsedHistory { history, lines } = told;
     let history = history.map(
         |Of { object, op }| match op {
             Op::One(op) => Of { object, op },
@@ -48,13 +48,13 @@ fn by_element(terms: &Terms, told: Told<Of<Op>, Ret>, doubts: &Doubts) -> Opinio
     );
     let constrained_by = |_: &_, ret: &_| Set::<Scalar>::answered(ret) != Some(&SetRet::Done);
     let sayings = Sayings { constrained_by, ..Sayings::NONE };
-    objects(terms, Set::new(), Told { history, lines }, doubts, sayings)
+    objects(terms, Set::new(), ParsedHistory { history, lines }, doubts, sayings)
 }
 
 /// Checks a history against [`Members`].
 fn as_one_object(
     terms: &Terms,
-    Told { history, lines }: Told<Of<Op>, Ret>,
+    ParsedHistory { history, lines }: ParsedHistory<Of<Op>, Ret>,
     unnamed: &[Unnamed],
     doubts: &Doubts,
 ) -> Opinion {
@@ -88,7 +88,7 @@ fn as_one_object(
         "contains" => None,
         f => Some(MemberOp::Token(f == "add", None)),
     });
-    let told = insert(Told { history, lines }, unnamed, any.collect());
+    let told = insert(ParsedHistory { history, lines }, unnamed, any.collect());
     let told = if tokens { with_tokens(told) } else { told };
     let opinion = objects(terms, model, told, doubts, Sayings::NONE);
     if vacuous && opinion.verdict.holds() {
@@ -100,7 +100,7 @@ fn as_one_object(
 
 /// Replaces each addition or removal that has an unknown outcome with a `MemberOp::Token`, which
 /// completes right after its invocation.
-fn with_tokens(told: Told<Of<MemberOp>, Ret>) -> Told<Of<MemberOp>, Ret> {
+fn with_tokens(told: ParsedHistory<Of<MemberOp>, Ret>) -> ParsedHistory<Of<MemberOp>, Ret> {
     let open = told.history.operations().into_iter().map(|it| matches!(it.outcome, Outcome::Info));
     let open: Vec<bool> = open.collect();
     let mut events = Vec::with_capacity(told.lines.len());
@@ -122,7 +122,7 @@ fn with_tokens(told: Told<Of<MemberOp>, Ret>) -> Told<Of<MemberOp>, Ret> {
         events.extend([Some(event), done].into_iter().flatten().map(|event| (event, line)));
     }
     let (events, lines) = events.into_iter().unzip();
-    Told { history: History { events }, lines }
+    ParsedHistory { history: History { events }, lines }
 }
 
 type Growing = delivery::SetOp<Scalar>;
@@ -152,7 +152,7 @@ pub(super) fn last_read(
 }
 
 /// Checks one grow-only set, and counts its stable, lost, stale and never-read elements.
-fn growing(told: &Told<Growing, delivery::SetRet<Scalar>>) -> Opinion {
+fn growing(told: &ParsedHistory<Growing, delivery::SetRet<Scalar>>) -> Opinion {
     let SetTally { stable, lost, stale, never_read } = SetTally::of(&told.history);
     let method = format!(
         "delivery: of the elements, {} are stable ({} of them were missing from a read), {} are \

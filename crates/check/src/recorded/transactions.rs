@@ -14,7 +14,7 @@ use checkers::isolation::{
 use checkers::{Anomaly, Budget, Verdict};
 use history::recorded::{Format, Kind, Misread, Problem, Recorded};
 use history::value::{Scalar, Value};
-use history::{Answer, History, Told, What};
+use history::{Answer, History, ParsedHistory, What};
 use rustc_hash::FxHashSet;
 
 /// Checks list-append transactions.
@@ -37,7 +37,8 @@ pub(super) fn registers(
     initial: &Scalar,
     source: Source<'_>,
 ) -> Result<Opinion, Misread> {
-    let check = |told: &Told<_, _>| check(criterion, budget, told, rw_register(&told.history));
+    let check =
+        |told: &ParsedHistory<_, _>| check(criterion, budget, told, rw_register(&told.history));
     if let Lines::Text(format @ (Format::Sessions | Format::Plume), text) = &source.lines {
         let told = sessions::told(*format, text)?;
         drop(source);
@@ -76,8 +77,8 @@ fn results<Op>(history: &mut History<Op, OnRegisters>) -> impl Iterator<Item = &
 /// it remains without such reads.
 fn starting_at(
     initial: &Scalar,
-    told: &Told<OnRegisters, OnRegisters>,
-    check: impl Fn(&Told<OnRegisters, OnRegisters>) -> Opinion,
+    told: &ParsedHistory<OnRegisters, OnRegisters>,
+    check: impl Fn(&ParsedHistory<OnRegisters, OnRegisters>) -> Opinion,
 ) -> Opinion {
     let accesses = told.history.events.iter().flat_map(|event| match &event.what {
         What::Invoke(accesses) | What::Ok(accesses) => &accesses[..],
@@ -129,7 +130,7 @@ fn unless_written_by(writer: Option<&str>, opinion: Opinion) -> Opinion {
 fn check<Op>(
     criterion: Criterion,
     budget: Budget,
-    told: &Told<Op, Op>,
+    told: &ParsedHistory<Op, Op>,
     mut analysis: Analysis<'_, Name, Name>,
 ) -> Opinion {
     analysis = analysis.within_memory(budget.memory);

@@ -5,7 +5,7 @@ use super::Recording;
 use super::parse::Of;
 use history::recorded::{Process, Recorded};
 use history::value::{Scalar, Value};
-use history::{Actor, Event, History, Outcome, Told, What};
+use history::{Actor, Event, History, Outcome, ParsedHistory, What};
 use rustc_hash::FxHashMap;
 use std::collections::VecDeque;
 
@@ -116,10 +116,10 @@ pub(super) fn assign<Op: Recording>(
 /// Inserts unnamed operations into a history, as invocations that never complete. `operations` is
 /// parallel to `unnamed`; a `None` entry is skipped.
 pub(super) fn insert<Op, Ret>(
-    told: Told<Of<Op>, Ret>,
+    told: ParsedHistory<Of<Op>, Ret>,
     unnamed: &[Unnamed],
     operations: Vec<Option<Op>>,
-) -> Told<Of<Op>, Ret> {
+) -> ParsedHistory<Of<Op>, Ret> {
     let added = unnamed.iter().zip(operations).zip(0..).filter_map(|((one, op), nth)| {
         let Recorded { line, process, time, .. } = &one.line;
         let actor = Actor::Client(if let Process::Number(own) = process { *own as u16 } else { 0 });
@@ -131,7 +131,7 @@ pub(super) fn insert<Op, Ret>(
     if added.peek().is_none() {
         return told;
     }
-    let mut merged = Told { history: History::new(), lines: Vec::new() };
+    let mut merged = ParsedHistory { history: History::new(), lines: Vec::new() };
     let (mut numbers, mut count) = (Vec::new(), 0);
     let mut push = |(mut event, line): (Event<Of<Op>, Ret>, u32), original: bool| {
         if let What::Invoke(_) = event.what {

@@ -1,6 +1,6 @@
 //! Golden tests of the commit checker, and random runs with one event corrupted.
 
-use super::{Commit, Outcome, Parties, Told};
+use super::{ClientResult, Commit, Outcome, Parties};
 use crate::{Judged, Verdict};
 use Fact::*;
 use proptest::prelude::*;
@@ -22,8 +22,8 @@ enum Fact {
     Applied(u32, usize),
     Contains(u32, usize, u32),
     Failed(u32),
-    Ended(u32, Told, Vec<(usize, bool)>),
-    Unhindered(u32, Told),
+    Ended(u32, ClientResult, Vec<(usize, bool)>),
+    Unhindered(u32, ClientResult),
 }
 
 fn judge(facts: &[Fact]) -> Verdict {
@@ -67,8 +67,8 @@ fn commits() -> Vec<Fact> {
         Applied(7, 1),
         Committed(1, 2),
         Applied(7, 2),
-        Ended(7, Told::Ok, vec![(1, true), (2, true)]),
-        Unhindered(7, Told::Ok),
+        Ended(7, ClientResult::Ok, vec![(1, true), (2, true)]),
+        Unhindered(7, ClientResult::Ok),
     ]
 }
 
@@ -91,7 +91,7 @@ fn accepted() {
         Applied(7, 1),
         StandsFor(2, 1, Outcome::Commit),
         StandsFor(1, 1, Outcome::Abort),
-        Ended(7, Told::Unknown, vec![(1, true), (2, true)]),
+        Ended(7, ClientResult::Unknown, vec![(1, true), (2, true)]),
     ];
     for facts in [commits(), retried] {
         assert_eq!(judge(&facts), Verdict::Holds, "{facts:?}");
@@ -183,17 +183,17 @@ fn rejected() {
         ),
         (
             "told ok, and missing",
-            vec![asked(), Ended(7, Told::Ok, vec![(1, true), (2, false)])],
+            vec![asked(), Ended(7, ClientResult::Ok, vec![(1, true), (2, false)])],
             "client verdict: 7 was acknowledged, but is not applied at p2",
         ),
         (
             "half of it",
-            vec![asked(), Ended(7, Told::Unknown, vec![(1, false), (2, true)])],
+            vec![asked(), Ended(7, ClientResult::Unknown, vec![(1, false), (2, true)])],
             "atomicity: 7 is applied at p2, but not at p1",
         ),
         (
             "nothing in its way",
-            vec![asked(), Refused(1, 2), Unhindered(7, Told::Failed)],
+            vec![asked(), Refused(1, 2), Unhindered(7, ClientResult::Failed)],
             "AC4 trivial abort: 7 did not commit, although there was no fault, conflict, timeout \
              or reason to vote No",
         ),
@@ -220,12 +220,16 @@ fn right(runs: &[(usize, Option<usize>)]) -> Vec<Fact> {
                 facts.push(Refused(t, no));
                 facts.extend(yes.map(|party| Aborted(t, party)));
                 facts.push(Failed(t));
-                facts.push(Ended(t, Told::Failed, all.map(|party| (party, false)).collect()));
+                facts.push(Ended(
+                    t,
+                    ClientResult::Failed,
+                    all.map(|party| (party, false)).collect(),
+                ));
             }
             None => {
                 facts.push(Decided(t, t));
                 facts.extend(yes.flat_map(|party| [Committed(t, party), Applied(t, party)]));
-                facts.push(Ended(t, Told::Ok, all.map(|party| (party, true)).collect()));
+                facts.push(Ended(t, ClientResult::Ok, all.map(|party| (party, true)).collect()));
             }
         }
     }
@@ -241,8 +245,8 @@ fn spoiled(fact: &Fact) -> Option<Vec<Fact>> {
         Committed(t, party) => vec![Aborted(t, party)],
         Aborted(t, party) => vec![Aborted(t, party), Committed(t, party)],
         Applied(t, party) => vec![Applied(t, party), Applied(t, party)],
-        Ended(t, Told::Ok, parties) => vec![Ended(t, Told::Failed, parties)],
-        Ended(t, _, parties) => vec![Ended(t, Told::Ok, parties)],
+        Ended(t, ClientResult::Ok, parties) => vec![Ended(t, ClientResult::Failed, parties)],
+        Ended(t, _, parties) => vec![Ended(t, ClientResult::Ok, parties)],
         _ => return None,
     })
 }

@@ -17,7 +17,7 @@ use std::fmt;
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Explanation {
     /// The first operation that cannot be linearized. All that completed before it can be.
-    pub culprit: Told,
+    pub culprit: OperationText,
     /// The length of the linearizable prefix: the number of events before the culprit's completion.
     pub prefix: usize,
     /// A linearization of that prefix, as operation IDs. It includes every operation that completed
@@ -27,10 +27,10 @@ pub struct Explanation {
     pub states: Vec<String>,
     /// The completion that ruled out the last state in which the culprit was possible, or `None` if
     /// there never was such a state.
-    pub ended_by: Option<Told>,
+    pub ended_by: Option<OperationText>,
     /// The operations that demonstrate the violation. The history up to the culprit's completion
     /// would still not be linearizable if all other outcomes were unknown.
-    pub core: Vec<Told>,
+    pub core: Vec<OperationText>,
     /// The index of the event at which the core starts. Earlier events are summarized by
     /// `states_before`.
     pub core_from: usize,
@@ -44,7 +44,7 @@ pub struct Explanation {
 
 /// An operation, formatted for an explanation.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Told {
+pub struct OperationText {
     /// The operation's ID in the history.
     pub id: u32,
     /// The actor that ran it.
@@ -61,7 +61,7 @@ pub struct Told {
     pub completed: Option<u32>,
 }
 
-impl fmt::Display for Told {
+impl fmt::Display for OperationText {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { op, actor, call, ret, invoked, completed, .. } = self;
         write!(f, "{op} by {actor} (call {call})")?;
@@ -122,10 +122,10 @@ const NARROW: usize = 500;
 /// Formats the operation or the result of the event with a given index.
 pub(super) type Words<'a> = &'a dyn Fn(u32) -> String;
 
-fn tell<M: Model>(part: &Part<'_, M>, nth: usize, words: Words<'_>) -> Told {
+fn tell<M: Model>(part: &Part<'_, M>, nth: usize, words: Words<'_>) -> OperationText {
     let call = part.call(nth);
     let event = &part.events[call.span.invoked as usize];
-    Told {
+    OperationText {
         id: event.op,
         actor: event.actor,
         call: event.call,
@@ -182,12 +182,12 @@ fn no_place<M: Model>(
         Some(seen) => list(part.model, &seen.states),
         None => list(part.model, &refusals(part, culprit, steps)),
     };
-    let Told { op, actor, call, ret, .. } = tell(part, culprit, words);
+    let OperationText { op, actor, call, ret, .. } = tell(part, culprit, words);
     let answer = ret.as_deref().unwrap_or("nothing");
     let ended_by = seen.as_ref().and_then(|seen| seen.ended_by).map(|nth| tell(part, nth, words));
     let is_sure = seen.as_ref().is_some_and(|seen| seen.sure);
     let since = ended_by.as_ref().filter(|_| is_sure).map_or(String::new(), |end| {
-        let Told { op, actor, call, ret, .. } = end;
+        let OperationText { op, actor, call, ret, .. } = end;
         let answer = ret.as_deref().unwrap_or("nothing");
         format!("; {op} by {actor} (call {call}) had already returned {answer}")
     });
@@ -229,8 +229,8 @@ fn conflict<M: Model>(
 ) -> (Anomaly, Option<Explanation>) {
     let Conflict { operations, reason } = conflict;
     let operations: Vec<usize> = operations.into_iter().map(|nth| nth as usize).collect();
-    let told: Vec<Told> = operations.iter().map(|&nth| tell(part, nth, words)).collect();
-    let list: Vec<String> = told.iter().map(Told::to_string).collect();
+    let told: Vec<OperationText> = operations.iter().map(|&nth| tell(part, nth, words)).collect();
+    let list: Vec<String> = told.iter().map(OperationText::to_string).collect();
     let anomaly =
         Anomaly::new("linearizable", "not linearizable", format!("{reason}: {}", list.join("; ")));
     // The conflict first shows when the last of these operations completes.

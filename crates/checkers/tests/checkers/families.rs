@@ -5,7 +5,7 @@
 //! Each golden run extends it with one bug.
 
 use checkers::cache::Cache;
-use checkers::commit::{Commit, Parties, Told};
+use checkers::commit::{ClientResult, Commit, Parties};
 use checkers::conservation::Ledger;
 use checkers::convergence::Convergence;
 use checkers::delivery::Delivery;
@@ -186,7 +186,7 @@ fn commit(steps: &[Step]) -> Verdict {
             }
             Answered { request, .. } => {
                 let effect = |party| (party, applied.contains_key(&(request, party)));
-                commit.ended(request, Told::Ok, [1, 2].map(effect))?;
+                commit.ended(request, ClientResult::Ok, [1, 2].map(effect))?;
             }
             _ => {}
         }

@@ -19,7 +19,7 @@ pub enum Answer<Ret> {
 
 /// A typed history, with the line of each event.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Told<Op, Ret> {
+pub struct ParsedHistory<Op, Ret> {
     /// The history. In each event, `process` is an index for the recorded process, and `call` is
     /// the line of the invocation. `actor` is a client, which has the recorded process's own number
     /// if that fits in a `u16`.
@@ -193,7 +193,7 @@ impl<Op, Ret> History<Op, Ret> {
         records: impl Iterator<Item = Result<Recorded<'a>, Misread>>,
         mut op: impl FnMut(&Recorded<'a>) -> Result<Op, Problem>,
         mut answer: impl FnMut(&Op, &Recorded<'a>) -> Result<Answer<Ret>, Problem>,
-    ) -> Result<Told<Op, Ret>, Misread> {
+    ) -> Result<ParsedHistory<Op, Ret>, Misread> {
         let mut pairing = Pairing::default();
         let mut events: Vec<Event<Op, Ret>> = Vec::new();
         for recorded in records {
@@ -217,6 +217,6 @@ impl<Op, Ret> History<Op, Ret> {
             };
             events.push(Event { at, op: number, actor, process, call, what });
         }
-        Ok(Told { history: Self { events }, lines: pairing.lines })
+        Ok(ParsedHistory { history: Self { events }, lines: pairing.lines })
     }
 }

@@ -2,7 +2,7 @@
 
 use history::recorded::{Format, Kind, Process, Recorded, read};
 use history::value::{Scalar, Value};
-use history::{Actor, Answer, Event, History, Told, What, edn, jsonl};
+use history::{Actor, Answer, Event, History, ParsedHistory, What, edn, jsonl};
 use proptest::prelude::*;
 
 /// Reads every line, or returns the first error.
@@ -11,7 +11,7 @@ fn lines(format: Format, text: &str) -> Result<Vec<Recorded<'_>>, String> {
 }
 
 /// Builds a history with untyped functions and values.
-fn told(format: Format, text: &str) -> Result<Told<String, String>, String> {
+fn told(format: Format, text: &str) -> Result<ParsedHistory<String, String>, String> {
     History::told(
         read(format, text),
         |recorded| Ok(format!("{} {}", recorded.f, recorded.value)),
@@ -93,7 +93,7 @@ fn jepsens_edn_in_full() {
             "8 Fail an unnamed process read nil",
         ]
     );
-    let Told { history, lines } = told(Format::Edn, text).expect("a history");
+    let ParsedHistory { history, lines } = told(Format::Edn, text).expect("a history");
     assert_eq!(lines, [2, 6, 7, 8], "the nemesis runs no operation");
     assert_eq!(history.operations().len(), 2);
 }
@@ -209,7 +209,7 @@ fn a_process_is_one_session_and_who_is_unnamed_none() {
                 {:type :invoke, :process 3, :f :b}\n{:type :invoke, :f :c}\n\
                 {:type :invoke, :f :c}\n{:type :ok, :f :c}\n{:type :info, :f :c}\n\
                 {:type :invoke, :process 70000, :f :d}";
-    let Told { history, .. } = told(Format::Edn, text).expect("a history");
+    let ParsedHistory { history, .. } = told(Format::Edn, text).expect("a history");
     let processes: Vec<u32> = history.events.iter().map(|event| event.process).collect();
     assert_eq!(processes, [0, 0, 1, 2, 3, 2, 3, 0]);
     let calls: Vec<u32> = history.events.iter().map(|event| event.call).collect();

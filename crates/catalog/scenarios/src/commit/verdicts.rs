@@ -1,7 +1,7 @@
 //! The checks at the end of a run.
 
 use super::{Account, Call, Commit, Roles, Rules};
-use checkers::commit::{Outcome as Stands, Told};
+use checkers::commit::{ClientResult, Outcome as Stands};
 use checkers::conservation::Ledger;
 use checkers::{Judged, Verdict};
 use explorer::Run;
@@ -210,10 +210,10 @@ impl End<'_> {
 /// A delay longer than every timeout. After this long, no earlier operation still holds a lock.
 const QUIET: Duration = Duration::from_secs(2);
 
-fn told(operation: &Operation<Op, Ret>) -> Told {
+fn told(operation: &Operation<Op, Ret>) -> ClientResult {
     match operation.outcome {
-        Answer::Ok(_) => Told::Ok,
-        Answer::Fail => Told::Failed,
-        Answer::Info => Told::Unknown,
+        Answer::Ok(_) => ClientResult::Ok,
+        Answer::Fail => ClientResult::Failed,
+        Answer::Info => ClientResult::Unknown,
     }
 }
