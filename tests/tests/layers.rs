@@ -58,7 +58,7 @@ fn kernel_is_layered() {
 
 #[test]
 fn world_is_layered() {
-    assert_layered("world", &["fault", "case", "trace", "model", "scene", "heap"], &[]);
+    assert_layered("world", &["fault", "case", "trace", "model", "cluster_view", "heap"], &[]);
 }
 
 #[test]

@@ -160,11 +160,15 @@ fn no_search_exits_0_without_evidence() {
         ("explore undecided --seeds 50", "it cannot tell"),
         ("explore undecided --seeds 100 --shard 1/2 --json", "it cannot tell"),
         ("explore unharmed --seeds 50", "no fault took effect"),
-        ("explore varies --seeds 50 --except odd", "only ignored failures"),
     ] {
         let ran = tribunal("evidence", &words.split(' ').collect::<Vec<_>>()).exits(2);
         assert!(ran.out.contains(reason), "{words}: {}", ran.out);
     }
+    let known: Vec<_> = (0..10).map(|key| format!("--except=odd / key {key}")).collect();
+    let words = ["explore", "varies", "--seeds", "300"].into_iter();
+    let words: Vec<_> = words.chain(known.iter().map(String::as_str)).collect();
+    let ran = tribunal("evidence", &words).exits(2);
+    assert!(ran.out.contains("only ignored failures"), "{}", ran.out);
     tribunal("evidence", &["explore", "unharmed", "--seeds", "50", "--faults", "none"]).exits(0);
     for verb in ["explore", "power"] {
         assert_eq!(cli::run_from(&Vec::new(), ["tribunal", verb].map(Into::into)), 64, "{verb}");

@@ -5,7 +5,7 @@ use crate::resolve::scenarios::Registry;
 use crate::resolve::{cases, repros};
 use crate::terminal::print::{note, print_line};
 use clap::Args;
-use explorer::{Replay, Replayed, story};
+use explorer::{Replay, Replayed, Verdict, story};
 use std::io::IsTerminal as _;
 use std::path::Path;
 use tracing_subscriber::filter::Targets;
@@ -73,16 +73,17 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     Ok(code)
 }
 
-/// Reports that a command has no failure to work on, and returns the exit code. A case that has
-/// drifted is not known to pass.
+/// Reports that a command has no failure to work on, and returns the exit code.
 pub(crate) fn report_no_failure(replay: &Replay, path: &Path, verb: &str) -> Result<u8, Failure> {
-    let Replayed::Drifted(why) = &replay.replayed else {
+    let holds = replay.outcome.verdict == Verdict::Holds;
+    if holds {
         print_line(format!("  {verb:<8} nothing to do: the case does not fail"))?;
-        return Ok(exit::HOLDS);
-    };
-    print_line(format!("  {verb:<8} the case has drifted: {why}"))?;
-    print_line(format!("  refit    {}", repros::command(&["shrink", "--refit"], path)))?;
-    Ok(exit::UNKNOWN)
+    }
+    if let Replayed::Drifted(why) = &replay.replayed {
+        print_line(format!("  drifted  {why}"))?;
+        print_line(format!("  refit    {}", repros::command(&["shrink", "--refit"], path)))?;
+    }
+    Ok(if holds { exit::HOLDS } else { exit::UNKNOWN })
 }
 
 /// Formats an event as one line of a trace.

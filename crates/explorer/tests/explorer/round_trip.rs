@@ -135,7 +135,7 @@ fn a_skipped_field_is_reported_with_its_type() {
         (Lossy::Reply, "a reply of type "),
     ] {
         let Some(Broken::File { reason, .. }) = broken(lossy) else { panic!("{lossy:?}") };
-        let change = "`round_trip::Payload` does not survive serialization: Skipped(3, 7) is read \
+        let change = "round_trip::Payload` does not survive serialization: Skipped(3, 7) is read \
                       back as Skipped(0, 7)";
         assert!(reason.starts_with(what) && reason.ends_with(change), "{reason}");
     }

@@ -153,7 +153,7 @@ impl Subject for Store<'_> {
         let (sweep, began) = (self.sweep, Instant::now());
         let mut search = Search::new(sweep, &self.pool, progress);
         for nth in 0..budget.seeds {
-            let has_failed = search.findings.iter().any(|(finding, _)| !sweep.is_aside(finding));
+            let has_failed = search.findings.iter().any(|(finding, _)| !sweep.ignores(finding));
             let is_late = budget.time.is_some_and(|time| began.elapsed() >= time);
             if search.is_over()
                 || has_failed && budget.first && sweep.expected.is_none()

@@ -28,11 +28,11 @@ impl Store<'_> {
         let (sweep, covered) = (self.sweep, &search.coverage);
         let counts = |it: &Finding| match sweep.expected {
             Some(_) => sweep.is_expected(it),
-            None => !it.is_unknown() && !sweep.is_aside(it),
+            None => !it.is_unknown() && !sweep.ignores(it),
         };
         let (violations, rest): (Vec<_>, Vec<_>) =
             search.findings.iter().partition(|(finding, _)| counts(finding));
-        let others = || rest.iter().filter(|(finding, _)| !sweep.is_aside(finding));
+        let others = || rest.iter().filter(|(finding, _)| !sweep.ignores(finding));
         let unknown = others().find(|(it, _)| it.is_unknown()).filter(|_| violations.is_empty());
         let interrupted = progress.stop.load(Ordering::Relaxed);
         let vacuous = match &sweep.expected {
@@ -115,7 +115,7 @@ fn coverage(sweep: &Sweep, search: &Search<'_>) -> Vec<String> {
         let matching =
             search.findings.iter().filter(|(it, _)| it.anomaly.signature().contains(text));
         let count: usize = matching.map(|(_, count)| count).sum();
-        lines.push(format!("  aside    {text:?}: {}", plural(count, "failure")));
+        lines.push(format!("  ignored  {text:?}: {}", plural(count, "failure")));
     }
     lines.extend(NOT_EXERCISED.map(|what| format!("  not exercised   {what}")));
     if !matches!(profile, DiskModel::Default | DiskModel::Posix) {

@@ -16,10 +16,10 @@ reports!(
 );
 
 reports!(
-    a_known_failure_can_be_set_aside,
+    a_known_failure_can_be_ignored,
     false,
     sweep::<TruncatedInPlace>().ignore("lost write"),
-    ["VIOLATED   cannot ", "aside    \"lost write\": "]
+    ["VIOLATED   cannot ", "ignored  \"lost write\": "]
 );
 
 reports!(

@@ -137,7 +137,7 @@ reports!(
     a_correct_log_holds_and_the_report_says_what_was_covered,
     true,
     sweep::<CORRECT>(),
-    ["holds", "1 workload of 3 batches: 7 crash points", "a second crash at ", " I/O errors at "]
+    ["HOLDS", "1 workload of 3 batches: 7 crash points", "a second crash at ", " I/O errors at "]
 );
 
 reports!(
@@ -151,7 +151,7 @@ reports!(
     xfs_leaves_no_zeros_at_the_end,
     true,
     sweep::<NO_CHECKSUM>().max_value(100).xfs(),
-    ["holds", "(XFS profile)", "disk states that were observed, but not on XFS"]
+    ["HOLDS", "(XFS profile)", "disk states that were observed, but not on XFS"]
 );
 
 reports!(
@@ -214,7 +214,7 @@ reports!(
     single_entries_need_no_atomic_batch,
     true,
     sweep::<SPLITS_BATCH>().max_batch(1),
-    ["holds"]
+    ["HOLDS"]
 );
 
 reports!(
@@ -228,7 +228,7 @@ reports!(
     a_panic_after_an_error_is_only_noted,
     true,
     sweep::<PANICS_AFTER_ERROR>(),
-    ["holds", "I/O errors ended its process", "poisoned"]
+    ["HOLDS", "I/O errors ended its process", "poisoned"]
 );
 
 reports!(

@@ -106,7 +106,7 @@ fn a_fix_of_the_store_is_no_drift() {
     let name = "store::old_cases::a_fix_of_the_store_is_no_drift";
     let (code, story, report) = replay(name, sweep::<Noisy<true>>(), &case);
     assert_eq!(code, Some(0), "{story}");
-    assert!(report.contains("this open case passes now"), "{report}");
+    assert!(report.contains("open, but it passes"), "{report}");
 }
 
 #[test]

@@ -135,5 +135,5 @@ fn a_fixed_case_of_a_renamed_scenario_is_reported() {
     let trial = tribunal::explore_with(&forgetful("renamed"), Budget::seeds(1), root);
     let text = panic_of(|| trial.assert_holds());
     assert!(text.contains("no test runs this saved case"), "{text}");
-    assert!(text.contains("as \"renamed\", it fails again: VIOLATED   lost"), "{text}");
+    assert!(text.contains("as \"renamed\", it fails again: lost"), "{text}");
 }

@@ -14,8 +14,7 @@ use world::{FaultKind, Faults, Mutant, Seed};
 /// Search scenarios for failures; without a name, search all of them
 #[derive(Args, Clone, Default)]
 #[command(after_help = "Examples:\n  tribunal explore bank --seeds 100000\n  \
-    tribunal explore two_phase_commit --mutant send_before_force\n  \
-    tribunal explore trial::no_write_is_lost --budget 10m --json")]
+    tribunal explore two_phase_commit --mutant send_before_force")]
 pub(crate) struct Arguments {
     /// Scenarios by name, which `tribunal list` shows; or this package's tests of services and
     /// stores, as FILE::TEST
