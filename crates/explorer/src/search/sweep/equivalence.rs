@@ -101,6 +101,8 @@ fn hash_lasting(fault: &Fault, nodes: usize, digest: &mut Digest) {
         // A retired node never restarts, so the fingerprint does not cover its log. Hash the
         // fault's place instead, which determines the log's contents.
         Kind::Retire { .. } => fault.place.hash(digest),
+        // The outline does not show whether the effect at which a pause begins was held back.
+        kind @ Kind::Pause { .. } => (kind, &fault.place).hash(digest),
         kind => kind.hash(digest),
     }
 }
