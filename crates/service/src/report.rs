@@ -18,6 +18,8 @@ pub(crate) const CLOSURE: &str = "$closure";
 /// The `nth` of a program's boot event. That of a closure is 0.
 pub(crate) const PROGRAM_BOOT: u32 = 1;
 
+/// The internal mark that records that data was sent from one machine to another.
+pub(crate) const TRAFFIC: &str = "$traffic";
 /// The internal mark that records that a system call got an injected I/O error.
 pub(crate) const IO_ERROR: &str = "$I/O error";
 /// With `io_errors`, a campaign of at least this many cases proves nothing if no system call got an
@@ -32,14 +34,20 @@ pub(crate) const RESPONSES_AROUND_RESTART: &str = "$responses around a restart";
 const CASES_PER_TESTED_RESTART: u64 = 20;
 
 /// The internal marks that a report does not list.
-const HIDDEN: [&str; 5] =
-    [DISK_WRITE, PROGRAM, CLOSURE, CALLS_AROUND_RESTART, RESPONSES_AROUND_RESTART];
+const HIDDEN: [&str; 6] =
+    [DISK_WRITE, TRAFFIC, PROGRAM, CLOSURE, CALLS_AROUND_RESTART, RESPONSES_AROUND_RESTART];
 
 /// The maximum number of paths in a warning.
 const MAX_PATHS: usize = 5;
 /// The kinds of faults that can lose or refuse a write.
 const DISK_FAULTS: [FaultKind; 4] =
     [FaultKind::PowerLoss, FaultKind::Reboot, FaultKind::FailedSync, FaultKind::FullDisk];
+
+/// The kinds of faults that affect only the traffic between machines.
+const NETWORK_FAULTS: [FaultKind; 4] =
+    [FaultKind::Cut, FaultKind::Delay, FaultKind::Loss, FaultKind::SlowLink];
+
+const NO_TRAFFIC: &str = "no machine sent data to another";
 
 /// The fault kinds that must affect a client's call, each with a threshold. A campaign proves
 /// nothing if at least that many cases contain the kind and it never has an effect.
@@ -77,6 +85,7 @@ pub(crate) fn vacuous(report: &Report) -> Vec<String> {
         }
     }
     reasons.extend(untested_restarts(report));
+    reasons.extend(idle_network(report));
     if options::current().io_errors
         && report.cases >= IO_ERROR_CASES
         && !report.marks.contains_key(IO_ERROR)
@@ -97,6 +106,17 @@ pub(crate) fn vacuous(report: &Report) -> Vec<String> {
         }
     }
     reasons
+}
+
+/// Returns a reason if only network faults hit a call, and nothing used the network. `delay` alone
+/// is accepted, because tests from before `faults = "none"` name it to ask for a calm run.
+fn idle_network(report: &Report) -> Option<String> {
+    let hit = |kind: &&FaultKind| report.faults.get(kind.name()).is_some_and(|it| it.effective > 0);
+    let counts = |kind: &&FaultKind| !matches!(kind, FaultKind::ClientCrash | FaultKind::Delay);
+    let kinds: Vec<_> = FaultKind::ALL.iter().filter(counts).filter(hit).collect();
+    let needs_traffic = !kinds.is_empty() && kinds.iter().all(|it| NETWORK_FAULTS.contains(it));
+    (needs_traffic && !report.marks.contains_key(TRAFFIC))
+        .then(|| format!("vacuous: no fault took effect, because {NO_TRAFFIC}"))
 }
 
 /// Returns a reason if the service almost never responded both before and after a restart.
@@ -188,6 +208,10 @@ pub(crate) fn limits(report: &Report) -> Vec<String> {
         }));
     let idle = report.faults.iter().filter(|(_, tally)| tally.effective == 0);
     let idle = idle.map(|(kind, _)| format!("  not exercised   {kind}: it took effect in no case"));
+    let is_calm = NETWORK_FAULTS.iter().all(|kind| !report.faults.contains_key(kind.name()));
+    let is_idle = !is_calm && !report.marks.contains_key(TRAFFIC);
+    let idle =
+        idle.chain(is_idle.then(|| format!("  not exercised   network faults: {NO_TRAFFIC}")));
     let here = stage::gaps().into_iter().map(|gap| format!("  not on this host   {gap}"));
     stray.into_iter().chain(idle).chain(always).chain(here).collect()
 }

@@ -6,7 +6,7 @@
 
 use super::brief::{Site, brief};
 use super::state::State;
-use crate::report::{DISK_WRITE, IO_ERROR};
+use crate::report::{DISK_WRITE, IO_ERROR, TRAFFIC};
 use crate::scenario::event::EventData;
 use kernel::{Activity, Record, control};
 use node::NodeId;
@@ -44,6 +44,9 @@ impl State {
             let Record { at, machine, activity, peer, text, file, payload, number } = record;
             if activity == Activity::Send && peer == Some(kernel::Id(0)) {
                 self.restarts.record_response_to_body();
+            }
+            if activity == Activity::Send && peer.is_some() && !self.marks.contains_key(TRAFFIC) {
+                self.marks.insert(TRAFFIC.to_owned(), 1);
             }
             let column = |id| self.column(id);
             let (node, peer) = (column(machine), peer.and_then(column));

@@ -20,7 +20,15 @@ reports!(faults_without_effect_prove_nothing, {seeds: 2, faults: "full_disk,fail
 
 reports!(a_wrong_clock_that_nobody_reads_proves_nothing, {seeds: 2, faults: "wall_jump"}, {},
     |trial| once(trial, async || ()),
-    ["UNKNOWN", "no fault took effect"]);
+    ["UNKNOWN", "no fault took effect", "wall_jump 0/"]);
+
+reports!(a_network_that_nobody_uses_proves_nothing, {seeds: 20, faults: "cut,delay,loss"}, {},
+    |trial| once(trial, async || ()),
+    ["UNKNOWN", "no machine sent data to another"]);
+
+reports!(delay_alone_asks_for_a_calm_run, {seeds: 3, faults: "delay"}, {},
+    |trial| once(trial, async || ()),
+    ["HOLDS", "not exercised   network faults"]);
 
 reports!(a_short_trial_runs_until_a_fault_takes_effect, {seeds: 1, faults: "crash"}, {},
     |trial| once(trial, async || ()),
