@@ -18,7 +18,7 @@ use std::pin::pin;
 use std::task::Poll;
 use std::time::Duration;
 use tokio::runtime::Builder;
-use world::{FaultKind, Faults};
+use world::Faults;
 
 /// How many times the test's body may wake up after the default time limit, before it counts as
 /// stuck.
@@ -106,10 +106,6 @@ pub(crate) fn run(
     (outcome, record)
 }
 
-/// The kinds of faults that have no effect unless the run reads a wall clock.
-const WALL_FAULTS: [FaultKind; 3] =
-    [FaultKind::WallOffset, FaultKind::WallDrift, FaultKind::WallJump];
-
 /// Returns the outcome of a run whose body has ended with `verdict`.
 fn conclude(state: &mut State, verdict: Verdict, stacks: bool) -> Outcome {
     state.catch_up();
@@ -129,8 +125,6 @@ fn conclude(state: &mut State, verdict: Verdict, stacks: bool) -> Outcome {
     {
         anomaly.message += &kernel::thread_dump();
     }
-    let uses = control::uses();
-    let unnoticed = if uses.wall { Faults::NONE } else { Faults::of(&WALL_FAULTS) };
     Outcome {
         verdict,
         digest: state.trace.digest.value(),
@@ -142,9 +136,9 @@ fn conclude(state: &mut State, verdict: Verdict, stacks: bool) -> Outcome {
             0 => std::mem::take(&mut state.errors).into_iter().collect(),
             _ => Vec::new(),
         },
-        effective: state.plan.effects().without(unnoticed),
+        effective: state.plan.effects(),
         marks: state.marks.iter().map(|(mark, n)| (mark.clone().into(), *n)).collect(),
-        uses,
+        uses: control::uses(),
         samples: Vec::new(),
     }
 }

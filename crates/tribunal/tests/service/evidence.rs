@@ -20,7 +20,7 @@ reports!(faults_without_effect_prove_nothing, {seeds: 2, faults: "full_disk,fail
 
 reports!(a_wrong_clock_that_nobody_reads_proves_nothing, {seeds: 2, faults: "wall_jump"}, {},
     |trial| once(trial, async || ()),
-    ["UNKNOWN", "no fault took effect", "wall_jump 0/"]);
+    ["UNKNOWN", "no fault took effect"]);
 
 reports!(a_network_that_nobody_uses_proves_nothing, {seeds: 20, faults: "cut,delay,loss"}, {},
     |trial| once(trial, async || ()),
