@@ -2,7 +2,7 @@
 //! violation.
 
 use crate::plan::Checked;
-use crate::recorded::{Evidence, Opinion, Shown};
+use crate::recorded::{Evidence, Finding, Shown};
 use checkers::isolation::{Level, Standing, Witness};
 use checkers::{Explanation, OperationText, Verdict};
 use history::recorded::{Format, Kind, Process, Recorded, read};
@@ -22,24 +22,24 @@ const QUERIES: [&str; 4] = ["read", "txn", "dequeue", "get"];
 const WITNESSES: usize = 3;
 
 /// Returns the page's data, in the format that the `page` crate reads.
-pub(super) fn data(checked: &Checked, opinion: &Opinion, command: &str, text: &str) -> Value {
-    let (verdict, message) = match &opinion.verdict {
+pub(super) fn data(checked: &Checked, finding: &Finding, command: &str, text: &str) -> Value {
+    let (verdict, message) = match &finding.verdict {
         Verdict::Holds => ("holds", format!("no violation of {}", checked.against)),
         Verdict::Unknown(why) => ("unknown", why.clone()),
         Verdict::Violated(anomaly) => ("violated", anomaly.to_string()),
     };
-    let lines = opinion.evidence.as_ref().map(evidence_lines).unwrap_or_default();
+    let lines = finding.evidence.as_ref().map(evidence_lines).unwrap_or_default();
     let timeline = Timeline::new(checked.format, text, &lines);
-    let evidence = opinion.evidence.as_ref().map(|evidence| match &evidence.shown {
+    let evidence = finding.evidence.as_ref().map(|evidence| match &evidence.shown {
         Shown::NoOrder(explanation) => timeline.no_order(explanation, evidence),
         Shown::Phenomena(witnesses, standing) => timeline.phenomena(witnesses, standing, evidence),
     });
-    let Opinion { operations, unknown, .. } = opinion;
+    let Finding { operations, unknown, .. } = finding;
     let size = format!("{operations} ({unknown} with unknown outcome)");
     let mut facts = vec![("operations", size), ("checked with", checked.against.clone())];
     facts.extend(checked.assumptions.iter().map(|assumption| ("assumed", assumption.clone())));
     facts.extend(checked.ignored.iter().map(|flag| ("ignored", (*flag).to_owned())));
-    facts.push(("method", opinion.method.clone()));
+    facts.push(("method", finding.method.clone()));
     json!({
         "kind": "history",
         "title": checked.file,
@@ -90,24 +90,25 @@ impl Timeline {
         let is_shown = |recorded: &&Recorded<'_>| shown.contains(&recorded.line);
         let is_fault = |recorded: &&Recorded<'_>| !recorded.process.is_client();
         // Fault injectors and the processes in the evidence get columns first.
-        let mut names: Vec<String> = Vec::new();
+        let mut columns: Vec<&Process<'_>> = Vec::new();
         let first = window.iter().filter(is_fault).chain(window.iter().filter(is_shown));
-        for recorded in first.chain(window) {
-            let name = name(&recorded.process);
-            if names.len() < COLUMNS && !names.contains(&name) {
-                names.push(name);
+        for Recorded { process, .. } in first.chain(window) {
+            if columns.len() < COLUMNS && !columns.contains(&process) {
+                columns.push(process);
             }
         }
-        let number = |name: &str| name.rsplit(' ').next().and_then(|n| n.parse::<u64>().ok());
         // Fault injectors go on the left, where they are visible without scrolling.
-        names.sort_by_cached_key(|name| (number(name), name.clone()));
+        columns.sort_by_cached_key(|process| {
+            let number = if let Process::Number(number) = process { Some(*number) } else { None };
+            (number, name(process))
+        });
+        let names = columns.iter().copied().map(name).collect();
         let mut timeline =
             Self { names, events: Vec::new(), begins: BTreeMap::new(), requests: BTreeMap::new() };
         let mut call = vec![0; timeline.names.len()];
         let mut given = vec![String::new(); timeline.names.len()];
         for recorded in window {
-            let name = name(&recorded.process);
-            let Some(lane) = timeline.names.iter().position(|known| *known == name) else {
+            let Some(lane) = columns.iter().position(|known| **known == recorded.process) else {
                 continue;
             };
             let (what, mut text) = describe(recorded);
@@ -221,10 +222,8 @@ fn name(process: &Process<'_>) -> String {
 fn describe(recorded: &Recorded<'_>) -> (&'static str, String) {
     let Recorded { kind, f, key, value, .. } = recorded;
     let key = key.as_ref().map(|key| format!("{key} ")).unwrap_or_default();
-    let value = match value.to_string() {
-        nil if nil == "nil" => String::new(),
-        value => value,
-    };
+    let value =
+        if *value == history::value::Value::Nil { String::new() } else { value.to_string() };
     match kind {
         _ if !recorded.process.is_client() => ("mark", format!("{f} {key}{value}")),
         Kind::Invoke => ("invoke", format!("{f} {key}{value}").trim_end().to_owned()),

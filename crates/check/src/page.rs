@@ -1,7 +1,7 @@
 //! Prints the verdict on a history, as text or JSON. Operations are named by their line numbers.
 
 use crate::plan::Checked;
-use crate::recorded::{Evidence, Opinion, Shown};
+use crate::recorded::{Evidence, Finding, Shown};
 use checkers::isolation::{Level, Standing, Witness};
 use checkers::{Anomaly, Explanation, OperationText, Verdict};
 use serde_json::{Value, json};
@@ -16,9 +16,9 @@ const OPERATIONS: usize = 16;
 const WITNESSES: usize = 3;
 
 /// Formats the text report: the verdict, its evidence and the method.
-pub(super) fn page(checked: &Checked, opinion: &Opinion) -> String {
+pub(super) fn page(checked: &Checked, finding: &Finding) -> String {
     let Checked { file, format, sniffed, against, assumptions, ignored, .. } = checked;
-    let Opinion { verdict, method, operations, unknown, constrained, evidence } = opinion;
+    let Finding { verdict, method, operations, unknown, constrained, evidence, limit } = finding;
     let mut text = match (verdict, evidence) {
         (Verdict::Violated(anomaly), Some(evidence)) => {
             let why = match &evidence.shown {
@@ -49,7 +49,7 @@ pub(super) fn page(checked: &Checked, opinion: &Opinion) -> String {
         text.push_str(&format!("  ignored  {flag}, which does not apply to {against}\n"));
     }
     text.push_str(&format!("  method   {method}\n"));
-    if matches!(verdict, Verdict::Unknown(reason) if reason.contains(" reached its ")) {
+    if limit.is_some() {
         text.push_str("  try      fewer concurrent clients, unique values or more keys;\n");
         text.push_str("           or a longer search: --steps N, --memory MIB\n");
     }
@@ -189,8 +189,8 @@ fn levels(levels: &[Level]) -> String {
 }
 
 /// Returns the report as JSON.
-pub(super) fn json(checked: &Checked, opinion: &Opinion) -> Value {
-    let (verdict, reason, anomaly) = match &opinion.verdict {
+pub(super) fn json(checked: &Checked, finding: &Finding) -> Value {
+    let (verdict, reason, anomaly) = match &finding.verdict {
         Verdict::Holds => ("holds", None, None),
         Verdict::Unknown(reason) => ("unknown", Some(reason), None),
         Verdict::Violated(anomaly) => ("violated", None, Some(anomaly)),
@@ -205,13 +205,13 @@ pub(super) fn json(checked: &Checked, opinion: &Opinion) -> Value {
         "reason": reason,
         "signature": anomaly.map(Anomaly::signature),
         "message": anomaly.map(|anomaly| &anomaly.message),
-        "method": opinion.method,
+        "method": finding.method,
         "assumptions": checked.assumptions,
         "ignored": checked.ignored,
-        "operations": opinion.operations,
-        "unknown_outcomes": opinion.unknown,
-        "constrained": opinion.constrained,
-        "evidence": opinion.evidence.as_ref().map(evidence_json),
+        "operations": finding.operations,
+        "unknown_outcomes": finding.unknown,
+        "constrained": finding.constrained,
+        "evidence": finding.evidence.as_ref().map(evidence_json),
     })
 }
 

@@ -1,19 +1,13 @@
 //! Turns the flags and a history's text into a check, and runs it.
 
-use crate::recorded::{self, Judge, Opinion, Source, Terms};
+use crate::recorded::{self, Finding, Judge, Source, Terms};
 use crate::{Against, Refused};
-use checkers::Verdict;
 use checkers::conservation::Bank;
 use checkers::isolation::{Criterion, Order};
+use checkers::{SearchLimit, Verdict};
 use history::recorded::{Assumptions, Format};
 use history::value::Scalar;
 use std::borrow::Cow;
-
-/// How the checkers report each limit, and the flag that raises it.
-const LIMITS: [(&str, &str); 2] = [
-    ("the search reached its limit of", "--steps N raises the limit"),
-    ("the search reached its memory limit", "--memory MIB raises the limit to half of MIB"),
-];
 
 /// A description of the check, for the report.
 pub(crate) struct Checked {
@@ -45,7 +39,7 @@ pub(crate) fn check(
     text: Cow<'_, str>,
     arguments: &Against,
     assumed: Vec<String>,
-) -> Result<(Checked, Opinion), Refused> {
+) -> Result<(Checked, Finding), Refused> {
     let format = arguments.format.map_or_else(|| detect_format(&file, &text), Ok)?;
     let (flag, judge) = against(arguments, Some(format)).map_err(|refused| {
         let named = arguments.is_named() || arguments.isolation.is_some();
@@ -74,23 +68,25 @@ pub(crate) fn check(
     let assumptions = Assumptions::default();
     assumed.into_iter().for_each(|note| assumptions.note(note));
     let source = Source::text(format, text, &assumptions);
-    let (opinion, level) = match (flag, judge.name) {
+    let (finding, level) = match (flag, judge.name) {
         ("--txn", _) => {
-            let opinion = judge.isolation(criterion, &terms, source);
-            (opinion, format!(" --isolation {criterion}"))
+            let finding = judge.isolation(criterion, &terms, source);
+            (finding, format!(" --isolation {criterion}"))
         }
         (_, "bank") => {
             (recorded::check_bank(&terms, source, &bank, &arguments.accounts), String::new())
         }
         _ => (judge.run(&terms, source), String::new()),
     };
-    let mut opinion =
-        opinion.map_err(|misread| Refused::bad_input(format!("{file}: {misread}")))?;
-    if let Verdict::Unknown(reason) = &mut opinion.verdict {
-        let limits = LIMITS.iter().filter(|(limit, _)| reason.contains(limit));
-        *reason += &limits.map(|(_, advice)| format!("; {advice}")).collect::<String>();
+    let mut finding =
+        finding.map_err(|misread| Refused::bad_input(format!("{file}: {misread}")))?;
+    if let (Verdict::Unknown(reason), Some(limit)) = (&mut finding.verdict, finding.limit) {
+        reason.push_str(match limit {
+            SearchLimit::Steps => "; --steps N raises the limit",
+            SearchLimit::Memory => "; --memory MIB raises the limit to half of MIB",
+        });
     }
-    if flag == "--model" && opinion.verdict.holds() && opinion.constrained == 0 {
+    if flag == "--model" && finding.verdict.holds() && finding.constrained == 0 {
         assumptions.note("updates alone are linearizable, as in Knossos: no result was checked");
     }
     let checked = Checked {
@@ -102,7 +98,7 @@ pub(crate) fn check(
         assumptions: assumptions.take(),
         ignored,
     };
-    Ok((checked, opinion))
+    Ok((checked, finding))
 }
 
 /// Returns the criterion that transactions must satisfy.

@@ -44,7 +44,7 @@ pub use judges::{CHECKERS, MODELS, TXNS, checker, model, txn};
 
 use checkers::conservation::Bank;
 use checkers::isolation::{Criterion, Guarantee, Level, Standing, Witness};
-use checkers::{Explanation, Options, Verdict};
+use checkers::{Explanation, Options, SearchLimit, Verdict};
 use history::recorded::{Assumptions, Format, Kind, Misread, Problem, Recorded, read};
 use history::value::{Scalar, Value};
 use history::{Answer, History, Outcome, What};
@@ -202,6 +202,18 @@ pub struct Opinion {
     pub evidence: Option<Evidence>,
 }
 
+/// An [`Opinion`] with one more field, which that exhaustive type cannot gain.
+pub(crate) struct Finding {
+    pub(crate) verdict: Verdict,
+    pub(crate) method: String,
+    pub(crate) operations: usize,
+    pub(crate) unknown: usize,
+    pub(crate) constrained: usize,
+    pub(crate) evidence: Option<Evidence>,
+    /// The limit that left the verdict unknown.
+    pub(crate) limit: Option<SearchLimit>,
+}
+
 /// The evidence of a violation, and its position in the file.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Evidence {
@@ -258,7 +270,7 @@ pub struct Judge {
     pub name: &'static str,
     /// A short description, with the functions that it accepts.
     pub about: &'static str,
-    judge: fn(&Terms, Source<'_>) -> Result<Opinion, Misread>,
+    judge: fn(&Terms, Source<'_>) -> Result<Finding, Misread>,
 }
 
 /// The settings of a check.
@@ -321,7 +333,7 @@ impl Judge {
 
     /// Checks the lines of `source`, and adds any assumptions that it makes to
     /// `source.assumptions`.
-    pub(crate) fn run(&self, terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
+    pub(crate) fn run(&self, terms: &Terms, source: Source<'_>) -> Result<Finding, Misread> {
         (self.judge)(terms, source)
     }
 
@@ -332,7 +344,7 @@ impl Judge {
         criterion: Criterion,
         terms: &Terms,
         source: Source<'_>,
-    ) -> Result<Opinion, Misread> {
+    ) -> Result<Finding, Misread> {
         let budget = terms.options.budget;
         match self.name {
             "list-append" => transactions::lists(criterion, budget, source),
@@ -403,23 +415,24 @@ pub fn guarantee<'a>(
 /// Runs `judge`, and appends the assumptions that it made to the `method` text of its result.
 fn with_assumptions(
     lines: Lines<'_>,
-    judge: impl FnOnce(Source<'_>) -> Result<Opinion, Misread>,
+    judge: impl FnOnce(Source<'_>) -> Result<Finding, Misread>,
 ) -> Result<Opinion, Misread> {
     let assumptions = Assumptions::default();
-    let mut opinion = judge(Source { lines, assumptions: assumptions.clone() })?;
+    let Finding { verdict, mut method, operations, unknown, constrained, evidence, .. } =
+        judge(Source { lines, assumptions: assumptions.clone() })?;
     for note in assumptions.take() {
-        opinion.method.push_str("; ");
-        opinion.method.push_str(&note);
+        method.push_str("; ");
+        method.push_str(&note);
     }
-    Ok(opinion)
+    Ok(Opinion { verdict, method, operations, unknown, constrained, evidence })
 }
 
-/// Counts a history's operations into an `Opinion`. The verdict is a placeholder, "unknown because
+/// Counts a history's operations into a `Finding`. The verdict is a placeholder, "unknown because
 /// there is nothing to check", which callers replace once they have checked the history.
 fn tally<Op, Ret>(
     history: &History<Op, Ret>,
     constrained_by: impl Fn(&Op, &Ret) -> bool,
-) -> Opinion {
+) -> Finding {
     let (mut operations, mut unknown, mut constrained) = (0, 0, 0);
     for operation in history.operations() {
         operations += 1;
@@ -437,7 +450,7 @@ fn tally<Op, Ret>(
         ),
     });
     let method = "counting constrained results".to_owned();
-    Opinion { verdict, method, operations, unknown, constrained, evidence: None }
+    Finding { verdict, method, operations, unknown, constrained, evidence: None, limit: None }
 }
 
 /// Returns whether a completion says that nothing happened: `:fail`, or `:ok` with `false`.

@@ -33,10 +33,10 @@ pub use report::{PartReport, Report};
 pub use validate::validate;
 
 use crate::verdict::refusal;
-use crate::{Model, Verdict};
+use crate::{Model, SearchLimit, Verdict};
 use explain::Words;
 use history::{History, What};
-use judge::Conclusion;
+use judge::{Conclusion, GaveUp};
 use numbered::Numbered;
 use part::{Part, Span};
 use std::fmt::Debug;
@@ -82,8 +82,18 @@ pub fn check<M>(model: &M, history: &History<M::Op, M::Ret>, options: &Options) 
 where
     M: Model<Op: Sync, Ret: Sync, Key: Sync> + Sync,
 {
+    check_reporting_limit(model, history, options).0
+}
+
+/// Like [`check`], but also returns the first limit at which a search for a linearization gave up.
+#[doc(hidden)]
+pub fn check_reporting_limit<M: Model<Op: Sync, Ret: Sync, Key: Sync> + Sync>(
+    model: &M,
+    history: &History<M::Op, M::Ret>,
+    options: &Options,
+) -> (Report, Option<SearchLimit>) {
     if let Some(verdict) = refusal("linearizable", history) {
-        return Report { verdict, ..Report::default() };
+        return (Report { verdict, ..Report::default() }, None);
     }
     let steps = options.budget.steps.unwrap_or_else(|| steps(history));
     let spans = part::cut(model, history);
@@ -100,7 +110,7 @@ where
             steps,
             peak,
         }));
-        return report;
+        return (report, None);
     }
     let mut found = Vec::with_capacity(parts.len());
     let add = |nth, judged| found.push((nth, judged));
@@ -109,6 +119,10 @@ where
         threads => turns::each_on(threads, &parts, steps, options, add),
     }
     found.sort_unstable_by_key(|(nth, _)| *nth);
+    let limit = found.iter().find_map(|(_, judged)| match judged.outcome {
+        Conclusion::Unknown(GaveUp::Limit(limit)) => Some(limit),
+        _ => None,
+    });
     for (nth, judged) in found {
         report.add(&parts[nth], &judged);
         let words = |line| words(history, line);
@@ -116,7 +130,7 @@ where
         report.explanation = report.explanation.or(explanation);
         report.verdict = std::mem::replace(&mut report.verdict, Verdict::Holds).and(verdict);
     }
-    report
+    (report, limit)
 }
 
 fn steps<Op, Ret>(history: &History<Op, Ret>) -> u64 {

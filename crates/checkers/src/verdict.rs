@@ -121,6 +121,24 @@ impl Verdict {
     }
 }
 
+/// The limit at which a search gave up.
+#[doc(hidden)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum SearchLimit {
+    Steps,
+    Memory,
+}
+
+impl SearchLimit {
+    /// Describes the limit. `steps` and `memory` are the budget that was available.
+    pub(crate) fn describe(self, steps: u64, memory: usize) -> String {
+        match self {
+            Self::Steps => format!("the search reached its limit of {steps} steps"),
+            Self::Memory => format!("the search reached its memory limit of {memory} bytes"),
+        }
+    }
+}
+
 /// Returns the verdict with which `checker` refuses a malformed history.
 pub(crate) fn refusal<Op, Ret>(checker: &str, history: &History<Op, Ret>) -> Option<Verdict> {
     history.validate().err().map(|malformed| Verdict::Unknown(format!("{checker}: {malformed}")))

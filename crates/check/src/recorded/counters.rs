@@ -4,7 +4,7 @@ use super::parse::{Parsed, Reading, parse};
 use super::rules::{checked, each, rule_parsed};
 use super::source::Source;
 use super::unnamed::{Unnamed, insert};
-use super::{Dialect, Opinion, Recording, Terms, int};
+use super::{Dialect, Finding, Recording, Terms, int};
 use checkers::Verdict;
 use checkers::conservation::{Bank, BankOp, BankRet, counter_citing};
 use checkers::models::{CounterOp, CounterRet, FetchAndAddOp, Fetched};
@@ -15,7 +15,7 @@ use rustc_hash::FxHashSet;
 
 /// Checks that each read of a counter lies between the lowest and the highest value that the
 /// additions so far allow.
-pub(super) fn counter(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
+pub(super) fn counter(terms: &Terms, source: Source<'_>) -> Result<Finding, Misread> {
     let Parsed { told, unnamed, mut doubts } =
         parse::<CounterOp>(&terms.dialect, source, Reading::WORKLOAD)?;
     let stray = unnamed.iter().find(|one| one.object.is_none());
@@ -37,9 +37,9 @@ pub(super) fn counter(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misr
                 counter_citing(terms.number(), history, cite)
             })
         };
-        let opinion = check(told);
-        if !opinion.verdict.is_violated() || !subtracts || unnamed.is_empty() {
-            return opinion;
+        let finding = check(told);
+        if !finding.verdict.is_violated() || !subtracts || unnamed.is_empty() {
+            return finding;
         }
         for event in &mut told.history.events {
             if let What::Invoke(CounterOp::Add(amount)) = &mut event.what
@@ -48,7 +48,7 @@ pub(super) fn counter(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misr
                 *amount = -*amount;
             }
         }
-        Some(check(told)).filter(|flipped| flipped.verdict.holds()).unwrap_or(opinion)
+        Some(check(told)).filter(|flipped| flipped.verdict.holds()).unwrap_or(finding)
     }))
 }
 
@@ -58,7 +58,7 @@ pub(crate) fn bank(
     source: Source<'_>,
     bank: &Bank,
     accounts: &[Scalar],
-) -> Result<Opinion, Misread> {
+) -> Result<Finding, Misread> {
     if bank.total.is_none() {
         source.assumptions.note("the total is that of the first read; --total sets it");
     }

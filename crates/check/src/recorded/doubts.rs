@@ -1,18 +1,18 @@
 //! Downgrades a violation to an unknown verdict if it may be an artifact of how the file was read.
 
-use super::Opinion;
+use super::Finding;
 use checkers::Verdict;
 use history::{ParsedHistory, What};
 
 /// Downgrades a violation to an unknown verdict if `suspect` is set. `suspect` describes something
 /// that may explain the violation, such as a skipped operation.
-pub(super) fn unless(suspect: Option<&str>, opinion: Opinion) -> Opinion {
-    match (suspect, &opinion.verdict) {
+pub(super) fn unless(suspect: Option<&str>, finding: Finding) -> Finding {
+    match (suspect, &finding.verdict) {
         (Some(suspect), Verdict::Violated(anomaly)) => {
             let verdict = Verdict::Unknown(format!("{suspect} may explain this: {anomaly}"));
-            Opinion { verdict, evidence: None, ..opinion }
+            Finding { verdict, evidence: None, ..finding }
         }
-        _ => opinion,
+        _ => finding,
     }
 }
 
@@ -21,11 +21,11 @@ pub(super) fn unless(suspect: Option<&str>, opinion: Opinion) -> Opinion {
 pub(super) fn across_ties<Op, Ret>(
     ties: bool,
     mut told: ParsedHistory<Op, Ret>,
-    judge: impl Fn(&mut ParsedHistory<Op, Ret>) -> Opinion,
-) -> Opinion {
-    let opinion = judge(&mut told);
-    if !ties || !opinion.verdict.is_violated() {
-        return opinion;
+    judge: impl Fn(&mut ParsedHistory<Op, Ret>) -> Finding,
+) -> Finding {
+    let finding = judge(&mut told);
+    if !ties || !finding.verdict.is_violated() {
+        return finding;
     }
     let mut events: Vec<_> = told.history.events.drain(..).zip(told.lines.drain(..)).collect();
     for moment in events.chunk_by_mut(|(a, _), (b, _)| a.at == b.at) {
@@ -34,6 +34,6 @@ pub(super) fn across_ties<Op, Ret>(
     (told.history.events, told.lines) = events.into_iter().unzip();
     match judge(&mut told) {
         loose if loose.verdict.is_violated() => loose,
-        _ => unless(Some("another order of the events with equal times"), opinion),
+        _ => unless(Some("another order of the events with equal times"), finding),
     }
 }

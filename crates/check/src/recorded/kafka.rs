@@ -4,7 +4,7 @@ use super::parse::{Of, Parsed, Reading, parse};
 use super::rules::{by_lines, each};
 use super::source::Source;
 use super::unnamed::any_unknown;
-use super::{Dialect, Opinion, Recording, Terms, tally};
+use super::{Dialect, Finding, Recording, Terms, tally};
 use checkers::kafka::{self, Offset};
 use history::recorded::{Assumptions, Entry, Kind, Misread, Problem, Recorded};
 use history::value::{Scalar, Value};
@@ -29,7 +29,7 @@ pub struct Completion {
 }
 
 /// Checks the sends and polls of a history.
-pub(super) fn judge(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
+pub(super) fn judge(terms: &Terms, source: Source<'_>) -> Result<Finding, Misread> {
     let reading = Reading { rewrite: Some(expose_info), ..Reading::WORKLOAD };
     let Parsed { told, mut doubts, .. } = parse::<Op>(&terms.dialect, source, reading)?;
     let told = restore_outcomes(told);
@@ -39,12 +39,12 @@ pub(super) fn judge(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misrea
     };
     doubts.omitted = doubts.omitted.or_else(|| any_unknown(&told.history, blank));
     Ok(each(told, &doubts, |told| {
-        let opinion = tally(&told.history, |_, steps| has_offsets(steps));
-        let verdict = match opinion.operations {
-            0 => opinion.verdict,
+        let finding = tally(&told.history, |_, steps| has_offsets(steps));
+        let verdict = match finding.operations {
+            0 => finding.verdict,
             _ => by_lines(told, |cite| kafka::check(&told.history, cite)),
         };
-        Opinion { verdict, method: "log offsets".to_owned(), ..opinion }
+        Finding { verdict, method: "log offsets".to_owned(), ..finding }
     }))
 }
 

@@ -6,8 +6,8 @@ use super::parse::{Doubts, Of, Parsed, Reading, parse};
 use super::source::Source;
 use super::symbolic::{Arg, Open, Symbolic};
 use super::unnamed::{Unnamed, assign, insert};
-use super::{Evidence, Opinion, Recording, Shown, Terms, tally};
-use checkers::{Method, Model, Options, PartReport, Report, Verdict, check};
+use super::{Evidence, Finding, Recording, Shown, Terms, tally};
+use checkers::{Method, Model, Options, PartReport, Report, Verdict, check, check_reporting_limit};
 use history::recorded::Misread;
 use history::value::Scalar;
 use history::{Event, History, Outcome, ParsedHistory, What};
@@ -21,14 +21,14 @@ pub(super) fn object<M: Known<Op: Recording<Ret = M::Ret>>>(
     terms: &Terms,
     source: Source<'_>,
     model: M,
-) -> Result<Opinion, Misread> {
+) -> Result<Finding, Misread> {
     let Parsed { told, doubts, .. } = parse::<M::Op>(&terms.dialect, source, Reading::MODEL)?;
     Ok(objects(terms, model, told, &doubts, Sayings::of::<M>()))
 }
 
 /// Parses a history and checks it against a model whose operations may have an unknown argument.
 /// Such arguments are treated as symbolic values.
-pub(super) fn open<M>(terms: &Terms, source: Source<'_>, model: M) -> Result<Opinion, Misread>
+pub(super) fn open<M>(terms: &Terms, source: Source<'_>, model: M) -> Result<Finding, Misread>
 where
     M: Known<Op: Recording<Ret = M::Ret> + Clone, Ret: Clone> + Symbolic + Clone,
     Open<M>: Known<Op = Arg<M::Op>, Ret = M::Ret>,
@@ -37,7 +37,7 @@ where
 }
 
 /// Like [`open`], for a history that is already parsed.
-pub(super) fn open_parsed<M>(terms: &Terms, model: M, parsed: Parsed<M::Op, M::Ret>) -> Opinion
+pub(super) fn open_parsed<M>(terms: &Terms, model: M, parsed: Parsed<M::Op, M::Ret>) -> Finding
 where
     M: Known<Op: Recording<Ret = M::Ret> + Clone, Ret: Clone> + Symbolic + Clone,
     Open<M>: Known<Op = Arg<M::Op>, Ret = M::Ret>,
@@ -54,9 +54,9 @@ where
 pub(super) fn with_unnamed<Op: Recording<Ret: Clone> + Clone>(
     terms: &Terms,
     mut parsed: Parsed<Op, Op::Ret>,
-    exact: impl FnOnce(ParsedHistory<Of<Op>, Op::Ret>, &Doubts) -> Opinion,
-    symbolic: impl FnOnce(Parsed<Op, Op::Ret>) -> Opinion,
-) -> Opinion {
+    exact: impl FnOnce(ParsedHistory<Of<Op>, Op::Ret>, &Doubts) -> Finding,
+    symbolic: impl FnOnce(Parsed<Op, Op::Ret>) -> Finding,
+) -> Finding {
     if parsed.unnamed.is_empty() {
         return exact(parsed.told, &parsed.doubts);
     }
@@ -67,16 +67,16 @@ pub(super) fn with_unnamed<Op: Recording<Ret: Clone> + Clone>(
     let assignment = assign(&parsed.told.history, &parsed.unnamed, Some(&terms.dialect.initial));
     let likeliest = insert(parsed.told.clone(), &parsed.unnamed, assignment.operations);
     let first = exact(likeliest, &parsed.doubts);
-    let opinion = match (!first.verdict.holds()).then(|| symbolic(parsed)) {
+    let finding = match (!first.verdict.holds()).then(|| symbolic(parsed)) {
         Some(second) if !matches!(second.verdict, Verdict::Unknown(_)) => second,
         Some(second) if !assignment.insufficient => second,
         _ => first,
     };
-    Opinion { operations: all.operations + count, unknown: all.unknown + count, ..opinion }
+    Finding { operations: all.operations + count, unknown: all.unknown + count, ..finding }
 }
 
 /// Checks a history against a model, treating each unknown argument as a symbolic value.
-pub(super) fn symbolically<M>(terms: &Terms, model: M, parsed: Parsed<M::Op, M::Ret>) -> Opinion
+pub(super) fn symbolically<M>(terms: &Terms, model: M, parsed: Parsed<M::Op, M::Ret>) -> Finding
 where
     M: Model<Op: Recording<Ret = M::Ret>> + Symbolic,
     Open<M>: Known<Op = Arg<M::Op>, Ret = M::Ret>,
@@ -101,7 +101,7 @@ pub(super) fn objects<M: Known>(
     ParsedHistory { history, lines }: ParsedHistory<Of<M::Op>, M::Ret>,
     doubts: &Doubts,
     sayings: Sayings,
-) -> Opinion {
+) -> Finding {
     let history = history.map(|Of { object, op }| Of { object, op: M::op(op) }, M::ret);
     erased(terms, &model.model(), ParsedHistory { history, lines }, doubts, sayings)
 }
@@ -112,11 +112,11 @@ fn erased(
     told: ParsedHistory<Of<AnyOp>, AnyRet>,
     doubts: &Doubts,
     sayings: Sayings,
-) -> Opinion {
-    let opinion = across_ties(doubts.ties, told, |ParsedHistory { history, lines }| {
+) -> Finding {
+    let finding = across_ties(doubts.ties, told, |ParsedHistory { history, lines }| {
         judge(model, terms, history, lines, doubts.queries, sayings)
     });
-    unless(doubts.omitted.as_deref(), opinion)
+    unless(doubts.omitted.as_deref(), finding)
 }
 
 fn judge(
@@ -126,12 +126,12 @@ fn judge(
     lines: &[u32],
     queries: bool,
     sayings: Sayings,
-) -> Opinion {
-    let opinion = tally(history, |of, ret| (sayings.constrained_by)(&of.op, ret));
+) -> Finding {
+    let finding = tally(history, |of, ret| (sayings.constrained_by)(&of.op, ret));
     if !history.events.iter().any(|event| matches!(event.what, What::Ok(_))) {
-        return opinion;
+        return finding;
     }
-    let mut report = check(model, history, &terms.options);
+    let (mut report, limit) = check_reporting_limit(model, history, &terms.options);
     if let Verdict::Unknown(reason) = &report.verdict {
         report = match beginning(model, history, &terms.options) {
             // A violation in a prefix is a violation of the whole history.
@@ -150,10 +150,10 @@ fn judge(
     let observes =
         |it: &Event<_, _>| matches!(&it.what, What::Invoke(op) if model.observes(op, None));
     if report.verdict.holds()
-        && opinion.constrained == 0
+        && finding.constrained == 0
         && (queries || history.events.iter().any(observes))
     {
-        return opinion;
+        return finding;
     }
     let mut evidence = report.explanation.map(|explanation| {
         Evidence::new(Shown::NoOrder(Box::new(explanation)), history, lines.to_vec())
@@ -166,7 +166,8 @@ fn judge(
         explanation.reason = Some(why);
     }
     let method = methods(&report.parts);
-    Opinion { verdict: report.verdict, method, evidence, ..opinion }
+    let limit = limit.filter(|_| matches!(report.verdict, Verdict::Unknown(_)));
+    Finding { verdict: report.verdict, method, evidence, limit, ..finding }
 }
 
 /// Explains a read of a value that never existed: nothing wrote it, or all its writes failed.

@@ -5,7 +5,7 @@ use super::parse::{Parsed, Reading, parse};
 use super::rules::{rule, rule_parsed};
 use super::source::Source;
 use super::unnamed::Unnamed;
-use super::{Dialect, Opinion, Recording, Terms};
+use super::{Dialect, Finding, Recording, Terms};
 use checkers::conservation::eventual_counter;
 use checkers::models::{CounterOp, CounterRet};
 use checkers::{Cite, Verdict};
@@ -58,7 +58,7 @@ impl Recording for Marked {
 }
 
 /// Checks `g-counter` and `pn-counter`: every final read returns a possible total.
-pub(super) fn counter(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
+pub(super) fn counter(terms: &Terms, source: Source<'_>) -> Result<Finding, Misread> {
     let reading = Reading {
         rewrite: Some(|entry, _| {
             if entry.is_final {
@@ -74,12 +74,12 @@ pub(super) fn counter(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misr
         mark_last_reads(&mut parsed);
     }
     let suspect = parsed.unnamed.first().map(Unnamed::describe);
-    let opinion = rule_parsed(parsed, "conservation: final reads", |history, cite| {
+    let finding = rule_parsed(parsed, "conservation: final reads", |history, cite| {
         let counts = |op: &Marked, ret: &_| op.0 != CounterOp::Read || op.constrained_by(ret);
         let finals = history.project(|op| Some(op.0), |op, ret| counts(op, ret).then_some(ret.0));
         eventual_counter(terms.number(), &finals, cite)
     });
-    Ok(unless(suspect.as_deref(), opinion))
+    Ok(unless(suspect.as_deref(), finding))
 }
 
 /// Marks as final the reads of Maelstrom's last phase, in which each process reads once.
@@ -124,7 +124,7 @@ impl Recording for Echo {
 }
 
 /// Checks that each response repeats its request.
-pub(super) fn echo(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
+pub(super) fn echo(terms: &Terms, source: Source<'_>) -> Result<Finding, Misread> {
     rule(terms, source, "echo", |history: &History<Echo, Scalar>, cite: Cite<'_>| {
         let mut verdict = Verdict::Unknown("echo: no request was answered".to_owned());
         for operation in history.operations() {

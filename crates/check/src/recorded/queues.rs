@@ -3,7 +3,7 @@
 use super::parse::{Reading, parse};
 use super::rules::rule_parsed;
 use super::source::Source;
-use super::{Dialect, Opinion, Recording, Terms, declined, int};
+use super::{Dialect, Finding, Recording, Terms, declined, int};
 use checkers::Verdict;
 use checkers::delivery::TotalQueue;
 use checkers::models::{LogOp, LogRet, QueueOp, QueueRet, StackOp, StackRet};
@@ -12,7 +12,7 @@ use history::value::{Scalar, Value};
 use history::{Answer, What};
 
 /// Checks that every enqueued element is also dequeued. The order does not matter.
-pub(super) fn total(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
+pub(super) fn total(terms: &Terms, source: Source<'_>) -> Result<Finding, Misread> {
     let reading = Reading { rewrite: Some(found_empty), ..Reading::WORKLOAD };
     let parsed = parse::<QueueOp<Scalar>>(&terms.dialect, source, reading)?;
     let check = TotalQueue::default();

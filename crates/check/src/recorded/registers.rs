@@ -4,7 +4,7 @@ use super::linearized::{open, open_parsed, symbolically};
 use super::parse::{Of, Reading, parse};
 use super::source::{Occurrences, Source};
 use super::unnamed::any_unknown;
-use super::{Dialect, Opinion, Recording, Terms, declined, micro_operation};
+use super::{Dialect, Finding, Recording, Terms, declined, micro_operation};
 use checkers::models::{Access, Accessed, KeyValue, KeyValueOp, KeyValueRet, MultiRegister};
 use checkers::models::{Register, RegisterOp, RegisterRet};
 use history::recorded::{Kind, Misread, Problem, Recorded};
@@ -14,12 +14,12 @@ use history::{Answer, History, Outcome, What};
 const CHECK_NIL: &str = ", as Knossos does; --initial nil checks reads of nil";
 
 /// Checks a register with compare-and-set.
-pub(super) fn register(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
+pub(super) fn register(terms: &Terms, source: Source<'_>) -> Result<Finding, Misread> {
     open(terms, source, Register(terms.dialect.initial.clone()))
 }
 
 /// Checks transactions over several registers.
-pub(super) fn multi_register(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
+pub(super) fn multi_register(terms: &Terms, source: Source<'_>) -> Result<Finding, Misread> {
     let notes = source.assumptions.clone();
     let parsed = parse::<Accesses>(&terms.dialect, source, Reading::MODEL)?;
     let mut skipped = Occurrences::default();
@@ -50,7 +50,7 @@ pub(super) fn multi_register(terms: &Terms, source: Source<'_>) -> Result<Opinio
 }
 
 /// Checks a key-value store of strings.
-pub(super) fn key_value(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
+pub(super) fn key_value(terms: &Terms, source: Source<'_>) -> Result<Finding, Misread> {
     let parsed = parse::<KeyValueOp>(&terms.dialect, source, Reading::MODEL)?;
     // Only the symbolic model supports a non-empty initial string.
     Ok(match text(&terms.dialect.initial).is_empty() {

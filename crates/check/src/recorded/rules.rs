@@ -5,7 +5,7 @@ use super::doubts::{across_ties, unless};
 use super::parse::{Doubts, Of, Parsed, Reading, by_object, parse};
 use super::source::Source;
 use super::unnamed::{Unnamed, assign, insert};
-use super::{Opinion, Recording, Terms, tally};
+use super::{Finding, Recording, Terms, tally};
 use checkers::{Cite, Verdict};
 use history::recorded::Misread;
 use history::value::Scalar;
@@ -20,7 +20,7 @@ pub(super) fn rule<Op: Recording>(
     source: Source<'_>,
     method: &str,
     check: impl Fn(&History<Op, Op::Ret>, Cite<'_>) -> Verdict,
-) -> Result<Opinion, Misread> {
+) -> Result<Finding, Misread> {
     Ok(rule_parsed(parse(&terms.dialect, source, Reading::WORKLOAD)?, method, check))
 }
 
@@ -29,7 +29,7 @@ pub(super) fn rule_parsed<Op: Recording>(
     parsed: Parsed<Op, Op::Ret>,
     method: &str,
     check: impl Fn(&History<Op, Op::Ret>, Cite<'_>) -> Verdict,
-) -> Opinion {
+) -> Finding {
     explained(parsed, |told| checked(told, method, &check))
 }
 
@@ -38,21 +38,21 @@ pub(super) fn checked<Op: Recording>(
     told: &ParsedHistory<Op, Op::Ret>,
     method: &str,
     check: impl FnOnce(&History<Op, Op::Ret>, Cite<'_>) -> Verdict,
-) -> Opinion {
-    let opinion = tally(&told.history, Op::constrained_by);
-    let verdict = match opinion.operations {
-        0 => opinion.verdict,
+) -> Finding {
+    let finding = tally(&told.history, Op::constrained_by);
+    let verdict = match finding.operations {
+        0 => finding.verdict,
         _ => by_lines(told, |cite| check(&told.history, cite)),
     };
-    Opinion { verdict, method: method.to_owned(), ..opinion }
+    Finding { verdict, method: method.to_owned(), ..finding }
 }
 
 /// Like [`each`], but first accounts for the operations whose argument and outcome are unknown:
 /// they are assumed to have added the elements that were observed but that nothing else added.
 pub(super) fn explained<Op: Recording>(
     parsed: Parsed<Op, Op::Ret>,
-    judge: impl Fn(&mut ParsedHistory<Op, Op::Ret>) -> Opinion,
-) -> Opinion {
+    judge: impl Fn(&mut ParsedHistory<Op, Op::Ret>) -> Finding,
+) -> Finding {
     let Parsed { mut told, unnamed, mut doubts } = parsed;
     let mut unused = 0;
     if !unnamed.is_empty() {
@@ -62,11 +62,11 @@ pub(super) fn explained<Op: Recording>(
         let stray = unnamed.iter().find(|one| one.object.is_none());
         doubts.omitted = doubts.omitted.or(stray.map(Unnamed::describe));
     }
-    let opinion = each(told, &doubts, judge);
-    Opinion {
-        operations: opinion.operations + unused,
-        unknown: opinion.unknown + unused,
-        ..opinion
+    let finding = each(told, &doubts, judge);
+    Finding {
+        operations: finding.operations + unused,
+        unknown: finding.unknown + unused,
+        ..finding
     }
 }
 
@@ -75,18 +75,18 @@ pub(super) fn explained<Op: Recording>(
 pub(super) fn each<Op, Ret>(
     told: ParsedHistory<Of<Op>, Ret>,
     doubts: &Doubts,
-    judge: impl Fn(&mut ParsedHistory<Op, Ret>) -> Opinion,
-) -> Opinion {
-    let opinions = by_object(told).into_iter().map(|(object, told)| {
-        let mut opinion = across_ties(doubts.ties, told, &judge);
+    judge: impl Fn(&mut ParsedHistory<Op, Ret>) -> Finding,
+) -> Finding {
+    let findings = by_object(told).into_iter().map(|(object, told)| {
+        let mut finding = across_ties(doubts.ties, told, &judge);
         if object != Scalar::Nil
-            && let Verdict::Violated(anomaly) = &mut opinion.verdict
+            && let Verdict::Violated(anomaly) = &mut finding.verdict
         {
             anomaly.message = format!("{object}: {}", anomaly.message);
         }
-        opinion
+        finding
     });
-    let worst = opinions.reduce(|a, b| {
+    let worst = findings.reduce(|a, b| {
         let sums = (a.operations + b.operations, a.unknown + b.unknown);
         let constrained = a.constrained + b.constrained;
         let worse = match (&a.verdict, &b.verdict) {
@@ -96,7 +96,7 @@ pub(super) fn each<Op, Ret>(
             (_, Verdict::Unknown(_)) if b.constrained > 0 => b,
             _ => a,
         };
-        Opinion { operations: sums.0, unknown: sums.1, constrained, ..worse }
+        Finding { operations: sums.0, unknown: sums.1, constrained, ..worse }
     });
     unless(doubts.omitted.as_deref(), worst.expect("even an empty history has one object"))
 }

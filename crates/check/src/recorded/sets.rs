@@ -7,7 +7,7 @@ use super::parse::{Doubts, Of, Parsed, Reading, parse};
 use super::rules::{checked, explained};
 use super::source::{Occurrences, Source};
 use super::unnamed::{Unnamed, insert};
-use super::{Dialect, Opinion, Recording, Terms, tally};
+use super::{Dialect, Finding, Recording, Terms, tally};
 use checkers::Verdict;
 use checkers::delivery::{self, SetTally};
 use checkers::models::{ListedSetOp, ListedSetRet, Set, SetOp, SetRet};
@@ -22,7 +22,7 @@ type Ret = ListedSetRet<Scalar>;
 const EMPTY: &str = "the empty set";
 
 /// Checks lines against the set model.
-pub(super) fn linearizable(terms: &Terms, source: Source<'_>) -> Result<Opinion, Misread> {
+pub(super) fn linearizable(terms: &Terms, source: Source<'_>) -> Result<Finding, Misread> {
     let parsed = parse::<Op>(&terms.dialect, source, Reading::MODEL)?;
     let exact = |told: ParsedHistory<Of<Op>, Ret>, doubts: &Doubts| {
         let lists =
@@ -37,7 +37,7 @@ pub(super) fn linearizable(terms: &Terms, source: Source<'_>) -> Result<Opinion,
 }
 
 /// Checks each element independently, for a history that never reads the whole set.
-fn by_element(terms: &Terms, told: ParsedHistory<Of<Op>, Ret>, doubts: &Doubts) -> Opinion {
+fn by_element(terms: &Terms, told: ParsedHistory<Of<Op>, Ret>, doubts: &Doubts) -> Finding {
     let ParsedHistory { history, lines } = told;
     let history = history.map(
         |Of { object, op }| match op {
@@ -57,7 +57,7 @@ fn as_one_object(
     ParsedHistory { history, lines }: ParsedHistory<Of<Op>, Ret>,
     unnamed: &[Unnamed],
     doubts: &Doubts,
-) -> Opinion {
+) -> Finding {
     let counts = tally(&history, |of, ret| of.op.constrained_by(ret));
     let asks = |it: &Event<Of<Op>, Ret>| {
         matches!(it.what, What::Invoke(Of { op: Op::List | Op::One(SetOp::Contains(_)), .. }))
@@ -90,12 +90,12 @@ fn as_one_object(
     });
     let told = insert(ParsedHistory { history, lines }, unnamed, any.collect());
     let told = if tokens { with_tokens(told) } else { told };
-    let opinion = objects(terms, model, told, doubts, Sayings::NONE);
-    if vacuous && opinion.verdict.holds() {
+    let finding = objects(terms, model, told, doubts, Sayings::NONE);
+    if vacuous && finding.verdict.holds() {
         return counts;
     }
-    let Opinion { operations, unknown, constrained, .. } = counts;
-    Opinion { operations, unknown, constrained, ..opinion }
+    let Finding { operations, unknown, constrained, .. } = counts;
+    Finding { operations, unknown, constrained, ..finding }
 }
 
 /// Replaces each addition or removal that has an unknown outcome with a `MemberOp::Token`, which
@@ -133,7 +133,7 @@ pub(super) fn last_read(
     terms: &Terms,
     source: Source<'_>,
     repeats: bool,
-) -> Result<Opinion, Misread> {
+) -> Result<Finding, Misread> {
     let notes = source.assumptions.clone();
     let mut parsed = parse::<Growing>(&terms.dialect, source, Reading::WORKLOAD)?;
     let mut repeated = Occurrences::default();
@@ -152,7 +152,7 @@ pub(super) fn last_read(
 }
 
 /// Checks one grow-only set, and counts its stable, lost, stale and never-read elements.
-fn growing(told: &ParsedHistory<Growing, delivery::SetRet<Scalar>>) -> Opinion {
+fn growing(told: &ParsedHistory<Growing, delivery::SetRet<Scalar>>) -> Finding {
     let SetTally { stable, lost, stale, never_read } = SetTally::of(&told.history);
     let method = format!(
         "delivery: of the elements, {} are stable ({} of them were missing from a read), {} are \

@@ -6,7 +6,7 @@ use super::parse::{Doubts, Of, Parsed, Reading, parse_with};
 use super::rules::{by_lines, each};
 use super::source::{Lines, Source};
 use super::unnamed::{Unnamed, any_unknown};
-use super::{Dialect, Evidence, Opinion, Recording, Shown, micro_operation, sessions, tally};
+use super::{Dialect, Evidence, Finding, Recording, Shown, micro_operation, sessions, tally};
 use checkers::isolation::{
     Analysis, Criterion, Judgement, Level, ListOp, Phenomenon, RwOp, Witness, list_append,
     rw_register,
@@ -22,12 +22,12 @@ pub(super) fn lists(
     criterion: Criterion,
     budget: Budget,
     source: Source<'_>,
-) -> Result<Opinion, Misread> {
+) -> Result<Finding, Misread> {
     let Parsed { told, unnamed, doubts } = transactions::<ListOp<Name, Name>>(source)?;
     let writer = unknown_writer(&told.history, &unnamed);
-    let opinion =
+    let finding =
         each(told, &doubts, |told| check(criterion, budget, told, list_append(&told.history)));
-    Ok(unless_written_by(writer.as_deref(), opinion))
+    Ok(unless_written_by(writer.as_deref(), finding))
 }
 
 /// Checks transactions on registers that start at `initial`.
@@ -36,17 +36,17 @@ pub(super) fn registers(
     budget: Budget,
     initial: &Scalar,
     source: Source<'_>,
-) -> Result<Opinion, Misread> {
+) -> Result<Finding, Misread> {
     let check =
         |told: &ParsedHistory<_, _>| check(criterion, budget, told, rw_register(&told.history));
     if let Lines::Text(format @ (Format::Sessions | Format::Plume), text) = &source.lines {
         let told = sessions::told(*format, text)?;
         drop(source);
-        let mut opinion = each(told, &Doubts::default(), |told| check(told));
-        if let Some(Evidence { shown: Shown::Phenomena(_, standing), .. }) = &mut opinion.evidence {
+        let mut finding = each(told, &Doubts::default(), |told| check(told));
+        if let Some(Evidence { shown: Shown::Phenomena(_, standing), .. }) = &mut finding.evidence {
             *standing = sessions::timeless(standing.clone());
         }
-        return Ok(opinion);
+        return Ok(finding);
     }
     let Parsed { mut told, unnamed, doubts } = transactions::<RwOp<Name, Name>>(source)?;
     let writer = unknown_writer(&told.history, &unnamed);
@@ -60,8 +60,8 @@ pub(super) fn registers(
             *value = Some(nil.clone());
         }
     }
-    let opinion = each(told, &doubts, |told| starting_at(initial, told, check));
-    Ok(unless_written_by(writer.as_deref(), opinion))
+    let finding = each(told, &doubts, |told| starting_at(initial, told, check));
+    Ok(unless_written_by(writer.as_deref(), finding))
 }
 
 /// Returns the accesses of each committed transaction.
@@ -78,8 +78,8 @@ fn results<Op>(history: &mut History<Op, OnRegisters>) -> impl Iterator<Item = &
 fn starting_at(
     initial: &Scalar,
     told: &ParsedHistory<OnRegisters, OnRegisters>,
-    check: impl Fn(&ParsedHistory<OnRegisters, OnRegisters>) -> Opinion,
-) -> Opinion {
+    check: impl Fn(&ParsedHistory<OnRegisters, OnRegisters>) -> Finding,
+) -> Finding {
     let accesses = told.history.events.iter().flat_map(|event| match &event.what {
         What::Invoke(accesses) | What::Ok(accesses) => &accesses[..],
         _ => &[],
@@ -98,16 +98,16 @@ fn starting_at(
             value.take_if(|value| **value == *initial);
         }
     }
-    let opinion = check(&copy);
-    if rewritten.is_empty() || !opinion.verdict.is_violated() {
-        return opinion;
+    let finding = check(&copy);
+    if rewritten.is_empty() || !finding.verdict.is_violated() {
+        return finding;
     }
     for accesses in results(&mut copy.history) {
         accesses.retain(|access| !matches!(access, RwOp::Read(_, Some(it)) if **it == *initial));
     }
     match check(&copy) {
         certain if certain.verdict.is_violated() => certain,
-        _ => unless(Some("a read of the initial value, which is also written,"), opinion),
+        _ => unless(Some("a read of the initial value, which is also written,"), finding),
     }
 }
 
@@ -122,9 +122,9 @@ fn unknown_writer<M: Micro>(
 
 /// Downgrades a violation to an unknown verdict if the violation is a read of a never-written value
 /// and `writer` is set. `writer` describes a transaction that may have written that value.
-fn unless_written_by(writer: Option<&str>, opinion: Opinion) -> Opinion {
-    let phantom = opinion.verdict.anomaly().map(|it| it.class == Phenomenon::Phantom.to_string());
-    unless(writer.filter(|_| phantom == Some(true)), opinion)
+fn unless_written_by(writer: Option<&str>, finding: Finding) -> Finding {
+    let phantom = finding.verdict.anomaly().map(|it| it.class == Phenomenon::Phantom.to_string());
+    unless(writer.filter(|_| phantom == Some(true)), finding)
 }
 
 fn check<Op>(
@@ -132,36 +132,25 @@ fn check<Op>(
     budget: Budget,
     told: &ParsedHistory<Op, Op>,
     mut analysis: Analysis<'_, Name, Name>,
-) -> Opinion {
+) -> Finding {
     analysis = analysis.within_memory(budget.memory);
     if let Some(steps) = budget.steps {
         analysis = analysis.within(steps);
     }
-    if let Criterion::Level(level) = criterion {
-        return judged(level, &told.history, &told.lines, analysis);
-    }
-    let opinion = tally(&told.history, |_, _| false);
-    if opinion.operations == 0 {
-        return opinion;
-    }
-    let coverage = analysis.coverage();
-    let verdict = by_lines(told, |cite| analysis.satisfies_citing(criterion, cite));
-    let method = format!("isolation: an order of {} transactions", coverage.transactions);
-    Opinion { verdict, method, constrained: coverage.constraining as usize, ..opinion }
-}
-
-fn judged<Op>(
-    level: Level,
-    history: &History<Op, Op>,
-    lines: &[u32],
-    analysis: Analysis<'_, Name, Name>,
-) -> Opinion {
-    let opinion = tally(history, |_, _| false);
-    if opinion.operations == 0 {
-        return opinion;
+    let finding = tally(&told.history, |_, _| false);
+    if finding.operations == 0 {
+        return finding;
     }
     let coverage = analysis.coverage();
     let constrained = coverage.constraining as usize;
+    let limit = |verdict: &Verdict| {
+        analysis.limit_reached().filter(|_| matches!(verdict, Verdict::Unknown(_)))
+    };
+    let Criterion::Level(level) = criterion else {
+        let verdict = by_lines(told, |cite| analysis.satisfies_citing(criterion, cite));
+        let method = format!("isolation: an order of {} transactions", coverage.transactions);
+        return Finding { limit: limit(&verdict), verdict, method, constrained, ..finding };
+    };
     let method = format!(
         "isolation: graph of {} transactions; {} of {} reads could have shown another's write",
         coverage.transactions, coverage.constraining, coverage.reads
@@ -172,10 +161,10 @@ fn judged<Op>(
         Judgement::Violated(witnesses) => {
             let verdict = Verdict::Violated(anomaly(level, &witnesses));
             let shown = Shown::Phenomena(witnesses, analysis.quick_standing());
-            (verdict, Some(Evidence::new(shown, history, lines.to_vec())))
+            (verdict, Some(Evidence::new(shown, &told.history, told.lines.clone())))
         }
     };
-    Opinion { verdict, method, constrained, evidence, ..opinion }
+    Finding { limit: limit(&verdict), verdict, method, constrained, evidence, ..finding }
 }
 
 fn anomaly(level: Level, witnesses: &[Witness]) -> Anomaly {

@@ -11,7 +11,7 @@ use super::table::{Fate, Table};
 use super::txn::{ListHistory, MicroOp, RwHistory};
 use super::witness::{Witness, of_cycle, of_flaw};
 use super::{Guarantee, Isolation, Level, Phenomenon, list, register, weak};
-use crate::{Anomaly, Cite, Verdict, by_call};
+use crate::{Anomaly, Cite, SearchLimit, Verdict, by_call};
 use history::{History, Malformed};
 use rustc_hash::{FxHashMap, FxHashSet};
 use search::{SESSION_SNAPSHOT, Searches};
@@ -211,22 +211,32 @@ impl<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'h, K, V> {
         if let Some(malformed) = self.malformed {
             return Verdict::Unknown(format!("{guarantee}: {malformed}"));
         }
+        let provable = || self.doubt(SESSION_SNAPSHOT).is_none();
         // The direct check takes time proportional to the number of processes, and each timeout
         // adds one.
         if self.facts.txns() > LONG
             && self.flaws(SESSION_SNAPSHOT).is_empty()
-            && self.doubt(SESSION_SNAPSHOT).is_none()
+            && provable()
             && self.holds_briefly(SESSION_SNAPSHOT) == Some(true)
         {
             return Verdict::Holds;
         }
         let check = |guarantee| weak::check(&self.table, &self.facts, guarantee, self.memory, cite);
-        match check(guarantee) {
-            Verdict::Unknown(_) if self.check(SESSION_SNAPSHOT).holds() => Verdict::Holds,
+        let verdict = check(guarantee).unwrap_or_else(|| {
+            let limit = self.give_up(SearchLimit::Memory);
+            Verdict::Unknown(format!(
+                "{guarantee}: too many processes for this number of transactions, and {limit}"
+            ))
+        });
+        match verdict {
+            Verdict::Unknown(_) if provable() && self.check(SESSION_SNAPSHOT).holds() => {
+                Verdict::Holds
+            }
             Verdict::Unknown(reason) if guarantee == Guarantee::Causal => {
                 // Causal consistency implies all other guarantees, which need less memory.
                 let others = Guarantee::ALL.into_iter().filter(|other| *other != guarantee);
-                others.map(check).find(Verdict::is_violated).unwrap_or(Verdict::Unknown(reason))
+                let violation = others.filter_map(check).find(Verdict::is_violated);
+                violation.unwrap_or(Verdict::Unknown(reason))
             }
             verdict => verdict,
         }

@@ -14,6 +14,7 @@ pub(super) use schedule::STEP;
 use super::facts::{Edge, Group, Kind};
 use super::graph::{Graph, Shape};
 use super::table::NONE;
+use crate::SearchLimit;
 use rustc_hash::FxHashMap;
 
 /// The default budget, which takes a few seconds. A step is one merged word of the closure, and a
@@ -40,7 +41,7 @@ pub(super) enum Solution {
     /// Every version order has a cycle. Holds the edges of one, and the number of choices tried.
     Exhausted(Vec<Edge>, u32),
     /// The search reached a limit. The text says how much was ordered by then.
-    Bound(String, Limit),
+    Bound(String, SearchLimit),
 }
 
 impl Solution {
@@ -52,13 +53,6 @@ impl Solution {
             Self::Bound(..) => None,
         }
     }
-}
-
-/// A limit of the search.
-#[derive(Clone, Copy)]
-pub(super) enum Limit {
-    Steps,
-    Memory,
 }
 
 #[derive(Clone, Copy)]
@@ -120,7 +114,7 @@ impl Closure {
 enum Saturated {
     Done(Closure),
     Cycle,
-    Bound(Limit),
+    Bound(SearchLimit),
 }
 
 impl Solver<'_> {
@@ -156,7 +150,7 @@ impl Solver<'_> {
             }
             let mut open = self.open_pairs(&mut derived, &closure, &places);
             if open.is_empty() || self.steps == 0 {
-                return self.bound(Limit::Steps, Some(&closure));
+                return self.bound(SearchLimit::Steps, Some(&closure));
             }
             if one_by_one {
                 open.truncate(1);
@@ -318,12 +312,12 @@ impl Solver<'_> {
                 return Saturated::Done(closure);
             }
             if self.steps == 0 {
-                return Saturated::Bound(Limit::Steps);
+                return Saturated::Bound(SearchLimit::Steps);
             }
         }
     }
 
-    fn closure(&mut self, graph: &Graph, order: &[u32]) -> Result<Closure, Limit> {
+    fn closure(&mut self, graph: &Graph, order: &[u32]) -> Result<Closure, SearchLimit> {
         let mut columns = vec![NONE; self.shape.txns as usize];
         let mut count = 0;
         let writers = || self.groups.iter().flat_map(|group| &group.writers);
@@ -338,11 +332,11 @@ impl Solver<'_> {
         let words = (count + commit).div_ceil(64) as usize;
         let size = words * graph.nodes() as usize;
         if size > self.memory / 8 {
-            return Err(Limit::Memory);
+            return Err(SearchLimit::Memory);
         }
         let cost = (words + ROUND) * graph.edges();
         if cost as u64 > self.steps {
-            return Err(Limit::Steps);
+            return Err(SearchLimit::Steps);
         }
         self.spend(cost);
         let mut bits = vec![0_u64; size];
@@ -431,7 +425,7 @@ impl Solver<'_> {
         self.spend(PAIR * pairs);
     }
 
-    fn bound(&self, limit: Limit, closure: Option<&Closure>) -> Solution {
+    fn bound(&self, limit: SearchLimit, closure: Option<&Closure>) -> Solution {
         let groups = self.groups.iter().map(|group| &group.writers);
         let pairs: usize = groups.clone().map(|all| all.len() * (all.len() - 1) / 2).sum();
         let Some(closure) = closure else {

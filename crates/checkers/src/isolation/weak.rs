@@ -20,23 +20,23 @@ pub use guarantee::{Guarantee, UnknownGuarantee};
 use super::facts::Facts;
 use super::table::Table;
 use super::{Level, Phenomenon};
-use crate::{Anomaly, Cite, Verdict};
+use crate::{Cite, Verdict};
 use order::{Order, Why};
 use seen::{Known, Sight};
 use std::fmt::Debug;
 use std::hash::Hash;
 
-/// Checks a history against a guarantee, with vector clocks of at most `memory` bytes.
+/// Checks a history against a guarantee. Returns `None` if the vector clocks exceed `memory` bytes.
 pub(super) fn check<K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
     table: &Table<'_, K, V>,
     facts: &Facts,
     guarantee: Guarantee,
     memory: usize,
     cite: Cite<'_>,
-) -> Verdict {
+) -> Option<Verdict> {
     let violated = |class: String, message: String| {
         let message = format!("not {guarantee}.\n{message}");
-        Verdict::Violated(Anomaly::new("isolation", class, message))
+        Some(Verdict::violated("isolation", class, message))
     };
     // Transactions are numbered in messages as `T1`, `T2` …
     let flaw = facts.flaws.iter().find(|flaw| match flaw.phenomenon {
@@ -57,31 +57,24 @@ pub(super) fn check<K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
     if order.sorted().is_none() {
         return violated("G1c-process".to_owned(), told(table, &order.cycle(), cite));
     }
-    match contradicts(&sight, guarantee, memory, &mut order) {
-        None => {
-            return Verdict::Unknown(format!(
-                "{guarantee}: too many processes for this number of transactions, and the search \
-                 reached its memory limit of {memory} bytes"
-            ));
-        }
-        Some(true) => return violated(guarantee.to_string(), told(table, &order.cycle(), cite)),
-        Some(false) => {}
+    if contradicts(&sight, guarantee, memory, &mut order)? {
+        return violated(guarantee.to_string(), told(table, &order.cycle(), cite));
     }
     if facts.constraining == 0 {
         let reads = facts.reads;
-        return Verdict::Unknown(format!(
+        return Some(Verdict::Unknown(format!(
             "{guarantee}: none of {reads} reads could have shown another transaction's write, so \
              the check is vacuous"
-        ));
+        )));
     }
     if facts.ambiguous > 0 {
         let ambiguous = facts.ambiguous;
-        return Verdict::Unknown(format!(
+        return Some(Verdict::Unknown(format!(
             "{guarantee}: {ambiguous} reads returned a value that was written more than once to \
              the same key, so its writer is unknown"
-        ));
+        )));
     }
-    Verdict::Holds
+    Some(Verdict::Holds)
 }
 
 /// Returns whether the guarantee admits no order, in which case `order` is left with a cycle.

@@ -21,7 +21,7 @@ use super::part::{OPEN, Part};
 use super::search::{End, Search};
 use super::sweep::Sweep;
 use super::taken::{Taken, Words};
-use crate::{Conflict, Decision, Model};
+use crate::{Conflict, Decision, Model, SearchLimit};
 use std::mem::size_of;
 
 /// The result of checking one object.
@@ -68,8 +68,7 @@ pub(super) enum Wrong {
 /// Why a verdict is unknown.
 #[derive(Clone, Copy)]
 pub(super) enum GaveUp {
-    Steps,
-    Memory,
+    Limit(SearchLimit),
     /// The requested method cannot decide this part.
     Method(Method),
 }
@@ -78,8 +77,7 @@ impl GaveUp {
     /// Describes the reason. `steps` and `memory` are the budget that was available.
     pub fn why(self, steps: u64, memory: usize) -> String {
         match self {
-            Self::Steps => format!("the search reached its limit of {steps} steps"),
-            Self::Memory => format!("the search reached its memory limit of {memory} bytes"),
+            Self::Limit(limit) => limit.describe(steps, memory),
             Self::Method(method) => format!("{method:?} cannot judge them"),
         }
     }
@@ -380,8 +378,8 @@ impl<M: Model> Work<'_, '_, M> {
         match end {
             End::Placed if self.options.orders => Found::Order(search.order().collect()),
             End::Placed => Found::Order(Vec::new()),
-            End::OutOfSteps => Found::GaveUp(GaveUp::Steps),
-            End::OutOfMemory => Found::GaveUp(GaveUp::Memory),
+            End::OutOfSteps => Found::GaveUp(GaveUp::Limit(SearchLimit::Steps)),
+            End::OutOfMemory => Found::GaveUp(GaveUp::Limit(SearchLimit::Memory)),
             End::Impossible { culprit } => {
                 let completes = |call: super::part::Call<'_, M>| call.span.completed as usize;
                 let culprit = self.part.calls().position(|call| completes(call) == culprit);

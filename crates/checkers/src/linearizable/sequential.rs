@@ -4,10 +4,9 @@
 //! each process, states of the objects). The problem is NP-complete even for registers, so this is
 //! meant for histories of a few hundred operations.
 
-use super::judge::GaveUp;
 use super::options::Options;
 use super::part::{Call, OPEN, Part};
-use crate::{Anomaly, Model, Verdict};
+use crate::{Anomaly, Model, SearchLimit, Verdict};
 use rustc_hash::FxHashSet;
 use std::collections::BTreeMap;
 
@@ -47,7 +46,7 @@ pub(super) fn judge<M: Model>(
         memory: options.budget.memory,
     };
     let verdict = search.run().unwrap_or_else(|why| {
-        let why = why.why(steps, options.budget.memory);
+        let why = why.describe(steps, options.budget.memory);
         Verdict::Unknown(format!("sequential: {missing} completed operations, and {why}"))
     });
     (verdict, steps - search.left, search.dead.len())
@@ -79,7 +78,7 @@ struct Placed<S> {
 }
 
 impl<M: Model> Search<'_, M> {
-    fn run(&mut self) -> Result<Verdict, GaveUp> {
+    fn run(&mut self) -> Result<Verdict, SearchLimit> {
         let mut placed: Vec<Placed<M::State>> = Vec::new();
         let mut from = 0;
         loop {
@@ -96,7 +95,7 @@ impl<M: Model> Search<'_, M> {
                 }
             }
             if self.left == 0 {
-                return Err(GaveUp::Steps);
+                return Err(SearchLimit::Steps);
             }
             let next = (from..self.processes.len()).find_map(|process| self.place(process, true));
             if let Some(next) = next {
@@ -105,7 +104,7 @@ impl<M: Model> Search<'_, M> {
                 continue;
             }
             let bytes = 8 * self.at.len() + 2 * size_of_val::<[M::State]>(&self.states) + 64;
-            self.memory = self.memory.checked_sub(bytes).ok_or(GaveUp::Memory)?;
+            self.memory = self.memory.checked_sub(bytes).ok_or(SearchLimit::Memory)?;
             self.left = self.left.saturating_sub(super::DEAD_END);
             self.dead.insert((self.at.clone(), self.states.clone()));
             loop {

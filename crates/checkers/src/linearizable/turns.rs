@@ -103,7 +103,7 @@ fn take<'a, M: Model>(
                     judged.peak = judged.peak.max(last.peak);
                 }
                 match judged.outcome {
-                    Conclusion::Unknown(GaveUp::Steps | GaveUp::Memory) => {
+                    Conclusion::Unknown(GaveUp::Limit(_)) => {
                         waiting.push((nth, Some(judged)));
                     }
                     Conclusion::Violated(..) => return found(nth, judged),

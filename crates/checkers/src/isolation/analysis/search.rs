@@ -9,9 +9,10 @@
 //! evidence of a violation comes from *brief* searches, whose budget is linear.
 
 use super::{Analysis, Certificate, Judgement, Moment};
+use crate::SearchLimit;
 use crate::isolation::cycle::{Effort, kinds};
 use crate::isolation::facts::Edge;
-use crate::isolation::solve::{Limit, STEP, Solution, Solver};
+use crate::isolation::solve::{STEP, Solution, Solver};
 use crate::isolation::table::{Fate, NONE, Txn};
 use crate::isolation::witness::Witness;
 use crate::isolation::{Guarantee, Isolation, Level, Order, Phenomenon, weak};
@@ -52,6 +53,7 @@ pub(super) struct Searches {
     full: [OnceLock<Solution>; SEARCHED.len()],
     brief: [OnceLock<Solution>; SEARCHED.len()],
     guarantee: OnceLock<Option<Witness>>,
+    limit: OnceLock<SearchLimit>,
 }
 
 /// Returns the index of the search that decides `level`.
@@ -89,18 +91,26 @@ impl<K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'_, K, V> {
             (_, Solution::Bound(progress, limit)) => match self.broken_guarantee(level) {
                 Some(witness) => witness.clone(),
                 None => {
-                    let limit = match limit {
-                        Limit::Steps => format!("limit of {} steps", self.steps),
-                        Limit::Memory => format!("memory limit of {} bytes", self.memory),
-                    };
+                    let limit = self.give_up(*limit);
                     return Judgement::Unknown(format!(
-                        "{progress}, and the search reached its {limit}; a recorded version order \
-                         would help"
+                        "{progress}, and {limit}; a recorded version order would help"
                     ));
                 }
             },
         };
         Judgement::Violated(vec![witness])
+    }
+
+    /// Records that `limit` leaves a verdict unknown, and describes it.
+    pub(super) fn give_up(&self, limit: SearchLimit) -> String {
+        self.searches.limit.get_or_init(|| limit);
+        limit.describe(self.steps, self.memory)
+    }
+
+    /// Returns the first limit at which a check of this history gave up.
+    #[doc(hidden)]
+    pub fn limit_reached(&self) -> Option<SearchLimit> {
+        self.searches.limit.get().copied()
     }
 
     /// Like [`solve`](Self::solve), but without the evidence.
@@ -195,7 +205,8 @@ impl<K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'_, K, V> {
         let Self { table, facts, memory, .. } = self;
         let check = |guarantee| weak::check(table, facts, guarantee, *memory, &crate::by_call);
         let find = || {
-            let verdict = Guarantee::ALL.into_iter().map(check).find(|it| it.is_violated())?;
+            let verdict =
+                Guarantee::ALL.into_iter().filter_map(check).find(|it| it.is_violated())?;
             Some(Witness {
                 phenomenon: Phenomenon::NoVersionOrder(Order::Session),
                 transactions: Vec::new(),
