@@ -9,8 +9,9 @@
 //!
 //! With `violated`, each row instead plants one anomaly at a time in the larger history. It fails
 //! if a check then takes more than three times as long plus a second, evidence and page included.
-//! It also fails if a verdict is unknown, or if none is a violation. A history still holds if its
-//! level allows the anomaly, or if concurrency or a timeout explains it.
+//! It also fails if none is a violation, or if an exact check gives up. A history still holds if
+//! its level allows the anomaly, or if concurrency or a timeout explains it. A level that is only
+//! decided through a stronger and a weaker one is unknown in between: those anomalies are listed.
 
 mod anomalies;
 mod formats;
@@ -22,6 +23,7 @@ mod workloads;
 
 use anyhow::{Context as _, anyhow, ensure};
 use check::recorded::{CHECKERS, MODELS, TXNS};
+use checkers::isolation::{Criterion, lookup};
 use cpu_time::ProcessTime;
 use history::recorded::Format;
 use run::Line;
@@ -167,6 +169,8 @@ fn violated(row: &Row, operations: usize, file: &Path) -> anyhow::Result<()> {
     ensure!(valid.code == check::HOLDS, "the valid history has exit code {}", valid.code);
     let limit = 3.0 * valid.milliseconds + 1000.0;
     let (mut counts, mut slowest, mut misses) = ([0; 3], 0.0_f64, Vec::new());
+    let exact = !matches!(row.isolation.and_then(lookup), Some(Criterion::Bracketed(_)));
+    let mut undecided = String::new();
     for (name, text) in history.with_anomalies(row.check.0 == "--txn") {
         match measure(&text, (limit / 500.0).ceil() as u64) {
             Ok(Cost { code, milliseconds, .. }) => {
@@ -176,7 +180,7 @@ fn violated(row: &Row, operations: usize, file: &Path) -> anyhow::Result<()> {
                     misses.push(format!("{name}: {milliseconds:.0} ms"));
                 }
                 if code == check::UNKNOWN {
-                    misses.push(format!("{name}: unknown"));
+                    undecided += &format!("  {name}: unknown\n");
                 }
             }
             Err(error) => misses.push(format!("{name}: {error}")),
@@ -184,7 +188,9 @@ fn violated(row: &Row, operations: usize, file: &Path) -> anyhow::Result<()> {
     }
     let ([holds, violated, unknown], valid) = (counts, valid.milliseconds);
     println!("{:56}{valid:8.0}{slowest:8.0}{violated:9}{holds:8}{unknown:8}", row.name());
-    ensure!(misses.is_empty(), "unknown or over {limit:.0} ms:\n  {}", misses.join("\n  "));
+    print!("{undecided}");
+    ensure!(misses.is_empty(), "over {limit:.0} ms:\n  {}", misses.join("\n  "));
+    ensure!(unknown == 0 || !exact, "an exact check gave up");
     ensure!(violated > 0, "no anomaly is a violation");
     Ok(())
 }
