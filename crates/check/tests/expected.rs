@@ -1,6 +1,9 @@
 //! Checks histories recorded by other projects against their known verdicts. The data is not part
 //! of this repository, so without it these tests are ignored.
 
+#[expect(dead_code, reason = "no history is written here")]
+mod common;
+
 use libtest_mimic::{Arguments, Trial};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -12,16 +15,6 @@ fn shared() -> Option<PathBuf> {
     let above = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors();
     let mut candidates = named.into_iter().chain(above.map(|folder| folder.join("shared")));
     candidates.find(|folder| folder.join("found/EXPECTED.tsv").is_file())
-}
-
-/// Runs `tribunal check FILE FLAGS`, and returns its exit code and output.
-fn check(folder: &Path, file: &str, flags: &str) -> (u8, String) {
-    let file = folder.join(file);
-    let words = ["check", file.to_str().expect("a path in UTF-8")];
-    match check::run_from(words.into_iter().chain(flags.split(' '))) {
-        Ok(said) => (said.code, said.text),
-        Err(refused) => (refused.code, refused.message),
-    }
 }
 
 /// Checks every row of a directory's EXPECTED.tsv. A row has a file name, the flags, and the
@@ -43,7 +36,7 @@ fn hold(folder: &Path) {
         let unnamed = flags.strip_prefix("--format ").and_then(|rest| rest.split_once(' '));
         for flags in [Some(flags), unnamed.map(|(_, rest)| rest)].into_iter().flatten() {
             let row = format!("{file} {flags}");
-            let (code, said) = check(folder, file, flags);
+            let (code, said) = common::run(&folder.join(file), flags);
             if wanted.contains(&code) {
                 right += 1;
             } else {

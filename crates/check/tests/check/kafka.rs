@@ -1,9 +1,7 @@
 //! Tests `--checker kafka` on histories in the forms that Jepsen and Maelstrom write.
 
-mod common;
-
+use crate::common::{code, edn, report, run};
 use check::{BAD_INPUT, UNKNOWN};
-use common::{code, edn, report, run};
 use std::fs;
 
 const KAFKA: &str = "--checker kafka";

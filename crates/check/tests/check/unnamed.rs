@@ -1,9 +1,7 @@
 //! Tests that an operation whose argument and outcome are both unknown can account for one
 //! otherwise unexplained state change, but not for two.
 
-mod common;
-
-use common::{code, edn};
+use crate::common::{code, edn};
 use std::fmt::Write as _;
 
 /// One test case: the flags, a state-changing operation without an argument, and two observations

@@ -2,28 +2,14 @@
 //! appears only in the completion, invocations are missing, or lines are not in time order. No line
 //! may be skipped silently.
 
+use crate::common::{edn, named};
 use check::recorded::{CHECKERS, Judge, MODELS, Opinion, TXNS, Terms};
 use checkers::Verdict;
 use history::recorded::Format;
 
-fn named(judges: &'static [Judge], name: &str) -> &'static Judge {
-    judges.iter().find(|judge| judge.name == name).expect("a name of the list")
-}
-
-/// Runs `judge` on lines of the form `process type f value`. A time can follow the type, as in
-/// `ok@4`.
+/// Runs `judge` on lines in the shorthand of [`edn`].
 fn opinion(judge: &Judge, lines: &[&str]) -> Result<Opinion, String> {
-    let mut text = String::new();
-    for line in lines {
-        let mut words = line.splitn(4, ' ');
-        let mut word = || words.next().unwrap_or("nil");
-        let (process, kind, f, value) = (word(), word(), word(), word());
-        let (kind, time) = kind.split_once('@').unwrap_or((kind, "nil"));
-        let process = if process == "_" { "nil" } else { process };
-        text += &format!(
-            "{{:process {process}, :type :{kind}, :f :{f}, :value {value}, :time {time}}}\n"
-        );
-    }
+    let text = edn(&lines.join(";"));
     let opinion = judge.judge_text(&Terms::of(Format::Edn), Format::Edn, &text);
     opinion.map_err(|misread| misread.to_string())
 }
@@ -101,7 +87,7 @@ fn an_unknown_argument_of_unknown_outcome_constrains_nothing() {
 /// Elle's examples often have no invocations.
 #[test]
 fn completions_alone_are_a_history_of_transactions() {
-    for process in ["_", "0", "\"a\""] {
+    for process in ["nil", "0", "\"a\""] {
         let line = |rest: &str| format!("{process} ok {rest}");
         let append = line("txn [[:append :x 1]]");
         let lists = named(TXNS, "list-append");
@@ -135,6 +121,11 @@ fn times_decide_where_lines_disagree() {
     let newest = ["1 ok@4 read 1", "1 invoke@3 read", "0 ok@2 write 1", "0 invoke@1 write 1"];
     holds(register, &newest);
     violated(register, &[&["1 ok@8 read 2", "1 invoke@7 read"], &newest[..]].concat());
+    // A time of nil is no time.
+    holds(
+        register,
+        &["0 invoke@nil write 1; 0 ok@nil write 1; 1 invoke@nil read; 1 ok@nil read 1"],
+    );
     // Events with equal times may have happened in either order.
     holds(register, &["0 invoke@5 write 1", "0 ok@6 write 1", "1 invoke@4 read", "1 ok@5 read 1"]);
     // These are durations, not timestamps: sorting by them gives an impossible history.

@@ -1,9 +1,7 @@
 //! Tests that no input which can affect a verdict is silently ignored: it must be understood,
 //! rejected, or reported as an assumption.
 
-mod common;
-
-use common::{code, edn, report, run};
+use crate::common::{code, edn, report, run};
 use std::fs;
 use std::process::Command;
 

@@ -1,27 +1,13 @@
 //! Tests that a verdict rests on evidence: HOLDS needs a result that could have been wrong, and a
 //! violation in a long history is found within a linear number of steps.
 
-#[path = "../benches/scaling/anomalies.rs"]
-mod anomalies;
-mod common;
-#[path = "../benches/scaling/formats.rs"]
-#[expect(dead_code, reason = "only EDN is written here")]
-mod formats;
-#[path = "../../checkers/tests/common/numbers.rs"]
-mod numbers;
-#[path = "../benches/scaling/objects.rs"]
-mod objects;
-#[path = "../benches/scaling/run.rs"]
-mod run;
-#[path = "../benches/scaling/workloads.rs"]
-mod workloads;
-
-use anomalies::Valid;
+use crate::anomalies::Valid;
+use crate::common::{self, code, edn, report};
+use crate::run::{self, Line};
+use crate::{objects, workloads};
 use check::recorded::{CHECKERS, MODELS, TXNS};
 use check::{BAD_INPUT, FILE, HOLDS, UNKNOWN, VIOLATED};
 use checkers::isolation::Criterion;
-use common::{code, edn, report};
-use run::Line;
 
 fn generate(name: &str, flag: &str, operations: usize) -> Vec<Line> {
     let workload = if flag == "--model" { objects::of(name) } else { workloads::of(name) };

@@ -1,34 +1,19 @@
 //! Tests every named model and checker on histories that are valid, invalid or malformed, or that
 //! have nothing to check.
 
-#[path = "recorded/rows.rs"]
 mod rows;
 
+use crate::common::{edn, named};
 use check::recorded::{CHECKERS, Judge, MODELS, Opinion, Shown, TXNS, Terms};
 use checkers::Verdict;
 use checkers::isolation::Level;
 use history::recorded::{Format, read};
 use rows::ROWS;
 
-/// Expands lines of `process type f value` to EDN.
-fn edn(lines: &[&str]) -> String {
-    let line = |line: &&str| {
-        let mut words = line.splitn(4, ' ');
-        let mut word = || words.next().unwrap_or("nil");
-        let (process, kind, f, value) = (word(), word(), word(), word());
-        format!("{{:process {process}, :type :{kind}, :f :{f}, :value {value}}}\n")
-    };
-    lines.iter().map(line).collect()
-}
-
-fn judge(judge: &Judge, lines: &[&str]) -> Result<Opinion, String> {
+fn judge(judge: &Judge, lines: &str) -> Result<Opinion, String> {
     let text = edn(lines);
     let opinion = judge.judge(&Terms::of(Format::Edn), read(Format::Edn, &text));
     opinion.map_err(|misread| misread.to_string())
-}
-
-fn named(judges: &'static [Judge], name: &str) -> &'static Judge {
-    judges.iter().find(|judge| judge.name == name).expect("a name of the list")
 }
 
 #[test]
@@ -52,17 +37,17 @@ fn every_judge_holds_violates_and_refuses() {
 #[test]
 fn what_proves_nothing_is_unknown() {
     for (judges, name, holds, ..) in ROWS {
-        for lines in [&holds[..0], &holds[..1]] {
+        for lines in ["", holds.split(';').next().expect("a line")] {
             let verdict = judge(named(judges, name), lines).expect("a history").verdict;
             assert!(matches!(verdict, Verdict::Unknown(_)), "{name}: {verdict}");
         }
     }
     // The only read is skipped, so nothing observes the write.
-    let writes = ["0 invoke write 1", "0 ok write 1", "0 invoke read", "0 ok read nil"];
-    let opinion = judge(named(MODELS, "cas-register"), &writes).expect("a history");
+    let writes = "0 invoke write 1; 0 ok write 1; 0 invoke read; 0 ok read nil";
+    let opinion = judge(named(MODELS, "cas-register"), writes).expect("a history");
     assert!(matches!(opinion.verdict, Verdict::Unknown(_)) && opinion.constrained == 0);
-    let failed = ["0 invoke write 1", "0 fail write 1", "0 invoke read", "0 fail read nil"];
-    let opinion = judge(named(MODELS, "cas-register"), &failed).expect("a history");
+    let failed = "0 invoke write 1; 0 fail write 1; 0 invoke read; 0 fail read nil";
+    let opinion = judge(named(MODELS, "cas-register"), failed).expect("a history");
     assert!(matches!(opinion.verdict, Verdict::Unknown(why) if why.contains("can be wrong")));
 }
 
@@ -70,18 +55,12 @@ fn what_proves_nothing_is_unknown() {
 #[test]
 fn objects_of_many_keys_are_told_apart() {
     let register = named(MODELS, "cas-register");
-    let two = [
-        "0 invoke write [:x 1]",
-        "0 ok write [:x 1]",
-        "0 invoke write [:y 2]",
-        "0 ok write [:y 2]",
-        "0 invoke cas [:y [2 3]]",
-        "0 ok cas [:y [2 3]]",
-        "1 invoke read [:x nil]",
-        "1 ok read [:x 1]",
-    ];
-    assert_eq!(judge(register, &two).map(|opinion| opinion.verdict), Ok(Verdict::Holds));
-    let said = judge(register, &["0 invoke write [:x 1]", "0 ok write [:y 1]"]).unwrap_err();
+    let two = "0 invoke write [:x 1]; 0 ok write [:x 1];
+        0 invoke write [:y 2]; 0 ok write [:y 2];
+        0 invoke cas [:y [2 3]]; 0 ok cas [:y [2 3]];
+        1 invoke read [:x nil]; 1 ok read [:x 1]";
+    assert_eq!(judge(register, two).map(|opinion| opinion.verdict), Ok(Verdict::Holds));
+    let said = judge(register, "0 invoke write [:x 1]; 0 ok write [:y 1]").unwrap_err();
     assert!(said.contains("line 2: write of [:y 1]: expected the key of its invocation"), "{said}");
     // A separate `:key` field names an object if any key repeats, and is ignored otherwise.
     let line = |kind: &str, f: &str, key: &str, value: &str| {
@@ -121,17 +100,11 @@ fn the_dialect_decides_what_nil_and_failures_mean() {
     let why = refused.trim_end().to_owned() + "\t:precondition-failed\n";
     assert!(log(&(write + &why)).is_violated(), "it found 4");
 
-    let edn = [
-        "0 invoke write 4",
-        "0 ok write 4",
-        "0 invoke read nil",
-        "0 ok read nil",
-        "0 invoke cas [4 2]",
-        "0 fail cas [4 2]",
-        "0 invoke read nil",
-        "0 ok read 4",
-    ];
-    assert_eq!(judge(register, &edn).map(|opinion| opinion.verdict), Ok(Verdict::Holds));
+    let edn = "0 invoke write 4; 0 ok write 4;
+        0 invoke read nil; 0 ok read nil;
+        0 invoke cas [4 2]; 0 fail cas [4 2];
+        0 invoke read nil; 0 ok read 4";
+    assert_eq!(judge(register, edn).map(|opinion| opinion.verdict), Ok(Verdict::Holds));
     let mut terms = Terms::of(Format::Edn);
     let zero = "{:process 0, :type :invoke, :f :read}{:process 0, :type :ok, :f :read, :value 0}";
     let of = |terms: &Terms| register.judge(terms, read(Format::Edn, zero)).expect("a history");
@@ -147,14 +120,8 @@ fn the_dialect_decides_what_nil_and_failures_mean() {
 fn an_unknown_outcome_may_come_true_or_not() {
     let register = named(MODELS, "cas-register");
     for seen in ["1 ok read 0", "1 ok read 4"] {
-        let lines = [
-            "1 invoke write 0",
-            "1 ok write 0",
-            "0 invoke write 4",
-            "0 info write 4",
-            "1 invoke read",
-            seen,
-        ];
+        let writes = "1 invoke write 0; 1 ok write 0; 0 invoke write 4; 0 info write 4";
+        let lines = format!("{writes}; 1 invoke read; {seen}");
         let opinion = judge(register, &lines).expect("a history");
         assert_eq!((opinion.verdict, opinion.unknown), (Verdict::Holds, 1), "{seen}");
     }

@@ -1,5 +1,6 @@
 //! Tests the `check` command: its reports, JSON output, exit codes and error messages.
 
+use crate::common::run_with;
 use flate2::{Compression, write::GzEncoder};
 use ruzstd::encoding::{CompressionLevel, compress_to_vec};
 use std::fs;
@@ -20,11 +21,7 @@ fn file(name: &str, text: impl AsRef<[u8]>) -> String {
 /// Runs `check` with space-separated arguments, asserts its exit code, and returns its output.
 #[track_caller]
 fn check(arguments: &str, code: u8) -> String {
-    let words = ["tribunal-check"].into_iter().chain(arguments.split(' '));
-    let (ended, said) = match check::run_from(words) {
-        Ok(said) => (said.code, said.text),
-        Err(refused) => (refused.code, refused.message),
-    };
+    let (ended, said) = run_with(arguments.split(' '));
     assert_eq!(ended, code, "{arguments}:\n{said}");
     said
 }

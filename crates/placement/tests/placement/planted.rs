@@ -223,11 +223,7 @@ type Golden = &'static [(&'static str, &'static str)];
 
 fn found_by<P: Placement>(golden: Golden, empty: impl Fn() -> P) -> Vec<Property> {
     let trial = Trial { golden, cases: 32, keys: 5_000, rounds: 6, ..Trial::default() };
-    let violations = trial.violations(empty);
-    for violation in &violations {
-        println!("{violation}");
-    }
-    violations.into_iter().map(|violation| violation.property).collect()
+    crate::broken(&trial.violations(empty))
 }
 
 fn found<P: Placement>(empty: impl Fn() -> P) -> Vec<Property> {

@@ -1,20 +1,18 @@
 //! Tests that a history gets the same, correct verdict in every file format and notation.
 
+use crate::common::report;
+use crate::numbers::Numbers;
 use std::fmt::Write as _;
-use std::path::Path;
 
 /// The number of random histories. Each is checked with and without a violation.
 const SEEDS: u64 = 4;
 
-/// A seeded RNG (SplitMix64).
-struct Rng(u64);
+/// A seeded RNG.
+struct Rng(Numbers);
 
 impl Rng {
     fn below(&mut self, bound: usize) -> usize {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        ((mixed ^ (mixed >> 31)) % bound as u64) as usize
+        (self.0.next() % bound as u64) as usize
     }
 
     fn pick<T: Copy>(&mut self, all: &[T]) -> T {
@@ -204,22 +202,15 @@ fn without_fields(events: &[Event]) -> Vec<String> {
 }
 
 #[track_caller]
-fn assert_verdict(name: &str, text: &str, flags: &str, violated: bool) {
-    let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
-    std::fs::write(&path, text).expect("a writable directory");
-    let path = path.to_str().expect("a path in UTF-8");
-    let arguments = ["tribunal-check", path].into_iter().chain(flags.split(' '));
-    let (code, output) = match check::run_from(arguments) {
-        Ok(said) => (said.code, said.text),
-        Err(refused) => (refused.code, refused.message),
-    };
+fn assert_verdict(text: &str, flags: &str, violated: bool) {
+    let (code, output) = report(text, flags);
     assert_eq!(code, u8::from(violated), "{output}\n{text}");
 }
 
 #[test]
 fn a_register_gets_one_verdict() {
     for (seed, stale) in (0..SEEDS).flat_map(|seed| [(seed, false), (seed, true)]) {
-        let rng = &mut Rng(2 * seed + u64::from(stale));
+        let rng = &mut Rng(Numbers(2 * seed + u64::from(stale)));
         let in_time = history(rng, stale);
         let mut by_client = in_time.clone();
         by_client.sort_by_key(|event| event.process);
@@ -230,7 +221,7 @@ fn a_register_gets_one_verdict() {
             texts.extend(with_fields(&by_client, Some(clock), rng));
         }
         for text in texts {
-            assert_verdict("spelled-register", &text, "--model cas-register", stale);
+            assert_verdict(&text, "--model cas-register", stale);
         }
     }
 }
@@ -239,7 +230,7 @@ fn a_register_gets_one_verdict() {
 #[test]
 fn transactions_get_one_verdict() {
     for (seed, lost) in (0..SEEDS).flat_map(|seed| [(seed, false), (seed, true)]) {
-        let rng = &mut Rng(seed);
+        let rng = &mut Rng(Numbers(seed));
         // Each transaction reads a counter and increments it. The last one may read an old value.
         let mut all: Vec<_> = (1..8).map(|new| (rng.below(2), new - 1, new)).collect();
         all.push((2, if lost { 6 } else { 7 }, 8));
@@ -263,7 +254,7 @@ fn transactions_get_one_verdict() {
         }
         for text in [sessions, plume, edn, json, table] {
             let flags = "--txn rw-register --isolation serializable";
-            assert_verdict("spelled-transactions", &text, flags, lost);
+            assert_verdict(&text, flags, lost);
         }
     }
 }

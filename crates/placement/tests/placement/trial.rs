@@ -1,5 +1,6 @@
 //! The four correct placements pass the property tests, and the naive ones fail.
 
+use crate::quick;
 use placement::naive::{ArticleRing, Modulo};
 use placement::{Bounded, Claims, Jump, Name, Placement, Property, Rendezvous, Ring, Trial, xxh3};
 
@@ -30,17 +31,8 @@ static RING: [(&str, &str); OWNERS.len()] = golden(0);
 static RENDEZVOUS: [(&str, &str); OWNERS.len()] = golden(1);
 static JUMP: [(&str, &str); OWNERS.len()] = golden(2);
 
-/// Returns a trial with half the default keys and fewer rounds, which is enough for these tests.
-fn quick() -> Trial {
-    Trial { keys: 10_000, rounds: 8, ..Trial::default() }
-}
-
 fn broken<P: Placement>(trial: &Trial, empty: impl Fn() -> P) -> Vec<Property> {
-    let violations = trial.violations(empty);
-    for violation in &violations {
-        println!("{violation}");
-    }
-    violations.into_iter().map(|violation| violation.property).collect()
+    crate::broken(&trial.violations(empty))
 }
 
 #[test]

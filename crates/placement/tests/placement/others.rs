@@ -1,27 +1,16 @@
 //! Runs the property tests on third-party crates, at the versions in `Cargo.lock`. Test names state
 //! the findings.
 
+use crate::{broken, quick};
 use Property::{Edges, Monotone, Moves, Replicas, Set};
 use consistent_hash::{Node, RingHash, StaticHashRing};
 use hashring::HashRing;
-use placement::{Claims, Name, Placement, Property, Trial, Violation, xxh3};
+use placement::{Claims, Name, Placement, Property, xxh3};
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, Hash, Hasher};
 
 const POINTS: u32 = 100;
-
-/// Returns a trial with half the default keys and fewer rounds, which is enough for these tests.
-fn quick() -> Trial {
-    Trial { keys: 10_000, rounds: 8, ..Trial::default() }
-}
-
-fn broken(violations: &[Violation]) -> Vec<Property> {
-    for violation in violations {
-        println!("{violation}");
-    }
-    violations.iter().map(|violation| violation.property).collect()
-}
 
 /// A 20-bit hash, so that points collide.
 #[derive(Clone, Copy)]
