@@ -46,18 +46,12 @@ fn hybrid_counts_while_its_wall_clock_catches_up() {
     assert_eq!(clock.receive(16, (17 + Hybrid::EPSILON, 0, 0)), None);
 }
 
-/// A clock over another one, of which one thing is different.
-macro_rules! planted {
-    ($bug:ident, $clock:ty, $stamp:ty, { $($different:tt)* }) => {
-        struct $bug($clock);
-        impl Clock for $bug {
-            type Stamp = $stamp;
-            $($different)*
-        }
-    };
-}
+/// Ignores the stamps that it receives.
+struct DeafLamport(Lamport);
 
-planted!(DeafLamport, Lamport, (u64, u8), {
+impl Clock for DeafLamport {
+    type Stamp = (u64, u8);
+
     fn start(node: u8, reserved: u64) -> Self {
         Self(Lamport::start(node, reserved))
     }
@@ -70,14 +64,19 @@ planted!(DeafLamport, Lamport, (u64, u8), {
     fn reserved(&self) -> u64 {
         self.0.reserved()
     }
-});
+}
 
 #[test]
 fn the_condition_alone_finds_a_counter_that_does_not_listen() {
     assert_eq!(broken::<DeafLamport>(), [Condition]);
 }
 
-planted!(Nameless, Lamport, u64, {
+/// Omits the node ID from its stamps.
+struct Nameless(Lamport);
+
+impl Clock for Nameless {
+    type Stamp = u64;
+
     fn start(_: u8, reserved: u64) -> Self {
         Self(Lamport::start(0, reserved))
     }
@@ -90,93 +89,58 @@ planted!(Nameless, Lamport, u64, {
     fn reserved(&self) -> u64 {
         self.0.reserved()
     }
-});
+}
 
 #[test]
 fn l5_total_alone_finds_a_tie_without_node_id() {
     assert_eq!(broken::<Nameless>(), [Total]);
 }
 
-type HybridStamp = (u64, u32, u8);
+/// Forgets its reservation when it restarts.
+const LOST_AT_RESTART: u8 = 0;
+/// Accepts stamps from arbitrarily far in the future.
+const CREDULOUS: u8 = 1;
+/// Counts events in the physical part of its stamps.
+const RUNAWAY: u8 = 2;
 
-const CLAIM: Option<Close> = Some(Close { epsilon: Hybrid::EPSILON, block: Hybrid::BLOCK });
+/// A hybrid clock with one of the bugs above.
+struct Planted<const BUG: u8>(Hybrid);
 
-planted!(LostAtRestart, Hybrid, HybridStamp, {
-    fn start(node: u8, _: u64) -> Self {
-        Self(Hybrid::start(node, 0))
+impl<const BUG: u8> Clock for Planted<BUG> {
+    type Stamp = (u64, u32, u8);
+
+    fn start(node: u8, reserved: u64) -> Self {
+        Self(Hybrid::start(node, if BUG == LOST_AT_RESTART { 0 } else { reserved }))
     }
-    fn tick(&mut self, wall: u64) -> HybridStamp {
-        self.0.tick(wall)
+    fn tick(&mut self, wall: u64) -> Self::Stamp {
+        let stamp = self.0.tick(wall);
+        if BUG == RUNAWAY { self.0.tick(stamp.0 + 1) } else { stamp }
     }
-    fn receive(&mut self, wall: u64, stamp: HybridStamp) -> Option<HybridStamp> {
-        self.0.receive(wall, stamp)
+    fn receive(&mut self, wall: u64, stamp: Self::Stamp) -> Option<Self::Stamp> {
+        self.0.receive(if BUG == CREDULOUS { wall.max(stamp.0) } else { wall }, stamp)
     }
     fn reserved(&self) -> u64 {
         self.0.reserved()
     }
     fn close() -> Option<Close> {
-        CLAIM
+        Some(Close { epsilon: Hybrid::EPSILON, block: Hybrid::BLOCK })
     }
-    fn wall(stamp: &HybridStamp) -> u64 {
+    fn wall(stamp: &Self::Stamp) -> u64 {
         stamp.0
     }
-});
+}
 
 #[test]
 fn l5_a_hybrid_clock_that_is_lost_at_restart() {
-    assert_eq!(broken::<LostAtRestart>(), [Condition, Total]);
+    assert_eq!(broken::<Planted<LOST_AT_RESTART>>(), [Condition, Total]);
 }
-
-planted!(Credulous, Hybrid, HybridStamp, {
-    fn start(node: u8, reserved: u64) -> Self {
-        Self(Hybrid::start(node, reserved))
-    }
-    fn tick(&mut self, wall: u64) -> HybridStamp {
-        self.0.tick(wall)
-    }
-    fn receive(&mut self, wall: u64, stamp: HybridStamp) -> Option<HybridStamp> {
-        let believed = wall.max(stamp.0); // whoever says it
-        self.0.receive(believed, stamp)
-    }
-    fn reserved(&self) -> u64 {
-        self.0.reserved()
-    }
-    fn close() -> Option<Close> {
-        CLAIM
-    }
-    fn wall(stamp: &HybridStamp) -> u64 {
-        stamp.0
-    }
-});
 
 #[test]
 fn refusal_alone_finds_a_clock_that_believes_everybody() {
-    assert_eq!(broken::<Credulous>(), [Refusal]);
+    assert_eq!(broken::<Planted<CREDULOUS>>(), [Refusal]);
 }
-
-planted!(Runaway, Hybrid, HybridStamp, {
-    fn start(node: u8, reserved: u64) -> Self {
-        Self(Hybrid::start(node, reserved))
-    }
-    fn tick(&mut self, wall: u64) -> HybridStamp {
-        let (l, ..) = self.0.tick(wall);
-        self.0.tick(l + 1) // time itself counts events
-    }
-    fn receive(&mut self, wall: u64, stamp: HybridStamp) -> Option<HybridStamp> {
-        self.0.receive(wall, stamp)
-    }
-    fn reserved(&self) -> u64 {
-        self.0.reserved()
-    }
-    fn close() -> Option<Close> {
-        CLAIM
-    }
-    fn wall(stamp: &HybridStamp) -> u64 {
-        stamp.0
-    }
-});
 
 #[test]
 fn closeness_alone_finds_a_clock_that_runs_away() {
-    assert_eq!(broken::<Runaway>(), [Property::Close]);
+    assert_eq!(broken::<Planted<RUNAWAY>>(), [Property::Close]);
 }

@@ -31,22 +31,13 @@ pub struct Line {
     pub mops: Vec<Mop>,
 }
 
-/// As [`run_with`], with the keys of the table in `docs/results.md`.
-pub fn run(transactions: u32) -> (Vec<Line>, BTreeMap<u64, Vec<u64>>) {
-    run_with(transactions, KEYS, WRITES_A_KEY)
-}
-
 /// Generates a strict-serializable history, and the versions of each key. Random clients invoke,
 /// atomically apply and complete their transactions. A key is retired after a fixed number of
 /// writes.
-pub fn run_with(
-    transactions: u32,
-    in_use: u64,
-    writes_a_key: u64,
-) -> (Vec<Line>, BTreeMap<u64, Vec<u64>>) {
+pub fn run(transactions: u32) -> (Vec<Line>, BTreeMap<u64, Vec<u64>>) {
     let mut numbers = Numbers(7932);
-    let mut keys: Vec<u64> = (0..in_use).collect();
-    let mut next_key = in_use;
+    let mut keys: Vec<u64> = (0..KEYS).collect();
+    let mut next_key = KEYS;
     let mut written: BTreeMap<u64, u64> = BTreeMap::new();
     let mut store: BTreeMap<u64, Vec<u64>> = BTreeMap::new();
     let mut clients: Vec<Phase> = (0..CLIENTS).map(|_| Phase::Idle).collect();
@@ -58,14 +49,14 @@ pub fn run_with(
             Phase::Idle if begun == transactions => Phase::Idle,
             Phase::Idle => {
                 let mops = (0..=numbers.below(LENGTH)).map(|_| {
-                    let at = numbers.below(in_use) as usize;
+                    let at = numbers.below(KEYS) as usize;
                     let key = keys[at];
                     if numbers.below(2) == 0 {
                         return Mop::Read(key, Vec::new());
                     }
                     let count = written.entry(key).or_default();
                     *count += 1;
-                    if *count == writes_a_key {
+                    if *count == WRITES_A_KEY {
                         keys[at] = next_key;
                         next_key += 1;
                     }

@@ -27,7 +27,8 @@ pub fn brute_force<M: Model>(model: &M, history: &History<M::Op, M::Ret>, end: u
 /// Operations, each with its object's index.
 type Rest<'a, M> = Vec<(usize, Operation<'a, <M as Model>::Op, <M as Model>::Ret>)>;
 
-fn permute<M: Model>(
+/// Like [`brute_force`], for the operations `rest` on objects in `states`.
+pub fn permute<M: Model>(
     model: &M,
     states: &mut [M::State],
     rest: &mut Rest<'_, M>,

@@ -1,6 +1,6 @@
-//! The oracle for the model-specific algorithms: a history generator, brute force, and a validator
-//! of orders.
+//! The oracle for the model-specific algorithms: a history generator and a validator of orders.
 
+use crate::brute::permute;
 use checkers::{Decision, Model};
 use history::{Actor, Event, History, Operation, Outcome, What};
 use std::fmt::Debug;
@@ -221,27 +221,6 @@ pub fn copy<'a, Op, Ret>(operation: &Operation<'a, Op, Ret>) -> Operation<'a, Op
     Operation { id, actor, call, op, outcome, invoked, completed }
 }
 
-/// Returns whether the model accepts some order of all completed operations and any of the others.
-pub fn brute_force<M: Model>(model: &M, state: &M::State, rest: &mut Operations<'_, M>) -> bool {
-    if rest.iter().all(|operation| ret(operation).is_none()) {
-        return true;
-    }
-    let first_end = rest.iter().map(|operation| operation.completed).min().unwrap_or(usize::MAX);
-    for i in 0..rest.len() {
-        if rest[i].invoked > first_end {
-            break;
-        }
-        let Some(after) = model.step(state, rest[i].op, ret(&rest[i])) else { continue };
-        let next = rest.remove(i);
-        let fits = brute_force(model, &after, rest);
-        rest.insert(i, next);
-        if fits {
-            return true;
-        }
-    }
-    false
-}
-
 /// Validates an order: it has each completed operation once and others at most once, respects real
 /// time, and gives the observed responses.
 pub fn validate<M: Model>(
@@ -360,7 +339,8 @@ where
         let truth = |model: &M, operations: &Operations<'_, M>| {
             let Some(first) = operations.first() else { return true };
             let initial = model.initial(&model.key(first.op));
-            brute_force(model, &initial, &mut operations.iter().map(copy).collect())
+            let mut rest = operations.iter().map(|operation| (0, copy(operation))).collect();
+            permute(model, &mut [initial], &mut rest, usize::MAX)
         };
         match judge(&object.model, &history, truth) {
             Ok(of_one) => tally += of_one,

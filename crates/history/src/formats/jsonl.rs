@@ -256,72 +256,46 @@ pub(crate) fn entries(text: &str) -> impl Iterator<Item = Result<Entry<'_>, Misr
     let mut bytes = text.as_bytes();
     let mut bytes_of = Vec::new();
     let mut line = 0;
-    let mut failed = false;
-    std::iter::from_fn(move || {
-        loop {
-            if failed {
-                return None;
-            }
+    let mut next_entry = move || -> Result<Option<Entry<'static>>, Misread> {
+        let event: Event<Box<RawValue>, Box<RawValue>> = loop {
             line += 1;
-            let next = next(&mut bytes, &mut bytes_of, line, &mut order);
-            let event: Event<Box<RawValue>, Box<RawValue>> = match next {
-                Ok(Next::Header | Next::Blank) => continue,
-                Ok(Next::End) => return None,
-                Ok(Next::Fault(fault)) => return Some(Ok(struck(line, fault).into())),
-                Ok(Next::Event(event)) => event,
-                Err(problem) => {
-                    failed = true;
-                    return Some(Err(Misread { line, problem: problem.into() }));
-                }
-            };
-            let count = processes.len() as i64;
-            let process = *processes.entry((event.actor, event.process)).or_insert(count);
-            let op = event.op as usize;
-            // Avoid `serde_json::Value`, which would lose digits of large numbers.
-            let value = |raw: Box<RawValue>| {
-                only(raw.get(), Syntax::Json)
-                    .map(Value::into_owned)
-                    .map_err(|misread| Misread { line, ..misread })
-            };
-            let what = match event.what {
-                What::Invoke(raw) => value(raw).map(What::Invoke),
-                What::Ok(raw) => value(raw).map(What::Ok),
-                What::Fail(why) => Ok(What::Fail(why)),
-                What::Info => Ok(What::Info),
-            };
-            let what = match what {
-                Ok(what) => what,
-                Err(misread) => {
-                    failed = true;
-                    return Some(Err(misread));
-                }
-            };
-            let mut error = Value::Nil;
-            let (kind, value) = match what {
-                What::Invoke(content) => {
-                    let Some((f, value)) = function(content) else {
-                        failed = true;
-                        let found = "this invocation".to_owned();
-                        let expected = "\"f\" or {\"f\":value}";
-                        let problem = recorded::Problem::Text { found, expected };
-                        return Some(Err(Misread { line, problem }));
-                    };
-                    asked.push(f);
-                    (Kind::Invoke, value)
-                }
-                What::Ok(value) => (Kind::Ok, value),
-                What::Fail(why) => {
-                    error = Value::Text(why);
-                    (Kind::Fail, Value::Nil)
-                }
-                What::Info => (Kind::Info, Value::Nil),
-            };
-            let f = asked.get(op).cloned().unwrap_or_default().into();
-            let (process, time) = (Process::Number(process), Some(event.at));
-            let recorded = Recorded { line, kind, process, f, key: None, value, time };
-            return Some(Ok(Entry { recorded, error, is_final: false, index: None }));
-        }
-    })
+            match next(&mut bytes, &mut bytes_of, line, &mut order) {
+                Ok(Next::Header | Next::Blank) => {}
+                Ok(Next::End) => return Ok(None),
+                Ok(Next::Fault(fault)) => return Ok(Some(struck(line, fault).into())),
+                Ok(Next::Event(event)) => break event,
+                Err(problem) => return Err(Misread { line, problem: problem.into() }),
+            }
+        };
+        let count = processes.len() as i64;
+        let process = *processes.entry((event.actor, event.process)).or_insert(count);
+        // Avoid `serde_json::Value`, which would lose digits of large numbers.
+        let value = |raw: Box<RawValue>| {
+            only(raw.get(), Syntax::Json)
+                .map(Value::into_owned)
+                .map_err(|misread| Misread { line, ..misread })
+        };
+        let (kind, value, error) = match event.what {
+            What::Invoke(raw) => {
+                let Some((f, value)) = function(value(raw)?) else {
+                    let found = "this invocation".to_owned();
+                    let expected = "\"f\" or {\"f\":value}";
+                    let problem = recorded::Problem::Text { found, expected };
+                    return Err(Misread { line, problem });
+                };
+                asked.push(f);
+                (Kind::Invoke, value, Value::Nil)
+            }
+            What::Ok(raw) => (Kind::Ok, value(raw)?, Value::Nil),
+            What::Fail(why) => (Kind::Fail, Value::Nil, Value::Text(why)),
+            What::Info => (Kind::Info, Value::Nil, Value::Nil),
+        };
+        let f = asked.get(event.op as usize).cloned().unwrap_or_default().into();
+        let (process, time) = (Process::Number(process), Some(event.at));
+        let recorded = Recorded { line, kind, process, f, key: None, value, time };
+        Ok(Some(Entry { recorded, error, is_final: false, index: None }))
+    };
+    std::iter::from_fn(move || next_entry().transpose())
 }
 
 /// Converts a fault to a nemesis entry, as in Jepsen's formats.
