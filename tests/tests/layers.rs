@@ -50,9 +50,11 @@ fn upward_imports(layers: &[&str], file: &str, text: &str) -> Vec<String> {
 
 #[test]
 fn kernel_is_layered() {
-    let model = "clock descriptor epoll eventfd fs log machine net pipe program progress readiness \
-        resources scheduler signal state timerfd trigger watch";
-    let layers = ["errno", "memory", "payload", "os", model, "syscall", "host", "control"];
+    let base = ["errno", "id", "memory", "payload", "os"];
+    let machines = ["log", "readiness", "eventfd", "resources", "machine", "signal", "trigger"];
+    let storage = ["disk", "watch", "progress", "file", "space", "elf"];
+    let model = "clock descriptor epoll fs net pipe program scheduler state timerfd";
+    let layers = [&base[..], &machines, &storage, &[model, "syscall", "host", "control"]].concat();
     assert_layered("kernel", &layers, &[]);
 }
 

@@ -1,8 +1,6 @@
 //! The clocks that a process can read and set timers on.
 
-use crate::machine::Id;
-use crate::program::Pid;
-use crate::scheduler::ThreadId;
+use crate::id::{Id, Pid, ThreadId};
 use crate::state::Kernel;
 
 #[derive(Clone, Copy, PartialEq, Eq)]

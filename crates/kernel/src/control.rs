@@ -3,13 +3,13 @@
 //! # Panics
 //! Every function panics if the calling thread is not part of a simulation.
 
-use crate::fs::{DiskFaults, Image, Loss, Profile, Snapshot, Unsynced};
+use crate::disk::{DiskFaults, Image, Loss, Profile, Snapshot, Unsynced};
 use crate::host::{settle, with_kernel};
+use crate::id::Id;
 use crate::log::Record;
-use crate::machine::Id;
+use crate::machine::{Preemption, Schedule};
 use crate::program::signals::Info;
 use crate::program::{INIT, Program, ProgramCall};
-use crate::scheduler::{Preemption, Schedule};
 use crate::trigger::Trigger;
 use crate::watch::DiskHistory;
 use std::collections::BTreeMap;

@@ -9,11 +9,11 @@ use crate::epoll::{Epoll, Watcher};
 use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
 use crate::eventfd::EventFd;
 use crate::fs;
-use crate::machine::Id;
+use crate::id::{FileId, Id, Pid, ThreadId};
 use crate::net::Socket;
 use crate::pipe::{Pipe, PipeEnd};
-use crate::program::Pid;
-use crate::scheduler::{Channel, ThreadId};
+use crate::readiness::{Events, READABLE, WRITABLE};
+use crate::scheduler::Channel;
 use crate::state::Kernel;
 use crate::timerfd::TimerFd;
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,13 +21,6 @@ use std::ops::RangeInclusive;
 
 /// The lowest descriptor for closures. Lower ones, such as stdout, belong to the real process.
 const FIRST_FD: i32 = 100;
-
-/// The default and the maximum of `RLIMIT_NOFILE`.
-pub(crate) const FD_LIMIT: i32 = 1 << 20;
-
-/// The index of an open file. It is never reused within a simulation.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(crate) struct FileId(usize);
 
 /// An open file description, which duplicated descriptors share.
 pub(crate) struct OpenFile {
@@ -238,6 +231,29 @@ fn index(fd: i32) -> usize {
 }
 
 impl Kernel {
+    /// Returns the events for which a file is ready.
+    pub(crate) fn readiness(&mut self, id: FileId) -> Events {
+        match self.descriptors.file(id).map(|file| &file.kind) {
+            Ok(Kind::Inode(handle)) if self.fs[handle.inode].is_output() => WRITABLE,
+            Ok(Kind::Inode(_)) => READABLE | WRITABLE,
+            Ok(&Kind::Socket(socket)) => self.net.readiness(socket),
+            Ok(&Kind::Pipe(end)) => self.descriptors.pipes[end.pipe].readiness(end.writes),
+            Ok(Kind::EventFd(counter)) => counter.readiness(),
+            Ok(Kind::TimerFd(timer)) => timer.readiness(),
+            Ok(Kind::Epoll(_)) => self.epoll_readiness(id),
+            Err(_) => 0,
+        }
+    }
+
+    /// Wakes the threads that wait for a file, and queues the epoll registrations that are
+    /// interested in one of `events`.
+    pub(crate) fn notify(&mut self, file: impl Into<Option<FileId>>, events: Events) {
+        if let Some(file) = file.into() {
+            self.wake_all(Channel::File(file));
+            self.notify_watchers(file, events);
+        }
+    }
+
     /// Closes a simulated descriptor, if it is open.
     pub(crate) fn close(&mut self, fd: i32) {
         if let Some(pid) = self.current() {

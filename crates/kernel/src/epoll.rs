@@ -4,8 +4,9 @@
 //! ready lists, and a wait polls only the files on the list. A level-triggered registration goes
 //! back on the list when it is reported.
 
-use crate::descriptor::{FileId, Kind};
+use crate::descriptor::Kind;
 use crate::errno::{Errno, fail};
+use crate::id::FileId;
 use crate::readiness::{self, ERR, Events, HUP, IN, OUT, READABLE, when};
 use crate::scheduler::Channel;
 use crate::state::Kernel;

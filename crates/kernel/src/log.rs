@@ -1,7 +1,6 @@
 //! The log of what processes do. It is hashed to compare runs, and shown in failure reports.
 
-use crate::machine::Id;
-use crate::state::Kernel;
+use crate::id::Id;
 use node::mix;
 
 /// Something that a process has done.
@@ -49,23 +48,6 @@ pub enum Activity {
     Error,
     /// A line of a program's output.
     Output,
-}
-
-impl Kernel {
-    /// Logs what the current system call does on `machine`.
-    pub(crate) fn record(
-        &mut self,
-        machine: Id,
-        activity: Activity,
-        peer: Option<Id>,
-        text: String,
-        payload: &[u8],
-    ) -> &mut Record {
-        self.records += 1;
-        let (at, number, payload) = (self.now, self.records, hash(payload));
-        self.log.push(Record { at, machine, activity, peer, text, file: None, payload, number });
-        self.log.last_mut().expect("it was just added")
-    }
 }
 
 pub(crate) fn hash(bytes: &[u8]) -> u64 {

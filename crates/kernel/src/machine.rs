@@ -1,24 +1,16 @@
-//! Simulated machines: their addresses, clocks and incarnations.
+//! Simulated machines: their addresses, clocks, schedules and incarnations.
 
+use crate::id::Id;
 use crate::resources::Resources;
-use crate::scheduler::Schedule;
 use node::{Rng, mix};
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
+use std::time::Duration;
 use world::Clock;
 
 /// A machine's initial uptime, in nanoseconds. It is large, so that a program can subtract a
 /// duration from `Instant::now()` without underflow.
 const UPTIME: u64 = 1_000_000_000_000_000;
-
-/// The index of a machine.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
-pub struct Id(pub usize);
-
-impl Id {
-    /// The machine on which the test itself runs. It has no faults.
-    pub const TEST: Self = Self(0);
-}
 
 pub(crate) struct Machine {
     id: Id,
@@ -36,6 +28,31 @@ pub(crate) struct Machine {
     pub(crate) resources: Resources,
     /// The number of draws in this incarnation, for each purpose.
     draws: BTreeMap<u64, u64>,
+}
+
+/// The preemptions of one machine's threads.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Schedule {
+    /// Threads are preempted at random, at about one in this many system calls, and more often when
+    /// a thread starts or wakes another thread. Zero disables random preemption.
+    pub one_in: u32,
+    /// The calls at which threads are always preempted.
+    pub preemptions: Vec<Preemption>,
+}
+
+/// A preemption of a thread at one of its system calls.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Preemption {
+    /// The machine's incarnation, counted from 0.
+    pub incarnation: u32,
+    /// The thread, counted from 0 in the order in which the incarnation started them.
+    pub thread: u32,
+    /// The thread's call, counted from 1. Call 0 is the start of the thread.
+    pub call: u32,
+    /// Whether the thread is preempted after the call, rather than before it.
+    pub after: bool,
+    /// How long the thread is suspended. With zero, it only yields to the ready threads.
+    pub delay: Duration,
 }
 
 /// The purpose of a random draw. Draws for one purpose do not affect those for another.

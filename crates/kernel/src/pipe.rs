@@ -3,10 +3,10 @@
 //! As on Linux, a pipe is a ring of pages. A write of at most `PIPE_BUF` bytes goes into a single
 //! page, which makes it atomic.
 
-use crate::descriptor::{FileId, Kind};
+use crate::descriptor::Kind;
 use crate::errno::{Errno, fail};
+use crate::id::{FileId, Id};
 use crate::log::Activity;
-use crate::machine::Id;
 use crate::payload::Payload;
 use crate::readiness::{ANY, ERR, Events, HUP, READABLE, WRITABLE, when};
 use crate::state::Kernel;

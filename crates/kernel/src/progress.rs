@@ -1,6 +1,6 @@
 //! The state that a system call keeps while it blocks.
 
-use crate::fs::Mark;
+use crate::disk::Mark;
 use crate::trigger::Faulting;
 use std::ops::Range;
 

@@ -3,18 +3,16 @@
 //! Computing takes no virtual time, so a thread's CPU time is the time that passes while it runs:
 //! that of its system calls, its clock reads and its busy-waits.
 
-use crate::descriptor::FD_LIMIT;
-use crate::machine::Id;
 use crate::memory::plain;
-use crate::program::Pid;
-use crate::scheduler::{Status, ThreadId};
-use crate::state::Kernel;
 use libc::RLIM_INFINITY;
 
 plain! {
     /// `struct rlimit`.
     struct Limit { soft: u64, hard: u64 }
 }
+
+/// The default and the maximum of `RLIMIT_NOFILE`.
+pub(crate) const FD_LIMIT: i32 = 1 << 20;
 
 /// The number of kinds of resource limits.
 const LIMITS: usize = libc::RLIMIT_RTTIME as usize + 1;
@@ -104,7 +102,7 @@ impl Attributes {
         self.affinity.trailing_zeros()
     }
 
-    fn inherited(self) -> Self {
+    pub(crate) fn inherited(self) -> Self {
         if self.policy & libc::SCHED_RESET_ON_FORK == 0 {
             return self;
         }
@@ -115,60 +113,5 @@ impl Attributes {
             }
             _ => Self { policy, nice: self.nice.max(0), ..self },
         }
-    }
-}
-
-impl Kernel {
-    /// Returns the resources of a program's process, or else of the closure on the machine `here`.
-    pub(crate) fn resources(&mut self, here: Id, pid: Pid) -> &mut Resources {
-        match self.programs.processes.get_mut(&pid) {
-            Some(process) => &mut process.resources,
-            None => &mut self.machines[here.0].resources,
-        }
-    }
-
-    /// Returns the process of a live thread.
-    pub(crate) fn pid_of(&self, thread: ThreadId) -> Pid {
-        let machine = &self.machines[self.scheduler.threads[thread].machine.0];
-        self.programs.find(thread).map_or_else(|| machine.pid(), |task| task.pid)
-    }
-
-    /// Iterates over a machine's live threads.
-    pub(crate) fn threads_on(&self, here: Id) -> impl Iterator<Item = ThreadId> {
-        let threads = self.scheduler.threads.iter().enumerate();
-        threads
-            .filter(move |(_, it)| {
-                it.machine == here && matches!(it.status, Status::Runnable | Status::Blocked)
-            })
-            .map(|(id, _)| id)
-    }
-
-    /// Returns a machine's live thread with this id. A closure's thread also has its real id, which
-    /// the C library passes for functions such as `pthread_setaffinity_np`.
-    pub(crate) fn find_thread(&self, here: Id, tid: Pid) -> Option<ThreadId> {
-        self.threads_on(here).find(|id| match self.programs.find(*id) {
-            Some(task) => task.tid == tid,
-            None => {
-                let thread = &self.scheduler.threads[*id];
-                [thread.host_id, self.machines[here.0].pid() + thread.ordinal as Pid].contains(&tid)
-            }
-        })
-    }
-
-    /// Gives a new thread the attributes and the signal mask of the thread that has started it.
-    pub(crate) fn inherit(&mut self, parent: ThreadId, child: ThreadId) {
-        let threads = &mut self.scheduler.threads;
-        threads[child].attributes = threads[parent].attributes.inherited();
-        if self.signals.mask(parent) != 0 {
-            self.signals.set_mask(child, self.signals.mask(parent));
-        }
-    }
-
-    /// Adds to the CPU time of a thread and its process.
-    pub(crate) fn use_cpu(&mut self, id: ThreadId, nanos: u64) {
-        let (pid, thread) = (self.pid_of(id), &mut self.scheduler.threads[id]);
-        thread.cpu += nanos;
-        let here = thread.machine;
-        self.resources(here, pid).cpu += nanos;
     }
 }

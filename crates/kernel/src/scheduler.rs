@@ -4,13 +4,11 @@
 //! order in which they became ready. A machine's [`Schedule`] can also preempt its threads at
 //! system calls.
 
-use crate::descriptor::FileId;
-use crate::fs::Ino;
+use crate::id::{FileId, Id, Ino, Pid, ThreadId};
 use crate::log::Activity;
-use crate::machine::Id;
+use crate::machine::{Preemption, Schedule};
 use crate::memory::Addr;
-use crate::program::Pid;
-use crate::resources::Attributes;
+use crate::resources::{Attributes, Resources};
 use crate::state::{Event, Kernel, TimerId};
 use node::Rng;
 use std::collections::VecDeque;
@@ -26,34 +24,6 @@ const SPIN_AFTER: u32 = 5000;
 /// The virtual time that each call of a spinning thread takes, in nanoseconds. It is long, so that
 /// a busy-wait for a deadline needs few calls.
 const SPIN_TIME: u64 = 10_000;
-
-/// The preemptions of one machine's threads.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Schedule {
-    /// Threads are preempted at random, at about one in this many system calls, and more often when
-    /// a thread starts or wakes another thread. Zero disables random preemption.
-    pub one_in: u32,
-    /// The calls at which threads are always preempted.
-    pub preemptions: Vec<Preemption>,
-}
-
-/// A preemption of a thread at one of its system calls.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Preemption {
-    /// The machine's incarnation, counted from 0.
-    pub incarnation: u32,
-    /// The thread, counted from 0 in the order in which the incarnation started them.
-    pub thread: u32,
-    /// The thread's call, counted from 1. Call 0 is the start of the thread.
-    pub call: u32,
-    /// Whether the thread is preempted after the call, rather than before it.
-    pub after: bool,
-    /// How long the thread is suspended. With zero, it only yields to the ready threads.
-    pub delay: Duration,
-}
-
-/// The index of a thread, over the whole simulation.
-pub(crate) type ThreadId = usize;
 
 /// What a thread can wait for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -379,5 +349,58 @@ impl Kernel {
         };
         let delay = Duration::from_micros(delays[rng.below(4) as usize]);
         chosen.then_some(Preemption { incarnation, thread, call, after, delay })
+    }
+
+    /// Returns the resources of a program's process, or else of the closure on the machine `here`.
+    pub(crate) fn resources(&mut self, here: Id, pid: Pid) -> &mut Resources {
+        match self.programs.processes.get_mut(&pid) {
+            Some(process) => &mut process.resources,
+            None => &mut self.machines[here.0].resources,
+        }
+    }
+
+    /// Returns the process of a live thread.
+    pub(crate) fn pid_of(&self, thread: ThreadId) -> Pid {
+        let machine = &self.machines[self.scheduler.threads[thread].machine.0];
+        self.programs.find(thread).map_or_else(|| machine.pid(), |task| task.pid)
+    }
+
+    /// Iterates over a machine's live threads.
+    pub(crate) fn threads_on(&self, here: Id) -> impl Iterator<Item = ThreadId> {
+        let threads = self.scheduler.threads.iter().enumerate();
+        threads
+            .filter(move |(_, it)| {
+                it.machine == here && matches!(it.status, Status::Runnable | Status::Blocked)
+            })
+            .map(|(id, _)| id)
+    }
+
+    /// Returns a machine's live thread with this id. A closure's thread also has its real id, which
+    /// the C library passes for functions such as `pthread_setaffinity_np`.
+    pub(crate) fn find_thread(&self, here: Id, tid: Pid) -> Option<ThreadId> {
+        self.threads_on(here).find(|id| match self.programs.find(*id) {
+            Some(task) => task.tid == tid,
+            None => {
+                let thread = &self.scheduler.threads[*id];
+                [thread.host_id, self.machines[here.0].pid() + thread.ordinal as Pid].contains(&tid)
+            }
+        })
+    }
+
+    /// Gives a new thread the attributes and the signal mask of the thread that has started it.
+    pub(crate) fn inherit(&mut self, parent: ThreadId, child: ThreadId) {
+        let threads = &mut self.scheduler.threads;
+        threads[child].attributes = threads[parent].attributes.inherited();
+        if self.signals.mask(parent) != 0 {
+            self.signals.set_mask(child, self.signals.mask(parent));
+        }
+    }
+
+    /// Adds to the CPU time of a thread and its process.
+    pub(crate) fn use_cpu(&mut self, id: ThreadId, nanos: u64) {
+        let (pid, thread) = (self.pid_of(id), &mut self.scheduler.threads[id]);
+        thread.cpu += nanos;
+        let here = thread.machine;
+        self.resources(here, pid).cpu += nanos;
     }
 }

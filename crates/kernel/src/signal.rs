@@ -4,9 +4,8 @@
 //! Closures share their signal handlers across all machines, just as they share the statics that
 //! the handlers use.
 
+use crate::id::ThreadId;
 use crate::memory::plain;
-use crate::scheduler::ThreadId;
-use crate::state::Kernel;
 use std::collections::BTreeMap;
 
 plain! {
@@ -82,13 +81,4 @@ impl Signals {
 /// Returns whether a signal's default action is to do nothing.
 pub(crate) fn is_ignored_by_default(signal: i32) -> bool {
     matches!(signal, libc::SIGCHLD | libc::SIGCONT | libc::SIGURG | libc::SIGWINCH)
-}
-
-impl Kernel {
-    /// Applies a pending signal of a closure whose handler has since been removed.
-    pub(crate) fn apply_default_action(&mut self, thread: ThreadId, signal: i32) {
-        if !is_ignored_by_default(signal) {
-            self.exit(self.scheduler.threads[thread].machine, Some(128 + signal));
-        }
-    }
 }

@@ -1,13 +1,15 @@
 //! The state of a simulation, and its timers.
 
-use crate::descriptor::{Descriptors, FileId};
-use crate::fs::{FileSystem, Loss, Unsynced};
-use crate::log::Record;
-use crate::machine::{Id, Machine};
+use crate::descriptor::Descriptors;
+use crate::disk::{Loss, Unsynced};
+use crate::fs::FileSystem;
+use crate::id::{FileId, Id, Pid, ThreadId};
+use crate::log::{Activity, Record, hash};
+use crate::machine::Machine;
 use crate::net::{self, Net};
-use crate::program::{Pid, Programs};
-use crate::scheduler::{Channel, Scheduler, ThreadId};
-use crate::signal::Signals;
+use crate::program::Programs;
+use crate::scheduler::{Channel, Scheduler};
+use crate::signal::{Signals, is_ignored_by_default};
 use crate::trigger::Triggers;
 use crate::watch::Watch;
 use std::collections::{BTreeMap, VecDeque};
@@ -124,6 +126,21 @@ impl Kernel {
         if name == "localhost" { Some(Ipv4Addr::LOCALHOST) } else { machine.map(|m| m.ip) }
     }
 
+    /// Logs what the current system call does on `machine`.
+    pub(crate) fn record(
+        &mut self,
+        machine: Id,
+        activity: Activity,
+        peer: Option<Id>,
+        text: String,
+        payload: &[u8],
+    ) -> &mut Record {
+        self.records += 1;
+        let (at, number, payload) = (self.now, self.records, hash(payload));
+        self.log.push(Record { at, machine, activity, peer, text, file: None, payload, number });
+        self.log.last_mut().expect("it was just added")
+    }
+
     /// Prepares a machine for a new process.
     pub(crate) fn boot(&mut self, machine: Id) {
         self.machines[machine.0].powered = true;
@@ -135,7 +152,11 @@ impl Kernel {
 
     /// Ends a machine's process. Its connections are closed, and its writes stay in the page cache.
     pub(crate) fn crash(&mut self, machine: Id) {
-        self.end_process(machine);
+        self.kill_threads(machine);
+        self.kill_programs(machine);
+        self.close_all(machine);
+        self.release_files(machine);
+        self.machines[machine.0].end_incarnation();
     }
 
     /// Ends a machine's process with a status, as `exit` does.
@@ -145,21 +166,20 @@ impl Kernel {
         self.wake_all(Channel::Exit);
     }
 
+    /// Applies a pending signal of a closure whose handler has since been removed.
+    pub(crate) fn apply_default_action(&mut self, thread: ThreadId, signal: i32) {
+        if !is_ignored_by_default(signal) {
+            self.exit(self.scheduler.threads[thread].machine, Some(128 + signal));
+        }
+    }
+
     /// Cuts a machine's power, and returns the fate of each unsynced write. The machine's network
     /// peers are not notified.
     pub(crate) fn lose_power(&mut self, machine: Id, loss: &Loss) -> Vec<Unsynced> {
         self.machines[machine.0].powered = false;
-        self.end_process(machine);
-        self.reset_network(machine);
+        self.crash(machine);
+        self.forget_connections(machine);
         self.lose_unsynced(machine, loss)
-    }
-
-    fn end_process(&mut self, machine: Id) {
-        self.kill_threads(machine);
-        self.kill_programs(machine);
-        self.close_all(machine);
-        self.release_files(machine);
-        self.machines[machine.0].end_incarnation();
     }
 
     /// Sets a timer for the time `at`, or for now if that has passed.

@@ -2,9 +2,9 @@
 //!
 //! As on Linux, a periodic timer is rearmed only when it is read, so an unread one costs nothing.
 
-use crate::descriptor::{FileId, Kind};
+use crate::descriptor::Kind;
 use crate::errno::{Errno, fail};
-use crate::machine::Id;
+use crate::id::{FileId, Id};
 use crate::readiness::{Events, IN, when};
 use crate::state::{Event, Kernel, TimerId};
 

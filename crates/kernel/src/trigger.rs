@@ -1,7 +1,7 @@
 //! Faults that are placed at system calls. `syscall::faults` injects them.
 
 use crate::errno::SysResult;
-use crate::machine::Id;
+use crate::id::Id;
 use std::collections::VecDeque;
 use world::Edge;
 use world::parts::{IoError, Syscall};

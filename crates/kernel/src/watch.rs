@@ -1,9 +1,8 @@
 //! Records the crash points of one machine's disk: its states after each change. A crash at each of
 //! them can then be examined after the run.
 
-use crate::fs::{Mark, Snapshot};
-use crate::machine::Id;
-use crate::state::Kernel;
+use crate::disk::{Mark, Snapshot};
+use crate::id::Id;
 use world::parts::Syscall;
 
 /// The moment after a system call that has changed a disk.
@@ -38,7 +37,7 @@ pub(crate) struct Watch {
     pub(crate) machine: Option<Id>,
     pub(crate) history: DiskHistory,
     /// The latest change that has no crash point yet.
-    latest: Option<(String, Mark, bool)>,
+    pub(crate) latest: Option<(String, Mark, bool)>,
 }
 
 impl Watch {
@@ -53,23 +52,5 @@ impl Watch {
         if self.machine == Some(machine) {
             self.latest = Some((label(), mark, is_sync));
         }
-    }
-}
-
-impl Kernel {
-    /// Adds a crash point if the watched disk has changed. Otherwise this does not allocate.
-    pub(crate) fn add_crash_point(&mut self) {
-        let Some((machine, (label, mark, is_sync))) =
-            self.watch.machine.zip(self.watch.latest.take())
-        else {
-            return;
-        };
-        // Stores through maps can be written back at any time.
-        self.collect_disk_stores(machine);
-        self.watch.latest = None;
-        let (at, change) = (self.now, mark.0);
-        let point =
-            self.fs.snapshot(machine).map(|disk| CrashPoint { at, label, change, is_sync, disk });
-        self.watch.history.points.extend(point);
     }
 }

@@ -1,58 +1,17 @@
 //! Writes, syncs and power losses, which move data between the page cache and the disks.
 
-use super::disk::{ALL_PAGES, ContentLog};
-use super::pages::{Pages, pages_of};
-use super::{FileSystem, Ino, Loss, Mount, PAGE, Profile, Rule, Unsynced, Write};
+use super::{FileSystem, Mount};
+use crate::disk::{
+    ALL_PAGES, ContentLog, Loss, Mark, PAGE, Pages, Profile, Rule, SyncTarget, Unsynced, Write,
+};
 use crate::errno::{Errno, fail};
+use crate::id::{Id, Ino};
 use crate::log::{Activity, preview};
-use crate::machine::Id;
 use crate::state::Kernel;
 use node::mix;
 use std::ops::Range;
 use world::FaultKind;
 use world::parts::nanos;
-
-/// A sequence number that orders all changes to the disks.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(crate) struct Mark(pub(crate) u64);
-
-/// What a sync covers.
-#[derive(Clone)]
-pub(crate) enum SyncTarget {
-    File {
-        inode: Ino,
-        /// The bytes to sync, or `None` for all.
-        range: Option<Range<u64>>,
-        /// Whether it needs only the metadata for reading the data, as `fdatasync` does.
-        data_only: bool,
-    },
-    Directory(Ino),
-    /// The whole disk that an inode is on.
-    Disk(Ino),
-}
-
-impl SyncTarget {
-    pub(crate) fn inode(&self) -> Ino {
-        let (Self::File { inode, .. } | Self::Directory(inode) | Self::Disk(inode)) = self;
-        *inode
-    }
-
-    /// Returns the one inode that the sync covers, or `None` for all.
-    pub(super) fn only(&self) -> Option<Ino> {
-        (!matches!(self, Self::Disk(_))).then(|| self.inode())
-    }
-
-    /// Returns the pages that the sync writes back, on a disk with this profile.
-    pub(super) fn pages(&self, profile: Profile) -> Range<u64> {
-        match self {
-            Self::File { range: Some(range), .. } if profile.allows(Rule::SyncRange) => {
-                let pages = pages_of(range);
-                pages.start.min(ALL_PAGES.end)..pages.end.min(ALL_PAGES.end)
-            }
-            _ => ALL_PAGES,
-        }
-    }
-}
 
 impl FileSystem {
     pub(crate) fn next_mark(&mut self) -> Mark {

@@ -1,22 +1,11 @@
 //! Inodes.
 
-use super::file::File;
 use crate::errno::{Errno, fail};
-use crate::machine::Id;
+use crate::file::File;
+use crate::id::{Id, Ino, Slot};
 use crate::memory::Timespec;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
-
-/// The index of an inode. It is never reused within a simulation.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(crate) struct Ino(pub(super) usize);
-
-/// A name in a directory.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(crate) struct Slot {
-    pub(crate) directory: Ino,
-    pub(crate) name: Vec<u8>,
-}
 
 /// Identifies a hard link, even when it is renamed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -124,6 +113,11 @@ impl Inode {
 
     pub(crate) fn is_symlink(&self) -> bool {
         self.format() == libc::S_IFLNK
+    }
+
+    /// Returns whether this is standard output or error, which can be polled like a pipe.
+    pub(crate) fn is_output(&self) -> bool {
+        matches!(self.body, Body::Device(Device::Stdout | Device::Stderr))
     }
 
     /// Returns the regular file. Fails with `EISDIR` or `EINVAL` if it is something else.

@@ -1,9 +1,6 @@
 //! Advisory file locks: `flock`, POSIX record locks and open file description locks.
 
-use super::Ino;
-use crate::descriptor::FileId;
-use crate::program::Pid;
-use crate::scheduler::ThreadId;
+use crate::id::{FileId, Ino, Pid, ThreadId};
 use std::collections::BTreeMap;
 
 /// The owner of a lock.

@@ -4,9 +4,7 @@
 //! find out what was stored through them, we compare that file with the simulated file's pages.
 //! This happens at a sync, and when a map is removed.
 
-use super::Ino;
-use crate::machine::Id;
-use crate::program::Pid;
+use crate::id::{Id, Ino, Pid};
 use crate::state::Kernel;
 use std::collections::BTreeSet;
 use std::ops::Range;

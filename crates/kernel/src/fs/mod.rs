@@ -5,37 +5,30 @@
 //! power loss would keep.
 
 mod data;
-mod disk;
-mod file;
 mod inode;
 mod locks;
 mod maps;
 mod names;
 mod overlay;
-mod pages;
 mod path;
+mod snapshot;
 mod system;
 mod views;
 
-pub(crate) use data::{Mark, SyncTarget};
-pub(crate) use disk::DiskFaults;
-pub use disk::{Fate, Image, Loss, Profile, Rule, Snapshot, States, Unsynced, Writeback, spread};
-pub(crate) use file::File;
-pub(crate) use inode::{Body, Device, Directory, Ino, Inode, Mount};
+pub(crate) use inode::{Body, Device, Directory, Inode, Mount};
 pub(crate) use locks::{Lock, Owner};
 pub(crate) use maps::Map;
 pub(crate) use names::Rename;
-pub(crate) use pages::{PAGE, Write};
 pub(crate) use path::Parent;
 
-use crate::descriptor::{FileId, Kind};
-use crate::machine::Id;
+use crate::descriptor::Kind;
+use crate::disk::{Disk, DiskFaults, Profile};
+use crate::file::File;
+use crate::id::{FileId, Id, Ino, Pid, Slot};
 use crate::memory::Timespec;
-use crate::program::Pid;
 use crate::scheduler::Channel;
 use crate::state::Kernel;
-use disk::Disk;
-use inode::{LinkId, Slot};
+use inode::LinkId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::ops::{Index, IndexMut};

@@ -1,11 +1,11 @@
 //! Operations that create, remove and rename. They check for errors in the same order as Linux.
 
-use super::disk::Change;
-use super::inode::Slot;
-use super::{Body, File, Ino, Mount, Parent, ROOT};
+use super::{Body, Mount, Parent, ROOT};
+use crate::disk::Change;
 use crate::errno::{Errno, Stop, SysResult, fail};
+use crate::file::File;
+use crate::id::{Id, Ino, Slot};
 use crate::log::Activity;
-use crate::machine::Id;
 use crate::state::Kernel;
 
 /// What a rename does to an existing target.

@@ -4,10 +4,10 @@
 //! order and timestamps are simulated, except that Python's library sources keep their real
 //! modification times.
 
-use super::file::errno;
-use super::inode::Slot;
-use super::{Body, Directory, File, FileSystem, Ino, LONG_AGO, Mount};
+use super::{Body, Directory, FileSystem, LONG_AGO, Mount};
 use crate::errno::{Errno, fail};
+use crate::file::{File, errno};
+use crate::id::{Ino, Slot};
 use crate::memory::Timespec;
 use crate::os::files::{self as host, Entry};
 use node::mix;

@@ -1,10 +1,10 @@
 //! Path resolution, as in `path_resolution(7)`, and the paths of inodes.
 
-use super::inode::{LinkId, ProcLink, Slot};
-use super::{Body, FileSystem, Ino, Mount, ROOT};
+use super::inode::{LinkId, ProcLink};
+use super::{Body, FileSystem, Mount, ROOT};
 use crate::descriptor::Kind;
 use crate::errno::{Errno, SysResult, fail, unsupported};
-use crate::machine::Id;
+use crate::id::{Id, Ino, Slot};
 use crate::state::Kernel;
 use std::os::unix::ffi::OsStrExt as _;
 

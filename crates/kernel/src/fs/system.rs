@@ -1,8 +1,10 @@
 //! Fixed views of the parts of `/dev`, `/proc` and `/sys` that common libraries read.
 
-use super::inode::{ProcLink, Slot};
-use super::{Body, Device, File, FileSystem, Ino, LONG_AGO, Mount, ROOT, Write};
-use crate::machine::Id;
+use super::inode::ProcLink;
+use super::{Body, Device, FileSystem, LONG_AGO, Mount, ROOT};
+use crate::disk::Write;
+use crate::file::File;
+use crate::id::{Id, Ino, Slot};
 use crate::state::Kernel;
 use std::os::unix::ffi::OsStrExt as _;
 

@@ -1,10 +1,11 @@
 //! The view that separate programs have of the file system. It hides details of the host, so that a
 //! test case runs the same way on any host and in any directory.
 
-use super::inode::{ProcLink, Slot};
-use super::{Body, Directory, File, FileSystem, Ino, LONG_AGO, Mount, Write};
-use crate::machine::Id;
-use crate::program::Pid;
+use super::inode::ProcLink;
+use super::{Body, Directory, FileSystem, LONG_AGO, Mount};
+use crate::disk::Write;
+use crate::file::File;
+use crate::id::{Id, Ino, Pid, Slot};
 use crate::resources::Limit;
 use crate::state::Kernel;
 use std::ffi::OsStr;

@@ -3,10 +3,10 @@
 use super::simulation::{Reason, halt};
 use super::stacks::{self, object_at};
 use crate::errno::Stop;
-use crate::machine::Id;
+use crate::id::{Id, ThreadId};
 use crate::os::is_out_of_time;
 use crate::os::raw::{self, Gate, real};
-use crate::scheduler::{Channel, Status, ThreadId};
+use crate::scheduler::{Channel, Status};
 use crate::state::Kernel;
 use libc::{c_int, c_void, pthread_attr_t, pthread_t};
 use std::cell::Cell;

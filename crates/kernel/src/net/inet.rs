@@ -6,7 +6,7 @@
 use super::options::V6_ONLY;
 use super::socket::Common;
 use crate::errno::{Errno, fail};
-use crate::machine::Id;
+use crate::id::Id;
 use crate::state::Kernel;
 use node::mix;
 use std::collections::BTreeMap;

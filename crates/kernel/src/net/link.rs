@@ -3,8 +3,9 @@
 use super::Event;
 use super::tcp::Segment;
 use super::udp::Datagram;
+use crate::id::Id;
 use crate::log::{Activity, preview};
-use crate::machine::{Id, Purpose};
+use crate::machine::Purpose;
 use crate::state::{self, Kernel};
 use node::Rng;
 use world::parts::nanos;

@@ -14,7 +14,7 @@ mod unix;
 pub(crate) use socket::{Address, Ancillary, Read, Socket};
 pub(crate) use unix::{UnixKey, UnixName};
 
-use crate::machine::Id;
+use crate::id::Id;
 use crate::state::{self, Kernel, TimerId};
 use inet::Ports;
 use link::Packet;
@@ -75,10 +75,5 @@ impl Kernel {
     /// Returns the time of the next arrival or retransmission that was pending at the heal.
     pub(crate) fn network_backlog(&self) -> Option<u64> {
         self.net.backlog.iter().find_map(|timer| self.pending_until(*timer))
-    }
-
-    /// Discards a machine's connection state, after a power loss.
-    pub(crate) fn reset_network(&mut self, machine: Id) {
-        self.forget_connections(machine);
     }
 }

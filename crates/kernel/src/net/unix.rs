@@ -3,12 +3,10 @@
 use super::Net;
 use super::options::DEFAULT_BUFFER;
 use super::socket::{Common, Read, Received, Shutdown, Socket};
-use crate::descriptor::FileId;
 use crate::errno::{Errno, fail};
-use crate::fs::Ino;
+use crate::id::{FileId, Ino, Pid};
 use crate::log::Activity;
 use crate::payload::Payload;
-use crate::program::Pid;
 use crate::readiness::{ANY, ERR, Events, HUP, READABLE, WRBAND, WRITABLE, when};
 use crate::state::Kernel;
 use std::collections::VecDeque;

@@ -1,17 +1,18 @@
 //! Loads an executable into a new real process.
 
-use super::elf::{Elf, Loaded};
-use super::memory::{EXECUTABLE, LINKER, PAGE, Remote, STACK, Space};
 use super::registers::Registers;
 use super::signals::SignalStack;
 use crate::descriptor::{Kind, OpenFile};
+use crate::elf::{Elf, Loaded};
 use crate::errno::{SysResult, fail};
-use crate::fs::{File, Ino};
-use crate::machine::{Id, Purpose};
+use crate::file::File;
+use crate::id::{Id, Ino, ThreadId};
+use crate::machine::Purpose;
 use crate::memory::{Addr, Memory as _};
 use crate::os::child;
-use crate::scheduler::{Channel, ThreadId};
+use crate::scheduler::Channel;
 use crate::signal::Action;
+use crate::space::{EXECUTABLE, LINKER, PAGE, Remote, STACK, Space};
 use crate::state::Kernel;
 use std::sync::Arc;
 

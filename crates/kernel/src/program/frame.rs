@@ -4,8 +4,8 @@ use super::registers::Register::{Flags, Rax, Rdi, Rdx, Rip, Rsi, Rsp, Vectors};
 use super::registers::Registers;
 use super::signals::{Effect, Info, SignalStack};
 use crate::errno::{Errno, Stop, SysResult, unsupported};
+use crate::id::ThreadId;
 use crate::memory::{Addr, Memory, Plain};
-use crate::scheduler::ThreadId;
 use crate::state::Kernel;
 
 /// The offsets in a frame, which starts with the handler's return address.

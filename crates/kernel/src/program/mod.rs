@@ -3,15 +3,13 @@
 //! The scheduler treats a program's thread like any other, but no thread of our process backs it.
 //! When it reaches the front of the ready queue, whichever of our threads is scheduling runs it,
 //! in `syscall::program::step`. Its system calls go to the same table as those of a closure (Rust
-//! code that runs in our process). Their handlers reach its memory through `memory::Remote`.
+//! code that runs in our process). Their handlers reach its memory through `space::Remote`.
 //!
 //! The real process has only memory and registers. Descriptors, signals, timers, process ids and
 //! addresses are all modelled here. So `exec` simply starts another real process.
 
-mod elf;
 mod exec;
 mod frame;
-pub(crate) mod memory;
 mod output;
 pub(crate) mod registers;
 pub(crate) mod robust;
@@ -23,23 +21,19 @@ pub(crate) use exec::Image;
 pub use start::Program;
 
 use crate::errno::SysResult;
-use crate::machine::Id;
+use crate::id::{Id, Pid, ThreadId};
 use crate::memory::Addr;
 use crate::os::child;
 use crate::progress::Progress;
 use crate::resources::Resources;
-use crate::scheduler::{Channel, FutexKey, ThreadId};
+use crate::scheduler::{Channel, FutexKey};
 use crate::signal::Action;
+use crate::space::{Remote, Space};
 use crate::state::Kernel;
-use memory::{Remote, Space};
-use registers::Registers;
+use registers::{Register, Registers};
 use signals::{Info, SignalStack};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-
-/// A process id. It equals the id of the process's first thread, and is unique among live
-/// processes.
-pub(crate) type Pid = i32;
 
 /// The parent of a machine's first process, and of orphans.
 pub(crate) const INIT: Pid = 1;
@@ -239,6 +233,32 @@ impl Kernel {
     /// Returns the id of the calling process, which is on the machine `here`.
     pub(crate) fn pid(&self, here: Id) -> Pid {
         self.current().unwrap_or_else(|| self.machines[here.0].pid())
+    }
+
+    /// Returns the channel on which threads wait for a word of the current process.
+    pub(crate) fn futex_channel(&self, word: Addr, private: bool) -> Channel {
+        let Some(pid) = self.current() else { return Channel::Futex(word) };
+        let space = &self.programs.processes[&pid].space;
+        if private {
+            return Channel::ProgramFutex(FutexKey::Memory(space.id, word));
+        }
+        let mut maps = self.maps_within(word.0..word.0.saturating_add(1));
+        Channel::ProgramFutex(match maps.find(|map| map.shared) {
+            Some(map) => {
+                FutexKey::File(map.inode, map.offset + (word.0 - map.addresses.start) as u64)
+            }
+            None => FutexKey::Memory(space.owner(word), word),
+        })
+    }
+
+    /// Applies a process's `RLIMIT_STACK`, `RLIMIT_AS` and `RLIMIT_DATA` to its real process.
+    pub(crate) fn limit_memory(&mut self, pid: Pid) -> SysResult<()> {
+        let process = self.programs.process(pid);
+        let (resources, Some(&thread)) = (process.resources, process.threads.first()) else {
+            return Ok(());
+        };
+        let memory = self.programs.memory(thread);
+        memory.limit(&resources, self.programs.task(thread).registers.address(Register::Rsp))
     }
 
     /// Returns a new thread id. As on a real host, a restarted program does not get its old one.

@@ -1,6 +1,6 @@
 //! The standard output and standard error of programs, which are logged line by line.
 
-use super::Pid;
+use crate::id::Pid;
 use crate::log::Activity;
 use crate::os::files::write_stream;
 use crate::state::Kernel;

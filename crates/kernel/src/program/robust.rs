@@ -2,8 +2,8 @@
 
 use super::Task;
 use crate::errno::Errno;
+use crate::id::ThreadId;
 use crate::memory::{Addr, Memory, plain};
-use crate::scheduler::ThreadId;
 use crate::state::Kernel;
 
 const WAITERS: u32 = 1 << 31;

@@ -1,8 +1,9 @@
 //! Sends signals to programs. A thread takes a signal only when it returns from a trap.
 
-use super::{Pid, Process, Programs, State};
+use super::{Process, Programs, State};
+use crate::id::{Pid, ThreadId};
 use crate::memory::{Addr, plain};
-use crate::scheduler::{Channel, Status, ThreadId};
+use crate::scheduler::{Channel, Status};
 use crate::signal::{Action, FIRST_REAL_TIME, bit, is_ignored_by_default};
 use crate::state::Kernel;
 

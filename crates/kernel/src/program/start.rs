@@ -4,7 +4,7 @@ use super::exec::{Image, Launched};
 use super::{Process, Task};
 use crate::descriptor::Kind;
 use crate::errno::{Errno, Stop, SysResult, fail};
-use crate::machine::Id;
+use crate::id::Id;
 use crate::os::child::programs_are_supported;
 use crate::state::Kernel;
 use std::collections::BTreeMap;

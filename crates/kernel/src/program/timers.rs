@@ -3,11 +3,10 @@
 //! As on Linux, a periodic timer is rearmed only once its signal has been taken, and the periods
 //! that it has missed until then count as overruns.
 
-use super::Pid;
 use super::signals::Info;
 use crate::clock::Clock;
+use crate::id::{Pid, ThreadId};
 use crate::memory::SECOND;
-use crate::scheduler::ThreadId;
 use crate::state::{Event, Kernel, TimerId};
 use crate::timerfd::Setting;
 

@@ -6,7 +6,7 @@
 
 use super::Call;
 use crate::errno::{Stop, SysResult, fail};
-use crate::fs::Ino;
+use crate::id::Ino;
 use crate::log::Activity;
 use crate::scheduler::Channel;
 use crate::trigger::Action;

@@ -1,8 +1,9 @@
 //! The calls that work on any descriptor.
 
 use super::{Call, files, sockets};
-use crate::descriptor::{FileId, Kind};
+use crate::descriptor::Kind;
 use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
+use crate::id::FileId;
 use crate::memory::{Addr, Buffers, Plain, SECOND};
 use crate::net::Socket;
 use crate::payload::Payload;

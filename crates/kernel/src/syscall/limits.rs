@@ -1,11 +1,10 @@
 //! Calls on resource limits and usage, and the checks that enforce the limits.
 
 use super::{Call, signals};
-use crate::descriptor::FD_LIMIT;
 use crate::errno::{SysResult, fail, unsupported};
+use crate::id::Pid;
 use crate::memory::{Addr, SECOND, Timeval, plain};
-use crate::program::Pid;
-use crate::resources::{Limit, Resources};
+use crate::resources::{FD_LIMIT, Limit, Resources};
 use libc::{
     RLIMIT_AS, RLIMIT_CPU, RLIMIT_DATA, RLIMIT_NPROC, RLIMIT_RTTIME, RLIMIT_SIGPENDING,
     RLIMIT_STACK,

@@ -20,11 +20,11 @@ pub(crate) use faults::attempt;
 pub(crate) use table::name;
 
 use crate::errno::{Stop, SysResult, fail};
-use crate::machine::{Id, Machine};
+use crate::id::{Id, Pid, ThreadId};
+use crate::machine::Machine;
 use crate::memory::{Addr, Memory};
-use crate::program::Pid;
 use crate::progress::Progress;
-use crate::scheduler::{Channel, ThreadId};
+use crate::scheduler::Channel;
 use crate::state::{Event, Kernel};
 
 /// One attempt at a system call. A call that blocks is attempted again when its thread wakes.

@@ -6,9 +6,10 @@
 use super::Call;
 use super::io::with_file;
 use super::special::open_anonymous;
-use crate::descriptor::{FileId, Kind};
+use crate::descriptor::Kind;
 use crate::epoll::{Epoll, EpollEvent, Target};
 use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
+use crate::id::FileId;
 use crate::memory::{Addr, Plain, SECOND, Timespec, plain};
 use crate::readiness::{self, ERR, Events, HUP, IN, OUT, PRI};
 use crate::scheduler::Channel;

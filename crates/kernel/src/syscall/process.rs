@@ -2,9 +2,9 @@
 
 use super::Call;
 use crate::errno::{Stop, SysResult, fail, unsupported};
-use crate::machine::{Id, Purpose};
+use crate::id::{Id, Pid};
+use crate::machine::Purpose;
 use crate::memory::{Addr, Buffers, SECOND, plain};
-use crate::program::Pid;
 use crate::resources::Attributes;
 use crate::signal::MAX_SIGNAL;
 

@@ -2,8 +2,8 @@
 
 use super::Call;
 use crate::errno::{SysResult, fail, unsupported};
+use crate::id::Pid;
 use crate::memory::Addr;
-use crate::program::Pid;
 use crate::resources::{ALL_CORES, Attributes};
 use libc::{SCHED_BATCH, SCHED_FIFO, SCHED_IDLE, SCHED_OTHER, SCHED_RESET_ON_FORK, SCHED_RR};
 

@@ -4,7 +4,7 @@ use super::Call;
 use crate::descriptor::Kind;
 use crate::errno::{SysResult, fail, unsupported};
 use crate::eventfd::EventFd;
-use crate::machine::Id;
+use crate::id::Id;
 use crate::memory::{Addr, Timespec, plain};
 use crate::timerfd::{Setting, TimerFd};
 

@@ -3,9 +3,8 @@
 use super::Call;
 use crate::clock::Clock;
 use crate::errno::{SysResult, fail, unsupported};
-use crate::machine::Id;
+use crate::id::{Id, ThreadId};
 use crate::memory::{Addr, Timespec, Timeval};
-use crate::scheduler::ThreadId;
 use crate::state::Kernel;
 
 /// The number of times in a row that a thread can read the wall clock before its reads start to

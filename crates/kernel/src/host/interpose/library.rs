@@ -3,7 +3,7 @@
 use super::call;
 use crate::host::simulation::{Reason, halt};
 use crate::host::threads::{self, InKernel, Routine};
-use crate::machine::Id;
+use crate::id::Id;
 use crate::os::raw::{self, real};
 use libc::{addrinfo, c_char, c_int, c_long, c_uint, c_void, pthread_attr_t, pthread_t};
 use std::ffi::{CStr, CString};

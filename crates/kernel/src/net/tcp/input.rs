@@ -2,7 +2,7 @@
 
 use super::output::{Content, Flow, Segment};
 use super::{Phase, State, Tcp};
-use crate::machine::Id;
+use crate::id::Id;
 use crate::readiness::{ANY, READABLE, WRITABLE};
 use crate::scheduler::Channel;
 use crate::state::Kernel;

@@ -13,8 +13,8 @@ use super::inet::{Binding, is_group, overlap};
 use super::options::{REUSE_ADDRESS, REUSE_PORT};
 use super::socket::{Common, Read, Shutdown};
 use crate::errno::{Errno, fail};
+use crate::id::Id;
 use crate::log::Activity;
-use crate::machine::Id;
 use crate::payload::Payload;
 use crate::readiness::{ANY, Events, HUP, READABLE, WRITABLE, when};
 use crate::scheduler::Channel;
@@ -460,7 +460,7 @@ impl Kernel {
     }
 
     /// Ends a machine's connections without telling their peers.
-    pub(super) fn forget_connections(&mut self, machine: Id) {
+    pub(crate) fn forget_connections(&mut self, machine: Id) {
         let sockets = self.net.connections.sockets.iter().filter(|(key, _)| key.0 == machine);
         for id in sockets.map(|(_, id)| *id).collect::<Vec<_>>() {
             self.end_connection(id, Some(libc::ECONNRESET));

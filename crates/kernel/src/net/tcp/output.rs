@@ -6,7 +6,7 @@
 
 use super::timers::MIN_TIMEOUT;
 use super::{Sender, copy};
-use crate::machine::Id;
+use crate::id::Id;
 use crate::net::link::{Body, Packet};
 use crate::state::Kernel;
 use std::net::SocketAddr;

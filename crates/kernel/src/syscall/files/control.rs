@@ -1,9 +1,9 @@
 //! Locks, and the `fcntl` and `ioctl` commands that are specific to files.
 
 use super::{Call, Opened, unsigned};
-use crate::descriptor::FileId;
 use crate::errno::{SysResult, fail, unsupported};
 use crate::fs::{Body, Lock, Owner};
+use crate::id::FileId;
 use crate::memory::{Addr, plain};
 use crate::scheduler::Channel;
 use crate::syscall::io::with_file;

@@ -3,8 +3,8 @@
 use super::data::store;
 use super::sync::change_file;
 use super::{Call, Opened, unsigned};
-use crate::descriptor::FileId;
 use crate::errno::{Stop, SysResult, fail, unsupported};
+use crate::id::FileId;
 use crate::memory::Addr;
 use crate::syscall::io::write_bytes;
 

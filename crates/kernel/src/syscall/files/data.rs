@@ -2,9 +2,10 @@
 
 use super::sync::{change_file, wait_for_write};
 use super::{Call, Opened, unsigned, with_opened};
-use crate::descriptor::FileId;
+use crate::disk::{Mark, PAGE, Rule, Write};
 use crate::errno::{Stop, SysResult, fail, unsupported};
-use crate::fs::{Body, Device, Ino, Mark, PAGE, Rule, Write};
+use crate::fs::{Body, Device};
+use crate::id::{FileId, Ino};
 use crate::machine::Purpose;
 use crate::memory::{Addr, Buffers};
 use crate::os::files::write_stream;

@@ -5,8 +5,10 @@
 
 use super::sync::{sync_error, wait_for_sync};
 use super::{Call, check_flags};
+use crate::disk::SyncTarget;
 use crate::errno::{Stop, SysResult, fail, unsupported};
-use crate::fs::{Body, Device, Ino, Map, SyncTarget};
+use crate::fs::{Body, Device, Map};
+use crate::id::Ino;
 use crate::memory::{Addr, Mapping};
 use libc::{MAP_ANONYMOUS, MAP_FIXED, MAP_PRIVATE, MAP_SHARED, MAP_SHARED_VALIDATE, PROT_WRITE};
 use std::ops::Range;

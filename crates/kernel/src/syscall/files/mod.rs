@@ -23,9 +23,10 @@ pub(super) use status::*;
 pub(super) use sync::*;
 
 use super::Call;
-use crate::descriptor::{FileId, Kind, OpenFile};
+use crate::descriptor::{Kind, OpenFile};
 use crate::errno::{Errno, Stop, SysResult, fail};
-use crate::fs::{Handle, Ino, Parent};
+use crate::fs::{Handle, Parent};
+use crate::id::{FileId, Ino};
 use crate::memory::Addr;
 
 /// A copy of the state of an open inode.

@@ -2,7 +2,8 @@
 
 use super::{Call, check_flags};
 use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
-use crate::fs::{Body, Directory, File, Rename};
+use crate::file::File;
+use crate::fs::{Body, Directory, Rename};
 use crate::memory::{Addr, Plain, plain};
 use world::parts::Syscall;
 

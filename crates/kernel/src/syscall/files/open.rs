@@ -2,8 +2,11 @@
 
 use super::{Call, check_flags};
 use crate::descriptor::Kind;
+use crate::disk::Write;
 use crate::errno::{Stop, SysResult, fail, unsupported};
-use crate::fs::{Body, File, Ino, Parent, Write};
+use crate::file::File;
+use crate::fs::{Body, Parent};
+use crate::id::Ino;
 use crate::memory::Addr;
 use libc::{
     O_ACCMODE, O_CLOEXEC, O_CREAT, O_DIRECTORY, O_EXCL, O_NOFOLLOW, O_PATH, O_RDONLY, O_TRUNC,

@@ -2,8 +2,10 @@
 
 use super::{Call, check_flags};
 use crate::descriptor::Kind;
+use crate::disk::PAGE;
 use crate::errno::{Errno, SysResult, fail};
-use crate::fs::{Body, Ino, LONG_AGO, Mount, PAGE};
+use crate::fs::{Body, LONG_AGO, Mount};
+use crate::id::Ino;
 use crate::memory::{Addr, Plain, Timespec, plain};
 use libc::{AT_EMPTY_PATH, AT_FDCWD, AT_SYMLINK_NOFOLLOW};
 

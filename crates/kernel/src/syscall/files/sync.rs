@@ -1,8 +1,10 @@
 //! Syncs, and the time that disks take.
 
 use super::{Call, Opened, check_flags, unsigned, with_opened};
+use crate::disk::SyncTarget;
 use crate::errno::{SysResult, fail};
-use crate::fs::{Body, Ino, SyncTarget};
+use crate::fs::Body;
+use crate::id::Ino;
 use world::Edge;
 use world::parts::Syscall;
 

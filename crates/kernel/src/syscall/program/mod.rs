@@ -14,7 +14,8 @@ pub(super) use signals::*;
 pub(super) use timers::*;
 
 use super::Call;
-use crate::program::{Pid, Process, Task};
+use crate::id::Pid;
+use crate::program::{Process, Task};
 
 impl Call<'_> {
     fn task(&mut self) -> &mut Task {

@@ -1,10 +1,11 @@
 //! Calls that create, replace, end and wait for threads and processes.
 
 use crate::errno::{Stop, SysResult, fail, unsupported};
+use crate::id::Pid;
 use crate::memory::{Addr, Memory, Plain};
 use crate::program::robust::RobustList;
 use crate::program::signals::Info;
-use crate::program::{CloneOptions, Image, Pid, Process};
+use crate::program::{CloneOptions, Image, Process};
 use crate::scheduler::Channel;
 use crate::syscall::limits::Usage;
 use crate::syscall::{Call, process};

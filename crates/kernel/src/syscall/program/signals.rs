@@ -1,8 +1,8 @@
 //! Signal calls of programs.
 
 use crate::errno::{SysResult, fail, unsupported};
+use crate::id::Pid;
 use crate::memory::{Addr, Timespec};
-use crate::program::Pid;
 use crate::program::registers::Register;
 use crate::program::signals::{Info, SignalStack};
 use crate::scheduler::Channel;

@@ -2,15 +2,16 @@
 
 use super::interrupts;
 use crate::errno::{Errno, Stop, SysResult, unsupported};
+use crate::id::ThreadId;
 use crate::memory::Memory;
 use crate::os::child::{READ_TIME, Trap};
-use crate::program::memory::LINKER;
 use crate::program::registers::Register::{Rax, Rcx, Rdx, Rip};
 use crate::program::signals::{Effect, Info};
 use crate::program::{Pending, ProgramCall, State};
 use crate::progress::Progress;
-use crate::scheduler::{Status, ThreadId};
+use crate::scheduler::Status;
 use crate::signal::bit;
+use crate::space::LINKER;
 use crate::state::Kernel;
 use crate::syscall::{self, Call};
 use std::fmt;

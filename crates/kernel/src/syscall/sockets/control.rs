@@ -1,8 +1,8 @@
 //! The control messages of `sendmsg` and `recvmsg`.
 
 use super::{Open, address};
-use crate::descriptor::FileId;
 use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
+use crate::id::FileId;
 use crate::memory::{Addr, Plain, plain};
 use crate::net::{Address, Ancillary, options};
 use crate::syscall::Call;

@@ -11,8 +11,9 @@ pub(super) use transfer::{read, recvfrom, recvmmsg, recvmsg, sendmmsg, sendmsg, 
 use super::Call;
 use super::io::{WOULD_BLOCK, Wait, with_file};
 use super::special::FdPair;
-use crate::descriptor::{FileId, Kind};
+use crate::descriptor::Kind;
 use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
+use crate::id::FileId;
 use crate::memory::Addr;
 use crate::net::Socket;
 use address::Purpose;

@@ -3,8 +3,8 @@
 use super::address::{self, Purpose};
 use super::control::{self, Writer};
 use super::{Open, with_socket};
-use crate::descriptor::FileId;
 use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
+use crate::id::FileId;
 use crate::memory::{Addr, Buffers, Plain, Timespec, plain};
 use crate::net::{Address, Ancillary, Read, Socket};
 use crate::payload::Payload;

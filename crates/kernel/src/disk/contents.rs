@@ -1,9 +1,9 @@
 //! The durable contents of a file, and the writes that have not been synced.
 
 use super::loss::{Choice, Fate};
-use super::{Profile, Rule};
-use crate::fs::pages::{Pages, pages_of};
-use crate::fs::{Mark, PAGE, Write};
+use super::pages::{PAGE, Pages, Write, pages_of};
+use super::rules::{Profile, Rule};
+use super::sync::Mark;
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
@@ -11,14 +11,11 @@ use std::sync::Arc;
 /// The unit that a disk writes atomically, in bytes.
 pub(super) const SECTOR: u64 = 512;
 
-/// The indices of all pages of a file.
-pub(in crate::fs) const ALL_PAGES: Range<u64> = 0..u64::MAX / PAGE;
-
 /// The durable contents of one file, and its unsynced writes. A clone is cheap, because it shares
 /// the data.
 #[derive(Clone, Default)]
-pub(in crate::fs) struct ContentLog {
-    pub(in crate::fs) durable: Arc<Pages>,
+pub(crate) struct ContentLog {
+    pub(crate) durable: Arc<Pages>,
     /// The unsynced writes, oldest first.
     pending: Vec<Pending>,
     /// The pages whose sync has failed. Linux marks them clean, so they stay in the cache and are
@@ -116,33 +113,33 @@ impl Step {
 
 impl ContentLog {
     /// Creates the log of a file whose contents are all durable.
-    pub(in crate::fs) fn synced(durable: Arc<Pages>) -> Self {
+    pub(crate) fn synced(durable: Arc<Pages>) -> Self {
         Self { durable, ..Self::default() }
     }
 
-    pub(in crate::fs) fn push(&mut self, mark: Mark, write: Write) {
+    pub(crate) fn push(&mut self, mark: Mark, write: Write) {
         self.pending.push(Pending { mark, write: Arc::new(write), skipped: None });
     }
 
     /// Notes the rule by which the writes after `mark` were not synced.
-    pub(in crate::fs) fn skip(&mut self, mark: Mark, rule: Rule) {
+    pub(crate) fn skip(&mut self, mark: Mark, rule: Rule) {
         let later = self.pending.iter_mut().rev().take_while(|it| it.mark > mark);
         later.for_each(|it| it.skipped = Some(rule));
     }
 
     /// Returns whether a failed sync has made the cache differ from the disk and the log.
-    pub(super) fn has_failed(&self) -> bool {
+    pub(crate) fn has_failed(&self) -> bool {
         !self.forgotten.is_empty() || !self.evicted.is_empty()
     }
 
     /// Iterates over the marks of the unsynced writes.
-    pub(super) fn marks(&self) -> impl Iterator<Item = Mark> {
+    pub(crate) fn marks(&self) -> impl Iterator<Item = Mark> {
         self.pending.iter().map(|it| it.mark)
     }
 
     /// Queues the `forgotten` pages that `write` is about to change, so that they are written back
     /// after all. Their contents are taken from `cache`.
-    pub(in crate::fs) fn redirty(&mut self, mark: Mark, write: &Write, cache: &Pages) {
+    pub(crate) fn redirty(&mut self, mark: Mark, write: &Write, cache: &Pages) {
         if self.forgotten.is_empty() {
             return;
         }
@@ -158,7 +155,7 @@ impl ContentLog {
 
     /// Makes the writes up to `mark` durable: the data in `pages`, and all truncations and holes.
     /// Returns the mark of the last of them that has changed the length or the allocation.
-    pub(in crate::fs) fn commit(&mut self, mark: Mark, pages: &Range<u64>) -> Option<Mark> {
+    pub(crate) fn commit(&mut self, mark: Mark, pages: &Range<u64>) -> Option<Mark> {
         let count = self.pending.partition_point(|it| it.mark <= mark);
         let (mut resized, mut left) = (None, Vec::<Pending>::new());
         for pending in self.pending.drain(..count) {
@@ -181,7 +178,7 @@ impl ContentLog {
     }
 
     /// Forgets the data that was written to `pages` up to `mark`, because its sync has failed.
-    pub(in crate::fs) fn fail(&mut self, mark: Mark, pages: &Range<u64>, cache: &Pages) {
+    pub(crate) fn fail(&mut self, mark: Mark, pages: &Range<u64>, cache: &Pages) {
         for pending in std::mem::take(&mut self.pending) {
             if pending.mark <= mark && matches!(*pending.write, Write::Data { .. }) {
                 let (inside, outside) = pending.split(pages);
@@ -200,7 +197,7 @@ impl ContentLog {
 
     /// Drops the forgotten ones of `pages` from the cache. Returns the writes that give the cache,
     /// whose length is `len`, the disk's contents for them.
-    pub(in crate::fs) fn evict(&mut self, pages: Range<u64>, len: u64) -> Vec<Write> {
+    pub(crate) fn evict(&mut self, pages: Range<u64>, len: u64) -> Vec<Write> {
         let pages: Vec<u64> = self.forgotten.range(pages).copied().collect();
         if pages.is_empty() {
             return Vec::new();

@@ -1,6 +1,6 @@
 //! The rules that let a disk lose data, the evidence for each, and which disks follow them.
 //!
-//! `tests/durability/observed.rs` checks the rules against power cuts on real file systems.
+//! `tests/simulation/durability/observed.rs` checks the rules against real power cuts.
 
 use world::parts::DiskModel::{self, Btrfs, Ext4, Xfs};
 

@@ -2,8 +2,8 @@
 
 use super::loss::{Choice, Fate};
 use super::rules::{FILE_SYSTEMS, Profile, Rule};
-use crate::fs::inode::Slot;
-use crate::fs::{Ino, Mark, SyncTarget};
+use super::sync::{Mark, SyncTarget};
+use crate::id::{Ino, Slot};
 use std::collections::{BTreeMap, BTreeSet};
 use world::parts::DiskModel::{self, Btrfs, Ext4, Xfs};
 
@@ -12,15 +12,15 @@ type Edit = (Slot, Option<Ino>);
 
 /// An atomic operation on directories.
 #[derive(Clone)]
-pub(in crate::fs) struct Change {
-    pub(in crate::fs) edits: Vec<Edit>,
+pub(crate) struct Change {
+    pub(crate) edits: Vec<Edit>,
     /// The path of each edit when it was made, for reports.
-    pub(in crate::fs) paths: Vec<String>,
+    pub(crate) paths: Vec<String>,
     moves_directory: bool,
     /// The empty directory that it removes or replaces.
     removed_directory: Option<Ino>,
     /// The file that loses a name to it.
-    pub(in crate::fs) unlinked: Option<Ino>,
+    pub(crate) unlinked: Option<Ino>,
     /// Whether it gives a new inode its first name.
     is_creation: bool,
     /// Whether it is a rename whose removal of the target has become a change of its own.
@@ -30,19 +30,19 @@ pub(in crate::fs) struct Change {
 }
 
 impl Change {
-    pub(in crate::fs) fn create(slot: Slot, inode: Ino) -> Self {
+    pub(crate) fn create(slot: Slot, inode: Ino) -> Self {
         Self { is_creation: true, ..Self::link(slot, inode) }
     }
 
-    pub(in crate::fs) fn link(slot: Slot, inode: Ino) -> Self {
+    pub(crate) fn link(slot: Slot, inode: Ino) -> Self {
         Self::rename(vec![(slot, Some(inode))], false, None)
     }
 
-    pub(in crate::fs) fn remove(slot: Slot, removed_directory: Option<Ino>) -> Self {
+    pub(crate) fn remove(slot: Slot, removed_directory: Option<Ino>) -> Self {
         Self::rename(vec![(slot, None)], false, removed_directory)
     }
 
-    pub(in crate::fs) fn rename(
+    pub(crate) fn rename(
         edits: Vec<Edit>,
         moves_directory: bool,
         removed_directory: Option<Ino>,
@@ -60,7 +60,7 @@ impl Change {
     }
 
     /// Returns its path and a description, such as `rename to b`.
-    pub(in crate::fs) fn describe(&self) -> (String, String) {
+    pub(crate) fn describe(&self) -> (String, String) {
         let what = match &self.edits[..] {
             [(_, Some(_))] => "creation".to_owned(),
             [(_, None)] => "removal".to_owned(),
@@ -111,7 +111,7 @@ impl Change {
 }
 
 #[derive(Clone, Default)]
-pub(in crate::fs) struct NameLog {
+pub(crate) struct NameLog {
     durable: BTreeMap<Slot, Ino>,
     /// The unsynced changes, oldest first.
     pub(super) pending: Vec<(Mark, Change)>,
@@ -120,7 +120,7 @@ pub(in crate::fs) struct NameLog {
 }
 
 impl NameLog {
-    pub(in crate::fs) fn push(&mut self, mark: Mark, change: Change) {
+    pub(crate) fn push(&mut self, mark: Mark, change: Change) {
         change.named().for_each(|inode| *self.references.entry(inode).or_default() += 1);
         self.pending.push((mark, change));
     }
@@ -189,7 +189,7 @@ impl NameLog {
     }
 
     /// Makes the latest change durable.
-    pub(in crate::fs) fn commit_last(&mut self) {
+    pub(crate) fn commit_last(&mut self) {
         let last = self.pending.last().map(|(mark, _)| *mark);
         self.commit(self.with_dependencies(|at, _| Some(at) == last));
     }
@@ -293,7 +293,7 @@ impl NameLog {
     }
 
     /// Commits the changes that a power loss keeps, and returns the edits that undo the others.
-    pub(in crate::fs) fn lose(&mut self, fates: &[Fate]) -> Vec<Edit> {
+    pub(crate) fn lose(&mut self, fates: &[Fate]) -> Vec<Edit> {
         let mut lost = Vec::new();
         for ((_, change), fate) in std::mem::take(&mut self.pending).into_iter().zip(fates) {
             match fate {

@@ -1,10 +1,10 @@
 //! What a power loss leaves of a file's contents.
 
-use super::Profile;
-use super::contents::{ALL_PAGES, ContentLog, SECTOR};
+use super::contents::{ContentLog, SECTOR};
 use super::loss::Choice;
-use crate::fs::pages::Pages;
-use crate::fs::{Mark, PAGE, Write};
+use super::pages::{ALL_PAGES, PAGE, Pages, Write};
+use super::rules::Profile;
+use super::sync::Mark;
 use node::Rng;
 use std::collections::BTreeSet;
 use world::parts::DiskModel;

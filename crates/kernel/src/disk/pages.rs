@@ -7,6 +7,9 @@ use std::sync::{Arc, OnceLock};
 /// The unit in which files are stored and written back, in bytes.
 pub(crate) const PAGE: u64 = 4096;
 
+/// The indices of all pages of a file.
+pub(crate) const ALL_PAGES: Range<u64> = 0..u64::MAX / PAGE;
+
 /// A change to a file's contents.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Write {
@@ -20,7 +23,7 @@ pub(crate) enum Write {
 
 impl Write {
     /// Returns a description for reports, such as `9 bytes at 4096`.
-    pub(super) fn describe(&self) -> String {
+    pub(crate) fn describe(&self) -> String {
         match self {
             Self::Data { offset, bytes } if bytes.len() == 1 => format!("1 byte at {offset}"),
             Self::Data { offset, bytes } => format!("{} bytes at {offset}", bytes.len()),
@@ -31,7 +34,7 @@ impl Write {
 }
 
 /// Returns the indices of the pages that a range of bytes touches.
-pub(super) fn pages_of(bytes: &Range<u64>) -> Range<u64> {
+pub(crate) fn pages_of(bytes: &Range<u64>) -> Range<u64> {
     bytes.start / PAGE..bytes.end.div_ceil(PAGE)
 }
 
@@ -62,25 +65,25 @@ impl Page {
 
 /// A file's contents, stored as sparse pages. Missing pages and bytes past the length are zero.
 #[derive(Clone, Default)]
-pub(super) struct Pages {
+pub(crate) struct Pages {
     pub(super) len: u64,
     pub(super) pages: BTreeMap<u64, Arc<Page>>,
 }
 
 impl Pages {
-    pub(super) fn len(&self) -> u64 {
+    pub(crate) fn len(&self) -> u64 {
         self.len
     }
 
     /// Iterates over the stored pages, with their offsets. The last one may be short.
-    pub(super) fn stored(&self) -> impl ExactSizeIterator<Item = (u64, &[u8])> {
+    pub(crate) fn stored(&self) -> impl ExactSizeIterator<Item = (u64, &[u8])> {
         self.pages.iter().map(|(index, page)| {
             (index * PAGE, &page.bytes[..(self.len - index * PAGE).min(PAGE) as usize])
         })
     }
 
     /// Returns at most `limit` bytes from `offset`.
-    pub(super) fn read(&self, offset: u64, limit: u64) -> Vec<u8> {
+    pub(crate) fn read(&self, offset: u64, limit: u64) -> Vec<u8> {
         let mut bytes = vec![0; self.len.saturating_sub(offset).min(limit) as usize];
         let range = offset..offset + bytes.len() as u64;
         for (index, page) in self.pages.range(pages_of(&range)) {
@@ -90,7 +93,7 @@ impl Pages {
         bytes
     }
 
-    pub(super) fn apply(&mut self, write: &Write) {
+    pub(crate) fn apply(&mut self, write: &Write) {
         match write {
             Write::Data { offset, bytes } => {
                 let range = *offset..offset + bytes.len() as u64;
@@ -126,12 +129,12 @@ impl Pages {
     }
 
     /// Returns the first offset from `offset` that is in a stored page.
-    pub(super) fn next_data(&self, offset: u64) -> Option<u64> {
+    pub(crate) fn next_data(&self, offset: u64) -> Option<u64> {
         self.pages.range(offset / PAGE..).next().map(|(index, _)| offset.max(index * PAGE))
     }
 
     /// Returns the first offset from `offset` that is in a hole, or else the file's length.
-    pub(super) fn next_hole(&self, offset: u64) -> u64 {
+    pub(crate) fn next_hole(&self, offset: u64) -> u64 {
         let mut index = offset / PAGE;
         while self.pages.contains_key(&index) {
             index += 1;

@@ -1,21 +1,17 @@
 //! A program's address space. We choose every address, so they are the same in every run.
 
-use super::Pid;
-use super::registers::Register;
 use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
 use crate::memory::{Addr, AddressSpace, Mapping, Memory};
 use crate::os::child;
 use crate::resources::Resources;
-use crate::scheduler::{Channel, FutexKey};
-use crate::state::Kernel;
 use libc::{MAP_FIXED, MAP_FIXED_NOREPLACE, MAP_NORESERVE, MAP_PRIVATE, PROT_READ, PROT_WRITE};
 use std::cell::RefCell;
 use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-pub(super) const PAGE: usize = 4096;
+pub(crate) const PAGE: usize = 4096;
 /// Where a position-independent executable goes.
-pub(super) const EXECUTABLE: usize = 0x5555_0000_0000;
+pub(crate) const EXECUTABLE: usize = 0x5555_0000_0000;
 /// The range of `brk`.
 const HEAP: Range<usize> = 0x5600_0000_0000..0x5700_0000_0000;
 /// Where the dynamic linker goes.
@@ -47,7 +43,7 @@ struct Layout {
 }
 
 impl Space {
-    pub(super) fn new(id: u64) -> Self {
+    pub(crate) fn new(id: u64) -> Self {
         let layout = Layout {
             next_map: MAPS.start,
             brk: HEAP.start,
@@ -58,7 +54,7 @@ impl Space {
         Self { id, layout: Mutex::new(layout) }
     }
 
-    pub(super) fn fork(&self, id: u64) -> Self {
+    pub(crate) fn fork(&self, id: u64) -> Self {
         Self { id, layout: Mutex::new(self.layout().clone()) }
     }
 
@@ -111,12 +107,12 @@ pub(crate) struct Remote {
 }
 
 impl Remote {
-    pub(super) fn new(thread: Arc<child::Thread>, space: Arc<Space>) -> Self {
+    pub(crate) fn new(thread: Arc<child::Thread>, space: Arc<Space>) -> Self {
         Self { thread, space, cache: RefCell::default() }
     }
 
     /// Maps private memory that is filled with zeros, in place of whatever is there.
-    pub(super) fn map_zeros(&self, range: Range<usize>, protection: i32) -> SysResult<()> {
+    pub(crate) fn map_zeros(&self, range: Range<usize>, protection: i32) -> SysResult<()> {
         let (address, len) = (Addr(range.start), range.len());
         let flags = MAP_PRIVATE | MAP_FIXED | MAP_NORESERVE;
         self.map(Mapping { address, len, protection, flags, file: None }).map(drop)
@@ -139,6 +135,35 @@ impl Remote {
         }
         self.space.layout().brk = wanted;
         Ok(wanted)
+    }
+
+    /// Applies the limits on memory. The part of the stack above the stack `pointer` stays mapped.
+    pub(crate) fn limit(&self, resources: &Resources, Addr(pointer): Addr) -> SysResult<()> {
+        /// The size of an unlimited stack.
+        const MAX_STACK: u64 = 1 << 30;
+        /// The part of the stack that Linux maps before a program starts.
+        const INITIAL_STACK: usize = 128 << 10;
+        let (old, size) = (self.space.stack(), resources.limit(libc::RLIMIT_STACK).min(MAX_STACK));
+        let in_use = if old.contains(&pointer) { pointer } else { STACK.end };
+        let start = (STACK.end - size as usize).min((in_use - INITIAL_STACK).max(old.start));
+        let start = start / PAGE * PAGE;
+        let limits = [libc::RLIMIT_AS, libc::RLIMIT_DATA].map(|it| (it, resources.limit(it)));
+        let lowered = limits.iter().any(|(it, limit)| *limit < Resources::default().limit(*it));
+        self.space.layout().is_limited |= lowered;
+        if self.space.layout().is_limited {
+            // The whole stack is mapped here, while Linux counts only the part that has been used.
+            for (resource, limit) in limits {
+                let bytes = limit.saturating_add((STACK.end - start) as u64);
+                self.thread.limit_memory(resource, bytes)?;
+            }
+        }
+        if start < old.start {
+            self.map_zeros(start..old.start, PROT_READ | PROT_WRITE)?;
+        } else if start > old.start {
+            self.thread.call(libc::SYS_munmap, [old.start, start - old.start, 0, 0, 0, 0])?;
+        }
+        self.space.layout().stack = start;
+        Ok(())
     }
 
     fn place(&self, mapping: &Mapping<'_>) -> SysResult {
@@ -238,59 +263,5 @@ impl AddressSpace for Remote {
         self.thread
             .call(libc::SYS_mremap, arguments)
             .map(|start| Addr(self.space.claim(start, len)))
-    }
-}
-
-impl Kernel {
-    /// Returns the channel on which threads wait for a word of the current process.
-    pub(crate) fn futex_channel(&self, word: Addr, private: bool) -> Channel {
-        let Some(pid) = self.current() else { return Channel::Futex(word) };
-        let space = &self.programs.processes[&pid].space;
-        if private {
-            return Channel::ProgramFutex(FutexKey::Memory(space.id, word));
-        }
-        let mut maps = self.maps_within(word.0..word.0.saturating_add(1));
-        Channel::ProgramFutex(match maps.find(|map| map.shared) {
-            Some(map) => {
-                FutexKey::File(map.inode, map.offset + (word.0 - map.addresses.start) as u64)
-            }
-            None => FutexKey::Memory(space.owner(word), word),
-        })
-    }
-
-    /// Applies a process's `RLIMIT_STACK`, `RLIMIT_AS` and `RLIMIT_DATA` to its real process.
-    pub(crate) fn limit_memory(&mut self, pid: Pid) -> SysResult<()> {
-        /// The size of an unlimited stack.
-        const MAX_STACK: u64 = 1 << 30;
-        /// The part of the stack that Linux maps before a program starts.
-        const INITIAL_STACK: usize = 128 << 10;
-        let process = self.programs.process(pid);
-        let (resources, Some(&thread)) = (process.resources, process.threads.first()) else {
-            return Ok(());
-        };
-        let memory = self.programs.memory(thread);
-        let (old, size) =
-            (memory.space.stack(), resources.limit(libc::RLIMIT_STACK).min(MAX_STACK));
-        let pointer = self.programs.task(thread).registers.address(Register::Rsp).0;
-        let in_use = if old.contains(&pointer) { pointer } else { STACK.end };
-        let start = (STACK.end - size as usize).min((in_use - INITIAL_STACK).max(old.start));
-        let start = start / PAGE * PAGE;
-        let limits = [libc::RLIMIT_AS, libc::RLIMIT_DATA].map(|it| (it, resources.limit(it)));
-        let lowered = limits.iter().any(|(it, limit)| *limit < Resources::default().limit(*it));
-        memory.space.layout().is_limited |= lowered;
-        if memory.space.layout().is_limited {
-            // The whole stack is mapped here, while Linux counts only the part that has been used.
-            for (resource, limit) in limits {
-                let bytes = limit.saturating_add((STACK.end - start) as u64);
-                memory.thread.limit_memory(resource, bytes)?;
-            }
-        }
-        if start < old.start {
-            memory.map_zeros(start..old.start, PROT_READ | PROT_WRITE)?;
-        } else if start > old.start {
-            memory.thread.call(libc::SYS_munmap, [old.start, start - old.start, 0, 0, 0, 0])?;
-        }
-        memory.space.layout().stack = start;
-        Ok(())
     }
 }

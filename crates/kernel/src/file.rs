@@ -1,6 +1,6 @@
 //! Regular files. Their contents are in a host file, in simulated pages, or in mapped memory.
 
-use super::pages::{PAGE, Pages, Write};
+use crate::disk::{PAGE, Pages, Write};
 use crate::errno::{Errno, Stop, SysResult};
 use crate::os::files::{self as host, MemoryFile};
 use std::io;
@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 #[derive(Default)]
 pub(crate) struct File {
-    pub(super) pages: Pages,
+    pub(crate) pages: Pages,
     /// The host file that has the contents, until the first change.
     host: Option<PathBuf>,
     /// While the file is mapped, the memory that its maps share.
@@ -30,14 +30,14 @@ struct Mirror {
 
 impl File {
     /// Returns a file that reads through to the host.
-    pub(super) fn on_host(path: PathBuf, len: u64) -> Self {
+    pub(crate) fn on_host(path: PathBuf, len: u64) -> Self {
         let mut file = Self { host: Some(path), ..Self::default() };
         file.pages.apply(&Write::Length(len));
         file
     }
 
     /// Returns the host's file that has the contents, unless they have been changed.
-    pub(super) fn host_path(&self) -> Option<&Path> {
+    pub(crate) fn host_path(&self) -> Option<&Path> {
         self.host.as_deref()
     }
 
@@ -75,7 +75,7 @@ impl File {
     }
 
     /// Copies the first `limit` bytes of a host file into pages, so that it can be changed.
-    pub(super) fn copy_up(&mut self, limit: u64) -> Result<(), Errno> {
+    pub(crate) fn copy_up(&mut self, limit: u64) -> Result<(), Errno> {
         if self.host.is_some() {
             let bytes = self.read(0, limit)?;
             self.host = None;
@@ -87,7 +87,7 @@ impl File {
     }
 
     /// Applies a write. A host file must have been copied up.
-    pub(super) fn apply(&mut self, write: &Write) {
+    pub(crate) fn apply(&mut self, write: &Write) {
         self.pages.apply(write);
         match write {
             Write::Data { .. } => {}
@@ -104,7 +104,7 @@ impl File {
     }
 
     /// Replaces the contents, also in the maps that remain.
-    pub(super) fn replace(&mut self, pages: Pages) {
+    pub(crate) fn replace(&mut self, pages: Pages) {
         self.pages = pages;
         self.reserved = self.reserved.min(self.len());
         if let Some(mirror) = &self.mirror {
@@ -140,7 +140,7 @@ impl File {
     }
 
     /// Returns the pages that have been modified through maps, as writes.
-    pub(super) fn dirty_pages(&self) -> Vec<Write> {
+    pub(crate) fn dirty_pages(&self) -> Vec<Write> {
         const CHUNK: u64 = 64 * PAGE;
         let Some(Mirror { memory, writable: true }) = &self.mirror else { return Vec::new() };
         let (mut writes, mut position) = (Vec::new(), 0);
@@ -159,12 +159,12 @@ impl File {
     }
 
     /// Returns the memory that the file's maps share.
-    pub(super) fn mirror(&self) -> Option<&MemoryFile> {
+    pub(crate) fn mirror(&self) -> Option<&MemoryFile> {
         self.mirror.as_ref().map(|mirror| &mirror.memory)
     }
 
     /// Detaches the file from its maps.
-    pub(super) fn drop_mirror(&mut self) {
+    pub(crate) fn drop_mirror(&mut self) {
         self.mirror = None;
     }
 }
@@ -175,6 +175,6 @@ fn fill(memory: &MemoryFile, pages: &Pages) {
     pages.stored().for_each(|(offset, bytes)| memory.write(offset, bytes));
 }
 
-pub(super) fn errno(error: io::Error) -> Errno {
+pub(crate) fn errno(error: io::Error) -> Errno {
     Errno(error.raw_os_error().unwrap_or(libc::EIO))
 }

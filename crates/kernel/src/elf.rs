@@ -1,9 +1,9 @@
 //! Reads ELF executables, and maps them as Linux does.
 
-use super::memory::{PAGE, Remote};
 use crate::errno::{SysResult, fail, unsupported};
-use crate::fs::File;
+use crate::file::File;
 use crate::memory::{Addr, AddressSpace as _, Mapping, Memory as _, Plain, plain};
+use crate::space::{PAGE, Remote};
 use libc::{PF_R, PF_W, PF_X, PROT_EXEC, PROT_READ, PROT_WRITE, PT_INTERP, PT_LOAD};
 use std::os::fd::{AsFd as _, OwnedFd};
 
@@ -24,20 +24,20 @@ plain! {
     }
 }
 
-pub(super) struct Elf {
+pub(crate) struct Elf {
     file: OwnedFd,
     header: Header,
     segments: Vec<Segment>,
     /// The path of the dynamic linker, unless the executable is static.
-    pub(super) interpreter: Option<Vec<u8>>,
+    pub(crate) interpreter: Option<Vec<u8>>,
 }
 
 /// Where an executable has been mapped.
-pub(super) struct Loaded {
-    pub(super) base: usize,
-    pub(super) entry: usize,
+pub(crate) struct Loaded {
+    pub(crate) base: usize,
+    pub(crate) entry: usize,
     /// The address of the program headers, their size and their number.
-    pub(super) headers: [usize; 3],
+    pub(crate) headers: [usize; 3],
 }
 
 fn read_exact(file: &File, offset: usize, len: usize) -> SysResult<Vec<u8>> {
@@ -46,7 +46,7 @@ fn read_exact(file: &File, offset: usize, len: usize) -> SysResult<Vec<u8>> {
 }
 
 impl Elf {
-    pub(super) fn parse(file: &mut File) -> SysResult<Self> {
+    pub(crate) fn parse(file: &mut File) -> SysResult<Self> {
         /// The address limit for segments. The loader and all addresses we assign are above it.
         const MAX_ADDRESS: usize = 1 << 38;
         let header = Header::decode(&read_exact(file, 0, Header::SIZE)?);
@@ -77,7 +77,7 @@ impl Elf {
     }
 
     /// Maps the segments. `base` is used only if they are position-independent.
-    pub(super) fn load(&self, memory: &Remote, base: usize) -> SysResult<Loaded> {
+    pub(crate) fn load(&self, memory: &Remote, base: usize) -> SysResult<Loaded> {
         let base = if self.header.kind == libc::ET_DYN { base } else { 0 };
         for segment in &self.segments {
             let rights = [(PF_R, PROT_READ), (PF_W, PROT_WRITE), (PF_X, PROT_EXEC)];

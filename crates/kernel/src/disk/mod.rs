@@ -13,19 +13,25 @@ mod contents;
 mod image;
 mod loss;
 mod names;
+mod pages;
 mod rules;
 mod snapshot;
 mod states;
+mod sync;
 
-pub(super) use contents::{ALL_PAGES, ContentLog};
+pub(crate) use contents::ContentLog;
 pub use image::Image;
+pub(crate) use image::{Content, Entry};
 pub use loss::{Fate, Loss, Unsynced};
-pub(super) use names::Change;
+pub(crate) use names::Change;
+pub(crate) use pages::{ALL_PAGES, PAGE, Pages, Write};
 pub use rules::{Profile, Rule};
+pub(crate) use snapshot::Node;
 pub use snapshot::{Snapshot, Writeback};
 pub use states::{States, spread};
+pub(crate) use sync::{Mark, SyncTarget};
 
-use super::{Ino, Mark, SyncTarget};
+use crate::id::Ino;
 use names::NameLog;
 use std::collections::{BTreeMap, BTreeSet};
 use world::Faults;
@@ -53,27 +59,27 @@ pub(crate) struct DiskFaults {
     pub(crate) sync_delay: u64,
 }
 
-pub(super) struct Disk {
-    pub(super) root: Ino,
-    pub(super) profile: Profile,
+pub(crate) struct Disk {
+    pub(crate) root: Ino,
+    pub(crate) profile: Profile,
     /// The syncs in progress, each with the mark at which it started.
-    pub(super) syncing: Vec<(SyncTarget, Mark)>,
-    pub(super) faults: DiskFaults,
-    pub(super) names: NameLog,
+    pub(crate) syncing: Vec<(SyncTarget, Mark)>,
+    pub(crate) faults: DiskFaults,
+    pub(crate) names: NameLog,
     /// The files that have been written.
-    pub(super) files: BTreeMap<Ino, ContentLog>,
+    pub(crate) files: BTreeMap<Ino, ContentLog>,
     /// Deleted files that a power loss could still bring back.
     orphans: BTreeSet<Ino>,
 }
 
 impl Disk {
-    pub(super) fn new(root: Ino) -> Self {
+    pub(crate) fn new(root: Ino) -> Self {
         let (profile, syncing, faults, names, files, orphans) = Default::default();
         Self { root, profile, syncing, faults, names, files, orphans }
     }
 
     /// Iterates over the log of one file, or over all logs if given `None`.
-    pub(super) fn logs(
+    pub(crate) fn logs(
         &mut self,
         only: Option<Ino>,
     ) -> impl Iterator<Item = (&Ino, &mut ContentLog)> {
@@ -82,7 +88,7 @@ impl Disk {
 
     /// Makes the changes up to `mark` durable, as far as the sync covers them. `is_linked` says
     /// whether the target still has a name.
-    pub(super) fn sync(&mut self, target: &SyncTarget, mark: Mark, is_linked: bool) {
+    pub(crate) fn sync(&mut self, target: &SyncTarget, mark: Mark, is_linked: bool) {
         if is_linked && self.profile.allows(Rule::ReplacedName) {
             self.names.split_renames_over(target.inode(), mark);
         }
@@ -97,7 +103,7 @@ impl Disk {
     }
 
     /// Notes that a file is deleted and closed. Its data is freed once the deletion is durable.
-    pub(super) fn orphan(&mut self, inode: Ino) {
+    pub(crate) fn orphan(&mut self, inode: Ino) {
         if self.names.may_restore(inode) {
             self.orphans.insert(inode);
         } else {
@@ -106,7 +112,7 @@ impl Disk {
         }
     }
 
-    pub(super) fn take_orphans(&mut self) -> BTreeSet<Ino> {
+    pub(crate) fn take_orphans(&mut self) -> BTreeSet<Ino> {
         std::mem::take(&mut self.orphans)
     }
 }

@@ -1,6 +1,6 @@
 //! Types for requesting a power loss, and for reporting its effects.
 
-use super::Rule;
+use super::rules::Rule;
 use std::fmt;
 use world::parts::Lost;
 

@@ -1,12 +1,14 @@
 //! A disk at one moment, and what a crash or a power loss at that moment would leave of it.
 
-use super::contents::{Order, Step};
+use super::contents::{ContentLog, Order, Step};
 use super::image::{Content, Entry, Image};
 use super::loss::{Choice, Fate, Loss, Unsynced};
-use super::{ContentLog, Disk, NameLog, Profile, Rule, states};
-use crate::fs::pages::Pages;
-use crate::fs::{Body, FileSystem, Ino, Mark, Mount, PAGE, SyncTarget, Write};
-use crate::machine::Id;
+use super::names::NameLog;
+use super::pages::{PAGE, Pages, Write};
+use super::rules::{Profile, Rule};
+use super::sync::{Mark, SyncTarget};
+use super::{Disk, states};
+use crate::id::Ino;
 use node::{Rng, mix};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,14 +26,14 @@ pub struct Snapshot {
 
 /// The parts of an inode that a snapshot needs.
 #[derive(Clone)]
-struct Node {
-    number: u64,
-    mode: u32,
+pub(crate) struct Node {
+    pub(crate) number: u64,
+    pub(crate) mode: u32,
     /// The inode's type and contents. A file's contents are included only if a sync of it has
     /// failed, and are then those in the page cache.
-    content: Content,
+    pub(crate) content: Content,
     /// The file's path if it has unsynced writes, and otherwise empty.
-    path: String,
+    pub(crate) path: String,
 }
 
 /// The unsynced changes of a snapshot, split into the units that a power loss keeps or discards.
@@ -65,46 +67,20 @@ impl Unit {
 }
 
 /// The result of a power loss.
-pub(in crate::fs) struct Aftermath {
-    pub(in crate::fs) names: Vec<Fate>,
-    pub(in crate::fs) files: BTreeMap<Ino, (Arc<Pages>, Vec<Fate>)>,
+pub(crate) struct Aftermath {
+    pub(crate) names: Vec<Fate>,
+    pub(crate) files: BTreeMap<Ino, (Arc<Pages>, Vec<Fate>)>,
     /// Whether a legacy disk was asked to lose a change that real file systems keep.
     is_corrected: bool,
 }
 
-impl FileSystem {
-    /// Returns a machine's disk as it is now.
-    pub(crate) fn snapshot(&self, machine: Id) -> Option<Snapshot> {
-        let Disk { profile, root, names, files, syncing, .. } = self.disks.get(&machine)?;
-        let all = (0..).map(Ino).zip(&self.inodes);
-        let own = all.filter(|(_, inode)| inode.mount == Mount::Disk(machine));
-        let inodes = own.filter_map(|(id, inode)| {
-            let log = files.get(&id);
-            let has_failed = log.is_some_and(ContentLog::has_failed);
-            let content = match &inode.body {
-                Body::File(file) if has_failed => Content::File(Arc::new(file.pages.clone())),
-                Body::File(_) => Content::File(Arc::default()),
-                Body::Directory(_) => Content::Directory,
-                Body::Symlink(target) => Content::Symlink(target.clone()),
-                _ => return None,
-            };
-            let is_dirty = has_failed || log.is_some_and(|log| log.marks().next().is_some());
-            let path = if is_dirty { self.describe(id) } else { String::new() };
-            Some((id, Node { number: inode.number, mode: inode.mode, content, path }))
-        });
-        let (names, files, syncing) = (names.clone(), files.clone(), syncing.clone());
-        Some(Snapshot {
-            profile: *profile,
-            root: *root,
-            names,
-            files,
-            inodes: inodes.collect(),
-            syncing,
-        })
-    }
-}
-
 impl Snapshot {
+    pub(crate) fn new(disk: &Disk, inodes: BTreeMap<Ino, Node>) -> Self {
+        let (names, files) = (disk.names.clone(), disk.files.clone());
+        let Disk { profile, root, .. } = *disk;
+        Self { profile, root, names, files, inodes, syncing: disk.syncing.clone() }
+    }
+
     /// Returns whether the change with this number is still waiting for a sync.
     pub fn is_unsynced(&self, change: u64) -> bool {
         let names = self.names.pending.iter().map(|(mark, _)| *mark);
@@ -185,7 +161,7 @@ impl Writeback<'_> {
     }
 
     /// Computes the result of a power loss. `key` seeds the choices of [`Loss::Part`].
-    pub(in crate::fs) fn apply(&self, loss: &Loss, key: u64) -> Aftermath {
+    pub(crate) fn apply(&self, loss: &Loss, key: u64) -> Aftermath {
         let listed = match loss {
             Loss::Drawn(key) => return self.apply(&Loss::Listed(states::draw(self, *key)), 0),
             Loss::Listed(listed) => &listed[..],
@@ -254,7 +230,7 @@ impl Writeback<'_> {
         Image { entries }
     }
 
-    pub(in crate::fs) fn describe(&self, after: &Aftermath) -> Vec<Unsynced> {
+    pub(crate) fn describe(&self, after: &Aftermath) -> Vec<Unsynced> {
         let mut all: Vec<_> =
             (0..).zip(&self.units).map(|(index, unit)| self.unsynced(index, unit, after)).collect();
         for (inode, log) in &self.snapshot.files {

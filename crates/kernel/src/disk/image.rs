@@ -1,11 +1,6 @@
 //! Disk images: the files that a crash has left, stored independently of any simulation.
 
-use super::{Change, ContentLog};
-use crate::fs::inode::Slot;
-use crate::fs::pages::{Page, Pages};
-use crate::fs::{Body, Directory, File, LONG_AGO, Mount, PAGE};
-use crate::machine::Id;
-use crate::state::Kernel;
+use super::pages::{PAGE, Page, Pages};
 use node::mix;
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -19,20 +14,20 @@ use std::{fs, io};
 #[derive(Clone, Default)]
 pub struct Image {
     /// Each directory comes before its entries.
-    pub(super) entries: Vec<Entry>,
+    pub(crate) entries: Vec<Entry>,
 }
 
 #[derive(Clone)]
-pub(super) struct Entry {
+pub(crate) struct Entry {
     /// The index of its directory, unless that is the root.
-    pub(super) parent: Option<usize>,
-    pub(super) name: Vec<u8>,
-    pub(super) mode: u32,
-    pub(super) content: Content,
+    pub(crate) parent: Option<usize>,
+    pub(crate) name: Vec<u8>,
+    pub(crate) mode: u32,
+    pub(crate) content: Content,
 }
 
 #[derive(Clone)]
-pub(super) enum Content {
+pub(crate) enum Content {
     Directory,
     File(Arc<Pages>),
     Symlink(Vec<u8>),
@@ -172,34 +167,6 @@ fn decode_entry(words: &mut dyn Iterator<Item = u64>, pages: &[Arc<Page>]) -> Op
         }
     };
     Some(Entry { parent, name, mode, content })
-}
-
-impl Kernel {
-    /// Fills a machine's empty disk with an image. All of it is durable.
-    pub(crate) fn restore(&mut self, machine: Id, image: &Image) {
-        let Some(root) = self.fs.disk_root(machine) else { return };
-        let mut inodes = Vec::new();
-        for Entry { parent, name, mode, content } in &image.entries {
-            let mut new = |body| self.fs.allocate(body, Mount::Disk(machine), *mode, LONG_AGO);
-            let inode = match content {
-                Content::Directory => new(Body::Directory(Directory::default())),
-                Content::Symlink(target) => new(Body::Symlink(target.clone())),
-                Content::HardLink(first) => inodes[*first],
-                Content::File(pages) => {
-                    let mut file = File::default();
-                    file.replace(Pages::clone(pages));
-                    let inode = new(Body::File(file));
-                    if let Some(disk) = self.fs.disk_of(inode) {
-                        disk.files.insert(inode, ContentLog::synced(pages.clone()));
-                    }
-                    inode
-                }
-            };
-            let slot = Slot { directory: parent.map_or(root, |it| inodes[it]), name: name.clone() };
-            self.change_names(Id::TEST, Change::create(slot, inode));
-            inodes.push(inode);
-        }
-    }
 }
 
 #[cfg(test)]

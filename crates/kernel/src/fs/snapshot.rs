@@ -1,0 +1,77 @@
+//! Takes snapshots of a machine's disk, and restores images to it.
+
+use super::{Body, Directory, FileSystem, LONG_AGO, Mount};
+use crate::disk::{Change, Content, ContentLog, Entry, Image, Node, Pages, Snapshot};
+use crate::file::File;
+use crate::id::{Id, Ino, Slot};
+use crate::state::Kernel;
+use crate::watch::CrashPoint;
+use std::sync::Arc;
+
+impl FileSystem {
+    /// Returns a machine's disk as it is now.
+    pub(crate) fn snapshot(&self, machine: Id) -> Option<Snapshot> {
+        let disk = self.disks.get(&machine)?;
+        let all = (0..).map(Ino).zip(&self.inodes);
+        let own = all.filter(|(_, inode)| inode.mount == Mount::Disk(machine));
+        let inodes = own.filter_map(|(id, inode)| {
+            let log = disk.files.get(&id);
+            let has_failed = log.is_some_and(ContentLog::has_failed);
+            let content = match &inode.body {
+                Body::File(file) if has_failed => Content::File(Arc::new(file.pages.clone())),
+                Body::File(_) => Content::File(Arc::default()),
+                Body::Directory(_) => Content::Directory,
+                Body::Symlink(target) => Content::Symlink(target.clone()),
+                _ => return None,
+            };
+            let is_dirty = has_failed || log.is_some_and(|log| log.marks().next().is_some());
+            let path = if is_dirty { self.describe(id) } else { String::new() };
+            Some((id, Node { number: inode.number, mode: inode.mode, content, path }))
+        });
+        Some(Snapshot::new(disk, inodes.collect()))
+    }
+}
+
+impl Kernel {
+    /// Adds a crash point if the watched disk has changed. Otherwise this does not allocate.
+    pub(crate) fn add_crash_point(&mut self) {
+        let Some((machine, (label, mark, is_sync))) =
+            self.watch.machine.zip(self.watch.latest.take())
+        else {
+            return;
+        };
+        // Stores through maps can be written back at any time.
+        self.collect_disk_stores(machine);
+        self.watch.latest = None;
+        let (at, change) = (self.now, mark.0);
+        let point =
+            self.fs.snapshot(machine).map(|disk| CrashPoint { at, label, change, is_sync, disk });
+        self.watch.history.points.extend(point);
+    }
+
+    /// Fills a machine's empty disk with an image. All of it is durable.
+    pub(crate) fn restore(&mut self, machine: Id, image: &Image) {
+        let Some(root) = self.fs.disk_root(machine) else { return };
+        let mut inodes = Vec::new();
+        for Entry { parent, name, mode, content } in &image.entries {
+            let mut new = |body| self.fs.allocate(body, Mount::Disk(machine), *mode, LONG_AGO);
+            let inode = match content {
+                Content::Directory => new(Body::Directory(Directory::default())),
+                Content::Symlink(target) => new(Body::Symlink(target.clone())),
+                Content::HardLink(first) => inodes[*first],
+                Content::File(pages) => {
+                    let mut file = File::default();
+                    file.replace(Pages::clone(pages));
+                    let inode = new(Body::File(file));
+                    if let Some(disk) = self.fs.disk_of(inode) {
+                        disk.files.insert(inode, ContentLog::synced(pages.clone()));
+                    }
+                    inode
+                }
+            };
+            let slot = Slot { directory: parent.map_or(root, |it| inodes[it]), name: name.clone() };
+            self.change_names(Id::TEST, Change::create(slot, inode));
+            inodes.push(inode);
+        }
+    }
+}
