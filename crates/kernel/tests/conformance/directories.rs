@@ -1,15 +1,11 @@
 //! The C library's directory streams, and the functions that are built on them.
 
+use crate::files::c_path;
 use crate::harness::{compare, simulated};
 use libc::{DIR, dirent64};
 use std::ffi::{CStr, CString};
 use std::fs;
-use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
-
-fn c_path(path: &Path) -> CString {
-    CString::new(path.as_os_str().as_bytes()).unwrap()
-}
 
 /// Fills a directory, so that it has 200 entries with `.` and `..`.
 fn fill(directory: &Path) -> CString {
@@ -93,7 +89,7 @@ fn scandir_glob_and_nftw_see_every_entry() {
     // SAFETY: the pointers are to strings and locals. The results are leaked.
     let seen = compare(|directory| unsafe {
         let (path, mut matches) = (fill(directory), std::mem::zeroed());
-        libc::glob(c_path(&directory.join("file-1?")).as_ptr(), 0, None, &mut matches);
+        libc::glob(c_path(directory.join("file-1?")).as_ptr(), 0, None, &mut matches);
         nftw(path.as_ptr(), visit, 4, 0);
         (scandir(path.as_ptr(), &mut null_mut(), 0, 0), matches.gl_pathc, VISITED.take())
     });

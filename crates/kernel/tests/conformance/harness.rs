@@ -61,3 +61,29 @@ pub fn known_gap<T: PartialEq + Debug + Send + 'static>(reason: &str, body: fn(&
     let linux = on_linux(body);
     assert_ne!(simulated(body).ok(), Some(linux), "this gap has been closed: {reason}");
 }
+
+/// Like [`compare`], for long transcripts: it shows the lines before the first difference.
+#[track_caller]
+pub fn compare_transcripts(body: impl Fn(&Path) -> Vec<String> + Send + 'static) {
+    if !program::begin(&body) {
+        return;
+    }
+    let linux = on_linux(&body);
+    let simulated = simulated(body).unwrap_or_else(|halt| panic!("{halt}"));
+    assert!(!linux.is_empty());
+    if let Some(index) = linux.iter().zip(&simulated).position(|(a, b)| a != b) {
+        let start = linux[..index].iter().rposition(|line| line.starts_with('#')).unwrap_or(0);
+        let before = linux[start..index].join("\n");
+        panic!("{before}\nLinux:     {}\nsimulated: {}", linux[index], simulated[index]);
+    }
+    assert_eq!(linux.len(), simulated.len());
+    as_program(&linux);
+}
+
+/// Adds each expression to a transcript, with its value.
+macro_rules! see {
+    ($transcript:ident, $($value:expr),+ $(,)?) => {{
+        $($transcript.push(format!("{} = {:?}", stringify!($value), $value));)+
+    }};
+}
+pub(crate) use see;

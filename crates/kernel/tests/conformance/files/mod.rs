@@ -10,7 +10,7 @@ mod paths;
 mod sequences;
 mod simulated;
 
-use crate::harness;
+use crate::harness::{compare_transcripts, see};
 use std::ffi::CString;
 use std::io;
 use std::os::unix::ffi::OsStrExt as _;
@@ -28,7 +28,7 @@ fn errno(error: io::Error) -> i32 {
     error.raw_os_error().unwrap_or(0)
 }
 
-fn c_path(path: impl AsRef<Path>) -> CString {
+pub fn c_path(path: impl AsRef<Path>) -> CString {
     CString::new(path.as_ref().as_os_str().as_bytes()).unwrap()
 }
 
@@ -40,29 +40,3 @@ macro_rules! c {
     };
 }
 use c;
-
-/// Adds each expression to a transcript, with its value.
-macro_rules! see {
-    ($transcript:ident, $($value:expr),+ $(,)?) => {
-        $($transcript.push(format!("{} = {:?}", stringify!($value), $value));)+
-    };
-}
-use see;
-
-/// Like [`harness::compare`], for long transcripts: it shows the lines before the first difference.
-#[track_caller]
-fn compare_transcripts(body: impl Fn(&Path) -> Vec<String> + Send + 'static) {
-    if !crate::program::begin(&body) {
-        return;
-    }
-    let linux = harness::on_linux(&body);
-    let simulated = harness::simulated(body).unwrap_or_else(|halt| panic!("{halt}"));
-    assert!(!linux.is_empty());
-    if let Some(index) = linux.iter().zip(&simulated).position(|(a, b)| a != b) {
-        let start = linux[..index].iter().rposition(|line| line.starts_with('#')).unwrap_or(0);
-        let before = linux[start..index].join("\n");
-        panic!("{before}\nLinux:     {}\nsimulated: {}", linux[index], simulated[index]);
-    }
-    assert_eq!(linux.len(), simulated.len());
-    harness::as_program(&linux);
-}

@@ -7,6 +7,7 @@ mod memory;
 mod signals;
 mod timers;
 
+use crate::harness::see;
 use std::io::Error;
 use std::time::Duration;
 
@@ -21,14 +22,6 @@ macro_rules! c {
     };
 }
 use c;
-
-/// Adds each expression to a transcript, with its value.
-macro_rules! see {
-    ($transcript:ident, $($value:expr),+ $(,)?) => {{
-        $($transcript.push(format!("{} = {:?}", stringify!($value), $value));)+
-    }};
-}
-use see;
 
 fn checked(result: i64) -> Result<i64, i32> {
     if result == -1 { Err(Error::last_os_error().raw_os_error().unwrap()) } else { Ok(result) }

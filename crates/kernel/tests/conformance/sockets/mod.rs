@@ -26,25 +26,11 @@ use see;
 /// Asserts that a body logs the same on both kernels.
 #[track_caller]
 fn compare(body: fn(&mut Log, &std::path::Path)) {
-    let run = move |directory: &std::path::Path| {
+    crate::harness::compare_transcripts(move |directory| {
         let mut log = Log::new();
         body(&mut log, directory);
         log
-    };
-    if !crate::program::begin(run) {
-        return;
-    }
-    let linux = crate::harness::on_linux(run);
-    let simulated = crate::harness::simulated(run).unwrap_or_else(|halt| panic!("{halt}"));
-    let differences: Vec<_> = (linux.iter().zip(&simulated).enumerate())
-        .filter(|(_, (linux, simulated))| linux != simulated)
-        .map(|(line, (linux, simulated))| {
-            format!("{line}: Linux: {linux}\n{line}: model: {simulated}")
-        })
-        .collect();
-    assert!(differences.is_empty(), "\n{}", differences.join("\n"));
-    assert_eq!(linux.len(), simulated.len());
-    crate::harness::as_program(&linux);
+    });
 }
 
 fn pause(millis: u64) {

@@ -1,8 +1,5 @@
 //! The network between machines, and its faults.
 
-#![cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64", not(madsim)))]
-#![expect(clippy::disallowed_methods, reason = "the tests use threads as programs do")]
-
 use kernel::{Activity, Config, Id, Loss, control, now, simulate, start};
 use libc::{IPPROTO_TCP, SOL_SOCKET};
 use std::collections::BTreeSet;
@@ -71,7 +68,6 @@ fn timed<T>(action: impl FnOnce() -> T) -> (T, u64) {
     (action(), (now() - start) / 1_000_000_000)
 }
 
-#[expect(unsafe_code, reason = "std cannot set these options")]
 fn set(socket: &impl AsRawFd, level: i32, name: i32, value: i32) {
     let (fd, value) = (socket.as_raw_fd(), (&raw const value).cast());
     // SAFETY: `value` points to four readable bytes.

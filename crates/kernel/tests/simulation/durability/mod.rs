@@ -1,8 +1,5 @@
 //! What crashes, power losses and disk faults do to the files of a machine.
 
-#![cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64", not(madsim)))]
-#![expect(unsafe_code, reason = "the tests make system calls directly")]
-
 mod contents;
 mod faults;
 mod names;

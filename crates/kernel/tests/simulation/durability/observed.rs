@@ -11,9 +11,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
 use world::parts::{DiskModel, IoError, Lost, Syscall};
 
-const EXPERIMENTS: &str = include_str!("../power-cut/experiments.c");
-const OBSERVED: &str = include_str!("../power-cut/observed.tsv");
-const MANUAL: &str = include_str!("../../../../docs/reference/disk.md");
+const EXPERIMENTS: &str = include_str!("../../power-cut/experiments.c");
+const OBSERVED: &str = include_str!("../../power-cut/observed.tsv");
+const MANUAL: &str = include_str!("../../../../../docs/reference/disk.md");
 
 const FILE_SYSTEMS: [DiskModel; 3] = [DiskModel::Ext4, DiskModel::Xfs, DiskModel::Btrfs];
 

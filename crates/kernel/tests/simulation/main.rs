@@ -1,8 +1,11 @@
-//! What only a simulation has: virtual time, chosen schedules, and halts.
+//! What only a simulation has: virtual time, chosen schedules, halts and faults.
 
 #![cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64", not(madsim)))]
 #![expect(unsafe_code, reason = "the tests make system calls directly")]
 #![expect(clippy::disallowed_methods, reason = "the clocks and threads are simulated")]
+
+mod durability;
+mod network;
 
 use kernel::{Config, Halt, Id, Preemption, Schedule, control};
 use std::net::Ipv4Addr;
