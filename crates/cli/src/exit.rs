@@ -42,14 +42,18 @@ impl Failure {
         Self { code: FILE, message: message.into() }
     }
 
+    /// Converts an I/O error, and names its file.
+    pub(crate) fn io(path: &Path, error: &io::Error) -> Self {
+        Self::file(format!("{}: {error}", path.display()))
+    }
+
     /// Converts an error from reading a text file. Invalid UTF-8 is bad input, not an I/O error.
     pub(crate) fn unreadable(path: &Path, error: &io::Error) -> Self {
-        let shown = path.display();
         match error.kind() {
             io::ErrorKind::InvalidData => {
-                Self::bad_input(format!("{shown}: expected text in UTF-8"))
+                Self::bad_input(format!("{}: expected text in UTF-8", path.display()))
             }
-            _ => Self::file(format!("{shown}: {error}")),
+            _ => Self::io(path, error),
         }
     }
 
@@ -60,10 +64,7 @@ impl Failure {
 
 impl From<ReproError> for Failure {
     fn from(error: ReproError) -> Self {
-        match error {
-            ReproError::File { .. } => Self::file(error.to_string()),
-            ReproError::Text { .. } => Self::bad_input(error.to_string()),
-        }
+        subject::Error::from(error).into()
     }
 }
 

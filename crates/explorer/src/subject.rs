@@ -11,7 +11,8 @@ use crate::run::engine::Engine;
 use crate::shrink::Effort;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::mpsc::{RecvTimeoutError, channel};
+use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 /// A saved case.
@@ -128,6 +129,28 @@ pub struct Summary {
     pub lines: Vec<String>,
     /// The warnings that the user must see even if the test passes.
     pub warnings: Vec<String>,
+}
+
+/// Runs `work`, while another thread calls `on_tick` every `tick`, with the count so far.
+pub fn ticking<T>(tick: Duration, on_tick: impl FnMut(u64) + Send, work: impl FnOnce() -> T) -> T {
+    std::thread::scope(|scope| {
+        // The sender is dropped when `work` returns or panics.
+        let (_working, done) = channel::<()>();
+        let waits = move |_: &u64| done.recv_timeout(tick) == Err(RecvTimeoutError::Timeout);
+        scope.spawn(move || (1..).take_while(waits).for_each(on_tick));
+        work()
+    })
+}
+
+/// Saves the findings of a running search after the first `saved`, and updates that count. Returns
+/// a message about each.
+pub fn save_findings(progress: &Progress, drafts: &Drafts, saved: &mut usize) -> Vec<String> {
+    let found = progress.found.lock().unwrap_or_else(PoisonError::into_inner).clone();
+    let save = |finding: &Finding| {
+        let case = drafts.origin(finding).map_or("a case".into(), |it| format!("seed {it}"));
+        format!("{case} fails: {}\n  {}", finding.anomaly, drafts.save_and_describe(finding))
+    };
+    found.iter().skip(std::mem::replace(saved, found.len())).map(save).collect()
 }
 
 /// A scenario on an engine.

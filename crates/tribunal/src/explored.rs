@@ -23,6 +23,8 @@ pub struct Explored {
     pub contradicted: Vec<String>,
     /// A line for each open case that still fails.
     pub(crate) open: Vec<String>,
+    /// The files of the scenario's own cases among `contradicted`.
+    stale: Vec<PathBuf>,
     repros: PathBuf,
     /// libtest's name for the `#[tribunal::test]` that ran the campaign, if it was one.
     test: Option<String>,
@@ -107,34 +109,30 @@ pub(crate) fn run(
         repros = target().join("tribunal/repros");
     }
     let (name, drafts) = (subject.name(), subject.drafts(&repros, &budget));
-    let (mut contradicted, mut open, mut inside) = (Vec::new(), Vec::new(), Default::default());
+    let owner = if test.is_some() { Owner::Test(&name) } else { Owner::Scenario(&name) };
+    let new = |report, exhibit| {
+        let (contradicted, open, stale, inside, later) = Default::default();
+        Explored { report, exhibit, contradicted, open, stale, repros, test, call, inside, later }
+    };
     if let Some(seed) = alone {
         let rerun = subject.rerun(seed, &budget).map_err(|why| format!("TRIBUNAL_SEED: {why}"))?;
         if rerun.exhibit.is_none() {
             println!("{}", printable(&rerun.story.join("\n")));
         }
-        let (report, exhibit) = (rerun.report, rerun.exhibit);
-        return Ok(Explored {
-            report,
-            exhibit,
-            contradicted,
-            open,
-            repros,
-            test,
-            call,
-            inside,
-            later: Vec::new(),
-        });
+        return Ok(new(rerun.report, rerun.exhibit));
     }
+    let (mut contradicted, mut open, mut stale) = (Vec::new(), Vec::new(), Vec::new());
     // A planted bug would change the verdicts of the saved cases.
     if budget.narrow.mutant.is_none() {
         for path in self::saved(&name, &saved) {
             match check_saved(subject.cases(), &path) {
                 Ok(failure) => open.extend(failure),
-                Err(why) => contradicted.push(why),
+                Err(why) => {
+                    contradicted.push(why);
+                    stale.push(path);
+                }
             }
         }
-        let owner = if test.is_some() { Owner::Test(&name) } else { Owner::Scenario(&name) };
         contradicted.extend(check_unclaimed(owner, &saved, subject.cases()));
     }
     let effort = &Effort { time: shrink_time.unwrap_or_default(), ..Effort::default() };
@@ -151,13 +149,11 @@ pub(crate) fn run(
         (report, exhibit.flatten())
     });
     drafts.clear();
-    if let Some(exhibit) = exhibit.as_ref().filter(|_| expects_pass) {
-        inside =
-            subject.cases().inside(&SavedCase { path: "case".into(), text: exhibit.repro.clone() });
-    }
+    let text = exhibit.as_ref().filter(|_| expects_pass).map(|it| it.repro.clone());
+    let inside = text.map(|text| subject.cases().inside(&SavedCase { path: "case".into(), text }));
     let later = report.findings.iter().skip(1).map(|it| (drafts.origin(it), drafts.text(it)));
-    let later = later.collect();
-    Ok(Explored { report, exhibit, contradicted, open, repros, test, call, inside, later })
+    let (inside, later) = (inside.unwrap_or_default(), later.collect());
+    Ok(Explored { contradicted, open, stale, inside, later, ..new(report, exhibit) })
 }
 
 /// Reads `TRIBUNAL_SEED`, which selects a single case to run. If a test has several campaigns,
@@ -208,7 +204,7 @@ impl Explored {
         // Report a saved case that fails again only once, and not also as a new failure.
         let is_reported = |exhibit: &&Counterexample| {
             let id = repro::id(&exhibit.repro);
-            self.contradicted.iter().any(|why| why.contains(&id))
+            self.stale.iter().any(|path| path.file_stem().is_some_and(|stem| *stem == *id))
         };
         let new = self.exhibit.as_ref().filter(|exhibit| !is_reported(exhibit));
         let mut problems: Vec<String> =
@@ -318,11 +314,10 @@ impl Explored {
                 // An earlier case with the same signature is kept instead.
                 let same = exhibit.is_saved_as(&path);
                 let path = shown(&path);
+                let has_cli = self.test.is_none() && package().join("src/main.rs").is_file();
                 again = match self.test {
                     Some(_) => self.test_command(),
-                    None if package().join("src/main.rs").is_file() => {
-                        format!("{run} -- replay {path}")
-                    }
+                    None if has_cli => format!("{run} -- replay {path}"),
                     None => format!("tribunal::replay(&scenario, {path:?})"),
                 };
                 lines.push(match same {
@@ -330,7 +325,7 @@ impl Explored {
                     false => format!("  known    {path}, another case of this signature"),
                 });
                 lines.push(format!("  replay   {again}"));
-                if again.starts_with(&run) {
+                if has_cli {
                     lines.push(format!("  why      {run} -- why {path}"));
                 }
             }

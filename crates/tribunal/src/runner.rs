@@ -6,8 +6,8 @@
 
 use crate::explored::{self, Explored, Plan};
 use crate::overrides::UNLIMITED;
-use crate::watch::{print, ticking};
-use explorer::subject::{Error, SavedCase, Subject};
+use crate::watch::{TICK, print};
+use explorer::subject::{Error, SavedCase, Subject, ticking};
 use explorer::{Broken, Budget, Effort, Verdict, repro};
 use std::io::{self, Write as _};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -152,7 +152,7 @@ fn respond(test: &dyn Test, request: &Request, host: &Host) -> Result<Response, 
                     let progress = counters.map(|counter| counter.load(Ordering::Relaxed));
                     let _gone = host.send(&Response::Shrinking(progress), &[]);
                 };
-                let shrunk = ticking(report, || cases.shrink(case, effort));
+                let shrunk = ticking(TICK, report, || cases.shrink(case, effort));
                 shrunk.map(|exhibit| Response::Shrunk(exhibit.map(Box::new)))
             }
             Request::Refit(case) => cases.refit(case).map(Response::Text),

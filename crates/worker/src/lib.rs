@@ -14,6 +14,6 @@ mod process;
 pub mod protocol;
 pub mod test_program;
 
-pub use pool::Pool;
+pub use pool::{Pool, parallel_map};
 pub use process::{Exit, Worker};
 pub use protocol::{Answer, Hello};

@@ -27,10 +27,8 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     let scenario = find(registry, &arguments.scenario)?;
     // Report a missing file now, not after a build that takes minutes.
     let file = arguments.cluster.file();
-    std::fs::metadata(&file)
-        .map_err(|error| Failure::file(format!("{}: {error}", file.display())))?;
+    std::fs::metadata(&file).map_err(|error| Failure::io(&file, &error))?;
     crate::resolve::rebuild::reexec_with(crate::resolve::rebuild::Part::Real, &[scenario])
-        .map(|never| match never {})
 }
 
 #[cfg(all(feature = "real", not(madsim)))]

@@ -75,7 +75,7 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
             )));
         }
     }
-    Err(Failure::file(rebuild::exec_as_itself(&mut command).message))
+    Err(Failure::file(rebuild::exec(&mut command).message))
 }
 
 fn find_debugger() -> Result<String, Failure> {

@@ -9,7 +9,7 @@ mod sources;
 use crate::exit::{self, Failure};
 use crate::terminal::print::print_line;
 use clap::Args;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 /// Find code in an async service that cannot be simulated (exit code 0: none, 1: some)
 #[derive(Args)]
@@ -47,16 +47,10 @@ pub(crate) fn run(arguments: &Arguments) -> Result<u8, Failure> {
         let sign = if *breaks { "BREAKS" } else { "note  " };
         print_line(format!("{sign}  {place}: {what}\n          {advice}"))?;
     }
+    let folder = folder.canonicalize().unwrap_or_else(|_| folder.clone());
     print_line(match broken {
-        0 => format!("{}: nothing that breaks a trial", shown(folder)),
-        some => format!("{}: problems that break a trial: {some}", shown(folder)),
+        0 => format!("{}: nothing that breaks a trial", folder.display()),
+        some => format!("{}: problems that break a trial: {some}", folder.display()),
     })?;
     Ok(if broken == 0 { exit::HOLDS } else { exit::VIOLATED })
-}
-
-fn shown(folder: &Path) -> String {
-    match folder.canonicalize() {
-        Ok(folder) => folder.display().to_string(),
-        Err(_) => folder.display().to_string(),
-    }
 }

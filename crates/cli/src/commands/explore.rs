@@ -60,7 +60,8 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     let mut chosen: Vec<&dyn AnyScenario> = if arguments.scenarios.is_empty() {
         registry.iter().map(|scenario| &**scenario).collect()
     } else {
-        arguments.scenarios.iter().map(|name| find(registry, name)).collect::<Result<_, _>>()?
+        let find = |name: &String| find(registry, name).map_err(|it| test::with_hint(it, name));
+        arguments.scenarios.iter().map(find).collect::<Result<_, _>>()?
     };
     if arguments.scenarios.is_empty() {
         chosen.sort_by_key(|scenario| scenario.shape().expected == Expected::Violated);

@@ -4,6 +4,7 @@ use crate::exit::{self, Failure};
 use crate::terminal::paste::quote;
 use crate::terminal::print::{note, print_line};
 use clap::Args;
+use explorer::repro::write;
 use std::path::{Path, PathBuf};
 use worker::build::Source;
 
@@ -169,12 +170,4 @@ fn package_name(directory: &Path) -> String {
     let starts_with_letter = name.starts_with(|c: char| c.is_ascii_alphabetic());
     let reserved = RESERVED.split(' ').any(|reserved| reserved == name);
     format!("{}{name}", if starts_with_letter && !reserved { "" } else { "my-" })
-}
-
-fn write(path: &Path, text: &str) -> Result<(), Failure> {
-    let file = |error: std::io::Error| Failure::file(format!("{}: {error}", path.display()));
-    if let Some(directory) = path.parent() {
-        std::fs::create_dir_all(directory).map_err(file)?;
-    }
-    std::fs::write(path, text).map_err(file)
 }

@@ -26,5 +26,4 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     return serve::keys::write(scenario, &file, &text, table.get("tls").and_then(|v| v.as_str()));
     #[cfg(any(not(feature = "real"), madsim))]
     crate::resolve::rebuild::reexec_with(crate::resolve::rebuild::Part::Real, &[scenario])
-        .map(|never| match never {})
 }

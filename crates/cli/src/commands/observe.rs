@@ -8,9 +8,7 @@ use observe::trials::{Arguments, list};
 
 pub(crate) fn run(arguments: &Arguments) -> Result<u8, Failure> {
     match arguments.trial {
-        Some(trial) => {
-            reexec_with(Part::Client(trial.server.feature()), &[]).map(|never| match never {})
-        }
+        Some(trial) => reexec_with(Part::Client(trial.server.feature()), &[]),
         None => print_line(wrap(&list())).map(|()| exit::HOLDS),
     }
 }

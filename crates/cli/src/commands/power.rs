@@ -13,14 +13,14 @@ use crate::terminal::progress;
 use crate::terminal::suggest::suggestion;
 use crate::terminal::width::wrap;
 use clap::Args;
+use explorer::subject::ticking;
 use explorer::{AnyScenario, Budget, CaseOptions, Expected, Progress, Report, Strategy};
 use measured::{Measured, SpeedUp, summary};
 use node::MutationKind;
 use serde_json::json;
 use std::num::NonZero;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Mutex, PoisonError};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use world::Mutant;
 
@@ -196,58 +196,36 @@ fn measure(
     let expected = scenario.expected(bug);
     let campaigns =
         if expected == Expected::Holds { 1 } else { u32::from(arguments.campaigns.get()) };
-    let run = |strategy, campaign: u32, progress| {
+    let tasks = strategies.iter().flat_map(|strategy| {
+        (1..=campaigns).map(|campaign| (*strategy, campaign, Progress::default()))
+    });
+    let tasks: Vec<_> = tasks.collect();
+    let run = |&(strategy, campaign, ref progress): &(Strategy, u32, Progress)| {
         let narrow = CaseOptions { mutant: bug.cloned(), ..CaseOptions::default() };
         let (campaign, jobs) = (Some(campaign.into()), NonZero::new(1));
         let budget =
             Budget { strategy, campaign, jobs, narrow, first: true, ..Budget::seeds(*seeds) };
-        let begin = cpu_time();
-        let report = scenario.explore(&budget, progress);
-        (report, cpu_time().saturating_sub(begin))
+        let begin = cpu_time::ThreadTime::now();
+        let is_stopped = stop.load(Ordering::Relaxed);
+        (!is_stopped).then(|| (scenario.explore(&budget, progress), begin.elapsed()))
     };
-    let tasks = strategies.len() * campaigns as usize;
-    let running: Vec<Progress> = (0..tasks).map(|_| Progress::default()).collect();
     let forward_stop = |_| {
         if stop.load(Ordering::Relaxed) {
-            running.iter().for_each(|progress| progress.stop.store(true, Ordering::Relaxed));
+            tasks.iter().for_each(|(.., progress)| progress.stop.store(true, Ordering::Relaxed));
         }
     };
-    let (next, done) = (AtomicUsize::new(0), Mutex::new(Vec::new()));
     let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
-    let work = || {
-        loop {
-            let task = next.fetch_add(1, Ordering::Relaxed);
-            let Some(progress) = running.get(task).filter(|_| !stop.load(Ordering::Relaxed)) else {
-                return;
-            };
-            let (strategy, campaign) = (task / campaigns as usize, task % campaigns as usize);
-            let (report, time) = run(strategies[strategy], 1 + campaign as u32, progress);
-            let mut done = done.lock().unwrap_or_else(PoisonError::into_inner);
-            done.push((strategy, report, time));
-        }
-    };
-    progress::with_ticker(forward_stop, || {
-        std::thread::scope(|scope| {
-            (0..cores.min(tasks)).for_each(|_| drop(scope.spawn(work)));
-        });
-    });
-    let done: Vec<(usize, Report, Duration)> =
-        done.into_inner().unwrap_or_else(PoisonError::into_inner);
-    let summarize = |strategy: usize| {
-        let own = done.iter().filter(|(index, ..)| *index == strategy);
-        let found = own.clone().filter(|(_, report, _)| report.verdict().is_violated());
-        let mut found: Vec<u64> = found.map(|(_, report, _)| report.cases).collect();
+    let done = ticking(progress::TICK, forward_stop, || worker::parallel_map(cores, &tasks, run));
+    let summarize = |own: &[Option<(Report, Duration)>]| {
+        let reports = || own.iter().flatten().map(|(report, _)| report);
+        let found = reports().filter(|report| report.verdict().is_violated());
+        let mut found: Vec<u64> = found.map(|report| report.cases).collect();
         found.sort_unstable();
-        let time = own.clone().map(|(.., time)| *time).sum();
-        let holds = own.clone().all(|(_, report, _)| report.verdict().holds());
+        let time = own.iter().flatten().map(|(_, time)| *time).sum();
+        let holds = reports().all(|report| report.verdict().holds());
         Measured { found, campaigns, time, expected, holds }
     };
-    (0..strategies.len()).map(summarize).collect()
-}
-
-/// Returns the CPU time that this thread has used.
-fn cpu_time() -> Duration {
-    cpu_time::ThreadTime::now().as_duration()
+    done.chunks(campaigns as usize).map(summarize).collect()
 }
 
 fn print_row(

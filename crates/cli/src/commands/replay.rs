@@ -5,7 +5,7 @@ use crate::resolve::scenarios::Registry;
 use crate::resolve::{cases, repros};
 use crate::terminal::print::{note, print_line};
 use clap::Args;
-use explorer::{Replay, Replayed, Verdict, story};
+use explorer::{Replay, Replayed, Verdict, repro, story};
 use std::io::IsTerminal as _;
 use std::path::Path;
 use tracing_subscriber::filter::Targets;
@@ -52,9 +52,11 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
         print_line(replay.story.join("\n"))?;
     }
     print_line(format!("  verdict  {}", replay.outcome.verdict))?;
-    let same = || format!("digest {}, as saved", replay.expected_digest);
-    let digest = replay.note().unwrap_or_else(same);
-    print_line(format!("  digest   {}", digest.trim_start_matches("digest ")))?;
+    let (digest, saved) = (repro::hex(replay.outcome.digest), &replay.expected_digest);
+    print_line(match digest == *saved {
+        true => format!("  digest   {digest}, as saved"),
+        false => format!("  digest   {digest}, saved as {saved}: this is a different run"),
+    })?;
     let code = match &replay.replayed {
         Replayed::Reproduces => {
             print_line("  replay   reproduces")?;

@@ -75,5 +75,4 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     return processes::run(scenario, arguments);
     #[cfg(any(not(feature = "real"), madsim))]
     crate::resolve::rebuild::reexec_with(crate::resolve::rebuild::Part::Real, &[scenario])
-        .map(|never| match never {})
 }

@@ -63,12 +63,9 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
         print_line("  shrink   the case failed once, but not when it ran again")?;
         return Ok(exit::UNKNOWN);
     };
-    let directory = match &arguments.repros {
-        Some(root) => repro::folder(root, &exhibit.scenario, exhibit.mutant.as_deref()),
-        None if repro::in_ci() => {
-            repro::folder(&repros::root(None), &exhibit.scenario, exhibit.mutant.as_deref())
-        }
-        None => parent.to_owned(),
+    let directory = match arguments.repros.as_deref() {
+        None if !repro::in_ci() => parent.to_owned(),
+        root => repro::folder(&repros::root(root), &exhibit.scenario, exhibit.mutant.as_deref()),
     };
     let saved = repro::save(&directory, &exhibit.repro);
     print_line(text::failure(&exhibit, saved.as_deref().ok()))?;

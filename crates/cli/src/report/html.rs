@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 const INDEX: &str = "index.html";
 
 /// An HTML report that is being built.
+#[derive(Default)]
 pub(crate) struct Pages {
     directory: PathBuf,
     scenarios: Vec<Value>,
@@ -29,16 +30,9 @@ impl Pages {
             let shown = directory.display();
             return Err(Failure::file(format!("{shown} is not a directory: --report needs one")));
         }
-        let created = std::fs::create_dir_all(directory);
-        created.map_err(|error| Failure::file(format!("{}: {error}", directory.display())))?;
+        std::fs::create_dir_all(directory).map_err(|error| Failure::io(directory, &error))?;
         repros::check_writable(directory)?;
-        Ok(Self {
-            directory: directory.to_owned(),
-            scenarios: Vec::new(),
-            failures: BTreeMap::new(),
-            cases: 0,
-            seconds: 0.0,
-        })
+        Ok(Self { directory: directory.to_owned(), ..Self::default() })
     }
 
     /// Writes the page for a failure of the current scenario.

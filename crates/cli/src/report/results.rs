@@ -35,7 +35,7 @@ impl Results {
         if let Some(out) = &mut self.file
             && let Err(error) = writeln!(out.file, "{line}")
         {
-            let failure = failure(&out.path, &error);
+            let failure = Failure::io(&out.path, &error);
             self.file = None;
             self.defer_error(failure);
         }
@@ -66,13 +66,13 @@ impl Results {
 
 impl OutputFile {
     pub(crate) fn create(path: &Path) -> Result<Self, Failure> {
-        let (file, temporary) = open(path).map_err(|error| failure(path, &error))?;
+        let (file, temporary) = open(path).map_err(|error| Failure::io(path, &error))?;
         Ok(Self { path: path.to_owned(), file, temporary })
     }
 
     /// Writes `text` as the whole file, and moves the file to its final path.
     pub(crate) fn write(mut self, text: &str) -> Result<(), Failure> {
-        self.file.write_all(text.as_bytes()).map_err(|error| failure(&self.path, &error))?;
+        self.file.write_all(text.as_bytes()).map_err(|error| Failure::io(&self.path, &error))?;
         self.commit()
     }
 
@@ -80,7 +80,7 @@ impl OutputFile {
         let Some(temporary) = self.temporary else { return Ok(()) };
         let synced = self.file.sync_all();
         let renamed = synced.and_then(|()| Ok(temporary.persist(follow_link(&self.path))?));
-        renamed.map_err(|error| failure(&self.path, &error))
+        renamed.map_err(|error| Failure::io(&self.path, &error))
     }
 }
 
@@ -111,8 +111,4 @@ fn follow_link(path: &Path) -> PathBuf {
     path.canonicalize()
         .or_else(|_| fs::read_link(path).map(beside))
         .unwrap_or_else(|_| path.to_owned())
-}
-
-fn failure(path: &Path, error: &io::Error) -> Failure {
-    Failure::file(format!("{}: {error}", path.display()))
 }

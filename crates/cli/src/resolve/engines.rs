@@ -177,7 +177,7 @@ fn own_madsim_worker() -> Result<std::path::PathBuf, Failure> {
     built.map_err(|error| rebuild::failure(&about, &error))
 }
 
-fn this_program() -> Result<std::path::PathBuf, Failure> {
+pub(crate) fn this_program() -> Result<std::path::PathBuf, Failure> {
     let program = std::env::current_exe();
     program.map_err(|error| Failure::internal(format!("cannot find this program: {error}")))
 }

@@ -7,7 +7,8 @@
 use crate::exit::Failure;
 use crate::terminal::progress;
 use explorer::AnyScenario;
-use std::convert::Infallible;
+#[cfg(unix)]
+use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::process::Command;
 use worker::build::{self, Program};
@@ -24,11 +25,8 @@ pub(crate) enum Part {
     Client(&'static str),
 }
 
-/// Builds a program that has `part` and replaces this process with it.
-pub(crate) fn reexec_with(
-    part: Part,
-    scenarios: &[&dyn AnyScenario],
-) -> Result<Infallible, Failure> {
+/// Builds a program that has `part` and replaces this process with it. Returns only on an error.
+pub(crate) fn reexec_with(part: Part, scenarios: &[&dyn AnyScenario]) -> Result<u8, Failure> {
     let (feature, about) = match part {
         Part::Real => ("real", "support for real processes"),
         Part::Copies => ("copies", "the planted bugs"),
@@ -52,7 +50,11 @@ pub(crate) fn reexec_with(
     let scenarios = only.as_deref().filter(|_| package == "cli");
     let program = Program { package, bin, features: &features, madsim: false, scenarios };
     let program = build(&program, about).map_err(|error| failure(about, &error))?;
-    Err(exec(Command::new(program).args(std::env::args_os().skip(1))))
+    let mut command = Command::new(program);
+    // The commands that it prints must name this program.
+    #[cfg(unix)]
+    command.arg0(std::env::args_os().next().unwrap_or_default());
+    Err(exec(command.args(std::env::args_os().skip(1))))
 }
 
 /// Builds a program and shows cargo's progress.
@@ -81,20 +83,10 @@ pub(crate) fn names(scenarios: &[&dyn AnyScenario]) -> Option<String> {
     (!scenarios.is_empty()).then(|| names.join(","))
 }
 
-/// Replaces this process with `command`, under this program's name. Returns only on an error.
+/// Replaces this process with `command`. Returns only on an error.
 pub(crate) fn exec(command: &mut Command) -> Failure {
     #[cfg(unix)]
-    std::os::unix::process::CommandExt::arg0(
-        command,
-        std::env::args_os().next().unwrap_or_default(),
-    );
-    exec_as_itself(command)
-}
-
-/// Like [`exec`], but leaves `argv[0]` unchanged, because rustup's proxies dispatch on it.
-pub(crate) fn exec_as_itself(command: &mut Command) -> Failure {
-    #[cfg(unix)]
-    let error = std::os::unix::process::CommandExt::exec(command);
+    let error = command.exec();
     #[cfg(not(unix))]
     let error = {
         // The child gets Ctrl-C too, and needs time to report its results.

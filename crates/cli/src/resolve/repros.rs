@@ -7,8 +7,8 @@ use crate::terminal::print::note;
 use explorer::AnyScenario;
 use explorer::any::On;
 use explorer::repro::{self, in_ci};
-use explorer::serde::Deserialize;
 use explorer::unclaimed::{self, Sources};
+use serde::Deserialize;
 use std::path::{Path, PathBuf};
 use world::Mutant;
 
@@ -122,12 +122,10 @@ pub(crate) fn check_writable(directory: &Path) -> Result<(), Failure> {
 /// Returns the mutant that a saved case names, if any.
 pub(crate) fn mutant(text: &str) -> Option<Mutant> {
     #[derive(Deserialize)]
-    #[serde(crate = "explorer::serde")]
     struct Saved {
         case: Case,
     }
     #[derive(Deserialize)]
-    #[serde(crate = "explorer::serde")]
     struct Case {
         mutant: Option<Mutant>,
     }

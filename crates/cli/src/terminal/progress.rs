@@ -4,15 +4,16 @@
 use crate::exit::Failure;
 use crate::terminal::print::note;
 use explorer::story::size;
+use explorer::subject::{save_findings, ticking};
 use explorer::{Drafts, Effort, Progress};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use std::io::IsTerminal as _;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, PoisonError};
 use std::time::{Duration, Instant};
 
 /// How often progress is polled.
-const TICK: Duration = Duration::from_millis(50);
+pub(crate) const TICK: Duration = Duration::from_millis(50);
 /// Ticks before the bar appears, so that short runs show none.
 const BAR_DELAY: u64 = 4;
 /// Ticks to wait before announcing failures as they are found. A campaign that ends sooner reports
@@ -69,7 +70,9 @@ pub(crate) fn track_campaign<T>(
             progress.stop.store(true, Ordering::Relaxed);
         }
         if let Some(drafts) = drafts.filter(|_| ticks > ANNOUNCE_DELAY) {
-            announced = announce(name, &progress, drafts, announced, &bar);
+            for message in save_findings(&progress, drafts, &mut announced) {
+                bar.suspend(|| note!("{name}: {message}"));
+            }
         }
         let cases = progress.cases.load(Ordering::Relaxed);
         let violations = progress.violations.load(Ordering::Relaxed);
@@ -78,26 +81,9 @@ pub(crate) fn track_campaign<T>(
             format!("{name}: {cases} cases, {steps} steps, {violations} violations so far")
         });
     };
-    let done = with_ticker(on_tick, || run(&progress));
+    let done = ticking(TICK, on_tick, || run(&progress));
     bar.finish_and_clear();
     done
-}
-
-/// Saves and prints the new findings, skipping the first `announced`. Returns the new total.
-fn announce(
-    name: &str,
-    progress: &Progress,
-    drafts: &Drafts,
-    announced: usize,
-    bar: &ProgressBar,
-) -> usize {
-    let found = progress.found.lock().unwrap_or_else(PoisonError::into_inner).clone();
-    for finding in found.iter().skip(announced) {
-        let (seed, anomaly) = (drafts.token(finding), &finding.anomaly);
-        let saved = drafts.save_and_describe(finding);
-        bar.suspend(|| note!("{name}: seed {seed} fails: {anomaly}\n  {saved}"));
-    }
-    found.len()
 }
 
 /// Shows the progress of shrinking. Ctrl-C stops the shrinking, unless the campaign was already
@@ -123,7 +109,7 @@ pub(crate) fn track_shrinking<T>(
         };
         update(&bar, ticks, None, &so_far, || format!("{name}: shrinking: {so_far}"));
     };
-    let done = with_ticker(on_tick, work);
+    let done = ticking(TICK, on_tick, work);
     bar.finish_and_clear();
     done
 }
@@ -154,33 +140,5 @@ fn update(
             Some(position) => bar.set_position(position),
             None => bar.tick(),
         }
-    }
-}
-
-/// Runs `work` while another thread calls `on_tick` every [`TICK`], with the number of ticks so
-/// far.
-pub(crate) fn with_ticker<T>(mut on_tick: impl FnMut(u64) + Send, work: impl FnOnce() -> T) -> T {
-    let done = AtomicBool::new(false);
-    std::thread::scope(|scope| {
-        scope.spawn(|| {
-            for ticks in 1.. {
-                std::thread::sleep(TICK);
-                if done.load(Ordering::Relaxed) {
-                    return;
-                }
-                on_tick(ticks);
-            }
-        });
-        let _done = StopOnDrop(&done);
-        work()
-    })
-}
-
-/// Stops the ticking thread when dropped, so that a panic in the work stops it too.
-struct StopOnDrop<'a>(&'a AtomicBool);
-
-impl Drop for StopOnDrop<'_> {
-    fn drop(&mut self) {
-        self.0.store(true, Ordering::Relaxed);
     }
 }

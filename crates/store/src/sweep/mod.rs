@@ -94,9 +94,8 @@ impl Store<'_> {
     fn exhibit(&self, found: Finding, effort: Option<&Effort>) -> Result<Counterexample, Broken> {
         let (pool, is_log, seed) = (&self.pool, self.sweep.is_log, found.case.seed);
         let (signature, before) = (found.anomaly.signature(), found.case.size());
-        let check_repeats = |Finding { case, anomaly }: &Finding| match Start::first(case, is_log)
-            .follow(pool, &case.processes)
-        {
+        let rerun = |case: &Case| Start::first(case, is_log).follow(pool, &case.processes);
+        let check_repeats = |Finding { case, anomaly, .. }: &Finding| match rerun(case) {
             Err(Stop::Failed(again)) if again.anomaly.signature() == signature => Ok(()),
             _ => {
                 let event = format!("a failure that does not repeat ({anomaly})");
@@ -188,7 +187,8 @@ impl Subject for Store<'_> {
     ) -> Result<Option<Counterexample>, Broken> {
         let case = toml::from_str(&finding.case)
             .map_err(|error| Broken::File { seed: finding.seed, reason: error.to_string() })?;
-        self.exhibit(Finding { case, anomaly: finding.anomaly.clone() }, effort).map(Some)
+        let found = Finding { case, anomaly: finding.anomaly.clone(), is_unknown: false };
+        self.exhibit(found, effort).map(Some)
     }
 
     /// A store's runs are slow, and its shrinker has its own limit on their number.

@@ -4,7 +4,7 @@ use crate::run::protocol::{Reply, Request, StepResult};
 use kernel::Image;
 use std::num::NonZero;
 use std::process::Stdio;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use worker::test_program::{Role, TestProgram};
 
@@ -54,22 +54,6 @@ impl Pool {
         items: &[T],
         job: impl Fn(&T) -> R + Sync,
     ) -> Vec<R> {
-        let next = AtomicUsize::new(0);
-        let work = || {
-            let indices = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
-            indices.map_while(|index| Some((index, job(items.get(index)?)))).collect::<Vec<_>>()
-        };
-        let mut results = std::thread::scope(|scope| {
-            let helpers: Vec<_> =
-                (1..self.threads.min(items.len())).map(|_| scope.spawn(work)).collect();
-            let mut results = work();
-            for helper in helpers {
-                results
-                    .extend(helper.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)));
-            }
-            results
-        });
-        results.sort_by_key(|(index, _)| *index);
-        results.into_iter().map(|(_, result)| result).collect()
+        worker::parallel_map(self.threads, items, job)
     }
 }

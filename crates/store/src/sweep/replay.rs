@@ -28,6 +28,8 @@ pub(super) struct Start {
 pub(super) struct Finding {
     pub(super) case: Case,
     pub(super) anomaly: Anomaly,
+    /// Whether the run proves nothing, instead of showing a bug.
+    pub(super) is_unknown: bool,
 }
 
 /// A process that has run.
@@ -44,10 +46,6 @@ pub(super) enum Stop {
 }
 
 impl Finding {
-    pub(super) fn is_unknown(&self) -> bool {
-        self.anomaly.class.starts_with(UNKNOWN)
-    }
-
     /// Converts this to the finding of a report, which stands for `count` failures. Only a story
     /// has the digest.
     pub(super) fn to_report(&self, count: usize) -> explorer::Finding {
@@ -178,9 +176,10 @@ fn finding(mut case: Case, Failure { step, class, detail, message }: Failure) ->
             action = last.describe(step);
         }
     }
-    let message = if class == UNKNOWN { message } else { format!("{action} {message}") };
+    let is_unknown = class == UNKNOWN;
+    let message = if is_unknown { message } else { format!("{action} {message}") };
     let anomaly = Anomaly::new(crate::NAME, format!("{class} {}", cause(&case)), message);
-    Finding { anomaly: Anomaly { place: detail.into(), ..anomaly }, case }
+    Finding { anomaly: Anomaly { place: detail.into(), ..anomaly }, case, is_unknown }
 }
 
 /// Names the worst fault of a case.

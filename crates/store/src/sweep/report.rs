@@ -28,12 +28,12 @@ impl Store<'_> {
         let (sweep, covered) = (self.sweep, &search.coverage);
         let counts = |it: &Finding| match sweep.expected {
             Some(_) => sweep.is_expected(it),
-            None => !it.is_unknown() && !sweep.ignores(it),
+            None => !it.is_unknown && !sweep.ignores(it),
         };
         let (violations, rest): (Vec<_>, Vec<_>) =
             search.findings.iter().partition(|(finding, _)| counts(finding));
         let others = || rest.iter().filter(|(finding, _)| !sweep.ignores(finding));
-        let unknown = others().find(|(it, _)| it.is_unknown()).filter(|_| violations.is_empty());
+        let unknown = others().find(|(it, _)| it.is_unknown).filter(|_| violations.is_empty());
         let interrupted = progress.stop.load(Ordering::Relaxed);
         let vacuous = match &sweep.expected {
             _ if interrupted || unknown.is_some() || !violations.is_empty() => None,
@@ -66,7 +66,7 @@ impl Store<'_> {
             unknown: unknown.map_or(0, |(_, count)| *count as u64),
             reason: unknown.map(|(finding, _)| finding.anomaly.message.clone()),
             findings: violations.iter().map(convert).collect(),
-            known: rest.iter().filter(|(it, _)| !it.is_unknown()).map(convert).collect(),
+            known: rest.iter().filter(|(it, _)| !it.is_unknown).map(convert).collect(),
             vacuous: vacuous.into_iter().collect(),
             interrupted,
             expected: if sweep.expected.is_some() { Expected::Violated } else { Expected::Holds },

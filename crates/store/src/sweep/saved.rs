@@ -26,7 +26,7 @@ pub(super) fn parse(SavedCase { path, text }: &SavedCase) -> Result<Repro<Case>,
 pub(super) fn verdict(finding: Option<&Finding>) -> Verdict {
     match finding {
         None => Verdict::Holds,
-        Some(it) if it.is_unknown() => Verdict::Unknown(it.anomaly.message.clone()),
+        Some(it) if it.is_unknown => Verdict::Unknown(it.anomaly.message.clone()),
         Some(it) => Verdict::Violated(it.anomaly.clone()),
     }
 }
@@ -75,7 +75,7 @@ impl Cases for Store<'_> {
     }
 
     fn shrink(&self, case: &SavedCase, effort: &Effort) -> Result<Option<Counterexample>, Error> {
-        let finding = self.run_saved(&parse(case)?).0.filter(|it| !it.is_unknown());
+        let finding = self.run_saved(&parse(case)?).0.filter(|it| !it.is_unknown);
         let exhibit = finding.map(|finding| self.exhibit(finding, Some(effort))).transpose();
         exhibit.map_err(|broken| Error::Invalid(format!("{}: {broken}", case.path.display())))
     }

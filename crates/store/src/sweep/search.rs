@@ -65,7 +65,7 @@ impl Sweep {
     pub(super) fn is_expected(&self, finding: &Finding) -> bool {
         let signature = finding.anomaly.signature();
         let matches = self.expected.as_ref().is_some_and(|text| signature.contains(text));
-        matches && !finding.is_unknown() && !self.ignores(finding)
+        matches && !finding.is_unknown && !self.ignores(finding)
     }
 }
 
@@ -79,7 +79,7 @@ impl<'a> Search<'a> {
     /// as its deadline.
     pub(super) fn is_over(&self) -> bool {
         let ends =
-            |it: &Finding| self.sweep.is_expected(it) || it.is_unknown() && !self.sweep.ignores(it);
+            |it: &Finding| self.sweep.is_expected(it) || it.is_unknown && !self.sweep.ignores(it);
         self.progress.cases.store(self.pool.runs(), Ordering::Relaxed);
         self.progress.stop.load(Ordering::Relaxed)
             || self.findings.iter().any(|(finding, _)| ends(finding))
@@ -111,7 +111,7 @@ impl<'a> Search<'a> {
 
     fn add(&mut self, finding: Finding) {
         let signature = finding.anomaly.signature();
-        let is_violation = !finding.is_unknown() && !self.sweep.ignores(&finding);
+        let is_violation = !finding.is_unknown && !self.sweep.ignores(&finding);
         self.progress.violations.fetch_add(is_violation.into(), Ordering::Relaxed);
         match self.findings.iter_mut().find(|(known, _)| known.anomaly.signature() == signature) {
             Some((_, count)) => *count += 1,

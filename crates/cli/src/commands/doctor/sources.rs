@@ -21,13 +21,8 @@ const RUNTIME: &str = "this needs `flavor = \"multi_thread\"` in `#[tribunal::te
 const STATIC: &str = "closures share this between machines, and it survives a crash: start the \
                       service's binary with `machine.run`, or keep state in values that it creates";
 
-const NAMES: [Name; 15] = [
-    ("tokio::process", true, PROCESS),
-    ("process::Command", true, PROCESS),
-    ("libc::fork", true, PROCESS),
-    ("libc::alarm", true, TIMER),
-    ("setitimer", true, TIMER),
-    ("timer_create", true, TIMER),
+/// The APIs that are a problem in any trial.
+const NAMES: [Name; 7] = [
     ("signalfd", true, SIGNAL),
     ("getifaddrs", true, INTERFACES),
     ("_rdrand32_step", true, RDRAND),
@@ -35,6 +30,16 @@ const NAMES: [Name; 15] = [
     ("_rdseed32_step", true, RDRAND),
     ("_rdseed64_step", true, RDRAND),
     ("block_in_place", false, RUNTIME),
+];
+
+/// The APIs that are no problem in a program that `Machine::run` starts.
+const IN_CLOSURES: [Name; 8] = [
+    ("tokio::process", true, PROCESS),
+    ("process::Command", true, PROCESS),
+    ("libc::fork", true, PROCESS),
+    ("libc::alarm", true, TIMER),
+    ("setitimer", true, TIMER),
+    ("timer_create", true, TIMER),
     ("static mut", false, STATIC),
     ("lazy_static!", false, STATIC),
 ];
@@ -44,7 +49,7 @@ const MUTABLE: [&str; 4] = ["Atomic", "Mutex", "RwLock", "Once"];
 
 /// Checks the sources of a package, including its tests.
 pub(super) fn look(folder: &Path) -> Result<Vec<Finding>, Failure> {
-    let (mut findings, mut runs_programs) = (Vec::new(), false);
+    let mut files = Vec::new();
     for part in ["src", "tests"] {
         let mut folders = vec![folder.join(part)];
         while let Some(folder) = folders.pop() {
@@ -57,14 +62,13 @@ pub(super) fn look(folder: &Path) -> Result<Vec<Finding>, Failure> {
                 } else if path.extension().is_some_and(|extension| extension == "rs") {
                     let text = fs::read_to_string(&path)
                         .map_err(|error| Failure::unreadable(&path, &error))?;
-                    findings.extend(read(&path.display().to_string(), &text));
-                    runs_programs |= calls_run(&text);
+                    files.push((path.display().to_string(), text));
                 }
             }
         }
     }
-    findings.retain(|finding| !(runs_programs && finding.advice.contains("`machine.run`")));
-    Ok(findings)
+    let runs_programs = files.iter().any(|(_, text)| calls_run(text));
+    Ok(files.iter().flat_map(|(path, text)| read(path, text, runs_programs)).collect())
 }
 
 /// Returns whether a file seems to start a program with `Machine::run`.
@@ -73,12 +77,14 @@ fn calls_run(text: &str) -> bool {
 }
 
 /// Returns the findings in one file.
-fn read(path: &str, text: &str) -> Vec<Finding> {
+fn read(path: &str, text: &str, runs_programs: bool) -> Vec<Finding> {
     let lines = (1..).zip(text.lines().map(code));
     let named = lines.flat_map(|(at, line)| {
-        let there = NAMES.into_iter().filter(move |(name, ..)| has(line, name));
+        let is_used = move |(name, ..): &Name| has(line, name);
         let shared = is_mutable_static(line).then_some(("static", false, STATIC));
-        there.chain(shared).map(move |(name, breaks, advice)| {
+        let in_closures = IN_CLOSURES.into_iter().filter(is_used).chain(shared);
+        let used = in_closures.filter(|_| !runs_programs).chain(NAMES.into_iter().filter(is_used));
+        used.map(move |(name, breaks, advice)| {
             let place = format!("{path}:{at}");
             Finding { breaks, place, what: name.to_owned(), advice }
         })
@@ -108,7 +114,7 @@ mod tests {
     use super::*;
 
     fn found(text: &str) -> Vec<(bool, String)> {
-        read("a.rs", text)
+        read("a.rs", text, false)
             .into_iter()
             .map(|f| (f.breaks, format!("{} {}", f.place, f.what)))
             .collect()

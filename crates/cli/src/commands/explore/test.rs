@@ -23,6 +23,19 @@ pub(super) fn package(registry: &Registry, arguments: &Arguments) -> Option<Path
     (!arguments.scenarios.is_empty() && arguments.scenarios.iter().all(is_test)).then_some(package)
 }
 
+/// Adds to the error for an unknown scenario why its name was not taken for a test either.
+pub(super) fn with_hint(unknown: Failure, name: &str) -> Failure {
+    let Some((file, _)) = name.split_once("::") else { return unknown };
+    let hint = match tests::package_of(Path::new(".")) {
+        None => "run this in its package".to_owned(),
+        Some(package) if unclaimed::has_test_program(&package, file) => {
+            "name only tests, each as FILE::TEST".to_owned()
+        }
+        Some(package) => format!("{} has no tests/{file}.rs", package.display()),
+    };
+    Failure::usage(format!("{}. If you mean a #[tribunal::test], {hint}", unknown.message))
+}
+
 pub(super) fn run(package: &Path, arguments: &Arguments) -> Result<u8, Failure> {
     let search = settings(arguments)?;
     let find = |name: &String| {

@@ -159,7 +159,7 @@ impl Cluster {
             return Ok(());
         }
         std::fs::write(&file, "Every node has its log. If one is missing later, it was lost.\n")
-            .map_err(|error| Failure::file(format!("{}: {error}", file.display())))
+            .map_err(|error| Failure::io(&file, &error))
     }
 
     fn sibling(&self, name: &str) -> PathBuf {

@@ -14,6 +14,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc;
 use std::time::Duration;
+use tempfile::TempDir;
 use world::Seed;
 
 impl From<Error> for Failure {
@@ -72,9 +73,9 @@ fn serve_cluster(scenario: &dyn AnyScenario, arguments: &Arguments) -> Result<u8
     let (interrupt, interrupted) = mpsc::channel();
     ctrlc::set_handler(move || interrupt.send(()).unwrap_or_default())
         .map_err(|error| Failure::internal(format!("cannot handle Ctrl-C: {error}")))?;
-    let data = DataDirectory::open(arguments.data.as_deref())?;
+    let (data, _temporary) = data_directory(arguments.data.as_deref())?;
     // If the file exists, its cluster is restarted with the same data and addresses.
-    let file = data.directory.join(FILE);
+    let file = data.join(FILE);
     let existing = Cluster::read(&file);
     existing.check_files(None)?;
     existing.check_scenario(&arguments.scenario)?;
@@ -87,8 +88,7 @@ fn serve_cluster(scenario: &dyn AnyScenario, arguments: &Arguments) -> Result<u8
     let cluster = Cluster::read(&file);
     cluster.check_ports_free()?;
     let before = cluster.log_inodes();
-    let program = std::env::current_exe()
-        .map_err(|error| Failure::internal(format!("cannot find this program: {error}")))?;
+    let program = crate::resolve::engines::this_program()?;
     let mut processes = Vec::new();
     for (node, role) in (0..).map(NodeId).zip(roles) {
         let words: [OsString; 6] = [
@@ -99,7 +99,7 @@ fn serve_cluster(scenario: &dyn AnyScenario, arguments: &Arguments) -> Result<u8
             (&file).into(),
             "--leashed".into(),
         ];
-        let errors = StderrLog::from_now(data.directory.join(format!("{node}.errors")));
+        let errors = StderrLog::from_now(data.join(format!("{node}.errors")));
         let mut process = Process::start(&program, words, errors.file.clone())?;
         let address = process.ready(node).map_err(|error| {
             let code = exit_code(&mut process);
@@ -109,7 +109,7 @@ fn serve_cluster(scenario: &dyn AnyScenario, arguments: &Arguments) -> Result<u8
             };
             Failure { code, message }
         })?;
-        let directory = data.directory.join(node.to_string());
+        let directory = data.join(node.to_string());
         let pid = process.id();
         print_line(format!("{role:<16} {address:<22} process {pid:<8} {}", directory.display()))?;
         let follower = Follower::new(&errors.file, errors.before);
@@ -129,7 +129,7 @@ fn serve_cluster(scenario: &dyn AnyScenario, arguments: &Arguments) -> Result<u8
             is_up = true;
             cluster.mark_complete()?;
             print_line(format!("{} is up; Ctrl-C stops it", arguments.scenario))?;
-            let (name, directory) = (arguments.scenario.as_str(), data.directory.to_string_lossy());
+            let (name, directory) = (arguments.scenario.as_str(), data.to_string_lossy());
             let example = real::example(scenario, &file)?;
             print_line(format!(
                 "  ask      {}",
@@ -183,30 +183,16 @@ fn exit_code(process: &mut Process) -> u8 {
     code.filter(|code| *code != exit::HOLDS).unwrap_or(exit::FILE)
 }
 
-/// A cluster's directory.
-struct DataDirectory {
-    directory: PathBuf,
-    /// Deletes the directory when dropped, unless the user named it.
-    _temporary: Option<tempfile::TempDir>,
-}
-
-impl DataDirectory {
-    fn open(named: Option<&Path>) -> Result<Self, Failure> {
-        let Some(directory) = named else {
-            let temporary = tempfile::TempDir::with_prefix("tribunal-");
-            let temporary = temporary.map_err(|error| Failure::file(error.to_string()))?;
-            return Ok(Self {
-                directory: temporary.path().to_owned(),
-                _temporary: Some(temporary),
-            });
-        };
-        if directory.exists() && !directory.is_dir() {
-            return Err(Failure::file(format!("{}: expected a directory", directory.display())));
-        }
-        let created =
-            std::fs::create_dir_all(directory).and_then(|()| std::path::absolute(directory));
-        let directory =
-            created.map_err(|error| Failure::file(format!("{}: {error}", directory.display())))?;
-        Ok(Self { directory, _temporary: None })
+/// Creates a cluster's directory. Unless the user named it, also returns a guard that deletes it.
+fn data_directory(named: Option<&Path>) -> Result<(PathBuf, Option<TempDir>), Failure> {
+    let Some(directory) = named else {
+        let temporary = TempDir::with_prefix("tribunal-");
+        let temporary = temporary.map_err(|error| Failure::file(error.to_string()))?;
+        return Ok((temporary.path().to_owned(), Some(temporary)));
+    };
+    if directory.exists() && !directory.is_dir() {
+        return Err(Failure::file(format!("{}: expected a directory", directory.display())));
     }
+    let created = std::fs::create_dir_all(directory).and_then(|()| std::path::absolute(directory));
+    Ok((created.map_err(|error| Failure::io(directory, &error))?, None))
 }
