@@ -1,7 +1,6 @@
 //! The clients of a run. They send the case's operations through proxies, and record the outcomes.
 
 use super::clock::RunClock;
-use super::journal::nanos;
 use super::links::Links;
 use super::replay::Moment;
 use history::What;
@@ -11,6 +10,7 @@ use shell::{Client, Clock as _, Identity, Outcome, Policy, Resend};
 use std::cell::RefCell;
 use std::net::SocketAddr;
 use std::time::Duration;
+use world::parts::nanos;
 use world::{Call, CaseOf, Kind, Place};
 
 /// The events that the engine itself has recorded so far, such as calls and faults, with their

@@ -3,7 +3,6 @@
 use super::clients::Moments;
 use super::deployment::DeploymentOf;
 use super::error::RunError;
-use super::journal::nanos;
 use super::links::Links;
 use super::process::{Process, StartError};
 use super::replay::Moment;
@@ -17,6 +16,7 @@ use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::task::{JoinError, JoinSet};
+use world::parts::nanos;
 use world::{CaseOf, EventKind, Kind, Place};
 
 /// How often to check whether a process has exited on its own.

@@ -33,13 +33,8 @@ impl Real {
     /// Creates an engine that starts `program`. Each case gets a temporary directory below
     /// `folder`.
     pub fn new(program: impl Into<PathBuf>, folder: impl Into<PathBuf>) -> Self {
-        Self {
-            program: program.into(),
-            folder: folder.into(),
-            kills: AtomicU64::new(0),
-            cuts: AtomicU64::new(0),
-            stops: AtomicU64::new(0),
-        }
+        let (kills, cuts, stops) = Default::default();
+        Self { program: program.into(), folder: folder.into(), kills, cuts, stops }
     }
 
     /// Returns the effective faults of all cases so far.

@@ -15,7 +15,7 @@ use std::io::{self, Write as _};
 use std::ops::ControlFlow;
 use std::panic::Location;
 use std::path::Path;
-use std::time::Duration;
+use world::parts::nanos;
 
 /// An input to one of a node's handlers.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -147,9 +147,4 @@ pub(crate) fn read<T: DeserializeOwned>(bytes: &[u8]) -> Result<Vec<Entry<T>>, c
         rest = &behind[entry.len()..];
     }
     Ok(entries)
-}
-
-/// Converts a duration to nanoseconds, saturating at 584 years.
-pub(crate) fn nanos(time: Duration) -> u64 {
-    u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)
 }

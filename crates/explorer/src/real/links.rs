@@ -203,8 +203,7 @@ impl Links {
             }
         }
         if fate.twice && from.0 >= self.servers {
-            let now = crate::real::journal::nanos(self.clock.now());
-            state.copied.insert(from, now);
+            state.copied.insert(from, parts::nanos(self.clock.now()));
         }
         true
     }

@@ -4,7 +4,7 @@
 //! or slow to sync breaks that assumption, and then correct protocols miss their deadlines too.
 
 use super::clock::RunClock;
-use super::journal::{Entry, Input, nanos};
+use super::journal::{Entry, Input};
 use super::replay::Moment;
 use checkers::Verdict;
 use node::{Node, NodeId};
@@ -13,6 +13,7 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::ops::Range;
 use std::time::Duration;
+use world::parts::nanos;
 
 /// A period in which a process had work to do but waited for the host, in nanoseconds of the run.
 pub(super) type Stall = Range<u64>;

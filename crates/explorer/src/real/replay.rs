@@ -61,10 +61,10 @@ struct RunningNode<N: Node> {
     next_step: u32,
     /// Effects that the last handler requested and that have not completed.
     effects: VecDeque<Effect<N>>,
-    timers: BTreeMap<u64, N::Timer>,
-    armed: u64,
+    timers: Vec<N::Timer>,
 }
 
+#[derive_where(Default)]
 struct ReplayedNode<N: Node> {
     current: Option<RunningNode<N>>,
     /// The effect in progress when the last incarnation ended. It may or may not have reached the
@@ -101,20 +101,12 @@ pub(crate) struct Replayer<'a, N: Node> {
 
 impl<'a, N: Node> Replayer<'a, N> {
     pub(crate) fn new(case: &'a CaseOf<N>, recording: bool) -> Self {
-        let machine = |_| ReplayedNode {
-            current: None,
-            pending: None,
-            log: Vec::new(),
-            synced: 0,
-            rewrites: 0,
-            retired: false,
-        };
         Self {
             case,
             now: 0,
             healed: false,
             changed: None,
-            machines: case.nodes.iter().map(machine).collect(),
+            machines: case.nodes.iter().map(|_| ReplayedNode::default()).collect(),
             recorder: Recorder::new(case.nodes.len(), case.clients.count, case.calls.len()),
             cx: Cx::default(),
             marks: BTreeMap::new(),
@@ -146,47 +138,32 @@ impl<'a, N: Node> Replayer<'a, N> {
         self.changed = None;
         match moment {
             Moment::Entry(node, Entry::Input { at, wall, input }) => {
-                self.handle(*node, *at, *wall, input)
+                self.handle(*node, *at, *wall, input)?;
             }
             Moment::Entry(node, Entry::Done { kind, .. }) => {
                 let current = self.machines[node.index()].current.as_mut();
                 let effect = current.and_then(|current| current.effects.pop_front());
-                match effect.filter(|effect| effect.kind() == *kind) {
-                    Some(effect) => {
-                        self.apply(*node, effect);
-                        Ok(())
-                    }
-                    None => Err(mismatch(
-                        "replay differs",
-                        format!(
-                            "{node} did a {kind:?} that a replay of its journal does not produce"
-                        ),
-                    )),
-                }
+                let Some(effect) = effect.filter(|effect| effect.kind() == *kind) else {
+                    let message = format!(
+                        "{node} did a {kind:?} that a replay of its journal does not produce"
+                    );
+                    return Err(mismatch("replay differs", message));
+                };
+                self.apply(*node, effect);
             }
-            Moment::Client { client, call, what } => {
-                self.client(*client, *call, what.clone());
-                Ok(())
-            }
-            Moment::Ended(node, by) => {
-                self.end(*node, *by);
-                Ok(())
-            }
-            Moment::Retired(node) => {
-                self.machines[node.index()].retired = true;
-                Ok(())
-            }
+            Moment::Client { client, call, what } => self.client(*client, *call, what.clone()),
+            Moment::Ended(node, by) => self.end(*node, *by),
+            Moment::Retired(node) => self.machines[node.index()].retired = true,
             Moment::Fault(what, node, id, text) => {
                 self.note(*what, *node, Some(Origin::Fault(*id)), None, text.clone());
-                Ok(())
             }
             Moment::Heal => {
                 self.healed = true;
                 let text = "all faults end".to_owned();
                 self.note(EventKind::Heal, NodeId(0), Some(Origin::Heal), None, text);
-                Ok(())
             }
         }
+        Ok(())
     }
 
     fn handle(
@@ -228,7 +205,7 @@ impl<'a, N: Node> Replayer<'a, N> {
                 (EventKind::Receive, Some(from), text)
             }
             Input::Timer(timer) => {
-                current.timers.retain(|_, armed| *armed != timer);
+                current.timers.retain(|armed| *armed != timer);
                 let text = format!("{timer:?}");
                 match self.case.mutant.as_ref().and_then(Mutant::generic) {
                     None => node.on_timer(timer, cx),
@@ -270,8 +247,7 @@ impl<'a, N: Node> Replayer<'a, N> {
             calls: 1,
             next_step: 0,
             effects: VecDeque::new(),
-            timers: BTreeMap::new(),
-            armed: 0,
+            timers: Vec::new(),
         };
         self.cx.context = context(id, &current, at, wall);
         match self.case.mutant.as_ref().and_then(Mutant::generic) {
@@ -352,11 +328,10 @@ impl<'a, N: Node> Replayer<'a, N> {
             }
             Effect::SetTimer { timer, .. } => {
                 self.uses.clock = true;
-                current.timers.retain(|_, armed| *armed != timer);
-                current.armed += 1;
-                current.timers.insert(current.armed, timer);
+                current.timers.retain(|armed| *armed != timer);
+                current.timers.push(timer);
             }
-            Effect::CancelTimer(timer) => current.timers.retain(|_, armed| *armed != timer),
+            Effect::CancelTimer(timer) => current.timers.retain(|armed| *armed != timer),
             Effect::Invoke(step, op) => {
                 self.note(EventKind::Invoke, id, None, None, format!("{op:?}"));
                 self.recorder.begin_step(self.now, id, step, op);

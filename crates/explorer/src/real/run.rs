@@ -5,7 +5,7 @@ use super::clock::RunClock;
 use super::cluster::{Cluster, STOP_TIMEOUT};
 use super::deployment::{Deployment, DeploymentOf};
 use super::error::RunError;
-use super::journal::{self, nanos};
+use super::journal;
 use super::links::Links;
 use super::load::{self, GRACE, Stall};
 use super::proxy::Proxy;
@@ -25,8 +25,10 @@ use std::fs;
 use std::io;
 use std::net::SocketAddr;
 use std::path::Path;
+use std::task::Poll;
 use std::time::Duration;
 use tokio::task::LocalSet;
+use world::parts::nanos;
 use world::{CaseOf, ClusterView as _, FaultKind, Faults, Mutant, Place, Seed};
 
 /// How long the cluster must be idle before the run may end.
@@ -75,22 +77,19 @@ pub(crate) fn run<S: Scenario>(
         }),
         Err(error) => Err(error.into()),
     };
-    match raw {
-        Ok(raw) => judge(scenario, case, raw, &stalls, recording),
-        Err(RunError::Violation(what)) => {
-            (Outcome::violated("process", "died", what), Record::default(), Tally::default())
-        }
+    let outcome = match raw {
+        Ok(raw) => return judge(scenario, case, raw, &stalls, recording),
+        Err(RunError::Violation(what)) => Outcome::violated("process", "died", what),
         Err(RunError::StopTimeout(node)) => {
             let message = format!("{node} does not stop on SIGTERM");
             let mut outcome = Outcome::violated("process", "died", message);
             let waited = nanos(clock.now().saturating_sub(STOP_TIMEOUT))..nanos(clock.now());
             outcome.verdict = load::discount::<S::Node>(outcome.verdict, waited, &stalls, &[]);
-            (outcome, Record::default(), Tally::default())
+            outcome
         }
-        Err(RunError::Broken(what)) => {
-            (Outcome::unknown(what), Record::default(), Tally::default())
-        }
-    }
+        Err(RunError::Broken(what)) => Outcome::unknown(what),
+    };
+    (outcome, Record::default(), Tally::default())
 }
 
 async fn execute<N: Node>(
@@ -117,11 +116,7 @@ async fn execute<N: Node>(
         let (links, moments) = (&links, &moments);
         callers.push(Caller { case, number, identity, proxies, links, moments, zero }.run());
     }
-    let injected = async {
-        let injected = cluster.inject_faults(zero).await;
-        injected.map(|()| cluster)
-    };
-    let mut cluster = all(injected, callers).await?;
+    tokio::try_join!(cluster.inject_faults(zero), run_all(callers))?;
     wait_until_idle(case, &mut cluster, &links, &moments, zero).await?;
     let stopped = clock.now();
     cluster.stop_all().await?;
@@ -134,34 +129,14 @@ async fn execute<N: Node>(
     Ok(RawRun { moments: timeline, links: links.clone(), injected, logs, zero, stopped })
 }
 
-/// Runs the faults and all clients to completion. Aborts immediately if fault injection fails.
-async fn all<T>(
-    faults: impl Future<Output = Result<T, RunError>>,
-    callers: Vec<impl Future<Output = ()>>,
-) -> Result<T, RunError> {
-    use std::pin::pin;
-    let mut callers: Vec<_> = callers.into_iter().map(Box::pin).map(Some).collect();
-    let called = std::future::poll_fn(|cx| {
-        for caller in &mut callers {
-            if caller.as_mut().is_some_and(|caller| caller.as_mut().poll(cx).is_ready()) {
-                *caller = None;
-            }
-        }
-        match callers.iter().all(Option::is_none) {
-            true => std::task::Poll::Ready(()),
-            false => std::task::Poll::Pending,
-        }
-    });
-    let (mut faults, mut called) = (pin!(faults), pin!(called));
-    let mut injected = None;
-    let mut answered = false;
-    while !answered || injected.is_none() {
-        tokio::select! {
-            done = &mut faults, if injected.is_none() => injected = Some(done?),
-            () = &mut called, if !answered => answered = true,
-        }
-    }
-    injected.ok_or_else(|| RunError::Broken("the faults did not end".to_owned()))
+/// Runs all clients to completion.
+async fn run_all(callers: Vec<impl Future<Output = ()>>) -> Result<(), RunError> {
+    let mut callers: Vec<_> = callers.into_iter().map(Box::pin).collect();
+    std::future::poll_fn(|cx| {
+        callers.retain_mut(|caller| caller.as_mut().poll(cx).is_pending());
+        if callers.is_empty() { Poll::Ready(Ok(())) } else { Poll::Pending }
+    })
+    .await
 }
 
 /// Creates each node's view of the cluster. In it, each peer's address is replaced by the address
