@@ -1,38 +1,21 @@
 //! A cluster of `serve` rejects nodes of other clusters, and nodes that have lost part of their
 //! log. Each node runs with `serve --node` in its own directory, as it would on its own machine.
 
+#[expect(dead_code, reason = "other test programs use the rest")]
 mod common;
 
-use common::{Ran, command, run, scratch_dir};
+use common::{Ran, copy, run, scratch_dir, tribunal, wait_until};
 use std::fs;
 use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-fn tribunal(arguments: &[&str]) -> Command {
-    command(env!("CARGO_BIN_EXE_tribunal"), arguments)
-}
-
-fn copy(from: &Path, to: &Path) {
-    fs::create_dir_all(to).expect("a directory");
-    for entry in fs::read_dir(from).expect("a directory").flatten() {
-        let (from, to) = (entry.path(), to.join(entry.file_name()));
-        // Ignore copy errors, because a running node may rename a temporary file meanwhile.
-        if from.is_dir() { copy(&from, &to) } else { drop(fs::copy(from, to)) }
-    }
-}
-
 fn edit(directory: &Path, change: impl FnOnce(&mut toml::Table)) {
     let file = directory.join("cluster.toml");
     let mut table = fs::read_to_string(&file).expect("a file").parse().expect("TOML");
     change(&mut table);
     fs::write(file, table.to_string()).expect("a file");
-}
-
-fn wait_until(what: &str, mut is_done: impl FnMut() -> bool) {
-    let mut attempts = (0..1200).map(|_| std::thread::sleep(Duration::from_millis(25)));
-    assert!(attempts.any(|()| is_done()), "timed out waiting for {what}");
 }
 
 /// A node's process, which is killed when this is dropped.

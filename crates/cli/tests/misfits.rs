@@ -1,10 +1,11 @@
 //! Tests the exit codes for defective scenarios. If its first argument is `as-tribunal`, this test
 //! program acts as the `tribunal` command line for those scenarios.
 
+#[expect(dead_code, reason = "some helpers are for the built-in command line")]
 mod common;
 
 use checkers::Verdict;
-use common::{Ran, command, run, scratch_dir};
+use common::{Ran, command, run, scratch_dir, shown};
 use explorer::serde::{Deserialize, Serialize};
 use explorer::{AnyScenario, Run, Scenario, Shape};
 use libtest_mimic::{Arguments, Trial};
@@ -137,13 +138,12 @@ fn main() -> ExitCode {
 
 fn tribunal(name: &str, arguments: &[&str]) -> Ran {
     let this = std::env::current_exe().expect("this test");
-    let arguments: Vec<&str> = ["as-tribunal"].iter().chain(arguments).copied().collect();
-    run(command(this, &arguments).current_dir(scratch_dir(name)))
+    run(command(this, &["as-tribunal"]).args(arguments).current_dir(scratch_dir(name)))
 }
 
 fn every_signature_gets_a_case_that_replays() {
     let saved = scratch_dir("varies_saved");
-    let root = saved.to_str().expect("a path in UTF-8");
+    let root = shown(&saved);
     let ran =
         tribunal("varies", &["explore", "varies", "--seeds", "300", "--repros", root]).exits(1);
     let lines = |word| ran.out.lines().filter(|line| line.starts_with(word)).count();
@@ -151,7 +151,7 @@ fn every_signature_gets_a_case_that_replays() {
     let cases = explorer::repro::below(&saved);
     assert_eq!(cases.len(), 10);
     for case in cases {
-        tribunal("varies", &["replay", case.to_str().expect("a path in UTF-8")]).exits(1);
+        tribunal("varies", &["replay", shown(&case)]).exits(1);
     }
 }
 
@@ -177,14 +177,14 @@ fn no_search_exits_0_without_evidence() {
 
 fn no_case_passes_without_a_verdict() {
     let saved = scratch_dir("undecided_saved");
-    let root = saved.to_str().expect("a path in UTF-8");
+    let root = shown(&saved);
     tribunal("undecided", &["explore", "varies", "--first", "--repros", root]).exits(1);
     let case = &explorer::repro::below(&saved)[0];
     let text = std::fs::read_to_string(case).expect("a case");
     let text = text.replace("varies", "undecided").replace("Varies", "Undecided");
     std::fs::write(case, text).expect("a case");
     for verb in ["replay", "shrink", "why"] {
-        let ran = tribunal("undecided", &[verb, case.to_str().expect("a path in UTF-8")]).exits(2);
+        let ran = tribunal("undecided", &[verb, shown(case)]).exits(2);
         assert!(ran.out.contains("it cannot tell"), "{verb}: {}", ran.out);
     }
 }

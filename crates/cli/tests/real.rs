@@ -3,25 +3,12 @@
 
 mod common;
 
-use common::{Ran, command, run, scratch_dir};
+use common::{Ran, copy, files, json, ran, run, scratch_dir, shown, tribunal, wait_until};
 use std::fs;
 use std::io::{BufRead as _, BufReader, Lines};
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdout, Command, Stdio};
-
-fn tribunal(arguments: &[&str]) -> Command {
-    command(env!("CARGO_BIN_EXE_tribunal"), arguments)
-}
-
-fn ran(arguments: &[&str]) -> Ran {
-    run(&mut tribunal(arguments))
-}
-
-fn json(ran: &Ran) -> Vec<serde_json::Value> {
-    let lines = ran.out.lines().map(|line| serde_json::from_str(line).expect("a line of JSON"));
-    lines.collect()
-}
 
 /// Runs `explore` on the real engine, and asserts that it leaves no temporary file or process.
 fn explored(name: &str, arguments: &[&str]) -> Ran {
@@ -194,13 +181,7 @@ impl Cluster {
     fn exits(mut self) -> i32 {
         let code = self.command.wait().expect("it ends").code().unwrap_or(-1);
         // If the parent was killed, its children exit only once they notice.
-        for _ in 0..100 {
-            if self.alive() == 0 {
-                break;
-            }
-            std::thread::sleep(std::time::Duration::from_millis(50));
-        }
-        assert_eq!(self.alive(), 0, "processes are left");
+        wait_until("the nodes to exit", || self.alive() == 0);
         code
     }
 }
@@ -282,28 +263,6 @@ fn serve_says_what_is_wrong() {
     node("two_phase_commit", "0").exits(65).mentions(&["cluster.toml"]);
 }
 
-/// Lists the files under a directory, as relative paths.
-fn files(dir: &Path) -> Vec<PathBuf> {
-    let entries = fs::read_dir(dir).expect("a directory").map(|entry| entry.expect("an entry"));
-    let below = entries.flat_map(|entry| {
-        let name = PathBuf::from(entry.file_name());
-        match entry.path().is_dir() {
-            true => files(&entry.path()).into_iter().map(|file| name.join(file)).collect(),
-            false => vec![name],
-        }
-    });
-    below.collect()
-}
-
-fn copy(from: &Path, to: &Path) {
-    let _gone = fs::remove_dir_all(to);
-    for file in files(from) {
-        let copy = to.join(&file);
-        fs::create_dir_all(copy.parent().expect("a directory")).expect("a directory");
-        fs::copy(from.join(&file), copy).expect("a copy");
-    }
-}
-
 /// Starts a cluster, sends it one operation, stops it, and returns the answer.
 fn run_once(data: &Path, ask: &str) -> String {
     let cluster = Cluster::start("register", data);
@@ -344,12 +303,12 @@ fn a_damaged_cluster_is_refused_or_whole() {
         ran(&[&serve[..], more].concat())
     };
     for file in files(&good) {
-        let name = file.to_str().expect("a name");
+        let name = shown(file.strip_prefix(&good).expect("it is inside"));
         for is_empty in [false, true] {
-            copy(&good, &bad);
-            fs::remove_file(bad.join(&file)).expect("it is there");
+            copy(&good, &scratch_dir("serve-damaged/bad"));
+            fs::remove_file(bad.join(name)).expect("it is there");
             if is_empty {
-                fs::write(bad.join(&file), "").expect("a file");
+                fs::write(bad.join(name), "").expect("a file");
             }
             match (name.ends_with("/log"), name, is_empty) {
                 (true, ..) | (_, "cluster.toml", _) => {
@@ -360,7 +319,7 @@ fn a_damaged_cluster_is_refused_or_whole() {
             }
         }
     }
-    copy(&good, &bad);
+    copy(&good, &scratch_dir("serve-damaged/bad"));
     serve(&["--seed", "0x77"]).exits(64).complains(&["leave out --seed", "--seed"]);
     fs::write(bad.join("cluster.toml.1-0.part"), "scen").expect("a file");
     run_once(&bad, "{ Read = { key = 0 } }");

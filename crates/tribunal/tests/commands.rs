@@ -11,7 +11,7 @@ use std::io::{BufRead as _, BufReader, Read as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tribunal::explorer::repro;
@@ -22,6 +22,10 @@ use tribunal::{Client, Trial};
 
 const TEST: &str = "every_command_works_on_every_subject";
 const NAME: &str = "commands::every_command_works_on_every_subject";
+
+/// A store's processes, of which the second writes the key `a`.
+const TWO_CRASHES: &str =
+    "processes = [{ops = []}, {ops = [{apply = {batch = 1, entries = [[0, 16]]}}]}, {ops = []}]";
 
 /// Hands out numbers, and forgets them in a crash.
 struct Counter(u8);
@@ -158,15 +162,17 @@ impl Package {
         let artifact = format!(
             r#"{{"reason":"compiler-artifact","package_id":"p","manifest_path":"Cargo.toml",
             "target":{{"kind":["test"],"name":"commands","src_path":"tests/commands.rs"}},
-            "profile":{{"opt_level":"0","debug_assertions":true,"overflow_checks":true,"test":true}},
-            "features":[],"filenames":[],"executable":{program:?},"fresh":true}}"#
+            "profile":{{"opt_level":"0","debug_assertions":true,"overflow_checks":true,
+            "test":true}},"features":[],"filenames":[],"executable":{program:?},"fresh":true}}"#
         );
+        let gdb = "#!/bin/sh\nwhile [ \"$1\" != --args ]; do shift; done\nshift\n\
+                   echo \"$@\"\nexec \"$@\"";
         for (name, text) in [
             ("Cargo.toml", String::new()),
             ("tests/commands.rs", String::new()),
             ("target/CACHEDIR.TAG", String::new()),
             ("bin/cargo", format!("#!/bin/sh\necho '{}'\n", artifact.replace('\n', ""))),
-            ("bin/gdb", "#!/bin/sh\nwhile [ \"$1\" != --args ]; do shift; done\nshift\necho \"$@\"\nexec \"$@\"".into()),
+            ("bin/gdb", gdb.into()),
         ] {
             let path = repro::write(&home.join(name), &text).expect("a file");
             fs::set_permissions(path, fs::Permissions::from_mode(0o755)).expect("a file");
@@ -237,9 +243,14 @@ fn every_command_works_on_every_subject() {
         };
         if subject == "store" {
             package.run(&format!("export {id} last"), 0, "after crash");
-            package.run(&format!("export {id} first --crash 1"), 0, "after crash 1 of");
             package.run(&format!("export {id} none --crash 9"), 64, "this case has only");
-            assert!(package.home.join("first/format").is_file());
+            let text = repro::read(found).expect("a case");
+            let (head, _) = text.split_once("[[case.processes]]").expect("a process");
+            fs::write(package.home.join("two.toml"), [head, TWO_CRASHES].concat()).expect("a file");
+            package.run("export two.toml first --crash 1", 0, "after crash 1 of 2");
+            package.run("export two.toml second", 0, "after crash 2 of 2");
+            let exists = |file| package.home.join(file).is_file();
+            assert!(exists("first/format") && !exists("first/a") && exists("second/a"));
         } else {
             package.run(&format!("export {id} last"), 64, "a store's sweep");
         }
@@ -253,22 +264,31 @@ fn every_command_works_on_every_subject() {
 /// Ctrl-C ends cargo and the test at once, but the search still reports and saves what it has.
 #[test]
 fn an_interrupted_test_keeps_its_failure() {
-    for subject in ["service", "store"] {
+    let explore = format!("explore {NAME}");
+    for (subject, words) in [("service", ""), ("store", ""), ("program", &explore)] {
         let package = Package::new("interrupted", subject);
-        let mut command = package.command("");
+        let mut command = package.command(words);
         command.env("TRIBUNAL_BUDGET", "1h").env("TRIBUNAL_JOBS", "1").process_group(0);
-        let mut test =
-            command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("a test");
-        let mut errors = BufReader::new(test.stderr.take().expect("a pipe"));
-        let mut lines = errors.by_ref().lines().map_while(Result::ok);
+        let (reader, writer) = std::io::pipe().expect("a pipe");
+        command.stdout(writer.try_clone().expect("a pipe")).stderr(writer);
+        let mut test = command.spawn().expect("a test");
+        // Its ends of the pipe would keep the output from ending.
+        drop(command);
+        let mut output = BufReader::new(reader);
+        let mut lines = output.by_ref().lines().map_while(Result::ok);
         assert!(lines.any(|line| line.contains("not shrunk yet")), "{subject}");
         assert!(!package.saved().is_empty(), "{subject}: a failure is saved before it is shrunk");
+        // Progress lines are ten seconds apart, so wait for only one subject's.
+        if subject == "store" {
+            let progress = lines.find(|line| line.ends_with("violations so far")).expect("a line");
+            assert!(!progress.contains(" 0 "), "{progress}");
+        }
         let group = format!("-{}", test.id());
         assert!(
             Command::new("kill").args(["-INT", "--", &group]).status().expect("kill").success()
         );
         let mut report = String::new();
-        errors.read_to_string(&mut report).expect("text");
+        output.read_to_string(&mut report).expect("text");
         assert!(!test.wait().expect("a status").success());
         assert!(report.contains("   VIOLATED   ") && report.contains("  saved    "), "{report}");
         assert!(!package.saved().is_empty(), "{subject}");

@@ -1,7 +1,7 @@
 //! An interrupted campaign reports its results so far, and never reports success.
 
 use crate::common::{Ran, scratch_dir};
-use crate::{files, json, ran_list, tribunal};
+use crate::{files, json, tribunal};
 use std::fs;
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -49,8 +49,9 @@ fn without_arguments_everything_is_explored() {
     assert!(lines.next().is_some_and(|head| head.starts_with("scenario ")), "{}", ran.out);
     let heading = lines.find(|line| !line.is_empty());
     assert!(heading.is_some_and(|line| line.starts_with("Correct protocols")), "{}", ran.out);
-    let first = ran_list().into_iter().next().expect("a scenario");
-    assert!(lines.next().is_some_and(|row| row.starts_with(&first)), "{}", ran.out);
+    let names = crate::ran(&["list", "--names"]).out;
+    let first = names.lines().next().expect("a scenario");
+    assert!(lines.next().is_some_and(|row| row.starts_with(first)), "{}", ran.out);
 }
 
 #[test]

@@ -2,25 +2,24 @@
 
 mod check;
 #[path = "../common/mod.rs"]
+#[expect(dead_code, reason = "other test programs use the rest")]
 mod common;
 #[cfg(unix)]
 mod interrupts;
 mod merge;
 mod mistakes;
-mod own_protocol;
+mod packages;
 mod pasted;
 mod power;
 mod results;
-mod service;
 mod strategies;
 mod view;
 
-use common::{Ran, command, run, scratch_dir};
+use common::{Ran, command, files, json, ran, run, scratch_dir, shown, tribunal};
 use explorer::repro;
 use serde_json::Value;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::sync::OnceLock;
 
 const EXHIBIT: &str = "naive::register_without_write_back";
@@ -30,17 +29,9 @@ const COMMANDS: [&str; 15] = [
     "ask", "keys", "export", "power", "debug",
 ];
 
-fn tribunal(arguments: &[&str]) -> Command {
-    command(env!("CARGO_BIN_EXE_tribunal"), arguments)
-}
-
-fn ran(arguments: &[&str]) -> Ran {
-    run(&mut tribunal(arguments))
-}
-
-fn json(ran: &Ran) -> Vec<Value> {
-    let lines = ran.out.lines().map(|line| serde_json::from_str(line).expect("a line of JSON"));
-    lines.collect()
+/// Runs a command line, whose words contain no spaces, in a directory.
+fn typed(line: &str, dir: &Path) -> Ran {
+    run(tribunal(&[]).args(line.split(' ')).current_dir(dir))
 }
 
 /// A failure of `EXHIBIT` that is found, shrunk and saved once, and shared by all tests.
@@ -79,16 +70,6 @@ fn changed(name: &str, change: impl FnOnce(&mut toml::Table)) -> PathBuf {
 
 fn case(table: &mut toml::Table) -> &mut toml::Table {
     table["case"].as_table_mut().expect("a table")
-}
-
-/// Lists the files under a directory, recursively.
-fn files(dir: &Path) -> Vec<PathBuf> {
-    let entries = fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path());
-    entries.flat_map(|path| if path.is_dir() { files(&path) } else { vec![path] }).collect()
-}
-
-fn shown(path: &Path) -> &str {
-    path.to_str().expect("a path in UTF-8")
 }
 
 #[test]
@@ -146,6 +127,7 @@ fn usage() {
         ),
         (&["explore", "register", "--faults", "powerloss"], ["nearest is", "\"power_loss\""]),
         (&["explore", "zzz"], ["no scenario \"zzz\"; `", "shows all"]),
+        (&["explore", "trail::holds"], ["#[tribunal::test]", "has no tests/trail.rs"]),
         (&["serve", "regster"], ["no scenario \"regster\"", "nearest is \"register\""]),
         (&["explore", "register", "--mutant", "drop_it"], ["drop_it", "drop_force"]),
         (&["explore", "two_phase_commit", "--mutant", "A1x"], ["A1x", "nearest is \"A1\""]),
@@ -220,10 +202,7 @@ fn file_errors() {
     // These must fail before the campaign, which would take days.
     let below = format!("{}/below", shown(&file));
     let explore = ["explore", "register", "--seeds", "1000000000"];
-    let with = |more: &[&str]| -> Ran {
-        let arguments: Vec<&str> = explore.iter().chain(more).copied().collect();
-        run(tribunal(&arguments).current_dir(&dir))
-    };
+    let with = |more: &[&str]| run(tribunal(&explore).args(more).current_dir(&dir));
     with(&["--repros", &below]).exits(74).complains(&[&below, "--repros"]);
     with(&["--repros", shown(&file)]).exits(74).complains(&[shown(&file)]);
     with(&["--out", &below]).exits(74).complains(&[&below]);
@@ -343,12 +322,11 @@ fn a_repro_is_found_by_the_start_of_its_id() {
     let line = failure["replay"].as_str().expect("a line to paste");
     let (_, id) = line.rsplit_once(" replay ").expect("the id");
     assert!(saved.ends_with(format!("{id}.toml")));
-    let mut replay = tribunal(&["replay", &id[..4]]);
-    run(replay.current_dir(dir)).exits(1);
-    let mut trace = tribunal(&["replay", id, "--trace", "--until", "3"]);
-    assert!(run(trace.current_dir(dir)).exits(1).out.contains("\n    3 "));
-    let mut diff = tribunal(&["replay", id, "--diff", id]);
-    assert!(run(diff.current_dir(dir)).exits(0).out.contains("no event differs"));
+    typed(&format!("replay {}", &id[..4]), dir).exits(1);
+    let trace = typed(&format!("replay {id} --trace --until 3"), dir);
+    assert!(trace.exits(1).out.contains("\n    3 "));
+    let diff = typed(&format!("replay {id} --diff {id}"), dir);
+    assert!(diff.exits(0).out.contains("no event differs"));
 }
 
 #[test]
@@ -434,18 +412,8 @@ fn ci_machines_write_below_target() {
 fn json_lines_carry_their_version_and_do_not_depend_on_jobs() {
     let dir = scratch_dir("jobs");
     let lines = |jobs: &str| {
-        let arguments = [
-            "explore",
-            EXHIBIT,
-            "register",
-            "--seeds",
-            "600",
-            "--jobs",
-            jobs,
-            "--json",
-            "--no-shrink",
-        ];
-        let ran = run(tribunal(&arguments).current_dir(&dir));
+        let flags = format!("--seeds 600 --jobs {jobs} --json --no-shrink");
+        let ran = typed(&format!("explore {EXHIBIT} register {flags}"), &dir);
         assert!(ran.code < 3, "{}", ran.err);
         let mut lines = json(&ran);
         for line in &mut lines {
@@ -458,10 +426,6 @@ fn json_lines_carry_their_version_and_do_not_depend_on_jobs() {
     let one = lines("1");
     assert_eq!(one, lines("4"));
     assert!(one.contains("\"kind\":\"report\""));
-}
-
-fn ran_list() -> Vec<String> {
-    ran(&["list", "--names"]).out.lines().map(str::to_owned).collect()
 }
 
 #[test]

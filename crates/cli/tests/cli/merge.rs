@@ -1,36 +1,32 @@
 //! Merged shards give the same result as an unsharded campaign.
 
-use super::{EXHIBIT, json, tribunal};
+use super::{EXHIBIT, json, tribunal, typed};
 use crate::common::{run, scratch_dir};
 use serde_json::Value;
 use std::path::Path;
 
 /// Runs a campaign in `shards` parts and merges them. With 0, runs it unsharded.
-fn results(dir: &Path, arguments: &[&str], shards: usize, code: i32) -> Vec<Value> {
+fn results(dir: &Path, arguments: &str, shards: usize, code: i32) -> Vec<Value> {
+    let explore = format!("explore --no-shrink {arguments}");
     if shards == 0 {
-        let arguments = [&["explore", "--json", "--no-shrink"], arguments].concat();
-        return json(&run(tribunal(&arguments).current_dir(dir)).exits(code));
+        return json(&typed(&format!("{explore} --json"), dir).exits(code));
     }
-    let mut merge = vec!["merge".to_owned(), "--json".to_owned(), "--no-shrink".to_owned()];
+    let mut merge = "merge --json --no-shrink".to_owned();
     for shard in (1..=shards).rev() {
-        let (out, shard) = (format!("{shard}.jsonl"), format!("{shard}/{shards}"));
-        let arguments =
-            [&["explore", "--no-shrink"], arguments, &["--shard", &shard, "--out", &out]].concat();
-        let ran = run(tribunal(&arguments).current_dir(dir));
-        assert!(ran.code == 0 || ran.code == code, "{shard}: {}", ran.err);
-        merge.push(out);
+        let ran = typed(&format!("{explore} --shard {shard}/{shards} --out {shard}.jsonl"), dir);
+        assert!(ran.code == 0 || ran.code == code, "{shard}/{shards}: {}", ran.err);
+        merge += &format!(" {shard}.jsonl");
     }
-    let merge: Vec<&str> = merge.iter().map(String::as_str).collect();
-    json(&run(tribunal(&merge).current_dir(dir)).exits(code))
+    json(&typed(&merge, dir).exits(code))
 }
 
 #[test]
 fn merged_shards_equal_an_unsharded_campaign() {
-    let campaigns: [(&[&str], i32); 4] = [
-        (&["login", "--seeds", "4200"], 0),
-        (&["register", "--strategy", "sweep", "--faults", "loss", "--seeds", "2200"], 0),
-        (&[EXHIBIT, "--seeds", "500", "--strategy", "random", "--campaign", "0x7"], 1),
-        (&["register", "--mutant", "send_before_force", "--faults", "crash,loss", "--first"], 1),
+    let campaigns = [
+        ("login --seeds 4200", 0),
+        ("register --strategy sweep --faults loss --seeds 2200", 0),
+        (&format!("{EXHIBIT} --seeds 500 --strategy random --campaign 0x7"), 1),
+        ("register --mutant send_before_force --faults crash,loss --first", 1),
     ];
     for (nth, (arguments, code)) in campaigns.into_iter().enumerate() {
         let dir = scratch_dir(&format!("shards-{nth}"));
@@ -49,7 +45,7 @@ fn merged_shards_equal_an_unsharded_campaign() {
 #[test]
 fn a_shard_that_is_missing_is_named() {
     let dir = scratch_dir("missing-shard");
-    let ran = |words: &str| run(tribunal(&words.split(' ').collect::<Vec<_>>()).current_dir(&dir));
+    let ran = |words: &str| typed(words, &dir);
     ran("explore register --seeds 300 --shard 1/3").exits(64).complains(&["--out FILE"]);
     ran("explore register --seeds 300 --shard 4/3 --out 4").exits(64).mentions(&["2/7"]);
     ran("explore register --seeds 300 --shard 1/99999 --out 4").exits(64).mentions(&["65,535"]);
@@ -67,7 +63,7 @@ fn a_shard_that_is_missing_is_named() {
 #[test]
 fn a_shard_is_merged_only_as_it_was_written() {
     let dir = scratch_dir("changed-shard");
-    let ran = |words: &str| run(tribunal(&words.split(' ').collect::<Vec<_>>()).current_dir(&dir));
+    let ran = |words: &str| typed(words, &dir);
     let written = |flags: &str| {
         ran(&format!("explore register {flags} --out other")).exits(0);
         std::fs::read_to_string(dir.join("other")).expect("a result")

@@ -1,13 +1,8 @@
 //! Usage errors: every command reports the same mistake in the same way, and no flag is misleading.
 
-use crate::common::{Ran, run, scratch_dir};
-use crate::{EXHIBIT, files, found, ran, shown, tribunal};
+use crate::common::{run, scratch_dir};
+use crate::{EXHIBIT, files, found, ran, shown, tribunal, typed};
 use std::fs;
-use std::path::Path;
-
-fn typed(line: &str, dir: &Path) -> Ran {
-    run(tribunal(&line.split(' ').collect::<Vec<_>>()).current_dir(dir))
-}
 
 #[test]
 fn a_bad_file_has_one_exit_code_in_every_command() {

@@ -1,7 +1,7 @@
 //! `--out` replaces an existing file only with a complete new one.
 
 use crate::common::{Ran, command, run, scratch_dir};
-use crate::{files, tribunal};
+use crate::{files, tribunal, typed};
 use std::fs;
 use std::process::Stdio;
 
@@ -14,11 +14,7 @@ fn the_verdict_is_printed_despite_a_full_disk() {
     let explore = ["explore", "register", "--seeds", "60", "--out", "/dev/full"];
     let printed = run(tribunal(&explore).current_dir(&dir)).exits(74).complains(&["/dev/full"]);
     assert!(printed.out.contains(" holds "), "{}", printed.out);
-    let mut list = tribunal(&["list"]);
-    list.stdout(full()).stderr(Stdio::piped());
-    Ran::from(list.spawn().and_then(|child| child.wait_with_output()).expect("it runs"))
-        .exits(74)
-        .complains(&["standard output"]);
+    run(tribunal(&["list"]).stdout(full())).exits(74).complains(&["standard output"]);
     assert!(files(&dir).is_empty());
 }
 
@@ -57,24 +53,15 @@ fn two_runs_at_once_leave_the_results_of_one() {
 
 #[cfg(unix)]
 #[test]
-fn a_symlink_is_followed() {
-    let dir = scratch_dir("link");
-    fs::write(dir.join("kept.jsonl"), "").expect("a file");
-    std::os::unix::fs::symlink("kept.jsonl", dir.join("latest.jsonl")).expect("a link");
-    let arguments = ["explore", "register", "--seeds", "60", "--out", "latest.jsonl"];
-    run(tribunal(&arguments).current_dir(&dir)).exits(0);
-    assert!(dir.join("latest.jsonl").is_symlink());
-    assert!(fs::metadata(dir.join("kept.jsonl")).expect("the file").len() > 0);
-}
-
-#[test]
-fn a_dangling_symlink_is_followed() {
-    let dir = scratch_dir("dangling");
-    std::os::unix::fs::symlink("later.jsonl", dir.join("latest.jsonl")).expect("a link");
-    let arguments = ["explore", "register", "--seeds", "60", "--out", "latest.jsonl"];
-    run(tribunal(&arguments).current_dir(&dir)).exits(0);
-    assert!(dir.join("latest.jsonl").is_symlink());
-    assert!(fs::metadata(dir.join("later.jsonl")).expect("the file").len() > 0);
+fn a_symlink_is_followed_even_if_it_dangles() {
+    for target in ["kept.jsonl", "absent.jsonl"] {
+        let dir = scratch_dir("link");
+        fs::write(dir.join("kept.jsonl"), "").expect("a file");
+        std::os::unix::fs::symlink(target, dir.join("latest.jsonl")).expect("a link");
+        typed("explore register --seeds 60 --out latest.jsonl", &dir).exits(0);
+        assert!(dir.join("latest.jsonl").is_symlink());
+        assert!(fs::metadata(dir.join(target)).expect("the file").len() > 0);
+    }
 }
 
 #[test]
@@ -105,9 +92,7 @@ fn a_good_file_outlives_a_full_standard_output() {
     fs::write(&results, "good\n").expect("a file");
     let mut explore = tribunal(&["explore", "register", "--seeds", "60", "--out", "r.jsonl"]);
     let full = fs::OpenOptions::new().write(true).open("/dev/full").expect("Linux has it");
-    let child = explore.current_dir(&dir).stdout(full).stderr(Stdio::piped()).spawn();
-    let ran = Ran::from(child.and_then(|child| child.wait_with_output()).expect("it runs"));
-    ran.exits(74).complains(&["standard output"]);
+    run(explore.current_dir(&dir).stdout(full)).exits(74).complains(&["standard output"]);
     assert_eq!(fs::read_to_string(&results).expect("the good file"), "good\n");
     assert_eq!(files(&dir), [results]);
 }
@@ -115,7 +100,6 @@ fn a_good_file_outlives_a_full_standard_output() {
 #[test]
 fn missing_directories_are_created() {
     let dir = scratch_dir("deep");
-    let arguments = ["explore", "register", "--seeds", "60", "--out", "a/b/r.jsonl"];
-    run(tribunal(&arguments).current_dir(&dir)).exits(0);
+    typed("explore register --seeds 60 --out a/b/r.jsonl", &dir).exits(0);
     assert!(fs::metadata(dir.join("a/b/r.jsonl")).expect("the results").len() > 0);
 }

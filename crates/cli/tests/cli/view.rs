@@ -1,7 +1,7 @@
 //! Tests of `view`, `why` and `explore --report`.
 
 use crate::common::{run, scratch_dir};
-use crate::{EXHIBIT, found, ran, shown, tribunal};
+use crate::{EXHIBIT, found, ran, shown, tribunal, typed};
 use std::fs;
 
 #[test]
@@ -13,9 +13,10 @@ fn why_says_what_a_failure_needs_and_which_step_decides_it() {
     assert!(why.lines().count() <= 40, "{why}");
 }
 
+/// The files go below the current directory, not into the checkout that built the program.
 #[test]
 fn a_run_is_written_for_other_tools() {
-    let dir = scratch_dir("written");
+    let dir = tempfile::tempdir().expect("a directory");
     for (format, begin) in [
         ("html", "<!doctype html>"),
         ("story", "           "),
@@ -26,7 +27,8 @@ fn a_run_is_written_for_other_tools() {
     ] {
         let mut view = tribunal(&["view", shown(&found().saved), "--as", format]);
         let path = run(view.current_dir(&dir)).exits(0).out;
-        let text = fs::read_to_string(dir.join(path.trim_end())).expect("what was written");
+        assert!(path.starts_with("target/tribunal/view/"), "{path}");
+        let text = fs::read_to_string(dir.path().join(path.trim_end())).expect("what was written");
         assert!(text.starts_with(begin), "{format}: {}", &text[..text.len().min(200)]);
         assert!(text.len() <= 300_000, "{format}: {} bytes", text.len());
     }
@@ -41,18 +43,14 @@ fn a_history_has_a_page() {
         {:process 1, :type :invoke, :f :read, :value nil}\n\
         {:process 1, :type :ok, :f :read, :value 3}\n";
     fs::write(dir.join("h.edn"), history).expect("a file");
-    let model = ["--model", "cas-register"];
-    let mut view = tribunal(&["view", "h.edn", model[0], model[1], "--out", "view.html"]);
-    run(view.current_dir(&dir)).exits(0);
-    let mut check = tribunal(&["check", "h.edn", model[0], model[1], "--html", "check.html"]);
-    let printed = run(check.current_dir(&dir)).exits(1).out;
+    typed("view h.edn --model cas-register --out view.html", &dir).exits(0);
+    let printed = typed("check h.edn --model cas-register --html check.html", &dir).exits(1).out;
     assert!(printed.ends_with("  view     check.html\n"), "{printed}");
     let page = |name| fs::read_to_string(dir.join(name)).expect("a page");
     assert_eq!(page("view.html"), page("check.html"));
     assert!(page("view.html").contains(r#""kind":"history""#));
-    let mut view = tribunal(&["view", "h.edn"]);
-    run(view.current_dir(&dir)).exits(64).mentions(&["--model"]);
-    ran(&["view", shown(&found().saved), model[0], model[1]]).exits(64).mentions(&["saved case"]);
+    typed("view h.edn", &dir).exits(64).mentions(&["--model"]);
+    ran(&["view", shown(&found().saved), "--model=mutex"]).exits(64).mentions(&["saved case"]);
 }
 
 #[test]

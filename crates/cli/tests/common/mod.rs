@@ -1,7 +1,10 @@
 //! Runs the command line and asserts on its output.
 
+use serde_json::Value;
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
+use std::time::Duration;
 
 /// The exit code and output of a finished process.
 pub struct Ran {
@@ -66,8 +69,45 @@ pub fn run(command: &mut Command) -> Ran {
 pub fn scratch_dir(name: &str) -> PathBuf {
     let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("cli").join(name);
     if dir.exists() {
-        std::fs::remove_dir_all(&dir).expect("an old directory of ours");
+        fs::remove_dir_all(&dir).expect("an old directory of ours");
     }
-    std::fs::create_dir_all(&dir).expect("a new directory of ours");
+    fs::create_dir_all(&dir).expect("a new directory of ours");
     dir
+}
+
+pub fn tribunal(arguments: &[&str]) -> Command {
+    command(env!("CARGO_BIN_EXE_tribunal"), arguments)
+}
+
+pub fn ran(arguments: &[&str]) -> Ran {
+    run(&mut tribunal(arguments))
+}
+
+pub fn json(ran: &Ran) -> Vec<Value> {
+    let lines = ran.out.lines().map(|line| serde_json::from_str(line).expect("a line of JSON"));
+    lines.collect()
+}
+
+/// Lists the files under a directory, recursively.
+pub fn files(dir: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path());
+    entries.flat_map(|path| if path.is_dir() { files(&path) } else { vec![path] }).collect()
+}
+
+pub fn shown(path: &Path) -> &str {
+    path.to_str().expect("a path in UTF-8")
+}
+
+pub fn copy(from: &Path, to: &Path) {
+    fs::create_dir_all(to).expect("a directory");
+    for entry in fs::read_dir(from).expect("a directory").flatten() {
+        let (from, to) = (entry.path(), to.join(entry.file_name()));
+        // Ignore copy errors, because a running node may rename a temporary file meanwhile.
+        if from.is_dir() { copy(&from, &to) } else { drop(fs::copy(from, to)) }
+    }
+}
+
+pub fn wait_until(what: &str, mut is_done: impl FnMut() -> bool) {
+    let mut attempts = (0..1200).map(|_| std::thread::sleep(Duration::from_millis(25)));
+    assert!(attempts.any(|()| is_done()), "timed out waiting for {what}");
 }

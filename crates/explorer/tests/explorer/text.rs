@@ -5,18 +5,15 @@ use checkers::{Anomaly, Verdict};
 use explorer::{
     AnyScenario, CaseOptions, ConfigOf, Repro, Run, Scenario, Shape, case_of_seed, repro,
 };
-use node::{Cx, Node, NodeId, RequestId};
+use node::{Cx, Data, Node, NodeId, RequestId};
 use proptest::prelude::{Just, Strategy, any};
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::fmt::Debug;
-use std::hash::Hash;
-use std::marker::PhantomData;
 use std::path::Path;
 use world::Seed;
 
 /// A node that answers at once, with a configuration of type `C`.
-struct Echo<C>(PhantomData<C>);
+struct Echo<C>(C);
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 enum Ask {
@@ -25,10 +22,7 @@ enum Ask {
     Say(Option<String>),
 }
 
-impl<C> Node for Echo<C>
-where
-    C: Clone + Eq + Hash + Debug + Serialize + DeserializeOwned + Send + Sync + 'static,
-{
+impl<C: Data + Send + Sync> Node for Echo<C> {
     type Config = C;
     type Op = Ask;
     type Ret = ();
@@ -36,8 +30,8 @@ where
     type Record = ();
     type Timer = ();
 
-    fn new(_: NodeId, _: &C) -> Self {
-        Self(PhantomData)
+    fn new(_: NodeId, config: &C) -> Self {
+        Self(config.clone())
     }
 
     fn on_start(&mut self, _: &[()], _: &mut Cx<Self>) {}
@@ -51,12 +45,7 @@ where
     fn on_timer(&mut self, (): (), _: &mut Cx<Self>) {}
 }
 
-struct Echoes<C>(C);
-
-impl<C> Scenario for Echoes<C>
-where
-    C: Clone + Eq + Hash + Debug + Serialize + DeserializeOwned + Send + Sync + 'static,
-{
+impl<C: Data + Send + Sync> Scenario for Echo<C> {
     type Node = Echo<C>;
 
     fn name(&self) -> String {
@@ -87,11 +76,8 @@ struct Terms {
     named: (u8, String),
 }
 
-fn is_as_typed<C>(config: C)
-where
-    C: Clone + Eq + Hash + Debug + Serialize + DeserializeOwned + Send + Sync + 'static,
-{
-    let scenario = Echoes(config);
+fn is_as_typed<C: Data + Send + Sync>(config: C) {
+    let scenario = Echo(config);
     for seed in (0..50).map(Seed) {
         let case = case_of_seed(&scenario, seed, &CaseOptions::default());
         let text = toml::to_string(&case).expect("TOML can say it");
@@ -113,7 +99,7 @@ fn a_case_has_the_text_of_its_types() {
 
 #[test]
 fn errors_name_their_line() {
-    let scenario = Echoes(7u8);
+    let scenario = Echo(7u8);
     let narrow = CaseOptions { max_calls: Some(1), ..CaseOptions::default() };
     let texts = (0..)
         .map(|seed| scenario.exhibit(Seed(seed), &narrow, false).expect("it always fails").repro);
@@ -127,11 +113,8 @@ fn errors_name_their_line() {
 }
 
 /// Returns the repro of a case with this configuration, and checks that it is read back.
-fn repro_of<C>(config: C) -> String
-where
-    C: Clone + Eq + Hash + Debug + Serialize + DeserializeOwned + Send + Sync + 'static,
-{
-    let scenario = Echoes(config);
+fn repro_of<C: Data + Send + Sync>(config: C) -> String {
+    let scenario = Echo(config);
     let text =
         scenario.exhibit(Seed(1), &CaseOptions::default(), false).expect("it always fails").repro;
     let back = repro::parse(&scenario, Path::new("it"), &text).expect("it is a repro");
@@ -146,7 +129,7 @@ fn only_a_case_with_markers_has_version_2() {
     let marked = [repro_of(None::<u8>), repro_of(u64::MAX), repro_of("$none".to_owned())];
     assert_eq!(marked.map(version), [2, 2, 2]);
     let future = repro_of(None::<u8>).replace("version = 2", "version = 3");
-    let error = repro::parse(&Echoes(None::<u8>), Path::new("it"), &future).expect_err("too new");
+    let error = repro::parse(&Echo(None::<u8>), Path::new("it"), &future).expect_err("too new");
     assert!(error.to_string().contains("version 3: expected 1 or 2"), "{error}");
 }
 
@@ -154,7 +137,7 @@ fn only_a_case_with_markers_has_version_2() {
 fn a_case_of_version_1_is_read_literally() {
     let keys = ["$some", "$int", "$map", "$bytes", "$str", "$none"];
     let maps = keys.map(|key| BTreeMap::from([(key.to_owned(), "$unit".to_owned())]));
-    let scenario = Echoes((Some("$none".to_owned()), maps));
+    let scenario = Echo((Some("$none".to_owned()), maps));
     let mut case = case_of_seed(&scenario, Seed(1), &CaseOptions::default());
     case.calls[0].op = Ask::Say(Some("$none".into()));
     // Earlier releases wrote a case with `toml` alone.

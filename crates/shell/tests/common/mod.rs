@@ -152,9 +152,10 @@ pub struct Running {
 }
 
 impl Running {
-    /// Makes this node connect to `other`.
+    /// Connects this node and `other` to each other.
     pub fn connect(&self, other: &Self) {
         self.peers.send((other.me, other.address)).expect("it runs");
+        other.peers.send((self.me, self.address)).expect("it runs");
     }
 
     /// Stops the node gracefully, and waits for it.

@@ -12,7 +12,6 @@ async fn acknowledged_writes_survive_a_kill() {
     let dirs = TestDirs::new("outlives");
     let (first, second) = (start(&dirs, 0).await, start(&dirs, 1).await);
     first.connect(&second);
-    second.connect(&first);
     let mut net = Tcp::client(identity(2), Limits::default(), 1);
     net.call(NodeId(0), first.address.to_string());
     net.call(NodeId(1), second.address.to_string());
@@ -30,12 +29,7 @@ async fn acknowledged_writes_survive_a_kill() {
     let again = start(&dirs, 0).await;
     let second = start(&dirs, 1).await;
     again.connect(&second);
-    second.connect(&again);
-    let mut net = Tcp::client(identity(3), Limits::default(), 2);
-    net.call(NodeId(0), again.address.to_string());
-    let mut client =
-        Client::<Ledger, _, _>::new(NodeId(3), 2, Policy::default(), net, SystemClock, 1);
-    assert_eq!(client.call(0, NodeId(0), &Op::Add(1)).await, Outcome::Ok(8));
+    assert_eq!(self::client(3, &again).call(0, NodeId(0), &Op::Add(1)).await, Outcome::Ok(8));
 }
 
 #[tokio::test]
@@ -45,7 +39,6 @@ async fn an_unsynced_write_survives_a_kill_but_a_dropped_one_does_not() {
         let primary = start_mutant(&dirs, 0, Some(mutant.into())).await;
         let backup = start(&dirs, 1).await;
         primary.connect(&backup);
-        backup.connect(&primary);
         assert_eq!(client(2, &primary).call(0, NodeId(0), &Op::Add(5)).await, Outcome::Ok(5));
         primary.kill().await;
         let log = Log::open::<Sum>(Files::open(dirs.of(0)).expect("free"), &identity(0)).await;
@@ -84,7 +77,6 @@ async fn a_corrupt_log_prevents_startup() {
     let backup = start(&dirs, 1).await;
     let primary = start(&dirs, 0).await;
     primary.connect(&backup);
-    backup.connect(&primary);
     let mut client = client(2, &primary);
     for call in 0..4 {
         let expected = Outcome::Ok(i64::from(call) + 1);

@@ -1,13 +1,15 @@
 //! An in-memory disk on which a power loss drops or corrupts unsynced data.
 
+use crate::script::VirtualClock;
 use node::Rng;
-use shell::Disk;
+use shell::{Clock as _, Disk};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::io;
 use std::pin::pin;
 use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
+use std::time::Duration;
 
 /// The unit of damage in a power loss, in bytes.
 const SECTOR: usize = 16;
@@ -46,6 +48,7 @@ struct State {
     free: Option<usize>,
     /// The number of calls until the process dies.
     calls: Option<u32>,
+    sync_time: Option<(VirtualClock, Duration)>,
 }
 
 /// A disk that outlives the process. Clones share its state.
@@ -76,6 +79,11 @@ impl Memory {
     /// Makes the next sync of a file fail.
     pub fn fail_sync(&self, failure: Failure) {
         self.0.borrow_mut().failing = Some(failure);
+    }
+
+    /// Makes each sync of a file take this long.
+    pub fn slow_down(&self, clock: &VirtualClock, time: Duration) {
+        self.0.borrow_mut().sync_time = Some((clock.clone(), time));
     }
 
     /// Sets the free space in bytes. `None` means unlimited.
@@ -169,6 +177,10 @@ impl Disk for Memory {
     }
 
     async fn sync(&mut self, name: &str) -> io::Result<()> {
+        let sync_time = self.0.borrow().sync_time.clone();
+        if let Some((clock, time)) = sync_time {
+            clock.sleep_until(clock.now() + time).await;
+        }
         let mut state = self.call()?;
         let failing = state.failing.take();
         let inode = state.inode(name)?;

@@ -5,9 +5,8 @@ use crate::script::{Do, Frame, Puppet, Script, Timer, VirtualClock};
 use node::{Answer, Context, Effect, Incarnation, MutationKind, NodeId, RequestId, Step, StepId};
 use proptest::prelude::*;
 use shell::log::{self, Log};
-use shell::{Clock, Disk, Edge, End, Error, Event, Identity, Observer, Refused, Server};
+use shell::{Clock, Edge, End, Error, Event, Identity, Observer, Refused, Server};
 use std::cell::RefCell;
-use std::io;
 use std::ops::ControlFlow;
 use std::panic::Location;
 use std::rc::Rc;
@@ -19,8 +18,10 @@ fn identity() -> Identity {
     Identity { scenario: "puppet".to_owned(), cluster: 0, node: NodeId(0) }
 }
 
+type Scripted<O> = Server<Puppet, Script, Memory, VirtualClock, O>;
+
 /// Creates node 0 of a cluster of three. Client ids start at 3.
-fn server<D, O>(net: &Script, disk: D, observer: O) -> Server<Puppet, Script, D, VirtualClock, O> {
+fn server<O>(net: &Script, disk: Memory, observer: O) -> Scripted<O> {
     Server {
         identity: identity(),
         config: vec![],
@@ -35,10 +36,7 @@ fn server<D, O>(net: &Script, disk: D, observer: O) -> Server<Puppet, Script, D,
 }
 
 /// Runs one incarnation until the given time, in milliseconds.
-fn run_until<D: Disk, O: Observer<Puppet>>(
-    server: Server<Puppet, Script, D, VirtualClock, O>,
-    until: u64,
-) -> Result<End, Error> {
+fn run_until(server: Scripted<impl Observer<Puppet>>, until: u64) -> Result<End, Error> {
     let clock = server.clock.clone();
     let waiting = clock.clone();
     clock.run(server.run(async move { waiting.sleep_until(MS(until)).await }))
@@ -245,48 +243,14 @@ impl Observer<Puppet> for Failing {
     }
 }
 
-/// A disk whose syncs take 100 ms.
-struct Slow(Memory, VirtualClock);
-
-impl Disk for Slow {
-    fn place(&self, name: &str) -> String {
-        self.0.place(name)
-    }
-
-    async fn read(&mut self, name: &str) -> io::Result<Option<Vec<u8>>> {
-        self.0.read(name).await
-    }
-
-    async fn create(&mut self, name: &str) -> io::Result<()> {
-        self.0.create(name).await
-    }
-
-    async fn append(&mut self, name: &str, bytes: &[u8]) -> io::Result<()> {
-        self.0.append(name, bytes).await
-    }
-
-    async fn sync(&mut self, name: &str) -> io::Result<()> {
-        self.1.sleep_until(self.1.now() + MS(100)).await;
-        self.0.sync(name).await
-    }
-
-    async fn rename(&mut self, from: &str, to: &str) -> io::Result<()> {
-        self.0.rename(from, to).await
-    }
-
-    async fn sync_names(&mut self) -> io::Result<()> {
-        self.0.sync_names().await
-    }
-}
-
 #[test]
 fn the_next_event_waits_for_a_slow_sync() {
     let (net, disk, recorder) = (Script::default(), Memory::new(), Recorder::new(None));
-    let slow = Slow(disk, net.clock.clone());
+    disk.slow_down(&net.clock, MS(100));
     // Startup takes 100 ms, because it syncs the incarnation number.
     net.message(110, 1, &[Do::SetTimer(20, Timer(vec![])), Do::Force(1), Do::Send(1, vec![])]);
     net.message(120, 2, &[Do::CancelTimer(Timer(vec![]))]);
-    run_until(server(&net, slow, recorder.clone()), 400).expect("no failure");
+    run_until(server(&net, disk, recorder.clone()), 400).expect("no failure");
     assert_eq!(net.sent_frames()[0].0, 210);
     let lines = recorder.lines.borrow().join(" | ");
     assert!(

@@ -1,18 +1,18 @@
 //! A trial passes only on evidence, names the saved cases that it does not vouch for, and leaves no
 //! fault behind after `heal`.
 
+use super::common::rerun;
 use super::green::{once, report, reports};
-use super::{asks, count, counted, named, no_number_twice};
+use super::{asks, count, counted, named, no_number_twice, told};
 use std::fs;
-use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::path::PathBuf;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 use tribunal::Trial;
 use tribunal::explorer::repro;
-use tribunal::service::{Options, Test, tell};
+use tribunal::service::{Options, Test};
 
 reports!(faults_without_effect_prove_nothing, {seeds: 2, faults: "full_disk,failed_sync"}, {},
     |trial| once(trial, async || ()),
@@ -73,35 +73,23 @@ async fn nothing_is_slow_after_the_heal(trial: Trial) {
     }
 }
 
-/// Runs one of this program's tests as a user would, and returns its standard error.
-fn as_user(test: &str, package: &Path, variables: &[(&str, &str)]) -> (bool, String) {
-    let mut command = Command::new(std::env::current_exe().expect("a path"));
-    command.args([test, "--exact"]).env("AS_USER", package).env_remove("CI");
-    let output = command.envs(variables.iter().copied()).output().expect("it runs");
-    let text = [output.stdout, output.stderr].concat();
-    (output.status.success(), String::from_utf8_lossy(&text).into_owned())
-}
-
 #[test]
 fn saved_cases_are_named_unless_they_pass() {
     const NAME: &str = "service::evidence::saved_cases_are_named_unless_they_pass";
     if let Ok(repros) = std::env::var("AS_USER") {
         let faults = std::env::var("FAULTS").unwrap_or_default().leak();
         let test = Test { repros: repros.leak(), faults, ..named(NAME) };
-        return println!(
-            "{}",
-            tell(&test, no_number_twice).unwrap_or_else(|text| panic!("{text}"))
-        );
+        return println!("{}", told(&test, no_number_twice));
     }
     let root = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("repros-evidence");
     let _absent = fs::remove_dir_all(&root);
-    let run = |faults| as_user(&NAME["service::".len()..], &root, &[("FAULTS", faults)]);
-    assert!(!run("crash").0);
+    let run = |faults| rerun(NAME, &[("AS_USER", &root.to_string_lossy()), ("FAULTS", faults)]);
+    assert_ne!(run("crash").0, Some(0));
     let [saved] = &repro::below(&root)[..] else { panic!("expected one saved case") };
 
     // Without crashes, the search finds nothing new.
-    let (passes, text) = run("pause");
-    assert!(passes && text.contains("still fails: given twice"), "{text}");
+    let (code, text) = run("pause");
+    assert!(code == Some(0) && text.contains("still fails: given twice"), "{text}");
 
     // The test has moved into another module, or another test program.
     let case = fs::read_to_string(saved).expect("a case");
@@ -109,12 +97,15 @@ fn saved_cases_are_named_unless_they_pass() {
         fs::remove_dir_all(&root).expect("it exists");
         let moved = repro::folder(&root, &old, None).join("moved.toml");
         repro::write(&moved, &case.replace(NAME, &old)).expect("a file");
-        let (passes, text) = run("pause");
-        assert!(passes && text.contains("moved.toml: no test runs this saved case"), "{text}");
+        let (code, text) = run("pause");
+        assert!(
+            code == Some(0) && text.contains("moved.toml: no test runs this saved case"),
+            "{text}"
+        );
         repro::write(&moved, &case.replace(NAME, &old).replace("\"open\"", "\"fixed\""))
             .expect("a file");
-        let (passes, text) = run("pause");
-        assert!(!passes && text.contains("it fails again"), "{text}");
+        let (code, text) = run("pause");
+        assert!(code != Some(0) && text.contains("it fails again"), "{text}");
     }
 }
 

@@ -81,12 +81,8 @@ reports!(heal_waits_for_a_restarted_node_to_listen, {seeds: 20, faults: "crash"}
 
 #[test]
 fn a_passing_test_shows_its_stray_writes() {
-    let output = std::process::Command::new(std::env::current_exe().expect("a path"))
-        .args(["limits::other_stray_writes_are_a_warning", "--exact"])
-        .output()
-        .expect("the test runs");
-    let shown = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success() && shown.contains("nodes wrote outside"), "{shown}");
+    let (code, shown) = super::common::rerun("limits::other_stray_writes_are_a_warning", &[]);
+    assert!(code == Some(0) && shown.contains("nodes wrote outside"), "{shown}");
 }
 
 reports!(heal_before_the_clients_is_explained, {seeds: 1}, {},

@@ -101,10 +101,8 @@ async fn buggify_fires_only_on_nodes_and_before_the_heal(trial: Trial) {
 fn a_search_with_a_time_budget_reports_every_signature() {
     const NAME: &str = "service::probes::a_search_with_a_time_budget_reports_every_signature";
     if std::env::var_os("TRIBUNAL_BUDGET").is_none() {
-        let mut again = std::process::Command::new(std::env::current_exe().unwrap());
-        again.args([&NAME["service::".len()..], "--exact"]);
-        let output = again.env("TRIBUNAL_BUDGET", "10m").env("TRIBUNAL_SEEDS", "12").output();
-        let text = String::from_utf8(output.unwrap().stdout).unwrap();
+        let variables = [("TRIBUNAL_BUDGET", "10m"), ("TRIBUNAL_SEEDS", "12")];
+        let (_, text) = super::common::rerun(NAME, &variables);
         return assert!(text.contains("1 passed"), "{text}");
     }
     let report = tribunal::service::tell(&super::named(NAME), async |trial: Trial| {

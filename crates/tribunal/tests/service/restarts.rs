@@ -1,8 +1,7 @@
 //! A trial does not pass merely because its service is silent after a restart.
 
 use super::green::reports;
-use super::{asks, count, counted};
-use std::collections::BTreeSet;
+use super::{asks, count, counted, repeated};
 use std::fs::File;
 use std::future::pending;
 use std::sync::Mutex;
@@ -10,23 +9,17 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::sleep;
-use tribunal::prelude::{Outcome, Verdict};
+use tribunal::prelude::Verdict;
 use tribunal::{Client, Failure, Machine, Trial};
 
 const UNTESTED: &str = "UNKNOWN   vacuous: the service responded both before and after a restart";
 
 /// Checks that no number is returned twice. `count` breaks that whenever it restarts.
 async fn numbers_are_unique(trial: Trial) -> Verdict {
-    let history = trial.clients(2, asks, counted).await;
-    let mut seen = BTreeSet::new();
-    for operation in history.operations() {
-        if let Outcome::Ok(number) = operation.outcome
-            && !seen.insert(*number)
-        {
-            return Verdict::violated("test", "repeated", format!("{number} is returned twice"));
-        }
+    match repeated(&trial.clients(2, asks, counted).await) {
+        Some(number) => Verdict::violated("test", "repeated", number.to_string()),
+        None => Verdict::Holds,
     }
-    Verdict::Holds
 }
 
 fn start_slowly(trial: &Trial) -> Machine {

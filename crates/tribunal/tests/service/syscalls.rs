@@ -1,8 +1,7 @@
 //! Faults strike at system calls, and a power loss shrinks to the writes that it must discard.
 
 use super::green::reports;
-use super::{asks, counted};
-use std::collections::BTreeSet;
+use super::{asks, counted, repeated};
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write as _};
 use std::os::unix::fs::FileExt as _;
@@ -10,7 +9,7 @@ use std::path::Path;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 use tribunal::Trial;
-use tribunal::prelude::{Outcome, Verdict};
+use tribunal::prelude::Verdict;
 use tribunal::service::DiskModel;
 
 /// Serves the numbers that `next` keeps on a disk, and checks that none is given twice.
@@ -29,15 +28,9 @@ pub(crate) async fn tickets(trial: Trial, next: fn(&Path) -> io::Result<u32>) ->
             io::Result::Ok(())
         }
     });
-    let history = trial.clients(1, asks, counted).await;
-    let mut given = BTreeSet::new();
-    match history
-        .operations()
-        .iter()
-        .any(|it| matches!(it.outcome, Outcome::Ok(n) if !given.insert(*n)))
-    {
-        true => Verdict::violated("tickets", "given twice", "a number was lost"),
-        false => Verdict::Holds,
+    match repeated(&trial.clients(1, asks, counted).await) {
+        Some(_) => Verdict::violated("tickets", "given twice", "a number was lost"),
+        None => Verdict::Holds,
     }
 }
 
@@ -87,7 +80,8 @@ pub(crate) fn three_pages(file: &Path) -> io::Result<u32> {
     file.sync_all().map(|()| first[0].into())
 }
 
-reports!(a_power_loss_shrinks_to_one_lost_write, {faults: "power_loss", seeds: 200, shrink: true}, {},
+reports!(a_power_loss_shrinks_to_one_lost_write,
+    {faults: "power_loss", seeds: 200, shrink: true}, {},
     |trial| tickets(trial, three_pages),
     ["lost #0 n · 1 byte at 0 · rule page-order · ",
      "rule page-order: rests on documentation", "(kept #1 n", "(kept #2 n"]);

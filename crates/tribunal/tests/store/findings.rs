@@ -1,11 +1,11 @@
 //! Known failures, saved cases, pages and exported directories.
 
 use crate::blobs::{Right, SyncedAfterRename, TruncatedInPlace, Way, sweep};
+use crate::common::rerun;
 use crate::{package, reports, run};
 use std::fs;
 use std::io;
 use std::path::Path;
-use std::process::{Command, Output};
 use tribunal::explorer::repro;
 
 reports!(
@@ -59,15 +59,6 @@ impl Way for Fixable {
 
 const NAME: &str = "store::findings::a_case_is_saved_replayed_exported_and_fixed";
 
-/// Runs the test above again as a user's test, with these variables.
-fn again(variables: &[(&str, &str)]) -> (Option<i32>, String) {
-    let mut command = Command::new(std::env::current_exe().expect("a path"));
-    command.args([&NAME["store::".len()..], "--exact", "--nocapture"]).env_remove("CI");
-    let Output { status, stderr, .. } =
-        command.env("AS_USER", "1").envs(variables.iter().copied()).output().expect("it runs");
-    (status.code(), String::from_utf8_lossy(&stderr).into_owned())
-}
-
 #[test]
 fn a_case_is_saved_replayed_exported_and_fixed() {
     if std::env::var_os("AS_USER").is_some() {
@@ -75,6 +66,8 @@ fn a_case_is_saved_replayed_exported_and_fixed() {
             run(NAME, &sweep::<Fixable>().workloads(1).batches(2).io_errors(false));
         return assert!(passes, "{text}");
     }
+    let again =
+        |variables: &[(&str, &str)]| rerun(NAME, &[variables, &[("AS_USER", "1")]].concat());
     let package = package(NAME);
     let _absent = fs::remove_dir_all(&package);
     let crashed = package.join("crashed").display().to_string();
@@ -116,25 +109,19 @@ fn saved_cases_are_named_unless_they_pass() {
     }
     let root = package(RENAMED).join("tests/repros");
     let _absent = fs::remove_dir_all(&root);
-    let again = |ignored| {
-        let mut command = Command::new(std::env::current_exe().expect("a path"));
-        command.args([&RENAMED["store::".len()..], "--exact"]).env_remove("CI");
-        let output = command.env("IGNORE", ignored).output().expect("it runs");
-        let text = [output.stdout, output.stderr].concat();
-        (output.status.success(), String::from_utf8_lossy(&text).into_owned())
-    };
-    assert!(!again("nothing").0);
+    let again = |ignored| rerun(RENAMED, &[("IGNORE", ignored)]);
+    assert_ne!(again("nothing").0, Some(0));
     let [saved] = &repro::below(&root)[..] else { panic!("expected one saved case") };
-    let (passes, text) = again("store");
-    assert!(passes && text.contains("still fails"), "{text}");
+    let (code, text) = again("store");
+    assert!(code == Some(0) && text.contains("still fails"), "{text}");
 
     let old = "store::findings::an_earlier_name".replace("earlier", "older");
     let case = fs::read_to_string(saved).expect("a case").replace(RENAMED, &old);
     fs::remove_file(saved).expect("a case");
     let moved = repro::write(&repro::folder(&root, &old, None).join("old.toml"), &case);
-    let (passes, text) = again("store");
-    assert!(passes && text.contains("old.toml: no test runs this saved case"), "{text}");
+    let (code, text) = again("store");
+    assert!(code == Some(0) && text.contains("old.toml: no test runs this saved case"), "{text}");
     fs::write(moved.expect("a file"), case.replace("\"open\"", "\"fixed\"")).expect("a file");
-    let (passes, text) = again("store");
-    assert!(!passes && text.contains("it fails again"), "{text}");
+    let (code, text) = again("store");
+    assert!(code != Some(0) && text.contains("it fails again"), "{text}");
 }

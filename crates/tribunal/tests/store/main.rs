@@ -12,6 +12,8 @@ mod wal;
 pub use wal::*;
 
 mod blobs;
+#[path = "../common/mod.rs"]
+mod common;
 mod findings;
 mod logs;
 mod old_cases;

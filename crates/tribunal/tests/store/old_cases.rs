@@ -2,11 +2,11 @@
 //! written by that release's sweeps of these stores.
 
 use crate::blobs::{Right, SyncedAfterRename, Way, sweep, sync, sync_directory};
+use crate::common::rerun;
 use crate::{package, run};
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write as _};
 use std::path::Path;
-use std::process::Command;
 use tribunal::store::Sweep;
 
 /// Syncs its file too late, unless it is `FIXED`. Before that, it makes changes that
@@ -69,13 +69,9 @@ fn replay(name: &'static str, sweep: Sweep, case: &str) -> (Option<i32>, String,
     let directory = package(name).join("tests/repros").join(name.replace("::", "/"));
     let path = directory.join("old.toml");
     fs::create_dir_all(directory).and_then(|()| fs::write(&path, case)).expect("a repro");
-    let output = Command::new(std::env::current_exe().expect("a path"))
-        .args([&name["store::".len()..], "--exact", "--nocapture"])
-        .env("TRIBUNAL_ROLE", "command")
-        .env("TRIBUNAL_ARGUMENTS", format!(r#"{{"replay": {{"path": {path:?}}}}}"#))
-        .output()
-        .expect("it runs");
-    (output.status.code(), String::from_utf8_lossy(&output.stderr).into(), run(name, &sweep).1)
+    let call = format!(r#"{{"replay": {{"path": {path:?}}}}}"#);
+    let (code, story) = rerun(name, &[("TRIBUNAL_ROLE", "command"), ("TRIBUNAL_ARGUMENTS", &call)]);
+    (code, story, run(name, &sweep).1)
 }
 
 #[test]

@@ -2,7 +2,9 @@
 //! disk, sends it to a backup, and answers when the backup has it. The backup does not sync, so a
 //! power loss can discard its writes.
 
+use explorer::{Run, Scenario, Shape, Verdict};
 use node::{Cx, Node, NodeId, RequestId};
+use proptest::prelude::{Just, Strategy, prop_oneof};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -95,5 +97,40 @@ impl Node for Pair {
 
     fn on_timer(&mut self, again: Again, cx: &mut Cx<Self>) {
         Self::copy(again.of, again.amount, cx);
+    }
+}
+
+/// A scenario of [`Pair`].
+pub struct Pairs<F> {
+    pub name: &'static str,
+    pub shape: Shape,
+    pub check: F,
+}
+
+impl<F: Fn(&Run<'_, Pair>) -> Verdict + Send + Sync + 'static> Scenario for Pairs<F> {
+    type Node = Pair;
+
+    fn name(&self) -> String {
+        self.name.into()
+    }
+
+    fn shape(&self) -> Shape {
+        self.shape.clone()
+    }
+
+    fn op(&self) -> impl Strategy<Value = Op> {
+        prop_oneof![Just(Op::Read), Just(Op::Add { amount: 1 })]
+    }
+
+    fn cluster(&self, _: &Shape) -> impl Strategy<Value = Vec<()>> {
+        Just(vec![(); 2])
+    }
+
+    fn shown(&self, node: &Pair) -> Option<String> {
+        Some(format!("{node:?}"))
+    }
+
+    fn check(&self, run: &Run<'_, Pair>) -> Verdict {
+        (self.check)(run)
     }
 }

@@ -1,60 +1,35 @@
 //! Tests that every search strategy respects its limits, reports a valid bound and is
 //! deterministic.
 
-use super::pair::{Op, Pair};
+use super::pair::{Op, Pair, Pairs, ms};
 use checkers::Verdict;
 use explorer::{
-    AnyScenario as _, Budget, CaseOptions, Progress, Report, Run, Scenario, Shape,
-    Strategy as Search,
+    AnyScenario as _, Budget, CaseOptions, Progress, Report, Run, Shape, Strategy as Search,
 };
 use history::Outcome;
-use proptest::prelude::{Just, Strategy, prop_oneof};
 use std::num::NonZero;
 use std::time::Duration;
 use world::{Faults, Kind};
 
-struct Forgets;
-
 /// A small number of operations. With more, later writes would hide the loss.
 const FEW: usize = 4;
 
-impl Scenario for Forgets {
-    type Node = Pair;
-
-    fn name(&self) -> String {
-        "pair".into()
+fn reads_only_grow(run: &Run<'_, Pair>) -> Verdict {
+    let operations = run.history().operations();
+    let read = operations.iter().filter_map(|operation| match (operation.op, operation.outcome) {
+        (Op::Read, Outcome::Ok(sum)) => Some(*sum),
+        _ => None,
+    });
+    let read: Vec<u32> = read.collect();
+    if operations.len() <= FEW && !read.is_sorted() {
+        return Verdict::violated("pair", "gone", "what was read is gone");
     }
-
-    fn shape(&self) -> Shape {
-        let (trouble, deadline) = (Duration::from_millis(500), Duration::from_millis(500));
-        Shape { nodes: 2, trouble, deadline, ..Shape::default() }
-    }
-
-    fn op(&self) -> impl Strategy<Value = Op> {
-        prop_oneof![Just(Op::Read), Just(Op::Add { amount: 1 })]
-    }
-
-    fn cluster(&self, _: &Shape) -> impl Strategy<Value = Vec<()>> {
-        Just(vec![(); 2])
-    }
-
-    fn check(&self, run: &Run<'_, Pair>) -> Verdict {
-        let operations = run.history().operations();
-        let read =
-            operations.iter().filter_map(|operation| match (operation.op, operation.outcome) {
-                (Op::Read, Outcome::Ok(sum)) => Some(*sum),
-                _ => None,
-            });
-        let read: Vec<u32> = read.collect();
-        if operations.len() <= FEW && !read.is_sorted() {
-            return Verdict::violated("pair", "gone", "what was read is gone");
-        }
-        Verdict::Holds
-    }
+    Verdict::Holds
 }
 
 fn explore(budget: &Budget) -> Report {
-    Forgets.explore(budget, &Progress::default())
+    let shape = Shape { nodes: 2, trouble: ms(500), deadline: ms(500), ..Shape::default() };
+    Pairs { name: "pair", shape, check: reads_only_grow }.explore(budget, &Progress::default())
 }
 
 #[test]
@@ -79,64 +54,39 @@ fn the_names_of_earlier_strategies_select_the_default() {
     assert_ne!(with(Search::Random), default);
 }
 
-/// A scenario that fails if a message or a call is too late.
-struct InTime;
-
-impl Scenario for InTime {
-    type Node = Pair;
-
-    fn name(&self) -> String {
-        "pair_in_time".into()
+/// Fails if a message or a call is too late.
+fn is_in_time(run: &Run<'_, Pair>) -> Verdict {
+    let (healed, last) = (run.case.heal_at, run.case.calls.iter().map(|call| call.at).max());
+    if last.unwrap_or_default() > healed + (run.case.end_at - healed) / 4 {
+        return Verdict::violated("pair", "asked at the end", format!("{last:?}"));
     }
-
-    fn shape(&self) -> Shape {
-        Shape {
-            nodes: 2,
-            trouble: Duration::from_secs(20),
-            deadline: Duration::from_secs(2),
-            ..Shape::default()
-        }
-    }
-
-    fn op(&self) -> impl Strategy<Value = Op> {
-        Forgets.op()
-    }
-
-    fn cluster(&self, shape: &Shape) -> impl Strategy<Value = Vec<()>> {
-        Forgets.cluster(shape)
-    }
-
-    fn check(&self, run: &Run<'_, Pair>) -> Verdict {
-        let (healed, last) = (run.case.heal_at, run.case.calls.iter().map(|call| call.at).max());
-        if last.unwrap_or_default() > healed + (run.case.end_at - healed) / 4 {
-            return Verdict::violated("pair", "asked at the end", format!("{last:?}"));
-        }
-        let mut slow = Vec::new();
-        for fault in &run.case.faults {
-            let late = match &fault.kind {
-                Kind::Delay { by } => *by,
-                Kind::Duplicate { takes } => *takes,
-                Kind::SlowLink { from, to, by, .. } => {
-                    slow.push((*from, *to));
-                    *by * slow.iter().filter(|link| **link == (*from, *to)).count() as u32
-                }
-                _ => Duration::ZERO,
-            };
-            if late > Duration::from_secs(1) {
-                return Verdict::violated("pair", "too late", format!("{late:?}"));
+    let mut slow = Vec::new();
+    for fault in &run.case.faults {
+        let late = match &fault.kind {
+            Kind::Delay { by } => *by,
+            Kind::Duplicate { takes } => *takes,
+            Kind::SlowLink { from, to, by, .. } => {
+                slow.push((*from, *to));
+                *by * slow.iter().filter(|link| **link == (*from, *to)).count() as u32
             }
+            _ => Duration::ZERO,
+        };
+        if late > Duration::from_secs(1) {
+            return Verdict::violated("pair", "too late", format!("{late:?}"));
         }
-        Verdict::Holds
     }
+    Verdict::Holds
 }
 
 /// Protocols may expire state, and they need time to answer. So no strategy may delay messages or
 /// calls by more than random cases do.
 #[test]
 fn no_strategy_makes_anything_too_late() {
+    let shape = Shape { nodes: 2, trouble: ms(20_000), deadline: ms(2_000), ..Shape::default() };
+    let scenario = Pairs { name: "pair_in_time", shape, check: is_in_time };
     for strategy in [Search::Portfolio, Search::Sweep] {
         let report =
-            InTime.explore(&Budget { strategy, ..Budget::seeds(1_000) }, &Progress::default());
+            scenario.explore(&Budget { strategy, ..Budget::seeds(1_000) }, &Progress::default());
         report.assert_holds();
     }
 }

@@ -1,61 +1,38 @@
 //! Tests explanations and state snapshots, on a case in which a power loss discards a backup's
 //! unforced writes before a read.
 
-use super::pair::{Op, Pair};
+use super::pair::{Op, Pair, Pairs};
 use super::{at, case};
 use checkers::Verdict;
 use explorer::why::{Part, Without};
 use explorer::{AnyScenario, Repro, Run, Scenario, Shape, judge};
 use history::Outcome;
 use node::NodeId;
-use proptest::prelude::{Just, Strategy};
 use std::path::Path;
 use world::{CaseOf, EventKind, Faults, Kind};
 
-struct Pairs;
+fn pairs() -> impl Scenario<Node = Pair> {
+    // Without faults, all random continuations behave the same.
+    Pairs { name: "pair", shape: Shape { faults: Faults::NONE, ..Shape::default() }, check }
+}
 
-impl Scenario for Pairs {
-    type Node = Pair;
-
-    fn name(&self) -> String {
-        "pair".into()
-    }
-
-    fn shape(&self) -> Shape {
-        // Without faults, all random continuations behave the same.
-        Shape { faults: Faults::NONE, ..Shape::default() }
-    }
-
-    fn op(&self) -> impl Strategy<Value = Op> {
-        Just(Op::Read)
-    }
-
-    fn cluster(&self, _: &Shape) -> impl Strategy<Value = Vec<()>> {
-        Just(vec![(); 2])
-    }
-
-    fn shown(&self, node: &Pair) -> Option<String> {
-        Some(format!("{node:?}"))
-    }
-
-    fn check(&self, run: &Run<'_, Pair>) -> Verdict {
-        let operations = run.history().operations();
-        let added =
-            operations.iter().filter_map(|operation| match (operation.op, &operation.outcome) {
-                (Op::Add { amount }, Outcome::Ok(_)) => Some(*amount),
-                _ => None,
-            });
-        let added: u32 = added.sum();
-        let short = operations.iter().any(|operation| {
-            let read = matches!(operation.op, Op::Read);
-            read && matches!(&operation.outcome, Outcome::Ok(sum) if **sum < added)
+fn check(run: &Run<'_, Pair>) -> Verdict {
+    let operations = run.history().operations();
+    let added =
+        operations.iter().filter_map(|operation| match (operation.op, &operation.outcome) {
+            (Op::Add { amount }, Outcome::Ok(_)) => Some(*amount),
+            _ => None,
         });
-        if short { Verdict::violated("pair", "lost", "an amount is gone") } else { Verdict::Holds }
-    }
+    let added: u32 = added.sum();
+    let short = operations.iter().any(|operation| {
+        let read = matches!(operation.op, Op::Read);
+        read && matches!(&operation.outcome, Outcome::Ok(sum) if **sum < added)
+    });
+    if short { Verdict::violated("pair", "lost", "an amount is gone") } else { Verdict::Holds }
 }
 
 fn text(case: &CaseOf<Pair>) -> String {
-    let outcome = judge(&Pairs, case);
+    let outcome = judge(&pairs(), case);
     let lost = checkers::Anomaly::new("pair", "lost", "");
     let anomaly = outcome.verdict.anomaly().unwrap_or(&lost);
     Repro::open(anomaly, outcome.digest, case.clone()).to_text().expect("a case")
@@ -68,7 +45,7 @@ fn power_loss() -> CaseOf<Pair> {
 
 #[test]
 fn why_finds_required_parts_and_the_decisive_step() {
-    let why = Pairs.why(Path::new("pair"), &text(&power_loss())).expect("a repro");
+    let why = pairs().why(Path::new("pair"), &text(&power_loss())).expect("a repro");
     let why = why.expect("it fails");
     let without = |part: &Part| part.without.clone();
     // Either of the two additions is enough to cause the failure, so neither is required.
@@ -87,13 +64,13 @@ fn why_finds_required_parts_and_the_decisive_step() {
 
 #[test]
 fn a_case_that_passes_has_no_why() {
-    let why = Pairs.why(Path::new("pair"), &text(&case(Vec::new()))).expect("a repro");
+    let why = pairs().why(Path::new("pair"), &text(&case(Vec::new()))).expect("a repro");
     assert!(why.is_none(), "{why:?}");
 }
 
 #[test]
 fn a_look_sees_states_and_logs_change() {
-    let seen = Pairs.look(Path::new("pair"), &text(&power_loss())).expect("a repro");
+    let seen = pairs().look(Path::new("pair"), &text(&power_loss())).expect("a repro");
     let backup = seen.iter().filter(|seen| seen.node == NodeId(1));
     let states: Vec<_> = backup.map(|seen| (seen.state.as_deref(), seen.added.len())).collect();
     let sum = |sum: u32| format!("Pair {{ sum: {sum} }}");

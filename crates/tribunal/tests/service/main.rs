@@ -7,37 +7,27 @@
 
 extern crate self as own_service;
 
-#[path = "../../../examples/own-service/src/lib.rs"]
+#[path = "../../../../examples/own-service/src/lib.rs"]
 mod server;
 pub use server::*;
 
-#[path = "../../../examples/own-service/tests/trial.rs"]
+#[path = "../../../../examples/own-service/tests/trial.rs"]
 mod trial;
 
-#[path = "service/contention.rs"]
+#[path = "../common/mod.rs"]
+mod common;
 mod contention;
-#[path = "service/drift.rs"]
 mod drift;
-#[path = "service/duplicates.rs"]
 mod duplicates;
-#[path = "service/evidence.rs"]
 mod evidence;
-#[path = "service/green.rs"]
 mod green;
-#[path = "service/limits.rs"]
 mod limits;
-#[path = "service/old_losses.rs"]
 mod old_losses;
-#[path = "service/probes.rs"]
 mod probes;
-#[path = "service/restarts.rs"]
 mod restarts;
-#[path = "service/schedules.rs"]
 mod schedules;
-#[path = "service/syscalls.rs"]
 mod syscalls;
 #[cfg(target_os = "linux")]
-#[path = "service/wall.rs"]
 mod wall;
 
 use std::collections::BTreeSet;
@@ -45,7 +35,6 @@ use std::fs::File;
 use std::io::Write as _;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::pin::Pin;
 use std::process::Stdio;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -53,8 +42,8 @@ use std::time::{Duration, Instant};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tribunal::explorer::repro;
-use tribunal::prelude::{Deserialize, Outcome, Serialize, Strategy, Verdict};
-use tribunal::service::{KINDS, Test, target};
+use tribunal::prelude::{Deserialize, History, Outcome, Serialize, Strategy, Verdict};
+use tribunal::service::{KINDS, Target, Test};
 use tribunal::{Client, Failure, Trial};
 
 /// Creates the settings that `#[tribunal::test]` would pass.
@@ -63,11 +52,7 @@ fn named(name: &'static str) -> Test {
         name,
         package: env!("CARGO_PKG_NAME"),
         manifest: env!("CARGO_MANIFEST_DIR"),
-        target: target(
-            env!("CARGO_CRATE_NAME"),
-            option_env!("CARGO_BIN_NAME"),
-            option_env!("CARGO_TARGET_TMPDIR"),
-        ),
+        target: Target::Test("service"),
         seeds: 40,
         calls: 10,
         deadline_s: 20,
@@ -139,15 +124,18 @@ async fn no_number_twice(trial: Trial) -> Verdict {
     }
     let ask = async |client: Client, op: Ask| Ok((client.server, counted(client, op).await?));
     let history = trial.clients(2, asks, ask).await;
+    repeated(&history).map_or(Verdict::Holds, |(_, number)| {
+        Verdict::violated("counter", "given twice", number.to_string())
+    })
+}
+
+/// Returns the first response that equals an earlier one.
+fn repeated<T: Ord>(history: &History<Ask, T>) -> Option<&T> {
     let mut seen = BTreeSet::new();
-    for operation in history.operations() {
-        if let Outcome::Ok(given) = operation.outcome
-            && !seen.insert(*given)
-        {
-            return Verdict::violated("counter", "given twice", given.1.to_string());
-        }
-    }
-    Verdict::Holds
+    history.operations().iter().find_map(|operation| match operation.outcome {
+        Outcome::Ok(response) if !seen.insert(response) => Some(response),
+        _ => None,
+    })
 }
 
 /// Shrinking removes every fault, operation and node that the failure does not need.
@@ -236,33 +224,25 @@ fn a_version_that_cannot_be_rolled_back_is_found() {
     assert!(text.contains("format 2 is unknown"), "{text}");
 }
 
-/// Runs a body that misbehaves, and returns the report.
-fn wrong(name: &'static str, life: fn() -> Wrong, expected: &str) {
+/// Runs a node that misbehaves, and checks the report.
+fn wrong(name: &'static str, node: fn() -> Result<(), String>, expected: &str) {
     let text = failure(&named(name), move |trial: Trial| async move {
-        trial.node("wrong").serve(move |_| life());
+        trial.node("wrong").serve(move |_| async move { node() });
         trial.clients(1, asks, counted).await;
         Verdict::Holds
     });
     assert!(text.contains(expected), "expected {expected:?}, got {text}");
 }
 
-type Wrong = Pin<Box<dyn Future<Output = Result<(), String>>>>;
-
 #[test]
 fn a_node_that_panics_is_a_finding() {
-    fn life() -> Wrong {
-        Box::pin(async { panic!("no reason") })
-    }
-    wrong("service::a_node_that_panics_is_a_finding", life, "panics at service.rs:");
+    wrong("service::a_node_that_panics_is_a_finding", || panic!("no reason"), "panics at main.rs:");
 }
 
 #[test]
 fn a_node_that_ends_is_a_finding() {
-    fn life() -> Wrong {
-        Box::pin(async { Err("enough".to_owned()) })
-    }
     let found = "VIOLATED   ended: wrong exited unexpectedly: \"enough\"";
-    wrong("service::a_node_that_ends_is_a_finding", life, found);
+    wrong("service::a_node_that_ends_is_a_finding", || Err("enough".to_owned()), found);
 }
 
 /// The limit in real time is the harness's, so reaching it is no violation.

@@ -3,27 +3,25 @@
 
 extern crate self as protocol;
 
-#[path = "../../../examples/own-protocol/src/lib.rs"]
+#[path = "../../../../examples/own-protocol/src/lib.rs"]
 mod bank;
 pub use bank::*;
 
-#[path = "trial/known.rs"]
+#[path = "../common/mod.rs"]
+mod common;
+mod fuzz;
 mod known;
-#[path = "../../../examples/own-protocol/tests/trial.rs"]
+#[path = "../../../../examples/own-protocol/tests/trial.rs"]
 mod own_protocol;
-#[path = "trial/reboot.rs"]
 mod reboot;
-#[path = "trial/rolling.rs"]
 mod rolling;
-#[path = "trial/seeds.rs"]
 mod seeds;
-#[path = "trial/trust.rs"]
 mod trust;
 
+use common::rerun;
 use std::fs;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use tribunal::explorer::{AnyScenario, repro};
 use tribunal::prelude::*;
 
@@ -272,14 +270,9 @@ fn nothing_is_written_to_the_source_tree_in_ci() {
         let trial = explore(&forgetful("as_ci"), Budget::seeds(2_000));
         panic!("{}", panic_of(|| trial.assert_holds()));
     }
-    let this = std::env::current_exe().expect("this test");
-    let output = Command::new(this)
-        .args(["nothing_is_written_to_the_source_tree_in_ci", "--nocapture"])
-        .envs([("CI", "true"), ("TRIAL_AS_CI", "")])
-        .output()
-        .expect("it runs");
-    let told = String::from_utf8_lossy(&output.stderr);
-    assert!(!output.status.success() && told.contains("as_ci   VIOLATED   lost"), "{told}");
+    let variables = [("CI", "true"), ("TRIAL_AS_CI", "")];
+    let (code, told) = rerun("nothing_is_written_to_the_source_tree_in_ci", &variables);
+    assert!(code != Some(0) && told.contains("as_ci   VIOLATED   lost"), "{told}");
     assert!(!tree.exists());
     let saved = told.lines().find_map(|line| line.strip_prefix("  saved    ")).expect("a path");
     assert!(saved.contains("/tribunal/repros/as_ci/"), "{saved}");
@@ -295,12 +288,7 @@ fn a_seed_runs_alone() {
             tribunal::explore_with(&forgetful("alone"), Budget::seeds(2_000), &folder("alone"));
         return println!("{} case of {:?}", trial.report.cases, trial.exhibit.map(|one| one.runs));
     }
-    let run = |seed| {
-        let mut this = Command::new(std::env::current_exe().expect("this test"));
-        this.args(["a_seed_runs_alone", "--exact", "--nocapture"]).env("TRIBUNAL_SEED", seed);
-        let output = this.output().expect("it runs");
-        String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()
-    };
+    let run = |seed| rerun("a_seed_runs_alone --nocapture", &[("TRIBUNAL_SEED", seed)]).1;
     let told = run("0x29");
     assert!(told.contains("1 case of "), "{told}");
     assert!(run("zz").contains("seed \"zz\": expected a number"));

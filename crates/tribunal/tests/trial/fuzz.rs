@@ -1,12 +1,9 @@
 //! Nightly searches: from a fuzzer's bytes to a repro, with pseudo-random inputs in place of
 //! libFuzzer, and tests with a time budget.
 
-#[path = "../../../examples/own-protocol/src/lib.rs"]
-mod bank;
-
-use bank::{INITIAL_BALANCE, Transfer, Transfers};
+use super::bank::{self, INITIAL_BALANCE, Transfer, Transfers};
+use super::{folder, panic_of};
 use std::fs;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -31,13 +28,6 @@ fn first_failing(scenario: &dyn AnyScenario) -> Vec<u8> {
     failing(scenario).next().expect("a failing input")
 }
 
-fn scratch(name: &str) -> PathBuf {
-    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join("fuzz").join(name);
-    let _removed = fs::remove_dir_all(&directory);
-    fs::create_dir_all(&directory).expect("a directory");
-    directory
-}
-
 fn saving_in(root: &Path) -> FuzzOptions {
     let mut options = FuzzOptions::default();
     options.repros = Some(root.to_owned());
@@ -46,8 +36,7 @@ fn saving_in(root: &Path) -> FuzzOptions {
 
 #[track_caller]
 fn report(scenarios: &[&dyn AnyScenario], bytes: &[u8], options: &FuzzOptions) -> String {
-    let panic = catch_unwind(AssertUnwindSafe(|| fuzz_with(scenarios, bytes, options)));
-    *panic.expect_err("a find").downcast::<String>().expect("a message")
+    panic_of(|| fuzz_with(scenarios, bytes, options))
 }
 
 #[track_caller]
@@ -69,7 +58,7 @@ fn a_correct_protocol_passes_with_operations_from_its_strategy() {
 
 #[test]
 fn a_find_is_shrunk_and_saved_once_per_signature() {
-    let root = scratch("find");
+    let root = folder("fuzz-find");
     let mut inputs = failing(&CARELESS);
     let mut next = || report(&[&CARELESS], &inputs.next().expect("an input"), &saving_in(&root));
     let first = next();
@@ -86,7 +75,7 @@ fn a_find_is_shrunk_and_saved_once_per_signature() {
 
 #[test]
 fn a_saved_case_is_not_overwritten_and_counts_only_while_it_fails() {
-    let (root, bytes) = (scratch("known"), first_failing(&CARELESS));
+    let (root, bytes) = (folder("fuzz-known"), first_failing(&CARELESS));
     report(&[&CARELESS], &bytes, &saving_in(&root));
     let (path, text) = only_repro(&root);
 
@@ -105,7 +94,7 @@ fn a_saved_case_is_not_overwritten_and_counts_only_while_it_fails() {
 
 #[test]
 fn the_first_byte_selects_a_scenario_and_known_signatures_are_ignored() {
-    let (root, bytes) = (scratch("several"), first_failing(&CARELESS));
+    let (root, bytes) = (folder("fuzz-several"), first_failing(&CARELESS));
     let (both, mut options): ([&dyn AnyScenario; 2], _) = ([&CAREFUL, &CARELESS], saving_in(&root));
     fuzz_with(&both, &[], &options);
     fuzz_with(&both, &[&[2], &bytes[..]].concat(), &options);
@@ -118,8 +107,7 @@ fn the_first_byte_selects_a_scenario_and_known_signatures_are_ignored() {
 
 #[test]
 fn a_repro_that_cannot_be_saved_is_printed() {
-    let file = scratch("unsaved").join("file");
-    fs::write(&file, "").expect("a file");
+    let file = repro::write(&folder("fuzz-unsaved").join("file"), "").expect("a file");
     let report = report(&[&CARELESS], &first_failing(&CARELESS), &saving_in(&file));
     assert!(report.contains("  unsaved  "), "{report}");
     let text = &report[report.find("\n# ").expect("a repro")..];
@@ -152,7 +140,7 @@ impl Scenario for Checked {
 
 #[test]
 fn a_panic_is_a_find() {
-    let (root, scenario) = (scratch("panic"), Checked(|_| panic!("planted")));
+    let (root, scenario) = (folder("fuzz-panic"), Checked(|_| panic!("planted")));
     assert!(report(&[&scenario], &[], &saving_in(&root)).contains("planted"));
     replay(&scenario, only_repro(&root).0);
 }
@@ -164,7 +152,7 @@ fn a_failure_that_does_not_repeat_is_not_saved() {
         false => panic!("only once"),
         true => Verdict::Holds,
     });
-    let root = scratch("flaky");
+    let root = folder("fuzz-flaky");
     assert!(report(&[&scenario], &[], &saving_in(&root)).contains("NONDETERMINISM"));
     assert_eq!(repro::below(&root), [] as [PathBuf; 0]);
 }
@@ -172,7 +160,7 @@ fn a_failure_that_does_not_repeat_is_not_saved() {
 /// Runs this test program as `cargo fuzz run` runs a target. Returns its error output if it fails.
 fn run_target(package: &Path, input: &str, ci: &str) -> Option<String> {
     let mut target = Command::new(std::env::current_exe().expect("this test"));
-    target.args(["--exact", "--nocapture", "the_printed_command_replays_the_repro", input]);
+    target.args(["--exact", "--nocapture", "fuzz::the_printed_command_replays_the_repro", input]);
     target.env("FUZZ_INPUT", input).env("CARGO_MANIFEST_DIR", package.join("fuzz")).env("CI", ci);
     let output = target.current_dir(package).output().expect("this test runs");
     (!output.status.success()).then(|| String::from_utf8_lossy(&output.stderr).into_owned())
@@ -183,14 +171,14 @@ fn the_printed_command_replays_the_repro() {
     if let Some(input) = std::env::var_os("FUZZ_INPUT") {
         return fuzz(&CARELESS, &fs::read(input).expect("an input"));
     }
-    let package = scratch("package");
+    let package = folder("fuzz-package");
     let write = |name: &str, content: &[u8]| {
         let path = package.join(name);
         fs::create_dir_all(path.parent().expect("a directory")).expect("a directory");
         fs::write(path, content).expect("a file");
     };
-    write("Cargo.toml", include_bytes!("../../../examples/own-protocol/Cargo.toml"));
-    write("fuzz/Cargo.toml", include_bytes!("../../../examples/own-protocol/fuzz/Cargo.toml"));
+    write("Cargo.toml", include_bytes!("../../../../examples/own-protocol/Cargo.toml"));
+    write("fuzz/Cargo.toml", include_bytes!("../../../../examples/own-protocol/fuzz/Cargo.toml"));
     write("crash", &first_failing(&CARELESS));
     let command = |report: &str| {
         let command = report.lines().find_map(|line| line.strip_prefix("  replay   "));
@@ -201,7 +189,7 @@ fn the_printed_command_replays_the_repro() {
     let found = run_target(&package, "crash", "").expect("a find");
     let (path, text) = only_repro(&package.join("tests/repros"));
     let printed = command(&found);
-    assert!(printed.starts_with("cargo fuzz run --sanitizer none fuzz-"), "{printed}");
+    assert!(printed.starts_with("cargo fuzz run --sanitizer none trial-"), "{printed}");
     let argument = printed.rsplit(' ').next().expect("a path").trim_matches('\'');
     assert_eq!(package.join(argument), path);
     let again = run_target(&package, argument, "").expect("the same failure");
@@ -214,7 +202,7 @@ fn the_printed_command_replays_the_repro() {
     assert!(other.contains("not a saved case"), "{other}");
 
     // In CI the repro is printed, and saved outside the source tree.
-    write("src/main.rs", include_bytes!("../../../examples/own-protocol/src/main.rs"));
+    write("src/main.rs", include_bytes!("../../../../examples/own-protocol/src/main.rs"));
     let found = run_target(&package, "crash", "true").expect("a find");
     let (path, text) = only_repro(&package.join("target/tribunal/repros"));
     let printed = command(&found);
@@ -232,9 +220,9 @@ fn a_search_with_a_time_budget_saves_every_signature() {
     if let Some(root) = std::env::var_os("NIGHTLY_REPROS") {
         return tribunal::explore_with(&scenario, Budget::seeds(1), root.as_ref()).assert_holds();
     }
-    let root = scratch("nightly");
+    let root = folder("fuzz-nightly");
     let mut test = Command::new(std::env::current_exe().expect("this test"));
-    test.args(["--exact", "a_search_with_a_time_budget_saves_every_signature"]);
+    test.args(["--exact", "fuzz::a_search_with_a_time_budget_saves_every_signature"]);
     test.env("NIGHTLY_REPROS", &root).env("TRIBUNAL_BUDGET", "1h").env("TRIBUNAL_SEEDS", "100");
     let output = test.output().expect("this test runs");
     assert!(!output.status.success());
