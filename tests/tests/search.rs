@@ -1,12 +1,6 @@
 //! Guards the power of the default search, on one protocol of the benchmark in `ci/check search`.
 
-#[path = "../search/tuning/src/ledger.rs"]
-mod ledger;
-#[path = "../search/tuning/src/scenario.rs"]
-mod scenario;
-#[path = "../search/tuning/src/store.rs"]
-mod store;
-
+use crate::{ledger, scenario};
 use explorer::{Budget, CaseOptions, Progress};
 
 /// The search needs about 1,500 cases for either bug. The budget leaves room for bad luck.

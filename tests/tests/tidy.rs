@@ -59,9 +59,6 @@ const FROZEN: [&str; 5] = [
 const COLUMNS: usize = 100;
 const LINES: usize = 600;
 
-/// Files that may exceed [`LINES`], each with its own limit. Limits may only decrease.
-const LONG: [(&str, usize); 0] = [];
-
 /// Forbidden leftovers, with advice. The patterns are split so that this file does not match them.
 const LEFTOVERS: [(&str, &str); 8] = [
     (concat!("dbg", "!("), "print with the debugger or not at all"),
@@ -126,23 +123,11 @@ fn printing(file: &File) -> Vec<String> {
     prints.map(|(n, _)| format!("{}:{n}: only the command line prints", file.path)).collect()
 }
 
-/// Checks file lengths. Takes all files, so that it can also report stale entries of [`LONG`].
-fn lengths(files: &[File], long: &[(&str, usize)]) -> Vec<String> {
-    let mut complaints = Vec::new();
-    for file in files {
-        let lines = file.text.lines().count();
-        let most = long.iter().find(|(path, _)| *path == file.path).map_or(LINES, |(_, n)| *n);
-        if lines > most {
-            complaints.push(format!("{}: {lines} lines, at most {most}: split it", file.path));
-        }
+fn length(file: &File) -> Vec<String> {
+    match file.text.lines().count() {
+        ..=LINES => Vec::new(),
+        lines => vec![format!("{}: {lines} lines, at most {LINES}: split it", file.path)],
     }
-    for (path, _) in long {
-        let found = files.iter().find(|file| file.path == *path);
-        if found.is_none_or(|file| file.text.lines().count() <= LINES) {
-            complaints.push(format!("{path}: no longer over {LINES} lines: take it off LONG"));
-        }
-    }
-    complaints
 }
 
 fn lints(file: &File) -> Vec<String> {
@@ -245,9 +230,8 @@ fn hold(complaints: impl IntoIterator<Item = String>) {
 fn sources_are_tidy() {
     let mut sources = files(".rs");
     sources.retain(|file| !FROZEN.iter().any(|package| file.path.starts_with(package)));
-    let rules = [module_doc, columns, leftovers, printing];
-    let each = sources.iter().flat_map(|file| rules.iter().flat_map(move |rule| rule(file)));
-    hold(each.chain(lengths(&sources, &LONG)));
+    let rules = [module_doc, columns, leftovers, printing, length];
+    hold(sources.iter().flat_map(|file| rules.iter().flat_map(move |rule| rule(file))));
 }
 
 #[test]
@@ -268,6 +252,7 @@ fn bad_sources_are_caught() {
     bad(columns, "crates/node/src/a.rs", &format!("//! {}\n", "é".repeat(COLUMNS)));
     bad(printing, "crates/world/src/a.rs", "//! A.\nfn f() { eprintln!(\"!\"); }\n");
     bad(printing, "crates/world/src/a.rs", "//! A.\nfn f() { print!(\"!\"); }\n");
+    bad(length, "crates/node/src/a.rs", &"//\n".repeat(LINES + 1));
     for (word, _) in LEFTOVERS {
         bad(leftovers, "crates/node/src/a.rs", &format!("//! A.\n{word}\n"));
     }
@@ -277,17 +262,9 @@ fn bad_sources_are_caught() {
     hold(columns(&File::new("crates/node/tests/a.rs", &wide)));
     assert_eq!(columns(&File::new("crates/node/src/a.rs", &wide)).len(), 1);
     let printer = File::new("crates/cli/src/a.rs", "//! A.\nfn f() { println!(\"!\"); }\n");
-    for rule in [module_doc, columns, leftovers, printing] {
+    for rule in [module_doc, columns, leftovers, printing, length] {
         hold(rule(&good).into_iter().chain(rule(&printer)));
     }
-}
-
-#[test]
-fn long_files_are_caught_and_the_list_only_shrinks() {
-    let long = || [File::new("a.rs", &"//\n".repeat(LINES + 1))];
-    assert_eq!(lengths(&long(), &[]).len(), 1);
-    hold(lengths(&long(), &[("a.rs", LINES + 1)]));
-    assert_eq!(lengths(&[File::new("a.rs", "//\n")], &[("a.rs", 700), ("gone.rs", 700)]).len(), 2);
 }
 
 #[test]

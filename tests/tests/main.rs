@@ -1,0 +1,14 @@
+//! The tests that need no harness or feature of their own, in one binary.
+
+mod layers;
+mod runner;
+mod search;
+mod tidy;
+
+// The protocol that `search` tests. Its files expect to be at the crate root.
+#[path = "../search/tuning/src/ledger.rs"]
+mod ledger;
+#[path = "../search/tuning/src/scenario.rs"]
+mod scenario;
+#[path = "../search/tuning/src/store.rs"]
+mod store;
