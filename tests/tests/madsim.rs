@@ -34,7 +34,7 @@ fn main() -> ExitCode {
         let name = format!("madsim::{}", scenario.name());
         trials.push(Trial::test(name, move || stands(&*scenario, Profile::Network)));
     }
-    // `HandleTwice` is harmless; see `registry/tests/scenarios/controls.rs`.
+    // `HandleTwice` is harmless, because the network can duplicate messages anyway.
     for kind in MutationKind::ALL.into_iter().filter(|kind| *kind != MutationKind::HandleTwice) {
         let name = format!("madsim::mutants::{}", kind.name());
         trials.push(Trial::test(name, move || is_found(&kind.into())));

@@ -3,9 +3,9 @@
 use super::conditions::evaluate;
 use super::*;
 use crate::conditional_requests::Role;
-use crate::testing::ms;
+use crate::testing::{ms, request as id, unmarked};
 use node::testing::Machine;
-use node::{Answer, Effect, EffectKind};
+use node::{Answer, Effect};
 
 type Effects = Vec<Effect<ConditionalRequests>>;
 
@@ -18,10 +18,6 @@ const LOOK: Op = Op::Look { patient: ANN };
 fn config(role: Role) -> Config {
     let (think, patience, backoff) = (ms(2), ms(50), ms(5));
     Config { role, origin: ORIGIN, think, patience, backoff, attempts: 2 }
-}
-
-fn id(call: u32) -> RequestId {
-    RequestId { client: NodeId(9), call }
 }
 
 fn exchange(call: u32, nth: u32) -> Exchange {
@@ -53,11 +49,8 @@ fn response(nth: u32, status: u16, tag: &str, entries: Option<Vec<Entry>>) -> Re
     Response { exchange: exchange(1, nth), status, tag: some(tag), entries }
 }
 
-/// Creates a test node that leaves coverage marks out of the effects it returns.
 fn machine(role: Role) -> Machine<ConditionalRequests> {
-    let mut machine = Machine::new(AGENT, config(role));
-    machine.ignore = &[EffectKind::Mark];
-    machine
+    unmarked(AGENT, config(role))
 }
 
 fn answer(agent: &mut Machine<ConditionalRequests>, response: Response) -> Effects {

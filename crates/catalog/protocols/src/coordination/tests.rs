@@ -3,8 +3,8 @@
 use super::tree::{Kind, Result};
 use super::*;
 use crate::replicated::Machine as _;
-use crate::testing::request;
-use node::testing::{Cluster, Machine, answers, sent};
+use crate::testing::{answered, request};
+use node::testing::{Cluster, Machine, sent};
 use std::time::Duration;
 
 const SERVER: NodeId = NodeId(0);
@@ -39,11 +39,7 @@ fn swap(value: u32) -> Op {
 
 /// Returns the responses that a worker has sent to clients.
 fn told(cluster: &Cluster<ZooKeeper>, worker: NodeId) -> Vec<Ret> {
-    let ret = |(_, answer)| match answer {
-        node::Answer::Ok(ret) => ret,
-        other => panic!("{other:?}"),
-    };
-    answers(&cluster[worker].done).into_iter().map(ret).collect()
+    answered(&cluster[worker]).into_iter().map(|(_, ret)| ret).collect()
 }
 
 /// Creates a worker that has opened its session and created lock znode 5.

@@ -1,7 +1,7 @@
 //! Unit tests. Rule numbers refer to the protocol's module documentation.
 
 use super::*;
-use crate::testing::ms;
+use crate::testing::{ms, request_of as request};
 use node::testing::{Cluster, Machine, answers, forced, sent};
 use node::{Answer, Effect};
 
@@ -16,10 +16,6 @@ const TTL: Duration = Duration::from_secs(1);
 
 fn config(role: Role) -> Config {
     Config { role, ttl: TTL, drift_ppm: 100_000, compact: 8, ..Config::default() }
-}
-
-fn request(client: u16, call: u32) -> RequestId {
-    RequestId { client: NodeId(client), call }
 }
 
 fn req(incarnation: Incarnation, seq: u32) -> ReqId {

@@ -2,23 +2,11 @@
 
 use super::*;
 use crate::stock::OPENING;
-use crate::testing::request;
+use crate::testing::stock::*;
+use crate::testing::{request, unmarked};
 use node::testing::Machine;
-use node::{Answer, Effect, EffectKind};
+use node::{Answer, Effect};
 use std::time::Duration;
-
-const STORE: NodeId = NodeId(0);
-const WORKER: NodeId = NodeId(1);
-const ASKER: NodeId = NodeId(5);
-const ITEM: Item = Item(0);
-const SELL: Op = Op::Sell { item: ITEM };
-const PATIENCE: Duration = Duration::from_millis(50);
-const THINK: Duration = Duration::from_millis(2);
-
-fn config(role: Role) -> Config {
-    let backoff = Duration::from_millis(5);
-    Config { role, store: STORE, think: THINK, patience: PATIENCE, backoff, attempts: 2 }
-}
 
 fn attempt(call: u32, nth: u32) -> Attempt {
     Attempt { operation: request(call), life: 1, nth }
@@ -29,11 +17,8 @@ fn sale(expected: Version) -> Update {
     Update { item: ITEM, expected, row, ret }
 }
 
-/// Creates a test node that leaves coverage marks out of the effects it returns.
 fn machine(role: Role) -> Machine<Optimistic> {
-    let mut machine = Machine::new(WORKER, config(role));
-    machine.ignore = &[EffectKind::Mark];
-    machine
+    unmarked(WORKER, config(role))
 }
 
 fn next(call: u32) -> Timer {
@@ -42,10 +27,6 @@ fn next(call: u32) -> Timer {
 
 fn to_store(msg: Msg) -> Effect<Optimistic> {
     Effect::Send(STORE, msg)
-}
-
-fn told(msg: Msg) -> Effect<Optimistic> {
-    Effect::Send(ASKER, msg)
 }
 
 fn wait(after: Duration, call: u32) -> Effect<Optimistic> {

@@ -2,9 +2,9 @@
 
 use super::*;
 use crate::testing::orders::{NUMBER, ORDER, PAYMENT, SHIPPING, STOCK, config};
-use crate::testing::request;
-use node::testing::{Cluster, Machine, answers, forced, sent};
-use node::{Answer, Effect};
+use crate::testing::{answered, request};
+use node::Effect;
+use node::testing::{Cluster, Machine, forced, sent};
 
 const COORDINATOR: NodeId = NodeId(0);
 const PLACE: Op = Op::Place { order: ORDER };
@@ -30,15 +30,6 @@ fn taken(node: &Machine<TryConfirmCancel>) -> i64 {
     node.view().taken.values().sum()
 }
 
-/// Returns the responses sent to clients, each with its call number.
-fn answered(cluster: &Cluster<TryConfirmCancel>) -> Vec<(u32, Ret)> {
-    let ret = |(request, answer): (RequestId, Answer<Ret>)| match answer {
-        Answer::Ok(ret) => (request.call, ret),
-        other => panic!("{other:?}"),
-    };
-    answers(&cluster[COORDINATOR].done).into_iter().map(ret).collect()
-}
-
 /// The tries are sent in parallel. Once all have succeeded, every branch is confirmed.
 #[test]
 fn an_order_is_taken_everywhere() {
@@ -46,7 +37,7 @@ fn an_order_is_taken_everywhere() {
     cluster.request(COORDINATOR, request(1), PLACE);
     assert_eq!(cluster.wire.len(), 3);
     cluster.settle();
-    assert_eq!(answered(&cluster), [(1, Ret::Completed)]);
+    assert_eq!(answered(&cluster[COORDINATOR]), [(1, Ret::Completed)]);
     let moves = |node: NodeId| cluster[node].durable().moves;
     let steps = [STOCK, PAYMENT, SHIPPING].map(moves).concat();
     let steps: Vec<_> = steps.into_iter().map(|change| change.step).collect();
@@ -62,7 +53,7 @@ fn a_refusal_gives_everything_back() {
     assert!(cluster.pass("Call", STOCK));
     assert!(cluster.pass("Called", COORDINATOR));
     let cause = Cause::SoldOut;
-    assert_eq!(answered(&cluster), [(1, Ret::Compensated { cause })]);
+    assert_eq!(answered(&cluster[COORDINATOR]), [(1, Ret::Compensated { cause })]);
     let cancels = |(_, _, msg): &&(_, _, Msg)| matches!(msg, Msg::Call { call: Call::Cancel, .. });
     assert_eq!(cluster.wire.iter().filter(cancels).count(), 3);
     cluster.settle();
@@ -113,7 +104,7 @@ fn a_refused_try_may_succeed_later() {
 fn after_the_decision_there_is_no_way_back() {
     let mut cluster = cluster();
     cluster.request(COORDINATOR, request(1), PLACE);
-    while answered(&cluster).is_empty() {
+    while answered(&cluster[COORDINATOR]).is_empty() {
         cluster.deliver(0);
     }
     cluster.request(COORDINATOR, request(2), Op::Cancel { number: NUMBER });
@@ -121,7 +112,7 @@ fn after_the_decision_there_is_no_way_back() {
     cluster.restart(COORDINATOR);
     cluster.request(COORDINATOR, request(3), PLACE);
     let told = [1, 2, 3].map(|call| (call, Ret::Completed));
-    assert_eq!(answered(&cluster), told);
+    assert_eq!(answered(&cluster[COORDINATOR]), told);
     cluster.settle();
     assert_eq!(cluster[STOCK].durable().moves.len(), 2, "it is sold");
 }
@@ -137,7 +128,7 @@ fn an_order_without_answers_is_given_up() {
             Cause::Late => _ = cluster.fire(COORDINATOR, Timer::Patience(NUMBER)),
             _ => _ = cluster.request(COORDINATOR, request(2), Op::Cancel { number: NUMBER }),
         }
-        assert_eq!(answered(&cluster)[0], (1, Ret::Compensated { cause }));
+        assert_eq!(answered(&cluster[COORDINATOR])[0], (1, Ret::Compensated { cause }));
         cluster.settle();
         assert!(cluster[COORDINATOR].view().open.is_empty());
     }

@@ -1,9 +1,9 @@
 //! Unit tests of the rules in the protocol's module documentation.
 
 use super::*;
-use crate::testing::request;
+use crate::testing::{request, unmarked};
 use node::testing::Machine;
-use node::{Answer, Effect, EffectKind};
+use node::{Answer, Effect};
 use std::time::Duration;
 
 const DATABASE: NodeId = NodeId(0);
@@ -38,11 +38,8 @@ fn content(version: Version) -> Content {
     Content { version, price: 7 }
 }
 
-/// Creates a node that leaves coverage marks out of the effects that it returns.
 fn machine(role: Role) -> Machine<VersionedCache> {
-    let mut machine = Machine::new(CACHE, config(role));
-    machine.ignore = &[EffectKind::Mark];
-    machine
+    unmarked(CACHE, config(role))
 }
 
 /// Sends `Get` to a cache, and returns its response.

@@ -3,6 +3,7 @@
 
 use super::super::replicated::{Machine as _, RegisterAnswer, RegisterCommand, Registers};
 use super::*;
+use crate::testing::request_of as request;
 use node::testing::{Cluster, Machine};
 use node::{Answer, Effect, EffectKind};
 
@@ -24,10 +25,6 @@ fn config() -> Config {
         batch: 4,
         compact_after: 0,
     }
-}
-
-fn request(client: u16, call: u32) -> RequestId {
-    RequestId { client: NodeId(client), call }
 }
 
 fn add(amount: u32) -> Op<Command> {

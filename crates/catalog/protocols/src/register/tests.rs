@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::register::INITIAL;
+use crate::testing::request_of as request;
 use node::testing::Machine;
 use node::{Answer, Effect};
 use std::time::Duration;
@@ -21,10 +22,6 @@ fn config(replicas: u16) -> Config {
         heartbeat: Duration::ZERO,
         compact_after: 0,
     }
-}
-
-fn request(client: u16, call: u32) -> RequestId {
-    RequestId { client: NodeId(client), call }
 }
 
 fn ts(counter: u64, writer: NodeId) -> Ts {

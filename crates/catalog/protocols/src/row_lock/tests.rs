@@ -2,19 +2,12 @@
 
 use super::*;
 use crate::testing::request;
+use crate::testing::stock::*;
 use node::testing::Machine;
 use node::{Answer as Told, Effect, EffectKind};
 
 type Effects = Vec<Effect<RowLock>>;
 
-const STORE: NodeId = NodeId(0);
-const WORKER: NodeId = NodeId(1);
-const ASKER: NodeId = NodeId(5);
-const ITEM: Item = Item(0);
-const SELL: Op = Op::Sell { item: ITEM };
-const SOLD: Ret = Ret::Sold { number: 1 };
-const THINK: Duration = Duration::from_millis(2);
-const PATIENCE: Duration = Duration::from_millis(50);
 const IDLE: Duration = Duration::from_millis(52);
 const LOCK: Statement = Statement::SelectForUpdate { item: ITEM };
 
@@ -37,15 +30,7 @@ fn committed(call: u32) -> Record {
 
 /// Creates a node that leaves coverage marks and timers out of the effects that it returns.
 fn machine(role: Role) -> Machine<RowLock> {
-    let config = Config {
-        role,
-        store: STORE,
-        think: THINK,
-        patience: PATIENCE,
-        backoff: Duration::from_millis(5),
-        attempts: 2,
-    };
-    let mut machine = Machine::new(WORKER, config);
+    let mut machine = Machine::new(WORKER, config(role));
     machine.ignore = &[EffectKind::SetTimer, EffectKind::CancelTimer, EffectKind::Mark];
     machine
 }
@@ -67,10 +52,6 @@ fn open(store: &mut Machine<RowLock>, number: u32) {
 fn run(store: &mut Machine<RowLock>, number: u32, nth: u32, statement: Statement) -> Effects {
     let (attempt, conn) = (attempt(number, 1), Conn { life: store.incarnation, number });
     store.deliver(ASKER, Msg::Run { conn, nth, attempt, statement })
-}
-
-fn told(msg: Msg) -> Effect<RowLock> {
-    Effect::Send(ASKER, msg)
 }
 
 fn ran(number: u32, answer: Answer) -> Effect<RowLock> {

@@ -1,9 +1,9 @@
 //! Unit tests of the rules in the protocol's module documentation.
 
 use super::*;
-use crate::testing::request;
-use node::testing::{Cluster, Machine, answers, forced, sent};
-use node::{Answer, Effect};
+use crate::testing::{answered, request};
+use node::Effect;
+use node::testing::{Cluster, Machine, forced, sent};
 use std::time::Duration;
 
 const AUTHORITY: NodeId = NodeId(0);
@@ -48,15 +48,6 @@ fn take(epoch: u32, value: u32) -> Msg {
     Msg::Take { range: RANGE, epoch, shard }
 }
 
-/// Returns the response to each of the client's requests.
-fn answered(cluster: &Cluster<Shards>) -> Vec<(u32, Ret)> {
-    let ret = |(request, answer): (RequestId, Answer<Ret>)| match answer {
-        Answer::Ok(ret) => (request.call, ret),
-        other => panic!("{other:?}"),
-    };
-    answers(&cluster[ROUTER].done).into_iter().map(ret).collect()
-}
-
 /// Returns the result that a server sent to the router, if any.
 fn told(effects: &[Effect<Shards>]) -> Option<Ret> {
     sent(effects).into_iter().find_map(|(_, msg)| match msg {
@@ -75,11 +66,11 @@ fn a_range_moves_with_all_that_it_holds() {
     }
     let expected = [Ret::Written, Ret::Moves, Ret::Value(5), Ret::Written, Ret::Moves];
     let expected: Vec<_> = (1..).zip(expected.into_iter().chain([Ret::Value(6)])).collect();
-    assert_eq!(answered(&cluster), expected);
+    assert_eq!(answered(&cluster[ROUTER]), expected);
     cluster.restart(ROUTER);
     cluster.request(ROUTER, request(7), READ);
     cluster.settle();
-    assert_eq!(answered(&cluster).last(), Some(&(7, Ret::Value(6))));
+    assert_eq!(answered(&cluster[ROUTER]).last(), Some(&(7, Ret::Value(6))));
 }
 
 /// After giving a range away, a server redirects requests for it to the new owner.
@@ -171,7 +162,7 @@ fn moves_of_a_range_come_one_after_the_other() {
     cluster.settle();
     cluster.fire(ROUTER, Timer::Answer(request(2)));
     cluster.settle();
-    assert_eq!(answered(&cluster), [(2, Ret::Moves)]);
+    assert_eq!(answered(&cluster[ROUTER]), [(2, Ret::Moves)]);
     assert_eq!(cluster[ANN].view().owners[&RANGE], ANN);
     assert_eq!(cluster[AUTHORITY].view().moving, []);
 }

@@ -1,20 +1,12 @@
 //! Unit tests of the rules in the protocol's module documentation.
 
 use super::*;
-use crate::testing::request;
+use crate::testing::stock::*;
+use crate::testing::{request, unmarked};
 use node::testing::Machine;
-use node::{Answer, Effect, EffectKind};
-use std::time::Duration;
+use node::{Answer, Effect};
 
 type Effects = Vec<Effect<Watch>>;
-
-const STORE: NodeId = NodeId(0);
-const WORKER: NodeId = NodeId(1);
-const ASKER: NodeId = NodeId(5);
-const ITEM: Item = Item(0);
-const SELL: Op = Op::Sell { item: ITEM };
-const SOLD: Ret = Ret::Sold { number: 1 };
-const PATIENCE: Duration = Duration::from_millis(50);
 
 fn attempt(call: u32, nth: u32) -> Attempt {
     Attempt { operation: request(call), life: 1, nth }
@@ -42,19 +34,8 @@ fn write(call: u32) -> Vec<Command> {
     commands
 }
 
-/// Creates a node that leaves coverage marks out of the effects that it returns.
 fn machine(role: Role) -> Machine<Watch> {
-    let config = Config {
-        role,
-        store: STORE,
-        think: Duration::from_millis(2),
-        patience: PATIENCE,
-        backoff: Duration::from_millis(5),
-        attempts: 2,
-    };
-    let mut machine = Machine::new(WORKER, config);
-    machine.ignore = &[EffectKind::Mark];
-    machine
+    unmarked(WORKER, config(role))
 }
 
 /// Creates a store with open connections numbered from 1.
@@ -76,10 +57,6 @@ fn pipe(store: &mut Machine<Watch>, number: u32, nth: u32, commands: Vec<Command
 
 fn next(call: u32) -> Timer {
     Timer::Next(request(call))
-}
-
-fn told(msg: Msg) -> Effect<Watch> {
-    Effect::Send(ASKER, msg)
 }
 
 fn replies(number: u32, replies: impl Into<Vec<Reply>>) -> Effect<Watch> {

@@ -1,9 +1,9 @@
 //! Demonstrates the bug in each naive commit protocol.
 
-use crate::net::{COORDINATOR, Commit, answers, ask, bank, call, fire, heal, key};
+use crate::net::{COORDINATOR, Commit, answers, ask, bank, call, fire, heal, key, transfer};
 use node::testing::Cluster;
 use node::{Answer, NodeId};
-use protocols::commit::{Action, Item, Op, Outcome};
+use protocols::commit::{Action, Item, Outcome};
 use protocols::naive::{
     ThreePhaseCommitA, ThreePhaseCommitB, ThreePhaseCommitC, TwoPhaseCommitA, TwoPhaseCommitB,
     TwoPhaseCommitC, TwoPhaseCommitD, TwoPhaseCommitE,
@@ -11,10 +11,6 @@ use protocols::naive::{
 
 const A: NodeId = NodeId(1);
 const B: NodeId = NodeId(2);
-
-fn transfer() -> Op {
-    Op::transfer((0, key(0)), (1, key(0)), 3)
-}
 
 /// Runs a transfer on which participant B votes No, without faults.
 fn one_no<N: Commit>() -> Cluster<N> {

@@ -126,6 +126,11 @@ pub fn count<N: Commit>(net: &Cluster<N>, kinds: &[&str]) -> usize {
     sent(net).iter().filter(|kind| kinds.contains(&kind.as_str())).count()
 }
 
+/// Moves 3 from k0 of the first participant to k0 of the second.
+pub fn transfer() -> Op {
+    Op::transfer((0, key(0)), (1, key(0)), 3)
+}
+
 /// Builds an operation that adds 1 to account k0 at every participant. If `no` is set, the
 /// participant with that index votes No.
 pub fn free_votes(participants: u16, no: Option<u16>) -> Op {

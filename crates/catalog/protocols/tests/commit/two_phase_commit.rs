@@ -1,7 +1,8 @@
 //! Tests for each rule of two-phase commit, numbered as in its module documentation.
 
 use crate::net::{
-    COORDINATOR, answers, ask, bank, call, count, forces, free_votes, heal, key, marks, with,
+    COORDINATOR, answers, ask, bank, call, count, forces, free_votes, heal, key, marks, transfer,
+    with,
 };
 use node::testing::Cluster;
 use node::{Answer, NodeId};
@@ -17,11 +18,6 @@ const COMMITMENT: [&str; 4] = ["Prepare", "Vote", "Decision", "Ack"];
 
 fn tx(incarnation: u32, seq: u32) -> TxId {
     TxId { coordinator: COORDINATOR, incarnation, seq }
-}
-
-/// Moves 3 from k0 of the first participant to k0 of the second.
-fn transfer() -> Op {
-    Op::transfer((0, key(0)), (1, key(0)), 3)
 }
 
 fn ok(number: u32) -> (node::RequestId, Answer<Ret>) {

@@ -1,7 +1,8 @@
 //! Tests decoding a fuzzer's bytes into cases: every input gives a valid case, equal inputs give
 //! equal cases, and the decoder can produce the important faults.
 
-use explorer::{AnyScenario, CaseOptions, Replayed};
+use crate::scenario;
+use explorer::{CaseOptions, Replayed};
 use node::mix;
 use proptest::prelude::*;
 use std::path::Path;
@@ -13,11 +14,6 @@ fn corpus(inputs: u64) -> impl Iterator<Item = Vec<u8>> {
         let length = 1 << (4 + input % 8);
         (0..length).map(|at| mix(input, at) as u8).collect()
     })
-}
-
-fn scenario(name: &str) -> Box<dyn AnyScenario> {
-    let mut all = registry::all().into_iter();
-    all.find(|scenario| scenario.name() == name).expect("a scenario of that name")
 }
 
 proptest! {

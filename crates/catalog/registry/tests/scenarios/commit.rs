@@ -2,10 +2,10 @@
 //! must be found.
 
 use crate::{
-    breaks, calls, campaign, copies_do_no_harm, holds, holds_with_few, jittery_case, ms, planted,
-    run_ok, signatures,
+    breaks, calls, campaign, copies_do_no_harm, detects, holds, holds_with_few, jittery_case, ms,
+    planted, run_ok, signatures,
 };
-use explorer::{AnyScenario, Budget, CaseOptions, Progress, explore, judge};
+use explorer::{AnyScenario, CaseOptions, judge};
 use node::{Cx, Node, NodeId, Observe, RequestId};
 use protocols::commit::{Action, Config, Durable, Item, Key, Op, Presume, Ret, Role, View};
 use scenarios::bank::{bank, in_any_order, wound_wait};
@@ -15,9 +15,8 @@ use scenarios::two_phase_commit::{
     version_e,
 };
 use std::time::Duration;
-use world::TraceEvent;
 use world::case::Case;
-use world::{Address, Edge, EventKind, Fault, Faults, Kind, Origin, Place};
+use world::{Address, Edge, EventKind, Fault, Faults, Kind, Origin, Place, TraceEvent};
 
 const COORDINATOR: NodeId = NodeId(0);
 
@@ -187,14 +186,7 @@ fn every_generic_mutant_is_found_but_the_one_that_does_no_harm() {
         "forget_timer",
         "lose_on_restart",
     ] {
-        let budget = Budget {
-            campaign: Some(1),
-            narrow: planted(mutant),
-            first: true,
-            ..Budget::seeds(2_000)
-        };
-        let report = explore(&two_phase_commit(), &budget, &Progress::default());
-        assert!(report.verdict().is_violated(), "{mutant}");
+        detects(&two_phase_commit(), mutant, 2_000);
     }
     copies_do_no_harm(&two_phase_commit());
 }

@@ -1,16 +1,12 @@
 //! Tests the case generator. It must place faults where they can have an effect, and must sometimes
 //! leave nodes down after the other faults have healed.
 
-use explorer::{AnyScenario, Budget, CaseOptions, Progress, campaign_of, seed_of};
+use crate::scenario;
+use explorer::{Budget, CaseOptions, Progress, campaign_of, seed_of};
 use world::Seed;
 
-fn register() -> Box<dyn AnyScenario> {
-    let mut all = registry::all().into_iter();
-    all.find(|scenario| scenario.name() == "register").expect("the register")
-}
-
 fn cases(count: u64) -> impl Iterator<Item = (Seed, toml::Table)> {
-    let (register, campaign) = (register(), campaign_of("generator"));
+    let (register, campaign) = (scenario("register"), campaign_of("generator"));
     (0..count).map(move |index| {
         let seed = seed_of(campaign, index);
         let text = register.case_text(seed, &CaseOptions::default());
@@ -20,7 +16,7 @@ fn cases(count: u64) -> impl Iterator<Item = (Seed, toml::Table)> {
 
 #[test]
 fn a_fault_that_is_drawn_often_has_an_effect() {
-    let report = register().explore(&Budget::seeds(2_000), &Progress::default());
+    let report = scenario("register").explore(&Budget::seeds(2_000), &Progress::default());
     report.assert_holds();
     for (kind, tally) in report.faults {
         let share = 100 * tally.effective / tally.drawn;

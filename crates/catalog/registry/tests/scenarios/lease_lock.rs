@@ -1,8 +1,7 @@
 //! Tests the lease lock: the cost of fault-free runs, a small campaign, and the scenario's own
 //! checks.
 
-use crate::{breaks, calm_case, effects, holds, ms, run, signature};
-use explorer::Outcome;
+use crate::{breaks, calm_case, effects, marked, ms, run, signature};
 use node::{EffectKind, NodeId};
 use protocols::lease_lock::{Config, Object, Op, Role};
 use scenarios::lease_lock::{first_free_node, lease_lock, redis, smallest_id, unfenced};
@@ -44,10 +43,6 @@ fn pause_before_the_write(lasts: Duration) -> Fault {
     let [node, _] = HOLDERS;
     let place = Place::Effect { edge: Edge::Before, node, effect, origin: None, nth: 1 };
     Fault { id: 0, place, kind: Kind::Pause { node, lasts } }
-}
-
-fn marked(outcome: &Outcome, mark: &str) -> bool {
-    outcome.marks.iter().any(|(known, _)| *known == mark)
 }
 
 /// Acquiring takes 2 messages and 1 forced write. Releasing takes 1 message and an unforced write.
@@ -103,10 +98,7 @@ fn a_short_pause_harms_nobody() {
     }
 }
 
-#[test]
-fn a_small_campaign_holds() {
-    holds(&lease_lock());
-}
+small_campaigns!(lease_lock());
 
 /// The Redis lock does not check the owner on release. A delayed release therefore deletes the next
 /// holder's key, and lets a third holder in. With an owner check, the same delay is harmless.

@@ -1,7 +1,7 @@
 //! Tests exclusive login: the cost of fault-free runs, a small campaign, and bugs that must be
 //! found.
 
-use crate::{breaks, calm_case, costs, holds, ms, paid, run, signature};
+use crate::{breaks, calm_case, costs, holds, marked, ms, paid, run, signature};
 use node::NodeId;
 use protocols::login::{Account, Config, Op, Role};
 use scenarios::login::{lock, login};
@@ -85,7 +85,7 @@ fn a_late_act_is_refused_by_its_epoch() {
     let (outcome, _) = run(&login(), &late_act(ms(200)));
     assert!(outcome.verdict.holds(), "{}", outcome.verdict);
     let refused = "an act of an earlier session was refused";
-    assert!(outcome.marks.iter().any(|(mark, _)| *mark == refused), "{:?}", outcome.marks);
+    assert!(marked(&outcome, refused), "{:?}", outcome.marks);
 }
 
 #[test]

@@ -22,7 +22,6 @@ macro_rules! small_campaigns {
 mod bytes;
 mod commit;
 mod conditional_requests;
-mod controls;
 mod coordination;
 mod data_sync;
 mod generator;
@@ -119,6 +118,15 @@ fn run<S: Scenario>(scenario: &S, case: &CaseFor<S>) -> (Outcome, Record) {
     (outcome, record)
 }
 
+fn scenario(name: &str) -> Box<dyn AnyScenario> {
+    let mut all = registry::all().into_iter();
+    all.find(|scenario| scenario.name() == name).expect("a scenario of that name")
+}
+
+fn marked(outcome: &Outcome, mark: &str) -> bool {
+    outcome.marks.iter().any(|(known, _)| *known == mark)
+}
+
 fn signature(outcome: &Outcome) -> Option<String> {
     outcome.verdict.anomaly().map(|anomaly| anomaly.signature())
 }
@@ -155,6 +163,14 @@ fn finds(scenario: &dyn AnyScenario, mutant: &str, signature: &str) {
         found.iter().any(|found| found == signature)
     });
     assert!(shown, "{mutant}: {found:?}");
+}
+
+/// Asserts that a planted bug causes some violation within `seeds` cases.
+#[track_caller]
+fn detects(scenario: &dyn AnyScenario, mutant: &str, seeds: u64) {
+    let narrow = planted(mutant);
+    let budget = Budget { campaign: Some(1), narrow, first: true, ..Budget::seeds(seeds) };
+    assert!(scenario.explore(&budget, &Progress::default()).verdict().is_violated(), "{mutant}");
 }
 
 /// Asserts that handling a message twice is harmless. It must be, because the network can duplicate
@@ -239,4 +255,9 @@ fn paid<'a>(events: impl Iterator<Item = &'a TraceEvent>) -> Map<String, usize> 
 
 fn costs(costs: &[(&str, usize)]) -> Map<String, usize> {
     costs.iter().map(|(what, times)| ((*what).to_owned(), *times)).collect()
+}
+
+#[test]
+fn the_register_handles_messages_twice() {
+    copies_do_no_harm(&scenarios::register::register());
 }

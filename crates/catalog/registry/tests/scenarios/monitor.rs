@@ -1,6 +1,6 @@
 //! Checks that each scenario reports its expected metrics.
 
-use crate::campaign;
+use crate::{campaign, scenario};
 use explorer::CaseOptions;
 
 /// Each scenario, with the metrics that it must report for pending work.
@@ -25,10 +25,8 @@ const WATCHED: [(&str, &[&str]); 16] = [
 
 #[test]
 fn what_should_end_soon_is_measured() {
-    let registry = registry::all();
     for (name, metrics) in WATCHED {
-        let scenario = registry.iter().find(|scenario| scenario.name() == name).expect(name);
-        let report = campaign(&**scenario, 400, CaseOptions::default());
+        let report = campaign(&*scenario(name), 400, CaseOptions::default());
         report.assert_holds();
         for metric in metrics {
             assert!(report.metrics.contains_key(*metric), "{name} measures no {metric}");

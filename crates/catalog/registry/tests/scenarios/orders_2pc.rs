@@ -2,9 +2,9 @@
 //! must be found.
 
 use crate::{
-    breaks, calls, calm_case, campaign, costs, holds, holds_with_few, ms, paid, run_ok, signatures,
+    breaks, calls, calm_case, campaign, costs, holds, holds_with_few, ms, paid, planted, run_ok,
+    signatures,
 };
-use explorer::CaseOptions;
 use node::NodeId;
 use protocols::commit::{Config, Op};
 use scenarios::orders_2pc::{cancel, cluster, forgetful, orders_2pc, place, report};
@@ -80,11 +80,7 @@ fn an_order_ends_once() {
 
 #[test]
 fn a_part_of_an_order_is_found() {
-    let forgets = CaseOptions {
-        mutant: Some("lose_on_restart".parse().expect("a planted bug")),
-        ..CaseOptions::default()
-    };
-    let found = signatures(&campaign(&orders_2pc(), 1_000, forgets));
+    let found = signatures(&campaign(&orders_2pc(), 1_000, planted("lose_on_restart")));
     assert!(found.iter().any(|found| found == "orders / partial order"), "{found:?}");
 }
 

@@ -1,8 +1,8 @@
 //! Tests Paxos Commit: the cost of fault-free runs, a small campaign, and non-blocking progress.
 
 use crate::commit::{forces, sends, votes};
-use crate::{calls, copies_do_no_harm, holds, jittery_case, ms, planted, run_ok};
-use explorer::{Budget, Progress, explore, judge};
+use crate::{calls, copies_do_no_harm, detects, holds, jittery_case, ms, run_ok};
+use explorer::judge;
 use node::{NodeId, Set};
 use protocols::commit::{Action, Config, Key, Op, Role};
 use scenarios::bank;
@@ -69,11 +69,6 @@ fn one_no_voter_costs_one_message_less_and_a_force_at_each_participant() {
 
 #[test]
 fn every_generic_mutant_is_found_but_the_one_that_does_no_harm() {
-    let with = |mutant: &str, seeds| {
-        let narrow = planted(mutant);
-        let budget = Budget { campaign: Some(1), narrow, first: true, ..Budget::seeds(seeds) };
-        explore(&paxos_commit(), &budget, &Progress::default())
-    };
     for mutant in [
         "drop_force(Accepted)",
         "drop_force(Prepared)",
@@ -85,8 +80,7 @@ fn every_generic_mutant_is_found_but_the_one_that_does_no_harm() {
         "forget_timer(Lead)",
         "lose_on_restart",
     ] {
-        let report = with(mutant, 20_000);
-        assert!(report.verdict().is_violated(), "{mutant}");
+        detects(&paxos_commit(), mutant, 20_000);
     }
     copies_do_no_harm(&paxos_commit());
 }

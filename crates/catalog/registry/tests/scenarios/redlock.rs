@@ -1,7 +1,7 @@
 //! Tests Redlock: the cost of fault-free runs, a small campaign, and the three ways in which it
 //! breaks.
 
-use crate::{breaks, calm_case, costs, holds, ms, paid, run, signature};
+use crate::{breaks, calm_case, costs, holds, marked, ms, paid, run, signature};
 use explorer::Scenario;
 use node::{EffectKind, NodeId};
 use protocols::redlock::{Config, Object, Op, Role};
@@ -75,7 +75,7 @@ fn what_an_extension_costs() {
     assert!(outcome.verdict.holds(), "{}", outcome.verdict);
     let paid = paid(record.events.iter());
     assert_eq!((paid["send Extend"], paid["send Answer"]), (3, 6));
-    assert!(outcome.marks.iter().any(|(mark, _)| *mark == "an extension moved the bound"));
+    assert!(marked(&outcome, "an extension moved the bound"));
 }
 
 /// Builds a case that pauses the first holder for longer than the TTL, just before its write.
