@@ -272,6 +272,22 @@ impl AnyScenario for &dyn Erased {
     }
 }
 
+/// Whether this build compiles scenarios for the heap engine alone.
+#[doc(hidden)]
+pub const ONLY_HEAP: bool = !cfg!(any(feature = "real", madsim));
+
+/// Boxes a scenario. Unlike `Box::new`, this does not compile the trait's methods again for it.
+#[doc(hidden)]
+pub fn boxed(scenario: impl Scenario) -> Box<dyn AnyScenario> {
+    struct Boxed(Box<dyn Erased>);
+    impl AnyScenario for Boxed {
+        fn erased(&self) -> &dyn Erased {
+            &*self.0
+        }
+    }
+    Box::new(Boxed(Box::new(scenario)))
+}
+
 /// Shrinks and describes a failing case. `None` if it does not fail.
 pub fn exhibit<S: Scenario>(
     scenario: &S,

@@ -169,7 +169,7 @@ fn one_node(protocol: &Protocol, planted: &[Copy]) -> String {
         "/// The copies of `{name}` as one node.\n{lint}pub mod {name} {{\n    \
          use super::{{Bug, copies::{{hand_over, put_on}}}};\n    \
          use node::{{Cx, NodeId, Observe, RequestId}};\n    {parameter}\
-         any_of!({right}: {variants});\n    \
+         any_of!(Right {right}: {variants});\n    \
          /// Makes a node, as `Node::new` does.\n    \
          pub type Make = fn(NodeId, &<{right} as node::Node>::Config) -> Node;\n    \
          /// Every copy, and what makes a node of it.\n    \

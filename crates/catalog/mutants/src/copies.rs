@@ -12,6 +12,7 @@ thread_local! {
 
 /// Returns the number of the active bug. Generated functions match on it to choose between their
 /// original and patched bodies.
+#[cfg(feature = "copies")]
 pub fn on() -> u16 {
     ON.get()
 }
@@ -81,7 +82,7 @@ macro_rules! one_of {
 
 /// Defines a node that is any one of the copies. All nodes of a run use the same copy.
 macro_rules! any_of {
-    ($Right:ty: $($Copy:ident $on:literal $Inner:ty),+) => {
+    ($First:ident $Right:ty: $($Copy:ident $on:literal $Inner:ty),+) => {
         one_of!(Msg: $($Copy $on $Inner),+);
         one_of!(Record: $($Copy $on $Inner),+);
         one_of!(Timer: $($Copy $on $Inner),+);
@@ -99,9 +100,9 @@ macro_rules! any_of {
             type Record = Record;
             type Timer = Timer;
 
-            /// Creates the correct protocol. Copies are created through `COPIES`.
+            /// Creates the first variant. The others have their own constructors.
             fn new(id: NodeId, config: &Self::Config) -> Self {
-                Self::Right(<$Right>::new(id, config))
+                Self::$First(<$Right>::new(id, config))
             }
 
             fn on_start(&mut self, log: &[Record], cx: &mut Cx<Self>) {

@@ -38,9 +38,9 @@
 //! - `hit by 1 in 400 cases`: a one-off measurement. `docs/appendix/planted-bugs.md` has the
 //!   current figures.
 
-#[cfg(feature = "copies")]
 #[macro_use]
 mod copies;
+pub mod naive;
 
 /// The description of a planted bug.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

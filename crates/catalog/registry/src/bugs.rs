@@ -1,21 +1,39 @@
 //! Attaches planted bugs to a scenario. Each patch names its scenario in its header.
 
-use explorer::{Expected, Planted, Scenario};
+use explorer::any::{ONLY_HEAP, boxed};
+use explorer::{AnyScenario, Expected, Planted, Scenario};
+use mutants::naive::Member;
 use mutants::{Bug, Class};
 use node::Node;
 use scenarios::trial::Trial;
 
-/// Adds to a scenario the protocol's planted bugs whose patches name that scenario.
-macro_rules! plant {
-    ($scenario:ident, $protocol:ident) => {{
+/// Boxes a scenario, as the ending of its line in the registry says.
+macro_rules! finish {
+    ($scenario:ident) => {
+        explorer::any::boxed($scenario)
+    };
+    ($scenario:ident, family) => {
+        $crate::bugs::in_family($scenario)
+    };
+    ($scenario:ident, copies $protocol:ident) => {{
         #[cfg(feature = "copies")]
         let planted = $crate::bugs::with_copies($scenario, &mutants::$protocol::COPIES);
         #[cfg(not(feature = "copies"))]
         let planted = $crate::bugs::with_names($scenario, stringify!($protocol));
-        planted
+        explorer::any::boxed(planted)
     }};
 }
-pub(crate) use plant;
+pub(crate) use finish;
+
+/// Runs a naive protocol inside its family's node type, which changes no digest. The other engines
+/// need the protocol's own type, because they call `Node::new` and store its records.
+pub(crate) fn in_family<N: Member, S: Clone>(scenario: Trial<N, S>) -> Box<dyn AnyScenario>
+where
+    Trial<N, S>: Scenario,
+    Trial<N::Family, S>: Scenario,
+{
+    if ONLY_HEAP { boxed(scenario.with_node(N::make)) } else { boxed(scenario) }
+}
 
 /// Adds runnable bugs to a scenario. Each one runs a patched copy of the protocol, whose node type
 /// is `M`, under the scenario's own checks.
@@ -31,9 +49,9 @@ where
     Trial<N, S>: Scenario,
     Trial<M, S>: Scenario<Node = M>,
 {
-    let name = scenario.name();
+    let name = Scenario::name(&scenario);
     for (bug, make) in copies.iter().filter(|(bug, _)| bug.scenario == name) {
-        let checks = scenario.with_node::<M>();
+        let checks = scenario.with_node(*make);
         scenario.mutants.push(Planted::new(bug.id, bug.about(), expected(bug), checks, *make));
     }
     scenario
@@ -45,7 +63,7 @@ pub(crate) fn with_names<N: Node, S>(mut scenario: Trial<N, S>, protocol: &str) 
 where
     Trial<N, S>: Scenario,
 {
-    let name = scenario.name();
+    let name = Scenario::name(&scenario);
     for bug in mutants::ALL.iter().filter(|bug| bug.protocol == protocol && bug.scenario == name) {
         scenario.mutants.push(Planted::unbuilt(bug.id, bug.about(), expected(bug)));
     }

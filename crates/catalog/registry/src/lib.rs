@@ -12,43 +12,27 @@
 mod bugs;
 mod subset;
 
-use explorer::{AnyScenario, Scenario};
+use explorer::AnyScenario;
 
 /// Whether this build can run planted bugs.
 pub const COPIES: bool = cfg!(feature = "copies");
 
-/// Receives each scenario with its concrete type. See [`each`].
-pub trait Visitor {
-    /// Visits one scenario.
-    fn visit<S: Scenario>(&mut self, scenario: S);
-}
-
-/// Returns all scenarios: the correct protocols first, then those that are expected to fail.
-pub fn all() -> Vec<Box<dyn AnyScenario>> {
-    struct Collect(Vec<Box<dyn AnyScenario>>);
-    impl Visitor for Collect {
-        fn visit<S: Scenario>(&mut self, scenario: S) {
-            self.0.push(Box::new(scenario));
-        }
-    }
-    let mut all = Collect(Vec::new());
-    each(&mut all);
-    all.0
-}
-
-/// Defines [`each`] from lines of the form `"name" => module::constructor, copies protocol;`. The
-/// last part names the directory in `mutants/patches` that has the scenario's planted bugs, if any.
+/// Defines [`all`] from lines of the form `"name" => module::constructor`, with one of two endings.
+/// `, copies protocol` names the directory in `mutants/patches` that has the scenario's planted
+/// bugs. `, family` runs a naive protocol on the engine of its family in `mutants::naive`.
 macro_rules! register {
-    ($($name:literal => $module:ident::$constructor:ident $(, copies $protocol:ident)?;)*) => {
-        /// Visits all scenarios in the order of [`all`], for engines that need their node types.
-        pub fn each(visitor: &mut impl Visitor) {
+    ($($name:literal => $module:ident::$constructor:ident $(, $($ending:ident)+)?;)*) => {
+        /// Returns all scenarios: the correct protocols first, then those that are expected to fail.
+        pub fn all() -> Vec<Box<dyn AnyScenario>> {
+            let mut all = Vec::new();
             // The condition is a constant, so no engine is compiled for an unwanted scenario.
             $(if const { subset::includes($name) } {
                 let scenario = scenarios::$module::$constructor();
-                assert_eq!(Scenario::name(&scenario), $name);
-                $(let scenario = bugs::plant!(scenario, $protocol);)?
-                visitor.visit(scenario);
+                let scenario = bugs::finish!(scenario $(, $($ending)+)?);
+                assert_eq!(scenario.name(), $name);
+                all.push(scenario);
             })*
+            all
         }
     };
 }
@@ -107,39 +91,39 @@ register! {
     "naive::parcels_last_event" => transactions::last_event;
 
     // Flawed protocols, from `protocols::naive`.
-    "naive::two_phase_commit_a" => two_phase_commit::version_a;
-    "naive::two_phase_commit_b" => two_phase_commit::version_b;
-    "naive::two_phase_commit_c" => two_phase_commit::version_c;
-    "naive::two_phase_commit_d" => two_phase_commit::version_d;
-    "naive::two_phase_commit_e" => two_phase_commit::version_e;
-    "naive::two_phase_locking" => bank::in_any_order;
-    "naive::three_phase_commit_a" => three_phase_commit::version_a;
-    "naive::three_phase_commit_b" => three_phase_commit::version_b;
-    "naive::three_phase_commit_c" => three_phase_commit::version_c;
-    "naive::lease_lock_unfenced" => lease_lock::unfenced;
-    "naive::lock_redis" => lease_lock::redis;
-    "naive::lock_smallest_id" => lease_lock::smallest_id;
-    "naive::lock_first_free_node" => lease_lock::first_free_node;
-    "naive::idempotency_check_then_act" => idempotency::check_then_act;
-    "naive::idempotency_key_first" => idempotency::key_first;
-    "naive::queue_pop_then_process" => queue::pop_then_process;
-    "naive::queue_acknowledge_first" => queue::acknowledge_first;
-    "naive::optimistic_get_set" => stock::get_set;
-    "naive::optimistic_by_value" => stock::by_value;
-    "naive::watch_without_exec" => stock::without_exec;
-    "naive::saga_undo_in_memory" => orders::undo_in_memory;
-    "naive::cache_delete_then_write" => product_page::delete_then_write;
-    "naive::cache_double_delete" => product_page::double_delete;
-    "naive::etag_on_reads" => conditional_requests::on_reads;
-    "naive::etag_retried" => conditional_requests::retried;
-    "naive::sync_wall_clock" => data_sync::wall_clock;
-    "naive::sync_lamport" => data_sync::lamport;
+    "naive::two_phase_commit_a" => two_phase_commit::version_a, family;
+    "naive::two_phase_commit_b" => two_phase_commit::version_b, family;
+    "naive::two_phase_commit_c" => two_phase_commit::version_c, family;
+    "naive::two_phase_commit_d" => two_phase_commit::version_d, family;
+    "naive::two_phase_commit_e" => two_phase_commit::version_e, family;
+    "naive::two_phase_locking" => bank::in_any_order, family;
+    "naive::three_phase_commit_a" => three_phase_commit::version_a, family;
+    "naive::three_phase_commit_b" => three_phase_commit::version_b, family;
+    "naive::three_phase_commit_c" => three_phase_commit::version_c, family;
+    "naive::lease_lock_unfenced" => lease_lock::unfenced, family;
+    "naive::lock_redis" => lease_lock::redis, family;
+    "naive::lock_smallest_id" => lease_lock::smallest_id, family;
+    "naive::lock_first_free_node" => lease_lock::first_free_node, family;
+    "naive::idempotency_check_then_act" => idempotency::check_then_act, family;
+    "naive::idempotency_key_first" => idempotency::key_first, family;
+    "naive::queue_pop_then_process" => queue::pop_then_process, family;
+    "naive::queue_acknowledge_first" => queue::acknowledge_first, family;
+    "naive::optimistic_get_set" => stock::get_set, family;
+    "naive::optimistic_by_value" => stock::by_value, family;
+    "naive::watch_without_exec" => stock::without_exec, family;
+    "naive::saga_undo_in_memory" => orders::undo_in_memory, family;
+    "naive::cache_delete_then_write" => product_page::delete_then_write, family;
+    "naive::cache_double_delete" => product_page::double_delete, family;
+    "naive::etag_on_reads" => conditional_requests::on_reads, family;
+    "naive::etag_retried" => conditional_requests::retried, family;
+    "naive::sync_wall_clock" => data_sync::wall_clock, family;
+    "naive::sync_lamport" => data_sync::lamport, family;
     "naive::register_without_write_back" => register::without_write_back;
     "naive::single_server" => raft::single_server;
-    "naive::row_lock_pooled" => stock::pooled;
-    "naive::order_lock_only" => orders::lock_only;
-    "naive::orders_2pc" => orders_2pc::forgetful;
+    "naive::row_lock_pooled" => stock::pooled, family;
+    "naive::order_lock_only" => orders::lock_only, family;
+    "naive::orders_2pc" => orders_2pc::forgetful, family;
     "naive::login_lock" => login::lock;
-    "naive::try_without_rows" => orders::without_rows;
+    "naive::try_without_rows" => orders::without_rows, family;
     "naive::shards_without_epochs" => sharded_kv::without_epochs;
 }

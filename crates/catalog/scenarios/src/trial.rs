@@ -3,7 +3,7 @@
 
 use explorer::{Expected, Planted, Shape};
 use node::{Map, Node, NodeId, Observe};
-use world::{ClusterView, FaultKind, Faults};
+use world::{ClusterView, FaultKind, Faults, Make};
 
 /// Every fault except wall-clock faults, for protocols that never read the wall clock.
 pub(crate) const NO_WALL_CLOCKS: Faults = Faults::ALL.without(Faults::of(&[
@@ -19,6 +19,7 @@ pub struct Trial<N: Node, S> {
     pub(crate) about: &'static str,
     pub(crate) shape: Shape,
     pub(crate) setup: S,
+    pub(crate) make: Make<N>,
     /// The protocol's planted bugs. The registry fills this in.
     pub mutants: Vec<Planted<N::Op, N::Config>>,
 }
@@ -26,7 +27,7 @@ pub struct Trial<N: Node, S> {
 impl<N: Node, S: Clone> Trial<N, S> {
     /// Creates the scenario of a correct protocol.
     pub(crate) fn new(name: &'static str, about: &'static str, shape: Shape, setup: S) -> Self {
-        Self { name, about, shape, setup, mutants: Vec::new() }
+        Self { name, about, shape, setup, make: N::new, mutants: Vec::new() }
     }
 
     /// Creates a scenario that is expected to fail. Its campaigns need not reach any coverage mark.
@@ -35,8 +36,8 @@ impl<N: Node, S: Clone> Trial<N, S> {
     }
 
     /// Returns the same scenario for another node type, such as a patched copy of `N`.
-    pub fn with_node<M: Node>(&self) -> Trial<M, S> {
-        Trial::new(self.name, self.about, self.shape.clone(), self.setup.clone())
+    pub fn with_node<M: Node>(&self, make: Make<M>) -> Trial<M, S> {
+        Trial { make, ..Trial::new(self.name, self.about, self.shape.clone(), self.setup.clone()) }
     }
 }
 
@@ -53,6 +54,10 @@ macro_rules! common_methods {
 
         fn shape(&self) -> explorer::Shape {
             self.shape.clone()
+        }
+
+        fn node_constructor(&self) -> world::Make<Self::Node> {
+            self.make
         }
 
         fn mutants(

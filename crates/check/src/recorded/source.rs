@@ -54,12 +54,11 @@ impl Occurrences {
     /// Records an assumption, unless no line was counted. `text` builds the note from a phrase such
     /// as "3 reads (the first on line 7)".
     pub(super) fn note(self, notes: &Assumptions, noun: &str, text: impl FnOnce(String) -> String) {
-        match self {
-            Self { count: 0, .. } => {}
-            Self { count: 1, first } => notes.note(text(format!("1 {noun} (line {first})"))),
-            Self { count, first } => {
-                notes.note(text(format!("{count} {noun}s (the first on line {first})")));
-            }
-        }
+        let Self { count, first } = self;
+        notes.note(text(match count {
+            0 => return,
+            1 => format!("1 {noun} (line {first})"),
+            _ => format!("{count} {noun}s (the first on line {first})"),
+        }));
     }
 }

@@ -45,7 +45,7 @@ pub(crate) fn judge_with<S: Scenario>(
     watch: Watch<'_>,
 ) -> (Outcome, Record) {
     let Some(Mutant::Own(id)) = &case.mutant else {
-        let mut world = World::new(case);
+        let mut world = World::made_by(case, scenario.node_constructor());
         if let Some(loss) = watch.loss {
             world.inspect_effects(super::round_trip::inspector(case.seed.0, loss.clone()));
         }

@@ -158,6 +158,12 @@ pub trait Scenario: Send + Sync + 'static {
     fn shrink_configs(&self, _nodes: &[ConfigOf<Self>], _with: ConfigShrinker<'_, ConfigOf<Self>>) {
     }
 
+    /// Returns the function with which the heap engine creates nodes.
+    #[doc(hidden)]
+    fn node_constructor(&self) -> world::Make<Self::Node> {
+        Node::new
+    }
+
     /// Returns the scenario's own planted bugs. One of them runs when a case names it.
     fn mutants(&self) -> &[Planted<OpOf<Self>, ConfigOf<Self>>] {
         &[]

@@ -155,12 +155,15 @@ impl Outline {
             Effect::Mark(label) => hash_prefix(label),
             Effect::Snapshot(_) => 0,
         };
-        let kind = effect.kind();
+        self.intern(effect.kind(), prefix, &|| match effect {
+            Effect::Mark(label) => (*label).to_owned(),
+            _ => effect.variant(),
+        })
+    }
+
+    fn intern(&mut self, kind: EffectKind, prefix: u64, name: &dyn Fn() -> String) -> u64 {
         *self.variants.entry((kind, prefix)).or_insert_with(|| {
-            let name = match effect {
-                Effect::Mark(label) => (*label).to_owned(),
-                _ => effect.variant(),
-            };
+            let name = name();
             let mut hasher = Digest::default();
             name.hash(&mut hasher);
             let variant = hasher.unmixed();
