@@ -13,7 +13,15 @@ export type Event = [
   origin: string,
   text: string,
   source: string,
+  damage?: Damage,
 ];
+
+/** What a fault has destroyed or prevented. */
+export interface Damage {
+  prevented?: true;
+  lostRecords?: number;
+  write?: { kept: boolean; file: string; label: string };
+}
 
 /** A run, or a history that somebody recorded. */
 export interface Run {

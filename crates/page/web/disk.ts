@@ -3,43 +3,39 @@
 import type { Run } from "./data";
 import { button, count, element } from "./dom";
 
-/** An unsynced write, as the simulated kernel describes it: its fate, its file and the details. */
-const UNSYNCED = /^(kept|lost|torn) #\d+ (.*?) · (.*)$/s;
-
 /** The most writes to list for one file. Those that were not kept come first. */
 const MAX_WRITES = 40;
 
 interface Write {
   event: number;
-  fate: string;
-  details: string;
+  kept: boolean;
+  label: string;
 }
 
 /** Groups the unsynced writes by power loss, and then by file. */
 function collect(run: Run): Map<string, Map<string, Write[]>> {
   const losses = new Map<string, Map<string, Write[]>>();
-  run.events.forEach(([, node, incarnation, what, , , , text], event) => {
-    const match = what === "fault" || what === "mark" ? UNSYNCED.exec(text) : null;
-    if (!match) return;
-    const [, fate, file, details] = match;
+  run.events.forEach(({ 1: node, 2: incarnation, 9: damage }, event) => {
+    if (!damage?.write) return;
+    const { kept, file, label } = damage.write;
     const title = `Unsynced writes of ${run.names[node]}, process ${incarnation}`;
     const files = losses.get(title) ?? new Map<string, Write[]>();
     const writes = files.get(file) ?? [];
-    writes.push({ event, fate, details });
+    writes.push({ event, kept, label });
     losses.set(title, files.set(file, writes));
   });
   return losses;
 }
 
 function fileList(file: string, writes: Write[], go: (event: number) => void): HTMLElement[] {
-  const lost = writes.filter(({ fate }) => fate !== "kept");
-  const kept = writes.filter(({ fate }) => fate === "kept");
+  const lost = writes.filter((write) => !write.kept);
+  const kept = writes.filter((write) => write.kept);
   const shown = [...lost, ...kept].slice(0, MAX_WRITES).sort((a, b) => a.event - b.event);
-  const items = shown.map(({ event, fate, details }) =>
+  const items = shown.map(({ event, kept, label }) =>
     element(
       "li",
-      fate === "kept" ? "" : "end",
-      button(`${fate} ${details}`, () => go(event)),
+      kept ? "" : "end",
+      button(label, () => go(event)),
     ),
   );
   if (shown.length < writes.length) items.push(element("li", "", count(writes.length - shown.length, "more write")));

@@ -90,33 +90,25 @@ export function model(run: Run, notes: Note[], wanted: (row: Row) => boolean): M
     }
   };
   const isNews = news();
+  const lost = gone(run);
   run.events.forEach((event, index) => {
     note(index);
-    const row = { index, event, rank: isNews(event) ? Rank.Vital : rank(event) };
+    const row = { index, event, rank: isNews(event) ? Rank.Vital : rank(event), gone: lost.has(index) };
     if (wanted(row)) rows.push(row);
   });
   note(run.events.length);
-  gone(rows);
   return { rows, arrows: arrows(rows), bands: bands(rows, run.servers) };
 }
 
-const GONE = "gone from the log: ";
-
-/** Marks the writes that a fault has taken. */
-function gone(rows: Row[]): void {
-  const written = new Map<number, Row[]>();
-  for (const row of rows) {
-    const [, node, , what, , , , text] = row.event;
-    if (what === "boot") written.delete(node);
-    if (what === "force" || what === "persist") written.set(node, [...(written.get(node) ?? []), row]);
-    if (what !== "fault" || !text.startsWith(GONE)) continue;
-    let lost = text.slice(GONE.length);
-    for (const write of (written.get(node) ?? []).reverse()) {
-      if (!lost.endsWith(write.event[7])) break;
-      write.gone = true;
-      lost = lost.slice(0, -write.event[7].length).replace(/, $/, "");
-    }
-  }
+/** Returns the indices of the writes that a fault has removed from a log. */
+function gone({ events, names }: Run): Set<number> {
+  const written = names.map((): number[] => []);
+  const lost = events.flatMap(({ 1: node, 3: what, 9: damage }, index) => {
+    if (what === "boot" || what === "snapshot") written[node] = [];
+    if (what === "force" || what === "persist") written[node].push(index);
+    return damage?.lostRecords ? written[node].splice(-damage.lostRecords) : [];
+  });
+  return new Set(lost);
 }
 
 /** A message is known by its link, by what caused it there, and by its number; a request has left its

@@ -98,7 +98,7 @@ export function named({ kind, names, servers }: Run, text: string): string {
 export const saying = (run: Run, what: string, text: string) => named(run, said(what, text));
 
 /** An event in a line, as its machine would say it; a client's operation says which call it is. */
-export function telling(run: Run, [, node, , what, , , origin, text]: Event): string {
+export function telling(run: Run, [, node, , what, , , origin, text, , damage]: Event): string {
   const told = saying(run, what, text);
   if (run.kind === "history") {
     if (!told) return what === "ok" ? "done" : what === "fail" ? "failed" : what;
@@ -106,8 +106,7 @@ export function telling(run: Run, [, node, , what, , , origin, text]: Event): st
   }
   if (what === "invoke" && node >= run.servers) return `${origin}: ${told}`;
   // What a crash took with it is no fault of its own.
-  const taken = what === "fault" && /^never \w+/.exec(told);
-  if (taken) return taken[0].toUpperCase() + told.slice(taken[0].length);
+  if (damage?.prevented) return told.replace(/^[^:]*/, (words) => words.toUpperCase());
   return what in SAYS ? `${SAYS[what]} ${told}` : told;
 }
 

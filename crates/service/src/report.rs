@@ -2,6 +2,7 @@
 
 use crate::{DiskModel, NOT_EXERCISED, options, stage};
 use explorer::{Counterexample, Report};
+use world::parts::Tag;
 use world::{EventKind, FaultKind};
 
 /// The prefix of the internal mark that records that a `buggify` site fired.
@@ -15,8 +16,6 @@ pub(crate) const DISK_WRITE: &str = "$disk write";
 /// The internal marks that record that a program or a closure ran as a node.
 pub(crate) const PROGRAM: &str = "$program";
 pub(crate) const CLOSURE: &str = "$closure";
-/// The `nth` of a program's boot event. That of a closure is 0.
-pub(crate) const PROGRAM_BOOT: u32 = 1;
 
 /// The internal mark that records that data was sent from one machine to another.
 pub(crate) const TRAFFIC: &str = "$traffic";
@@ -195,11 +194,10 @@ pub(crate) fn limits(report: &Report) -> Vec<String> {
     let stray = stray_writes(report).map(|warning| format!("  warning  nodes wrote {warning}"));
     let has_closures = report.marks.contains_key(CLOSURE);
     let disk = options::current().disk_model();
-    let applies = |what: &&str| {
-        !(disk == DiskModel::Posix && what.contains("posix")
-            || !has_closures && what.contains("statics"))
-    };
-    let always = NOT_EXERCISED.into_iter().filter(applies);
+    let [threads, posix, statics, corruption] = NOT_EXERCISED.map(Some);
+    let posix = posix.filter(|_| disk != DiskModel::Posix);
+    let always =
+        [threads, posix, statics.filter(|_| has_closures), corruption].into_iter().flatten();
     let always = always.map(|what| format!("  not exercised   {what}"));
     let is_narrowed = !matches!(disk, DiskModel::Default | DiskModel::Posix);
     let always =
@@ -220,7 +218,7 @@ pub(crate) fn limits(report: &Report) -> Vec<String> {
 /// closures, which share their statics and keep them across restarts.
 pub(crate) fn note(exhibit: &Counterexample) -> Option<String> {
     let boots = exhibit.events.iter().filter(|event| event.what == EventKind::Boot);
-    let boots: Vec<_> = boots.filter(|event| event.nth != PROGRAM_BOOT).collect();
+    let boots: Vec<_> = boots.filter(|event| event.tag() != Some(Tag::Program)).collect();
     let (cause, effect) = match boots.iter().any(|event| event.incarnation > 1) {
         true => ("a node restarted", "its statics kept their values, unlike in a new process"),
         false if boots.len() > 1 => ("several nodes ran", "they shared all statics"),

@@ -100,18 +100,7 @@ fn describe(index: usize, event: Option<&TraceEvent>, detail: Detail) -> String 
 #[test]
 fn differing_events_always_print_differently() {
     use node::NodeId;
-    let event = TraceEvent {
-        at: 1,
-        node: NodeId(0),
-        incarnation: 1,
-        origin: None,
-        what: world::EventKind::Send,
-        peer: Some(NodeId(1)),
-        nth: 0,
-        text: "Ping".into(),
-        digest: 7,
-        source: None,
-    };
+    let event = TraceEvent::new(1, NodeId(0), world::EventKind::Send, "Ping");
     let record = |events: &[TraceEvent]| Record { events: events.to_vec(), ..Record::default() };
     let one = record(std::slice::from_ref(&event));
     for other in [

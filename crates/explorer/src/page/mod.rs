@@ -16,6 +16,7 @@ use cut::Cut;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 use witness::Proof;
+use world::parts::Tag;
 use world::{EventKind, TraceEvent};
 
 /// A run to show as a page.
@@ -116,17 +117,33 @@ fn source(event: &TraceEvent) -> Option<String> {
 }
 
 fn event(event: &TraceEvent) -> Value {
-    json!([
+    let mut fields = json!([
         event.at,
         event.node.0,
         event.incarnation,
         event.kind_name(),
         event.peer.map_or(-1, |peer| i32::from(peer.0)),
-        if event.what == EventKind::Mark { 0 } else { event.nth },
+        if event.tag().is_some() { 0 } else { event.nth },
         event.origin.map(|origin| origin.to_string()).unwrap_or_default(),
         event.text,
         source(event).unwrap_or_default(),
-    ])
+    ]);
+    fields.as_array_mut().expect("it is an array").extend(damage(event));
+    fields
+}
+
+/// Returns the page's `Damage` of an event.
+fn damage(event: &TraceEvent) -> Option<Value> {
+    match event.tag()? {
+        Tag::Prevented => Some(json!({ "prevented": true })),
+        Tag::LostRecords(count) => Some(json!({ "lostRecords": count })),
+        Tag::Unsynced { kept, path } => {
+            let file = event.text.get(path.clone())?;
+            let label = [event.text[..path.start].trim_end(), &event.text[path.end..]].concat();
+            Some(json!({ "write": { "kept": kept, "file": file, "label": label } }))
+        }
+        Tag::Log | Tag::Panic | Tag::Program => None,
+    }
 }
 
 fn seen(seen: &Seen, cut: &Cut) -> Value {
@@ -210,19 +227,7 @@ mod tests {
     use world::{EventKind, TraceEvent};
 
     fn events(moments: impl IntoIterator<Item = u64>) -> Vec<TraceEvent> {
-        let event = |at| TraceEvent {
-            at,
-            node: NodeId(0),
-            incarnation: 1,
-            origin: None,
-            what: EventKind::Timer,
-            peer: None,
-            nth: 0,
-            text: String::new(),
-            digest: 0,
-            source: None,
-        };
-        moments.into_iter().map(event).collect()
+        moments.into_iter().map(|at| TraceEvent::new(at, NodeId(0), EventKind::Timer, "")).collect()
     }
 
     #[test]

@@ -197,16 +197,8 @@ mod tests {
     #[test]
     fn a_transaction_links_to_its_clients_invocation() {
         let event = |(node, call, what)| TraceEvent {
-            at: 0,
-            node: NodeId(node),
-            incarnation: 1,
             origin: Some(Origin::Call(call)),
-            what,
-            peer: None,
-            nth: 0,
-            text: String::new(),
-            digest: 0,
-            source: None,
+            ..TraceEvent::new(0, NodeId(node), what, "")
         };
         let invoke = EventKind::Invoke;
         let events = [(1, 6, invoke), (0, 7, invoke), (1, 7, EventKind::Timer), (1, 7, invoke)];

@@ -189,9 +189,7 @@ impl Probe<'_> {
                     at == (Some(address.from), address.to, Some(address.origin), address.nth)
                 };
                 let message = events.iter().find(is_it).map_or("a message", |event| {
-                    let dropped =
-                        event.text.split_once(": ").filter(|_| event.what == EventKind::Drop);
-                    dropped.map_or(&*event.text, |(_, message)| message)
+                    event.dropped().map_or(&*event.text, |(_, message)| message)
                 });
                 let (from, to) = (self.name(address.from), self.name(address.to));
                 format!("{}, from {from} to {to}: {what}", terse(message))

@@ -1,7 +1,7 @@
 //! Types for requesting a power loss, and for reporting its effects.
 
 use super::rules::Rule;
-use std::fmt;
+use std::ops::Range;
 use world::parts::Lost;
 
 /// What a power loss does to unsynced data.
@@ -60,18 +60,17 @@ impl Unsynced {
     pub fn rules(&self) -> impl Iterator<Item = Rule> + use<> {
         self.rule.into_iter().chain(self.rest)
     }
-}
 
-/// The HTML page for a failure parses this format.
-impl fmt::Display for Unsynced {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    /// Describes the write and its fate, and returns the position of the path in that text.
+    pub fn describe(&self) -> (String, Range<usize>) {
         let Self { index, path, what, .. } = self;
-        match self.fate {
-            Fate::Kept => write!(f, "kept #{index} {path} · {what}")?,
-            Fate::Lost => write!(f, "lost #{index} {path} · {what}")?,
-            Fate::Torn { bytes, .. } => write!(f, "torn #{index} {path} · {what}, {bytes} kept")?,
-        }
-        self.rule.map_or(Ok(()), |rule| write!(f, " · rule {}", rule.describe().0))
+        let (head, torn) = match self.fate {
+            Fate::Kept => (format!("kept #{index} "), String::new()),
+            Fate::Lost => (format!("lost #{index} "), String::new()),
+            Fate::Torn { bytes, .. } => (format!("torn #{index} "), format!(", {bytes} kept")),
+        };
+        let rule = self.rule.map_or(String::new(), |rule| format!(" · rule {}", rule.describe().0));
+        (format!("{head}{path} · {what}{torn}{rule}"), head.len()..head.len() + path.len())
     }
 }
 

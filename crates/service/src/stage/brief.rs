@@ -31,12 +31,8 @@ pub(super) fn brief(events: Vec<(TraceEvent, Option<Site<'_>>)>) -> Vec<TraceEve
 #[test]
 fn repeated_writes_from_one_line_are_merged() {
     let event = |node, what, text: &str, line: &str| {
-        let (at, incarnation, nth, digest) = (0, 1, 0, 0);
-        let (origin, peer, source, node) = (None, None, None, node::NodeId(node));
-        let (text, line) = (format!("{text} · {line}"), format!(" · {line}"));
-        let event =
-            TraceEvent { at, node, incarnation, origin, what, peer, nth, text, digest, source };
-        (event, Some(Site { file: "db", line }))
+        let event = TraceEvent::new(0, node::NodeId(node), what, format!("{text} · {line}"));
+        (event, Some(Site { file: "db", line: format!(" · {line}") }))
     };
     let write = |node, line| event(node, EventKind::Persist, "9 bytes to db", line);
     let sync = |node, line| event(node, EventKind::Force, "db", line);

@@ -6,7 +6,7 @@ use crate::scenario::config::{Config, LostWrite, PlacedError};
 use crate::scenario::event::EventData;
 use kernel::{Action, Fate, Loss, Profile, Trigger, Unsynced, control};
 use node::{NodeId, mix};
-use world::parts::{Lost, Syscall};
+use world::parts::{Lost, Syscall, Tag};
 use world::{EventKind, Origin, Place, TraceEvent};
 
 /// An event that shows a lost write.
@@ -75,9 +75,13 @@ impl State {
         }
         self.catch_up();
         for write in writes {
-            let (index, text) = (self.trace.events.as_ref().map_or(0, Vec::len), write.to_string());
+            let index = self.trace.events.as_ref().map_or(0, Vec::len);
+            let (kept, (text, path)) = (write.fate == Fate::Kept, write.describe());
             self.note(EventKind::Mark, node, Some(cause), &text, || text.clone());
-            if write.fate == Fate::Kept {
+            if let Some(event) = self.last_event() {
+                event.set_tag(Tag::Unsynced { kept, path });
+            }
+            if kept {
                 continue;
             }
             if let Origin::Fault(fault) = cause {

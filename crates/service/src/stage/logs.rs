@@ -42,18 +42,9 @@ pub(super) fn merge(events: Vec<TraceEvent>, machines: &[kernel::Id]) -> Vec<Tra
             None => (NodeId(0), format!("(in the test's body) {line}")),
         };
         let last = merged.iter().rev().find(|event| event.node == node);
-        let mut event = TraceEvent {
-            at,
-            node,
-            incarnation: last.map_or(0, |event| event.incarnation),
-            origin: None,
-            what: EventKind::Mark,
-            peer: None,
-            nth: 0,
-            text: String::new(),
-            digest: merged.last().map_or(0, |event| event.digest),
-            source: None,
-        };
+        let mut event = TraceEvent::new(at, node, EventKind::Mark, "");
+        event.incarnation = last.map_or(0, |event| event.incarnation);
+        event.digest = merged.last().map_or(0, |event| event.digest);
         event.set_log(line);
         merged.push(event);
     }

@@ -112,8 +112,10 @@ pub(super) fn describe_exit(machine: &Machine, status: Option<i32>) -> String {
 impl State {
     /// Adds the programs' system calls to a run's events, by time.
     pub(super) fn merge_calls(&self, calls: &[ProgramCall], events: &mut Vec<TraceEvent>) {
-        let called =
-            |call: &ProgramCall| Some(event(call.at, self.column(call.machine)?, call.to_string()));
+        let called = |call: &ProgramCall| {
+            let node = self.column(call.machine)?;
+            Some(TraceEvent::new(call.at, node, EventKind::Mark, call.to_string()))
+        };
         events.extend(calls.iter().filter_map(called));
         events.sort_by_key(|event| event.at);
     }
@@ -124,14 +126,9 @@ pub(super) fn fingerprints(inputs: &BTreeMap<String, PathBuf>) -> Vec<TraceEvent
     let fingerprint = |(path, host): (&String, &PathBuf)| {
         let mut digest = Digest::default();
         digest.write(&std::fs::read(host).ok()?);
-        let mut event = event(0, NodeId(0), String::new());
+        let mut event = TraceEvent::new(0, NodeId(0), EventKind::Mark, "");
         EventData::Input { path: path.clone(), hash: digest.value() }.store(&mut event);
         Some(event)
     };
     inputs.iter().filter(|(path, _)| *path != LINKER_CACHE).filter_map(fingerprint).collect()
-}
-
-fn event(at: u64, node: NodeId, text: String) -> TraceEvent {
-    let (origin, peer, source, what) = (None, None, None, EventKind::Mark);
-    TraceEvent { at, node, incarnation: 0, origin, what, peer, nth: 0, text, digest: 0, source }
 }

@@ -6,7 +6,7 @@ use super::disks::LostEvent;
 use super::programs::{Stopping, describe_exit};
 use super::restarts::Restarts;
 use crate::options;
-use crate::report::{CLOSURE, PROGRAM, PROGRAM_BOOT};
+use crate::report::{CLOSURE, PROGRAM};
 use crate::scenario::event::EventData;
 use crate::scenario::timing::{FINISH_TIMEOUT, recovery_time};
 use crate::scenario::{Group, Name, ServiceCase, names, role};
@@ -25,7 +25,7 @@ use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 use tokio::runtime::Builder;
 use world::case::MAX_NODES;
-use world::parts::{Host, Links, OriginId, Origins, Plan, Trace, nanos};
+use world::parts::{Host, Links, OriginId, Origins, Plan, Tag, Trace, nanos};
 use world::{EventKind, Origin};
 
 /// The port that every node listens on.
@@ -257,7 +257,7 @@ impl SharedRun {
             let text = format!("incarnation {incarnation}{suffix}");
             state.note(EventKind::Boot, id, Some(origin), &incarnation, || text);
             if let Some(event) = state.last_event().filter(|_| is_program) {
-                event.nth = PROGRAM_BOOT;
+                event.set_tag(Tag::Program);
             }
             *state.marks.entry(kind.to_owned()).or_default() += 1;
             if incarnation > 1 {

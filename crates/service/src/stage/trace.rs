@@ -12,17 +12,8 @@ use kernel::{Activity, Record, control};
 use node::NodeId;
 use std::hash::Hash;
 use std::path::Path;
-use world::parts::Syscall;
+use world::parts::{Syscall, Tag};
 use world::{EventKind, Origin, TraceEvent};
-
-/// A trace event without its payload.
-struct EventHeader {
-    at: u64,
-    what: EventKind,
-    node: NodeId,
-    origin: Option<Origin>,
-    peer: Option<NodeId>,
-}
 
 impl State {
     /// Adds an event to the digest and to the trace.
@@ -35,7 +26,10 @@ impl State {
         text: impl FnOnce() -> String,
     ) {
         self.catch_up();
-        self.add(EventHeader { at: kernel::now(), what, node, origin, peer: None }, about, text);
+        self.add(
+            TraceEvent { origin, ..TraceEvent::new(kernel::now(), node, what, text()) },
+            about,
+        );
     }
 
     /// Moves the kernel's pending records into the trace.
@@ -84,11 +78,11 @@ impl State {
                 }
                 _ => {}
             }
-            let header = EventHeader { at, what, node, origin: None, peer };
-            self.add(header, &(&text, payload), || text.clone());
-            if let (Activity::Output, Some(event)) = (activity, self.last_event()) {
-                event.set_log(text);
+            let mut event = TraceEvent { peer, ..TraceEvent::new(at, node, what, &text) };
+            if activity == Activity::Output {
+                event.set_tag(Tag::Log);
             }
+            self.add(event, &(&text, payload));
         }
     }
 
@@ -126,26 +120,13 @@ impl State {
         events
     }
 
-    fn add(&mut self, header: EventHeader, about: &impl Hash, text: impl FnOnce() -> String) {
-        let EventHeader { at, what, node, origin, peer } = header;
+    fn add(&mut self, mut event: TraceEvent, about: &impl Hash) {
         self.steps += 1;
-        self.trace.hash(at, what, node, about);
-        let digest = self.trace.digest.value();
-        let incarnation = self.machines.get(node.index()).map_or(0, |m| m.incarnation);
+        self.trace.hash(event.at, event.what, event.node, about);
+        event.digest = self.trace.digest.value();
+        event.incarnation = self.machines.get(event.node.index()).map_or(0, |it| it.incarnation);
         if let Some(events) = &mut self.trace.events {
-            let (nth, source, text) = (0, None, text());
-            events.push(TraceEvent {
-                at,
-                node,
-                incarnation,
-                origin,
-                what,
-                peer,
-                nth,
-                text,
-                digest,
-                source,
-            });
+            events.push(event);
         }
     }
 }

@@ -186,5 +186,6 @@ fn explain(write: &Unsynced, later: &[&CrashPoint]) -> Write {
             (call_site(change, FRAMES), sync)
         }
     };
-    Write { text: write.to_string(), rules: rules.collect(), site, sync }
+    let (text, path) = write.describe();
+    Write { text, path, rules: rules.collect(), site, sync }
 }

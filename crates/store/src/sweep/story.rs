@@ -8,6 +8,7 @@ use crate::run::protocol::{Change, ChangeKind, Reply, StepResult, Want, Write};
 use kernel::Image;
 use node::NodeId;
 use std::collections::BTreeMap;
+use world::parts::Tag;
 use world::{EventKind, Origin, TraceEvent};
 
 /// The most changes to show before a crash.
@@ -100,51 +101,43 @@ impl Story {
         let (mut events, mut calls) = (Vec::<TraceEvent>::new(), 0);
         for (nth, (process, reply)) in (1..).zip(&self.processes) {
             let boot = events.last().map_or(0, |last| last.at + 1_000_000);
-            let mut push = |at: u64, what, call, text: String| {
+            let event = |at: u64, what, call, text: String| {
                 let is_client = matches!(what, EventKind::Invoke | EventKind::Ok | EventKind::Info);
                 let (node, incarnation) =
                     if is_client { (NodeId(1), 0) } else { (NodeId(0), nth as u32) };
-                let (at, origin) = (boot + at, Some(Origin::Call(call)));
-                let (peer, nth, digest, source) = (None, 0, 0, None);
-                events.push(TraceEvent {
-                    at,
-                    node,
-                    incarnation,
-                    origin,
-                    what,
-                    peer,
-                    nth,
-                    text,
-                    digest,
-                    source,
-                });
+                let origin = Some(Origin::Call(call));
+                TraceEvent { incarnation, origin, ..TraceEvent::new(boot + at, node, what, text) }
             };
-            push(0, EventKind::Boot, calls, format!("process {nth}"));
+            events.push(event(0, EventKind::Boot, calls, format!("process {nth}")));
             let mut now = 0;
             for (step, outcome, changes) in steps(process, reply) {
                 calls += 1;
-                push(now, EventKind::Invoke, calls, process.describe(step));
+                events.push(event(now, EventKind::Invoke, calls, process.describe(step)));
                 for Change { at, kind, text, .. } in changes {
                     let what = match kind {
                         ChangeKind::Write => EventKind::Persist,
                         ChangeKind::Sync => EventKind::Force,
                         ChangeKind::Error => EventKind::Fault,
                     };
-                    push(*at, what, calls, text.clone());
+                    events.push(event(*at, what, calls, text.clone()));
                 }
                 now = reply.story.steps.get(step).map_or(now, |(end, _)| *end);
                 let is_ok = matches!(outcome, Some(StepResult::Ok | StepResult::Read(_)));
                 let text = outcome.map_or("interrupted".to_owned(), describe);
-                push(now, if is_ok { EventKind::Ok } else { EventKind::Info }, calls, text);
+                let what = if is_ok { EventKind::Ok } else { EventKind::Info };
+                events.push(event(now, what, calls, text));
             }
             if let Some(end) = self.ending(nth, process) {
-                push(now, EventKind::Fault, calls, end.to_owned());
+                events.push(event(now, EventKind::Fault, calls, end.to_owned()));
             }
-            for Write { text, rules, site, sync } in &reply.story.writes {
+            for Write { text, path, rules, site, sync } in &reply.story.writes {
                 let what = if rules.is_empty() { EventKind::Mark } else { EventKind::Fault };
                 let parts = [text].into_iter().chain(rules.iter().map(|(_, meaning)| meaning));
                 let parts = parts.chain([sync]).chain(site.first()).filter(|it| !it.is_empty());
-                push(now, what, calls, parts.cloned().collect::<Vec<_>>().join(" · "));
+                let mut write =
+                    event(now, what, calls, parts.cloned().collect::<Vec<_>>().join(" · "));
+                write.set_tag(Tag::Unsynced { kept: rules.is_empty(), path: path.clone() });
+                events.push(write);
             }
         }
         events

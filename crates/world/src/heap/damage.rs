@@ -7,7 +7,7 @@ use super::state::World;
 use crate::fault::{FaultKind, Kind, describe};
 use crate::model::origin::OriginId;
 use crate::model::routing::Header;
-use crate::trace::{EventKind, debug, texts};
+use crate::trace::{EventKind, Tag, debug, texts};
 use node::{Answer, Effect, Node, NodeId};
 
 impl<N: Node> World<N> {
@@ -18,9 +18,11 @@ impl<N: Node> World<N> {
         fault: OriginId,
         records: &[N::Record],
     ) {
-        if !records.is_empty() {
-            let text = || format!("gone from the log: {}", texts(records).join(", "));
-            self.env.trace_damage(node, fault, text);
+        if !records.is_empty()
+            && let Some(event) = self.env.event(EventKind::Fault, node, fault)
+        {
+            event.text = format!("gone from the log: {}", texts(records).join(", "));
+            event.set_tag(Tag::LostRecords(records.len().try_into().unwrap_or(u16::MAX)));
         }
     }
 
@@ -43,20 +45,22 @@ impl<N: Node> World<N> {
         let fault = self.machine(node).host.boot;
         if let Some(event) = self.env.event(EventKind::Fault, node, fault) {
             (event.text, event.peer) = (format!("never {what}: {text}"), peer);
+            event.set_tag(Tag::Prevented);
         }
     }
 
     /// Traces an input that was still queued when the process ended.
     pub(super) fn trace_unhandled(&mut self, node: NodeId, fault: OriginId, waiting: &Waiting<N>) {
-        self.env.trace_damage(node, fault, || {
+        if let Some(event) = self.env.event(EventKind::Fault, node, fault) {
             let text = match waiting {
                 Waiting::Input(Input::Request(_, op), _) => debug(op),
                 Waiting::Input(Input::Message(_, msg), _) => debug(msg),
                 Waiting::Input(Input::Timer(timer), _) => debug(timer),
                 Waiting::Timer(_) => "a timer".to_owned(),
             };
-            format!("never handled: {text}")
-        });
+            event.text = format!("never handled: {text}");
+            event.set_tag(Tag::Prevented);
+        }
     }
 
     /// Traces an answer that arrives late or as a duplicate. Other answers get no event of their

@@ -5,7 +5,7 @@ use super::state::World;
 use crate::model::adversary::{self, Cluster as _};
 use crate::model::disk::READ_AGAIN;
 use crate::model::origin::OriginId;
-use crate::trace::{EventKind, debug, take_logs};
+use crate::trace::{EventKind, Tag, debug, take_logs};
 use node::{Effect, Node, NodeId};
 
 impl<N: Node> World<N> {
@@ -98,8 +98,8 @@ impl<N: Node> World<N> {
         };
         self.env.trace_logs(id, origin);
         if let Some(event) = self.env.event(EventKind::Mark, id, origin) {
-            event.set_panic(text);
-            event.peer = from;
+            (event.peer, event.text) = (from, text);
+            event.set_tag(Tag::Panic);
         }
     }
 

@@ -9,7 +9,7 @@ use super::environment::Environment;
 use super::network::{Drawn, Fate, Late};
 use super::origin::OriginId;
 use crate::fault::{Address, FaultKind, Faults};
-use crate::trace::EventKind;
+use crate::trace::{EventKind, TraceEvent};
 use node::NodeId;
 
 /// The routing data of a message in flight.
@@ -163,7 +163,7 @@ impl Environment {
             (fault, "connection broken")
         } else if header.lost && !self.healed {
             self.plan.count(Faults::of(&[FaultKind::Loss]));
-            (None, "lost")
+            (None, LOST)
         } else {
             return None;
         };
@@ -195,6 +195,19 @@ impl Environment {
     #[cold]
     pub fn drop_corrupt(&mut self, header: &Header, text: &dyn Fn() -> String) {
         self.plan.count(Faults::of(&[FaultKind::Corrupt]));
-        self.drop_message(header, "corrupt", text);
+        self.drop_message(header, CORRUPT, text);
+    }
+}
+
+/// The drop reason of the fault `loss`.
+pub const LOST: &str = "lost";
+/// The drop reason of the fault `corrupt`.
+pub const CORRUPT: &str = "corrupt";
+
+impl TraceEvent {
+    /// Returns the reason and the payload that [`Environment::drop_message`] has stored.
+    #[doc(hidden)]
+    pub fn dropped(&self) -> Option<(&str, &str)> {
+        self.text.split_once(": ").filter(|_| self.what == EventKind::Drop)
     }
 }

@@ -79,7 +79,7 @@ pub struct TraceEvent {
     /// For a message, the machine at the other end of the link.
     pub peer: Option<NodeId>,
     /// For an arriving or dropped message, its [`nth`](crate::Address::nth). Some other events
-    /// keep their own number here: a log line, a panic and a program's start have a marker.
+    /// keep an internal marker here.
     pub nth: u32,
     /// A description, usually the `Debug` text of the message, record or timer.
     pub text: String,
@@ -89,6 +89,15 @@ pub struct TraceEvent {
     /// The source line that requested the effect. It is not serialized.
     #[serde(skip)]
     pub source: Option<&'static Location<'static>>,
+}
+
+impl TraceEvent {
+    /// Creates an event without an origin or a peer, in incarnation 0.
+    #[doc(hidden)]
+    pub fn new(at: u64, node: NodeId, what: EventKind, text: impl Into<String>) -> Self {
+        let (origin, peer, source, text) = (None, None, None, text.into());
+        Self { at, node, incarnation: 0, origin, what, peer, nth: 0, text, digest: 0, source }
+    }
 }
 
 /// The digest of a run, and its events when they are recorded.
@@ -131,18 +140,9 @@ impl Trace {
         (node, incarnation): (NodeId, Incarnation),
         origin: Origin,
     ) -> &mut TraceEvent {
-        let event = TraceEvent {
-            at,
-            node,
-            incarnation,
-            origin: Some(origin),
-            what,
-            peer: None,
-            nth: 0,
-            text: String::new(),
-            digest: self.digest.value(),
-            source: None,
-        };
+        let (origin, digest) = (Some(origin), self.digest.value());
+        let event =
+            TraceEvent { incarnation, origin, digest, ..TraceEvent::new(at, node, what, "") };
         let events = self.events.get_or_insert_default();
         events.push(event);
         events.last_mut().expect("it was just added")

@@ -1,13 +1,8 @@
 //! Log lines of the code under test. They appear in a recorded trace, but never in its digest.
-//!
-//! Adding a variant to [`EventKind`] would be a breaking change, so a log line is stored as a
-//! [`EventKind::Mark`] event whose `nth` field has a reserved value.
 
 use super::event::{EventKind, TraceEvent};
+use super::tag::Tag;
 use std::cell::RefCell;
-
-const LOG: u32 = u32::MAX;
-const PANIC: u32 = u32::MAX - 1;
 
 thread_local! {
     /// The lines that the running handler has logged.
@@ -28,12 +23,12 @@ pub(crate) fn take_logs() -> Vec<String> {
 impl TraceEvent {
     /// Returns whether this event is a line that the code under test logged with `tracing`.
     pub fn is_log(&self) -> bool {
-        (self.what, self.nth) == (EventKind::Mark, LOG)
+        self.tag() == Some(Tag::Log)
     }
 
     /// Returns whether this event names the input that a node was handling when it panicked.
     pub fn is_panic(&self) -> bool {
-        (self.what, self.nth) == (EventKind::Mark, PANIC)
+        self.tag() == Some(Tag::Panic)
     }
 
     /// Returns the name of the event's kind, such as `send` or `log`.
@@ -48,11 +43,7 @@ impl TraceEvent {
     /// Turns this event into a log line.
     #[doc(hidden)]
     pub fn set_log(&mut self, line: String) {
-        (self.what, self.nth, self.text) = (EventKind::Mark, LOG, line);
-    }
-
-    /// Turns this event into a record that the node panicked while handling `input`.
-    pub(crate) fn set_panic(&mut self, input: String) {
-        (self.what, self.nth, self.text) = (EventKind::Mark, PANIC, input);
+        (self.what, self.text) = (EventKind::Mark, line);
+        self.set_tag(Tag::Log);
     }
 }

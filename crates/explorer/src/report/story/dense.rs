@@ -115,17 +115,11 @@ fn lines_are_joined_where_no_order_is_lost() {
 #[test]
 fn a_crowded_story_keeps_every_write() {
     use world::{EventKind, Origin, TraceEvent};
-    let event = |at: u64| TraceEvent {
-        at: at * 1_000_000,
-        node: node::NodeId(at as u16 % 3),
-        incarnation: 1,
-        origin: Some(Origin::Call(0)),
-        what: if at % 3 == 1 { EventKind::Force } else { EventKind::Mark },
-        peer: None,
-        nth: 0,
-        text: format!("E{at}"),
-        digest: 0,
-        source: None,
+    let event = |at: u64| {
+        let what = if at % 3 == 1 { EventKind::Force } else { EventKind::Mark };
+        let node = node::NodeId(at as u16 % 3);
+        let event = TraceEvent::new(at * 1_000_000, node, what, format!("E{at}"));
+        TraceEvent { incarnation: 1, origin: Some(Origin::Call(0)), ..event }
     };
     let events = (1..120).map(event).collect();
     let record = super::Record { events, ..Default::default() };

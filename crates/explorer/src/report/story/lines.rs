@@ -7,7 +7,7 @@ use crate::run::outcome::{Record, address};
 use node::{Map, NodeId};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::time::Duration;
-use world::parts::nanos;
+use world::parts::{CORRUPT, LOST, nanos};
 use world::{Address, Edge, EventKind, Fault, Kind, Origin, Place, TraceEvent, describe_with};
 
 /// Returns all lines of a run's story, before any are hidden.
@@ -287,7 +287,7 @@ impl<'a> Narrator<'a> {
             _ => false,
         };
         if let Some(fate) = self.fate(event) {
-            return self.vital(event, format!("FAULT {fate}: {text}"));
+            return self.vital(event, format!("{}: {text}", self.label(fate)));
         }
         if again {
             let fault = event.origin.is_some_and(|call| self.again.remove(&call));
@@ -312,30 +312,34 @@ impl<'a> Narrator<'a> {
         let text = format!("{} (from {peer})", terse_detail(&event.text));
         match self.fate(event) {
             // The drop reason already names the fault.
-            Some(fate) if event.text.starts_with(&fate) => {
+            Some(Kind::Loss | Kind::Corrupt) => {
                 self.vital(event, format!("FAULT {text}"));
             }
-            Some(fate) => self.vital(event, format!("FAULT {fate}, ✗ {text}")),
+            Some(fate) => self.vital(event, format!("{}, ✗ {text}", self.label(fate))),
             None => self.push_by_origin(event, format!("✗ {text}")),
         }
     }
 
-    /// Describes the fault that affected this message, if any.
-    fn fate(&mut self, event: &TraceEvent) -> Option<String> {
+    fn label(&self, fault: &Kind) -> String {
+        format!("FAULT {}", describe_with(fault, |node| self.name(node).to_owned()))
+    }
+
+    /// Returns the fault that affected this message, if any.
+    fn fate(&mut self, event: &TraceEvent) -> Option<&'a Kind> {
         let kinds = self.fates.of_message(event);
         let times = match kinds {
             [] => return None,
             _ => self.arrived.entry(address(event)?).or_default(),
         };
         *times += 1;
-        let fate = kinds.iter().find(|kind| match kind {
-            Kind::Loss => event.text.starts_with("lost: "),
-            Kind::Corrupt => event.what != EventKind::Drop || event.text.starts_with("corrupt: "),
+        let reason = event.dropped().map(|(reason, _)| reason);
+        kinds.iter().copied().find(|kind| match kind {
+            Kind::Loss => reason == Some(LOST),
+            Kind::Corrupt => matches!(reason, None | Some(CORRUPT)),
             // Show the second arrival as the duplicate.
             Kind::Duplicate { .. } => *times > 1,
             _ => *times == 1 && !kinds.iter().any(|kind| matches!(kind, Kind::Duplicate { .. })),
-        });
-        fate.map(|fate| describe_with(fate, |node| self.name(node).to_owned()))
+        })
     }
 
     /// Returns a rank if a slow link or slow sync delayed this event. The first event that each
@@ -378,8 +382,7 @@ impl<'a> Narrator<'a> {
                 self.again.extend(call.origin);
             }
             if !self.healed || !matches!(kind, Kind::ClientCrash { .. }) {
-                let fate = describe_with(kind, |node| self.name(node).to_owned());
-                self.vital(&TraceEvent { at, ..call.clone() }, format!("FAULT {fate}"));
+                self.vital(&TraceEvent { at, ..call.clone() }, self.label(kind));
             }
         }
     }
@@ -394,7 +397,7 @@ fn is_initial_write(event: &TraceEvent) -> bool {
 fn about(event: &TraceEvent) -> &str {
     let text = match event.what {
         EventKind::Fault | EventKind::Lifted | EventKind::Mark => "",
-        EventKind::Drop => event.text.split_once(": ").map_or("", |(_, about)| about),
+        EventKind::Drop => event.dropped().map_or("", |(_, about)| about),
         _ => &event.text,
     };
     let end = text.find(|c: char| !c.is_alphanumeric() && c != '_').unwrap_or(text.len());

@@ -1,0 +1,76 @@
+//! What an event means beyond its [`EventKind`].
+//!
+//! [`EventKind`] and [`TraceEvent`] are exhaustive, so a [`Tag`] is packed into `nth`, which only
+//! messages use otherwise.
+
+use super::event::{EventKind, TraceEvent};
+use std::ops::Range;
+
+/// The meaning of a `Boot`, `Mark` or `Fault` event.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Tag {
+    /// A line that the code under test has logged.
+    Log,
+    /// The input that a node was handling when it panicked.
+    Panic,
+    /// The start of a program, as opposed to a closure.
+    Program,
+    /// An effect or an input that a crash has prevented.
+    Prevented,
+    /// The loss of this many records from the end of the log.
+    LostRecords(u16),
+    /// A write that was unsynced at a power loss.
+    Unsynced {
+        /// Whether all of it survived.
+        kept: bool,
+        /// The position of the file's path in the event's text. It starts in the first 256 bytes.
+        path: Range<usize>,
+    },
+}
+
+impl TraceEvent {
+    /// Returns the event's tag, if it has one.
+    #[doc(hidden)]
+    pub fn tag(&self) -> Option<Tag> {
+        if !matches!(self.what, EventKind::Boot | EventKind::Mark | EventKind::Fault) {
+            return None;
+        }
+        let ([kind, start, ..], number) = (self.nth.to_be_bytes(), self.nth as u16);
+        Some(match (kind, number) {
+            (0xff, 0xffff) => Tag::Log,
+            (0xff, 0xfffe) => Tag::Panic,
+            (1, _) => Tag::Program,
+            (2, _) => Tag::Prevented,
+            (3, count) => Tag::LostRecords(count),
+            (4 | 5, end) => Tag::Unsynced { kept: kind == 5, path: start.into()..end.into() },
+            _ => return None,
+        })
+    }
+
+    /// Tags the event.
+    #[doc(hidden)]
+    pub fn set_tag(&mut self, tag: Tag) {
+        let (kind, start, number) = match tag {
+            Tag::Log => (0xff, 0xff, 0xffff),
+            Tag::Panic => (0xff, 0xff, 0xfffe),
+            Tag::Program => (1, 0, 0),
+            Tag::Prevented => (2, 0, 0),
+            Tag::LostRecords(count) => (3, 0, count),
+            Tag::Unsynced { kept, path } => (4 + u8::from(kept), path.start as u8, path.end as u16),
+        };
+        self.nth = u32::from_be_bytes([kind, start, 0, 0]) | u32::from(number);
+    }
+}
+
+#[test]
+fn tags_round_trip_and_messages_have_none() {
+    let mut event = TraceEvent::new(0, node::NodeId(0), EventKind::Mark, "");
+    assert_eq!(event.tag(), None);
+    let writes = [true, false].map(|kept| Tag::Unsynced { kept, path: 9..4100 });
+    let others = [Tag::Log, Tag::Panic, Tag::Program, Tag::Prevented, Tag::LostRecords(300)];
+    for tag in others.into_iter().chain(writes) {
+        event.set_tag(tag.clone());
+        assert_eq!(event.tag(), Some(tag));
+        assert_eq!(TraceEvent { what: EventKind::Receive, ..event.clone() }.tag(), None);
+    }
+}
