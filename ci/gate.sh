@@ -29,6 +29,10 @@ check_lint() {
     --features "$features,tests/copies,typecheck/programs,surface/api" -- -D warnings
   RUSTDOCFLAGS='-D warnings' cargo doc --workspace --exclude surface --no-deps --lib \
     --features "$features" --locked
+
+  # The flag changes every crate, so this needs a directory of its own.
+  RUSTFLAGS='--cfg madsim' cargo check --package engine-madsim --no-default-features --locked \
+    --target-dir "$target/madsim"
 }
 
 # `lint` has all of Tribunal's features on. This is the build that most users start with.
@@ -73,8 +77,6 @@ check_workflows() { python3 -B tests/workflows.py; }
 check_samples() {
   cargo test --quiet --no-run
   local tribunal=$target/debug/tribunal
-  step "$tribunal" explore register --engine madsim --seeds 300
-  step "$tribunal" explore register --engine real --seeds 4
   step "$tribunal" explore register two_phase_commit --campaign 0x5eed --seeds 2000 \
     --out "$work/results.jsonl"
   step "$tribunal" power register --mutants drop_force --seeds 2000 --campaigns 1

@@ -96,9 +96,16 @@ check_search() {
 }
 
 # Usage: ci/check power [ARGUMENTS OF tribunal power]
-# `--table docs/appendix/planted-bugs.md` updates the table.
+# Counts of cases are the same in every profile, so without arguments this reuses the build of
+# `mutants`. `--table docs/appendix/planted-bugs.md` also times random cases, and updates the table.
 check_power() {
-  CI=true cargo run --profile campaign --features cli/copies --locked -- power "$@"
+  export CI=true CARGO_INCREMENTAL=0
+  if [ $# = 0 ]; then
+    cargo test --features tests/copies --locked --no-run --test cli
+    "$target/debug/tribunal" power --strategies portfolio
+  else
+    cargo run --profile campaign --features cli/copies --locked -- power "$@"
+  fi
 }
 
 check_benchmarks() {
@@ -108,7 +115,7 @@ check_benchmarks() {
   step cargo bench -p benches --bench speed
   step cargo bench -p benches --bench speed -- curve
   step cargo bench -p check --bench scaling
-  step cargo bench -p check --bench scaling -- violated
+  step cargo bench -p check --bench scaling -- violated 10000
   step cargo bench -p benches --bench peers
   step cargo bench -p benches --bench loopback
 }
@@ -171,17 +178,19 @@ pair() {
     '{ old = $1 + $2; new = $3 + $4; printf "%-28s %8.1f %8.1f %7.2f\n", name, old, new, new / old }'
 }
 
-first_test() {
-  local package=../first${1:-}-${PWD##*/}
-  # The clone has no origin, so `init` writes its path.
-  target/release/tribunal init "$@" "$package"
-  cp Cargo.lock "$package"
-  (cd "$package" && cargo test)
+# Builds the README's service test in a new package, with the README's manifest.
+readme_test() {
+  local package=../readme-${PWD##*/}
+  block() { sed -n "/^\`\`\`$1/,/^\`\`\`\$/{/^\`/!p}" README.md; }
+  cargo new --lib --vcs none "$package" && mkdir "$package/tests" && cp Cargo.lock "$package"
+  block toml | sed "s|\.\./tribunal/|$PWD/|" >>"$package/Cargo.toml"
+  block rust >"$package/tests/readme.rs"
+  (cd "$package" && cargo test --no-run)
 }
 
 # Usage: ci/check compare COMMIT
-# Compares HEAD with an earlier commit, in CPU seconds of one paired run: the release build, a
-# user's first tests, and a fixed number of random cases.
+# Compares HEAD with an earlier commit, in CPU seconds of one paired run: the builds of the README's
+# first command and service test, and a fixed number of random cases.
 check_compare() {
   [ $# = 1 ] || fail 'usage: ci/check compare COMMIT' 64
   need jq
@@ -189,13 +198,12 @@ check_compare() {
   for side in "old:$1" new:HEAD; do
     git clone --quiet --no-checkout . "$work/${side%%:*}"
     git -C "$work/${side%%:*}" checkout --quiet "$(git rev-parse "${side#*:}")"
-    (cd "$work/${side%%:*}" && git remote remove origin && cargo fetch --quiet)
+    (cd "$work/${side%%:*}" && cargo fetch --quiet)
   done
 
   printf '%-28s %8s %8s %7s\n' 'CPU seconds' "$1" HEAD ratio
-  pair 'cargo build --release' cargo build --release
-  pair 'first test' first_test
-  pair 'first service test' first_test --service
+  pair 'cargo run --release' cargo run --release -- --version
+  pair "the README's service test" readme_test
   # The correct scenarios of the earlier commit. One case each is too few for a verdict.
   scenarios=$(cd "$work/old" && { target/release/tribunal explore --seeds 1 --json || true; } |
     jq -r 'select(.kind == "report" and (.scenario | startswith("naive::") | not)).scenario')

@@ -9,33 +9,36 @@ add_program_trial() {
 # The templates of `tribunal init` and the example services build and pass, also with an installed
 # `tribunal`.
 check_packages() {
-  export XDG_CACHE_HOME=$work/cache
-  cargo run -- init --tribunal "$root" "$work/my-protocol"
+  cargo build --bin tribunal
+  tribunal=$target/debug/tribunal
+  # The packages share one target directory, so that dependencies are built once.
+  export XDG_CACHE_HOME=$work/cache CARGO_TARGET_DIR=$target/packages
+  "$tribunal" init --tribunal "$root" "$work/my-protocol"
   cp Cargo.lock "$work/my-protocol" # the versions that are built here
   (cd "$work/my-protocol" && time cargo test)
   (cd "$work/my-protocol" && time cargo run -- explore --engine madsim --seeds 300 transfers)
 
-  # The examples share one target folder, so that dependencies are built once.
-  export CARGO_TARGET_DIR="$work/target"
   for service in own-service own-store own-service-axum payments bore sqlite tonic; do
     (cd "examples/$service" && time cargo test)
   done
   (cd examples/own-store && cargo test torn -- --nocapture)
-  unset CARGO_TARGET_DIR
 
   # A store with a bug saves a case, which the command line replays, draws and exports.
-  cargo run -- init --tribunal "$root" --store "$work/my-store"
+  "$tribunal" init --tribunal "$root" --store "$work/my-store"
   cp Cargo.lock "$work/my-store"
   sed -i 's/file.sync_data()/file.flush()/' "$work/my-store/src/lib.rs"
   status=0
   (cd "$work/my-store" && CI='' cargo test synced) || status=$?
   [ "$status" = 101 ]
   saved=$(find "$work/my-store/tests/repros" -name '*.toml')
-  cargo run -- replay "$saved" || status=$?
+  "$tribunal" replay "$saved" || status=$?
   [ "$status" = 1 ]
-  cargo run -- view "$saved" --out "$work/store.html"
-  cargo run -- export "$saved" "$work/crashed"
+  "$tribunal" view "$saved" --out "$work/store.html"
+  "$tribunal" export "$saved" "$work/crashed"
   [ -f "$work/crashed/wal" ]
+
+  # The rest tests packaging, not speed.
+  export CARGO_PROFILE_RELEASE_OPT_LEVEL=0
 
   # A program installed from git must have all engines and write packages that build, even after cargo
   # has deleted its clone.
@@ -104,7 +107,7 @@ check_documents() {
   step cargo run -p observe --features trial --example own_server -- --time 10s || [ $? = 1 ]
   step cargo test -p clocks
   step cargo test -p kernel
-  step cargo test -p placement --test trial
+  step cargo test -p placement --test placement trial::
   step cargo test -p registry --test scenarios cost
   step cargo test -p protocols
   step cargo test -p mutants
@@ -127,7 +130,7 @@ check_documents() {
   # A user's packages.
   "$tribunal" init --tribunal "$root" "$work/my-protocol"
   "$tribunal" init --tribunal "$root" --service "$work/my-service"
-  export CARGO_TARGET_DIR=$work/target
+  export CARGO_TARGET_DIR=$target/packages
   (
     cd "$work/my-protocol"
     step cargo run -- list

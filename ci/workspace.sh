@@ -2,21 +2,22 @@
 
 # Runs every scenario on `madsim` and on `real`, and the same cases on all engines.
 check_engines() {
-  # As a user would type it: the default build lacks this engine, and builds it on demand.
-  cargo run --release -- explore register --engine real --seeds 4
+  # As a user would type it: the default build lacks these engines, and builds them on demand.
+  cargo run -- explore register --engine madsim --seeds 300
+  cargo run -- explore register --engine real --seeds 4
 
-  cargo test -p tests --features engines --test madsim --test repros
-  cargo test -p cli --features real --test real --test members --test engines --test madsim \
-    --test documents
-  cargo test -p explorer --features real
-  cargo test -p shell --features tls --test tls
+  # Selecting the same packages and features each time lets these share one build.
+  local all=tests/engines,shell/tls
+  cargo test --features real,$all --test madsim --test repros --test real --test members \
+    --test engines --test documents --test explorer --test tls
+  cargo test --features real,$all --lib real::
 
   # Installs the madsim worker as docs/reference/engines.md says.
   CARGO_TARGET_DIR=$PWD/target/madsim
   CARGO_BUILD_TARGET=$(rustc -vV | sed -n 's/^host: //p')
   CARGO_INSTALL_ROOT=$work
   export CARGO_TARGET_DIR CARGO_BUILD_TARGET CARGO_INSTALL_ROOT
-  RUSTFLAGS='--cfg madsim' cargo install --locked --path crates/engine-madsim
+  RUSTFLAGS='--cfg madsim' cargo install --locked --path crates/engine-madsim --debug
 }
 
 # The expected checkers and strategies find the planted bugs, harmless changes stay green, and saved
