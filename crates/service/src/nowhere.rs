@@ -1,7 +1,8 @@
 //! Stubs for systems other than Linux with the GNU C library. Trials compile there, but cannot run.
 
 use crate::engine::Detail;
-use crate::scenario::config::{Choices, Firing};
+use crate::scenario::config::Choices;
+use crate::scenario::event::EventData;
 use crate::scenario::timing::recovery_time;
 use crate::scenario::{Service, ServiceCase};
 use crate::trial::{Body, Life, Lines, Trial, Workload};
@@ -41,7 +42,7 @@ pub(crate) fn run(
     _: bool,
 ) -> (Outcome, Record) {
     let _never = |stage: SharedRun| body(Trial::on(stage));
-    let _never = (Firing::describe, Choices::fires, recovery_time);
+    let _never = (EventData::store, Choices::fires, recovery_time);
     (Outcome::unknown(WHY.to_owned()), Record::default())
 }
 
