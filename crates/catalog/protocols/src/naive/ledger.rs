@@ -196,37 +196,44 @@ impl Store {
         execute(work, &self.balances, &self.locks)
     }
 
-    /// Applies the writes, and returns the record to force.
+    /// Runs `work` at once and durably. Returns the values read, or `None` if it cannot run.
+    #[track_caller]
     pub(super) fn execute(
         &mut self,
         tx: TxId,
         request: RequestId,
-        writes: Vec<(Key, i64)>,
-    ) -> Record {
+        work: &[(Key, Action)],
+        cx: &mut Cx<impl Node<Record = Record>>,
+    ) -> Option<Vec<i64>> {
+        let (writes, values) = self.can_execute(work)?;
         self.balances.extend(writes.iter().copied());
-        Record::Committed { tx, request, writes }
+        cx.force(Record::Committed { tx, request, writes });
+        Some(values)
     }
 
-    /// Locks the keys, and returns the record to force together with the values read. Returns
-    /// `None` if the work cannot run.
+    /// Locks the keys durably. Returns the values read, or `None` if the work cannot run.
+    #[track_caller]
     pub(super) fn prepare(
         &mut self,
         tx: TxId,
         request: RequestId,
         work: &[(Key, Action)],
-    ) -> Option<(Record, Vec<i64>)> {
+        cx: &mut Cx<impl Node<Record = Record>>,
+    ) -> Option<Vec<i64>> {
         let (writes, values) = self.can_execute(work)?;
         let locks: Vec<Key> = work.iter().map(|(key, _)| *key).collect();
         self.locks.extend(locks.iter().map(|key| (*key, tx)));
         self.prepared.insert(tx, (request, writes.clone()));
-        Some((Record::Prepared { tx, request, locks, writes }, values))
+        cx.force(Record::Prepared { tx, request, locks, writes });
+        Some(values)
     }
 
     /// Applies a prepared transaction once, and returns the record to force.
     pub(super) fn commit(&mut self, tx: TxId) -> Option<Record> {
         let (request, writes) = self.prepared.get(&tx).cloned()?;
         self.forget(tx);
-        Some(self.execute(tx, request, writes))
+        self.balances.extend(writes.iter().copied());
+        Some(Record::Committed { tx, request, writes })
     }
 
     /// Discards a prepared transaction, and returns the record to force.
@@ -325,6 +332,19 @@ impl TxTable {
         let running = self.running.remove(&tx)?;
         self.decisions.extend(decision.map(|outcome| (tx, outcome)));
         Some(running)
+    }
+
+    /// Records an answer. After the last one, closes the transaction with the decision to commit if
+    /// all agreed, and returns whether they did.
+    pub(super) fn decide(
+        &mut self,
+        tx: TxId,
+        from: NodeId,
+        values: Option<Vec<i64>>,
+    ) -> Option<(Running, bool)> {
+        let all = self.answer(tx, from, values)?;
+        let decision = if all { Outcome::Commit } else { Outcome::Abort };
+        Some((self.close(tx, Some(decision))?, all))
     }
 
     /// Builds the client's response from the answers received so far.

@@ -8,6 +8,7 @@ use crate::{
     commit, conditional_requests, data_sync, idempotency, orders, product_page, queue, register,
     stock,
 };
+use node::Map;
 
 mod cache_aside;
 mod etag;
@@ -67,3 +68,10 @@ pub use two_phase_commit_d::TwoPhaseCommitD;
 pub use two_phase_commit_e::TwoPhaseCommitE;
 pub use two_phase_locking::TwoPhaseLocking;
 pub use watch_without_exec::WatchWithoutExec;
+
+/// Returns whether a service that has given out `taken` has enough left for a step of an order.
+fn has_enough(config: &orders::Config, taken: &Map<u16, i64>, needs: Option<(u16, i64)>) -> bool {
+    needs.is_none_or(|(account, amount)| {
+        taken.get(&account).unwrap_or(&0) + amount <= i64::from(config.opening)
+    })
+}

@@ -185,11 +185,7 @@ impl Node for OrderLockOnly {
                 }
             }
             Msg::Do { step, order } => {
-                let enough = |(account, amount): (u16, i64)| {
-                    let taken = self.taken.get(&account).copied().unwrap_or_default();
-                    taken + amount <= i64::from(self.config.opening)
-                };
-                let done = step.takes(&order).is_none_or(enough);
+                let done = super::has_enough(&self.config, &self.taken, step.takes(&order));
                 if done {
                     self.force(Record::Did { step, order }, cx);
                 }

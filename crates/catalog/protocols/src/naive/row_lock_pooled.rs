@@ -13,6 +13,7 @@
 //! - On `Written`: reply and `Unlock`.
 //! - The store grants a lock that is free **or held by the same session**; other requests wait.
 
+use super::optimistic_get_set::Timer;
 use super::stock::{Config, Durable, Item, Op, Ret, Role, Row, View, Written};
 use macros::Deserialize;
 use node::{Cx, Map, Node, NodeId, Observe, RequestId};
@@ -33,11 +34,6 @@ pub enum Msg {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Record {
     Written { request: RequestId, item: Item, row: Row },
-}
-
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-pub enum Timer {
-    Computed { request: RequestId, op: Op, row: Row },
 }
 
 /// A reentrant lock held by a session.

@@ -68,16 +68,10 @@ impl Version for Rules {
             }
             Msg::Execute { tx } => {
                 let Some((request, work)) = site.state.checked.get(&tx) else { return };
-                let values = match site.store.can_execute(work) {
-                    Some((writes, values)) => {
-                        cx.force(site.store.execute(tx, *request, writes));
-                        Some(values)
-                    }
-                    None => {
-                        cx.force(Record::Aborted { tx });
-                        None
-                    }
-                };
+                let values = site.store.execute(tx, *request, work, cx);
+                if values.is_none() {
+                    cx.force(Record::Aborted { tx });
+                }
                 cx.send(from, Msg::Result { tx, values });
             }
             Msg::Result { tx, values } => {

@@ -9,7 +9,7 @@
 //! Without faults, the protocol violates stability (AC3) when all vote Yes, and one veto leaves a
 //! transaction prepared forever.
 
-use super::commit::{Outcome, TxId};
+use super::commit::TxId;
 use super::ledger::{Record, Site, Version, Work};
 use macros::Deserialize;
 use node::{Cx, NodeId, RequestId};
@@ -43,16 +43,17 @@ impl Version for Rules {
     fn on_message(site: &mut Site<Self>, from: NodeId, msg: Msg, cx: &mut Cx<Site<Self>>) {
         match msg {
             Msg::Prepare { tx, request, work } => {
-                let values = site.store.prepare(tx, request, &work).map(|(prepared, values)| {
-                    cx.force(prepared);
-                    values
-                });
+                let values = site.store.prepare(tx, request, &work, cx);
                 cx.send(from, Msg::Ready { tx, values });
             }
             Msg::Ready { tx, values } => {
-                if let Some(all) = site.txs.answer(tx, from, values) {
-                    site.finish(tx, all, cx);
+                let Some((running, ready)) = site.txs.decide(tx, from, values) else { return };
+                if !ready {
+                    return cx.fail(running.request, "not all are ready");
                 }
+                running.parts.iter().for_each(|to| cx.send(*to, Msg::Commit { tx }));
+                running.parts.iter().for_each(|to| cx.send(*to, Msg::Rollback { tx }));
+                cx.reply(running.request, site.txs.committed(&running));
             }
             Msg::Commit { tx } => {
                 if let Some(committed) = site.store.commit(tx) {
@@ -62,18 +63,5 @@ impl Version for Rules {
             // There is no undo log, so the old balances cannot be restored.
             Msg::Rollback { tx } => cx.force(Record::Aborted { tx }),
         }
-    }
-}
-
-impl ThreePhaseCommitB {
-    fn finish(&mut self, tx: TxId, ready: bool, cx: &mut Cx<Self>) {
-        let decision = if ready { Outcome::Commit } else { Outcome::Abort };
-        let Some(running) = self.txs.close(tx, Some(decision)) else { return };
-        if !ready {
-            return cx.fail(running.request, "not all are ready");
-        }
-        running.parts.iter().for_each(|to| cx.send(*to, Msg::Commit { tx }));
-        running.parts.iter().for_each(|to| cx.send(*to, Msg::Rollback { tx }));
-        cx.reply(running.request, self.txs.committed(&running));
     }
 }

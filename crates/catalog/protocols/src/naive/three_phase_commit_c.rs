@@ -61,10 +61,7 @@ impl Version for Rules {
     fn on_message(site: &mut Site<Self>, from: NodeId, msg: Msg, cx: &mut Cx<Site<Self>>) {
         match msg {
             Msg::PrePrepare { tx, request, work } => {
-                let values = site.store.prepare(tx, request, &work).map(|(prepared, values)| {
-                    cx.force(prepared);
-                    values
-                });
+                let values = site.store.prepare(tx, request, &work, cx);
                 cx.send(from, Msg::Ready { tx, values });
             }
             Msg::Ready { tx, values } => {

@@ -66,14 +66,6 @@ impl TryWithoutRows {
             *self.taken.entry(account).or_default() += amount;
         }
     }
-
-    fn has_enough(&self, order: &Order) -> bool {
-        let needs = step(Call::Try, self.config.role).and_then(|step| step.takes(order));
-        needs.is_none_or(|(account, amount)| {
-            let taken = self.taken.get(&account).copied().unwrap_or_default();
-            taken + amount <= i64::from(self.config.opening)
-        })
-    }
 }
 
 impl Node for TryWithoutRows {
@@ -111,7 +103,9 @@ impl Node for TryWithoutRows {
     fn on_message(&mut self, from: NodeId, msg: Msg, cx: &mut Cx<Self>) {
         match msg {
             Msg::Call { call, order } => {
-                let (branch, done) = (self.config.role, self.has_enough(&order));
+                let branch = self.config.role;
+                let needs = step(Call::Try, branch).and_then(|step| step.takes(&order));
+                let done = super::has_enough(&self.config, &self.taken, needs);
                 if call != Call::Try || done {
                     let record = Record::Called { call, branch, order };
                     self.apply(&record);

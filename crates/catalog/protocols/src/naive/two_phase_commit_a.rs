@@ -12,7 +12,7 @@
 use super::commit::TxId;
 use super::ledger::{Record, Site, Version, Work};
 use macros::Deserialize;
-use node::{Cx, Map, NodeId, RequestId};
+use node::{Cx, Map, NodeId, RequestId, Set};
 use serde::Serialize;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -33,7 +33,7 @@ pub type TwoPhaseCommitA = Site<Rules>;
 #[derive(Default)]
 pub struct Rules {
     checked: Map<TxId, (RequestId, Work)>,
-    acks: Map<TxId, Vec<NodeId>>,
+    acks: Map<TxId, Set<NodeId>>,
 }
 
 impl Version for Rules {
@@ -54,25 +54,16 @@ impl Version for Rules {
             Msg::Ack { tx, can: _ } => {
                 let Some(running) = site.txs.running(tx) else { return };
                 let acks = site.state.acks.entry(tx).or_default();
-                if !acks.contains(&from) {
-                    acks.push(from);
-                    if acks.len() == running.parts.len() {
-                        running.parts.iter().for_each(|to| cx.send(*to, Msg::Execute { tx }));
-                    }
+                if acks.insert(from) && acks.len() == running.parts.len() {
+                    running.parts.iter().for_each(|to| cx.send(*to, Msg::Execute { tx }));
                 }
             }
             Msg::Execute { tx } => {
                 let Some((request, work)) = site.state.checked.remove(&tx) else { return };
-                let values = match site.store.can_execute(&work) {
-                    Some((writes, values)) => {
-                        cx.force(site.store.execute(tx, request, writes));
-                        Some(values)
-                    }
-                    None => {
-                        cx.force(Record::Aborted { tx });
-                        None
-                    }
-                };
+                let values = site.store.execute(tx, request, &work, cx);
+                if values.is_none() {
+                    cx.force(Record::Aborted { tx });
+                }
                 cx.send(from, Msg::Result { tx, values });
             }
             Msg::Result { tx, values } => {

@@ -9,7 +9,7 @@
 //! Without faults, one veto or one empty account violates agreement (AC1), and effects are durable
 //! before any decision. AC1 is also violated if a participant crashes after another has executed.
 
-use super::commit::{Outcome, TxId};
+use super::commit::TxId;
 use super::ledger::{Record, Site, Version, Work};
 use macros::Deserialize;
 use node::{Cx, NodeId, RequestId};
@@ -44,34 +44,22 @@ impl Version for Rules {
         match msg {
             // Executed at once: this is the commit, whatever is decided later.
             Msg::Submit { tx, request, work } => {
-                let values = site.store.can_execute(&work).map(|(writes, values)| {
-                    cx.force(site.store.execute(tx, request, writes));
-                    values
-                });
+                let values = site.store.execute(tx, request, &work, cx);
                 cx.send(from, Msg::Result { tx, values });
             }
             Msg::Result { tx, values } => {
-                if let Some(all) = site.txs.answer(tx, from, values) {
-                    site.decide(tx, all, cx);
+                let Some((running, agree)) = site.txs.decide(tx, from, values) else { return };
+                for to in &running.parts {
+                    cx.send(*to, if agree { Msg::Confirm { tx } } else { Msg::Cancel { tx } });
+                }
+                match agree {
+                    true => cx.reply(running.request, site.txs.committed(&running)),
+                    false => cx.fail(running.request, "the results do not agree"),
                 }
             }
             Msg::Confirm { .. } => {}
             // There is no undo log, so the old balances cannot be restored.
             Msg::Cancel { tx } => cx.force(Record::Aborted { tx }),
-        }
-    }
-}
-
-impl TwoPhaseCommitB {
-    fn decide(&mut self, tx: TxId, agree: bool, cx: &mut Cx<Self>) {
-        let decision = if agree { Outcome::Commit } else { Outcome::Abort };
-        let Some(running) = self.txs.close(tx, Some(decision)) else { return };
-        for to in &running.parts {
-            cx.send(*to, if agree { Msg::Confirm { tx } } else { Msg::Cancel { tx } });
-        }
-        match decision {
-            Outcome::Commit => cx.reply(running.request, self.txs.committed(&running)),
-            Outcome::Abort => cx.fail(running.request, "the results do not agree"),
         }
     }
 }

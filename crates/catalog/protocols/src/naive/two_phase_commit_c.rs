@@ -40,11 +40,8 @@ impl Version for Rules {
 
     fn on_message(site: &mut Site<Self>, from: NodeId, msg: Msg, cx: &mut Cx<Site<Self>>) {
         match msg {
-            Msg::Part { tx, request, work } => match site.store.prepare(tx, request, &work) {
-                Some((prepared, values)) => {
-                    cx.force(prepared);
-                    cx.send(from, Msg::Prepared { tx, values });
-                }
+            Msg::Part { tx, request, work } => match site.store.prepare(tx, request, &work, cx) {
+                Some(values) => cx.send(from, Msg::Prepared { tx, values }),
                 None => cx.force(Record::Aborted { tx }),
             },
             // Commits on the first `Prepared`, without waiting for the others.

@@ -11,7 +11,7 @@
 //! Without faults, one veto leaves a transaction prepared forever. A duplicate request is applied
 //! twice, and a crash while sending Commit violates agreement (AC1).
 
-use super::commit::{Outcome, TxId};
+use super::commit::TxId;
 use super::ledger::{Site, Version, Work};
 use macros::Deserialize;
 use node::{Cx, NodeId, RequestId};
@@ -43,16 +43,17 @@ impl Version for Rules {
     fn on_message(site: &mut Site<Self>, from: NodeId, msg: Msg, cx: &mut Cx<Site<Self>>) {
         match msg {
             Msg::Prepare { tx, request, work } => {
-                let values = site.store.prepare(tx, request, &work).map(|(prepared, values)| {
-                    cx.force(prepared);
-                    values
-                });
+                let values = site.store.prepare(tx, request, &work, cx);
                 cx.send(from, Msg::Ready { tx, values });
             }
             Msg::Ready { tx, values } => {
-                if let Some(all) = site.txs.answer(tx, from, values) {
-                    site.finish(tx, all, cx);
+                let Some((running, ready)) = site.txs.decide(tx, from, values) else { return };
+                if !ready {
+                    // The prepared participants are not told.
+                    return cx.fail(running.request, "not all are ready");
                 }
+                running.parts.iter().for_each(|to| cx.send(*to, Msg::Commit { tx }));
+                cx.reply(running.request, site.txs.committed(&running));
             }
             Msg::Commit { tx } => {
                 if let Some(committed) = site.store.commit(tx) {
@@ -60,18 +61,5 @@ impl Version for Rules {
                 }
             }
         }
-    }
-}
-
-impl TwoPhaseCommitD {
-    fn finish(&mut self, tx: TxId, ready: bool, cx: &mut Cx<Self>) {
-        let decision = if ready { Outcome::Commit } else { Outcome::Abort };
-        let Some(running) = self.txs.close(tx, Some(decision)) else { return };
-        if !ready {
-            // The prepared participants are not told.
-            return cx.fail(running.request, "not all are ready");
-        }
-        running.parts.iter().for_each(|to| cx.send(*to, Msg::Commit { tx }));
-        cx.reply(running.request, self.txs.committed(&running));
     }
 }

@@ -40,16 +40,15 @@ impl Version for Rules {
 
     fn on_message(site: &mut Site<Self>, from: NodeId, msg: Msg, cx: &mut Cx<Site<Self>>) {
         match msg {
-            Msg::Prepare { tx, request, work } => match site.store.prepare(tx, request, &work) {
-                Some((prepared, values)) => {
-                    cx.force(prepared);
-                    cx.send(from, Msg::Commit { tx, values });
+            Msg::Prepare { tx, request, work } => {
+                match site.store.prepare(tx, request, &work, cx) {
+                    Some(values) => cx.send(from, Msg::Commit { tx, values }),
+                    None => {
+                        cx.force(Record::Aborted { tx });
+                        cx.send(from, Msg::Rollback { tx });
+                    }
                 }
-                None => {
-                    cx.force(Record::Aborted { tx });
-                    cx.send(from, Msg::Rollback { tx });
-                }
-            },
+            }
             // The decision is logged and reported to the client, but not to the participants.
             Msg::Commit { tx, values } => {
                 site.txs.answer(tx, from, Some(values));

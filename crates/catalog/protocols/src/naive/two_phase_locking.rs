@@ -13,7 +13,7 @@
 //! - On `Locked` from all: `Commit`, or `Abort` if any refused.
 //! - On `Commit` or `Abort`: apply the outcome, and pass the locks to the waiters.
 
-use super::commit::{Outcome, TxId};
+use super::commit::TxId;
 use super::ledger::{Site, Version, Work};
 use macros::Deserialize;
 use node::{Cx, NodeId, RequestId};
@@ -50,8 +50,13 @@ impl Version for Rules {
                 site.lock(cx);
             }
             Msg::Locked { tx, values } => {
-                if let Some(all) = site.txs.answer(tx, from, values) {
-                    site.finish(tx, all, cx);
+                let Some((running, all)) = site.txs.decide(tx, from, values) else { return };
+                for to in &running.parts {
+                    cx.send(*to, if all { Msg::Commit { tx } } else { Msg::Abort { tx } });
+                }
+                match all {
+                    true => cx.reply(running.request, site.txs.committed(&running)),
+                    false => cx.fail(running.request, "somebody cannot"),
                 }
             }
             Msg::Commit { tx } => {
@@ -76,23 +81,8 @@ impl TwoPhaseLocking {
                 self.state.waiting.push((tx, request, work));
                 continue;
             }
-            let values = self.store.prepare(tx, request, &work).map(|(prepared, values)| {
-                cx.force(prepared);
-                values
-            });
+            let values = self.store.prepare(tx, request, &work, cx);
             cx.send(tx.coordinator, Msg::Locked { tx, values });
-        }
-    }
-
-    fn finish(&mut self, tx: TxId, all: bool, cx: &mut Cx<Self>) {
-        let decision = if all { Outcome::Commit } else { Outcome::Abort };
-        let Some(running) = self.txs.close(tx, Some(decision)) else { return };
-        for to in &running.parts {
-            cx.send(*to, if all { Msg::Commit { tx } } else { Msg::Abort { tx } });
-        }
-        match all {
-            true => cx.reply(running.request, self.txs.committed(&running)),
-            false => cx.fail(running.request, "somebody cannot"),
         }
     }
 }

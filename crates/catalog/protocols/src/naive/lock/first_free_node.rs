@@ -8,7 +8,6 @@
 
 use super::{Attempt, Held, Rules};
 use crate::lease_lock::Object;
-use node::NodeId;
 
 /// The number of nodes in the lock table.
 const NODES: usize = 3;
@@ -21,16 +20,13 @@ impl Rules for FirstFreeNode {
     fn grants(held: &[Held], _: Object, _: Attempt) -> bool {
         held.len() < NODES
     }
-
-    fn releases(held: &Held, _: Object, owner: NodeId, fence: u64) -> bool {
-        (held.lease.owner, held.lease.fence) == (owner, fence)
-    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::lease_lock::Lease;
+    use node::NodeId;
 
     #[test]
     fn one_key_is_locked_three_times_and_another_not_at_all() {

@@ -45,13 +45,17 @@ pub struct Held {
     pub attempt: Attempt,
 }
 
-/// The lock server's policy: the only difference between the naive locks.
+/// The lock server's policy: the only difference between the naive locks. The defaults are correct.
 pub trait Rules: Debug + Send + Sync + 'static {
-    /// Returns whether `attempt` gets the lock on `object`, given the `held` locks.
-    fn grants(held: &[Held], object: Object, attempt: Attempt) -> bool;
+    /// Returns whether an attempt gets the lock on `object`, given the `held` locks.
+    fn grants(held: &[Held], object: Object, _attempt: Attempt) -> bool {
+        held.iter().all(|held| held.lease.object != object)
+    }
 
     /// Returns whether a `Release` from `owner` for the grant `fence` frees `held`.
-    fn releases(held: &Held, object: Object, owner: NodeId, fence: u64) -> bool;
+    fn releases(held: &Held, _object: Object, owner: NodeId, fence: u64) -> bool {
+        (held.lease.owner, held.lease.fence) == (owner, fence)
+    }
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]

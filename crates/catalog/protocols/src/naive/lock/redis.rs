@@ -7,7 +7,7 @@
 //! their leases, and an update is lost. The fix is to compare the stored value and delete in one
 //! script, though even that lock lacks fencing, as [`Unfenced`](super::Unfenced) shows.
 
-use super::{Attempt, Held, Rules};
+use super::{Held, Rules};
 use crate::lease_lock::Object;
 use node::NodeId;
 
@@ -16,10 +16,6 @@ use node::NodeId;
 pub struct Redis;
 
 impl Rules for Redis {
-    fn grants(held: &[Held], object: Object, _: Attempt) -> bool {
-        held.iter().all(|held| held.lease.object != object)
-    }
-
     fn releases(held: &Held, object: Object, _: NodeId, _: u64) -> bool {
         held.lease.object == object
     }

@@ -9,7 +9,6 @@
 
 use super::{Attempt, Held, Rules};
 use crate::lease_lock::Object;
-use node::NodeId;
 
 /// Grants the lock to the smallest id seen.
 #[derive(Debug)]
@@ -19,16 +18,13 @@ impl Rules for SmallestId {
     fn grants(held: &[Held], object: Object, attempt: Attempt) -> bool {
         held.iter().all(|held| held.lease.object != object || attempt < held.attempt)
     }
-
-    fn releases(held: &Held, _: Object, owner: NodeId, fence: u64) -> bool {
-        (held.lease.owner, held.lease.fence) == (owner, fence)
-    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::lease_lock::Lease;
+    use node::NodeId;
 
     #[test]
     fn a_smaller_id_that_comes_later_is_a_second_holder() {

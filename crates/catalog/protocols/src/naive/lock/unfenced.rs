@@ -9,31 +9,21 @@
 //! the clock before the write does not help, because the pause can come after the check. The
 //! resource must reject the write by its fencing token, as in [`lease_lock`](crate::lease_lock).
 
-use super::{Attempt, Held, Rules};
-use crate::lease_lock::Object;
-use node::NodeId;
+use super::Rules;
 
 /// Grants one lease per lock, which ends when its owner releases it or its TTL expires.
 #[derive(Debug)]
 pub struct Unfenced;
 
-impl Rules for Unfenced {
-    fn grants(held: &[Held], object: Object, _: Attempt) -> bool {
-        held.iter().all(|held| held.lease.object != object)
-    }
-
-    fn releases(held: &Held, _: Object, owner: NodeId, fence: u64) -> bool {
-        (held.lease.owner, held.lease.fence) == (owner, fence)
-    }
-}
+impl Rules for Unfenced {}
 
 #[cfg(test)]
 mod tests {
     use super::super::{Lock, Timer};
     use super::*;
-    use crate::lease_lock::{Config, Op, Role};
-    use node::RequestId;
+    use crate::lease_lock::{Config, Object, Op, Role};
     use node::testing::Cluster;
+    use node::{NodeId, RequestId};
 
     #[test]
     fn a_holder_that_sleeps_past_its_ttl_overwrites_what_others_wrote() {
