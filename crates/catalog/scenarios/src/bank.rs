@@ -1,7 +1,7 @@
 //! A bank over two-phase commit: transfers between accounts at different participants, and
 //! `read_all`, which must always see the same sum.
 
-use crate::commit::{self, Commit, Roles};
+use crate::commit::{self, Commit, Roles, shape};
 use crate::paxos_commit;
 use crate::trial::{Trial, common_methods};
 use checkers::Verdict;
@@ -56,11 +56,6 @@ pub fn agreed() -> Trial<PaxosCommit, Bank> {
     let about = "transfers over Paxos Commit: money is conserved despite permanent node failures";
     let setup = Bank { acceptors: paxos_commit::acceptors, ..PLAIN };
     Trial::new("bank_paxos_commit", about, paxos_commit::shape(), setup)
-}
-
-/// Returns the scenario's settings, which exclude permanent node failures.
-fn shape() -> Shape {
-    Shape { faults: commit::FAULTS, marks: commit::MARKS, ..Shape::default() }
 }
 
 /// The coverage marks that a wound-wait campaign must reach.

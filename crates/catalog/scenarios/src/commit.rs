@@ -15,7 +15,7 @@ pub use judge::Judge;
 pub use verdicts::{agreed, settled, verdicts};
 
 use crate::trial::NO_WALL_CLOCKS;
-use explorer::Pending;
+use explorer::{Pending, Shape};
 use node::{Node, NodeId, Observe, RequestId, Rng};
 use protocols::commit::{Config, Durable, Key, Op, Ret, Role, TxId, View};
 use std::fmt;
@@ -37,15 +37,18 @@ impl<N> Commit for N where
 /// faults.
 pub const FAULTS: Faults = NO_WALL_CLOCKS.without(Faults::of(&[FaultKind::Retire]));
 
-/// The coverage marks that a campaign of a correct protocol must reach.
-pub const MARKS: &[&str] = &[
-    "coordinator restarted with a commit to finish",
-    "in-doubt participant inquired",
-    "in-doubt participant restarted",
-    "participant compacted its log",
-    "peer ended a doubt",
-    "retry found its operation applied",
-];
+/// Returns the settings of a correct two-phase commit, which exclude permanent node failures.
+pub fn shape() -> Shape {
+    let marks = &[
+        "coordinator restarted with a commit to finish",
+        "in-doubt participant inquired",
+        "in-doubt participant restarted",
+        "participant compacted its log",
+        "peer ended a doubt",
+        "retry found its operation applied",
+    ];
+    Shape { faults: FAULTS, marks, ..Shape::default() }
+}
 
 /// Draws each timeout independently, since fixed ratios between them can hide bugs.
 pub fn timing(rng: &mut Rng) -> Config {

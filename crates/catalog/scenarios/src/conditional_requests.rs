@@ -8,10 +8,10 @@
 //! - **At the end**: each record's history, with a final read of the origin, is linearizable.
 //!   Acknowledged updates are durable, and every operation has finished.
 
-use crate::is_well_formed;
-use crate::trial::{NO_WALL_CLOCKS, Trial, common_methods};
+use crate::trial::{Trial, common_methods, usual_shape};
 use crate::updates::Updates;
-use checkers::{Anomaly, Judged, Model, Verdict, linearizable};
+use crate::{is_well_formed, violated};
+use checkers::{Judged, Model, Verdict, linearizable};
 use explorer::{CaseFor, Run, Scenario, Shape};
 use history::{Actor, Event, History, Outcome, What};
 use node::{Map, Node, NodeId, Observe};
@@ -40,24 +40,19 @@ pub fn conditional_requests() -> Trial<ConditionalRequests, Records> {
         "a write without a condition was refused",
         "given up after conflicts",
     ];
-    Trial::new("conditional_requests", about, Shape { marks, ..shape() }, Records)
+    Trial::new("conditional_requests", about, Shape { marks, ..usual_shape() }, Records)
 }
 
 /// Broken: writes have no condition.
 pub fn on_reads() -> Trial<EtagOnReads, Records> {
     let about = "only reads are conditional: the second of two writers overwrites the first";
-    Trial::exhibit("naive::etag_on_reads", about, shape(), Records)
+    Trial::exhibit("naive::etag_on_reads", about, usual_shape(), Records)
 }
 
 /// Broken: a rejected write is retried.
 pub fn retried() -> Trial<EtagRetried, Records> {
     let about = "412 is taken to mean not applied: a retried write is applied twice";
-    Trial::exhibit("naive::etag_retried", about, shape(), Records)
-}
-
-/// Returns the scenario's settings, which allow one agent to fail permanently.
-fn shape() -> Shape {
-    Shape { faults: NO_WALL_CLOCKS, may_lose: 1, ..Shape::default() }
+    Trial::exhibit("naive::etag_retried", about, usual_shape(), Records)
 }
 
 impl<N> Scenario for Trial<N, Records>
@@ -141,22 +136,18 @@ where
     }
 
     fn progress(&self, run: &Run<N>) -> Verdict {
-        crate::none_running(run.ids(), |node| run.state(node)?.view().running.first().copied())
+        crate::none_running(run.scene, |view| view.running.first().copied())
     }
 
     fn check(&self, run: &Run<N>) -> Verdict {
         let durable = N::durable(run.durable(ORIGIN));
-        linearizable(&Chains, &with_final_reads(run.history(), &durable, run.now())).and_then(
-            || {
-                let mut seen = Observed::default();
-                let judged = seen.check_events(&run.history().events);
-                Verdict::from(
-                    judged
-                        .and_then(|()| seen.check_log(&durable))
-                        .and_then(|()| seen.updates.checker.end()),
-                )
-            },
-        )
+        let history = with_final_reads(run.history(), &durable, run.now());
+        linearizable(&Chains, &history).and_then(|| {
+            let mut seen = Observed::default();
+            let judged = seen.check_events(&run.history().events);
+            let judged = judged.and_then(|()| seen.check_log(&durable));
+            Verdict::from(judged.and_then(|()| seen.updates.checker.end()))
+        })
     }
 }
 
@@ -217,7 +208,7 @@ impl Observed {
                         "the record of {patient:?} changed from {before:?} to {after:?}, which is \
                          not a single append"
                     );
-                    return Err(Box::new(Anomaly::new("records", "lost update", message)));
+                    return violated("records", "lost update", message);
                 }
             }
             before.clone_from(&written.entries);

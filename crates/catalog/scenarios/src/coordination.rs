@@ -9,8 +9,9 @@
 //!   lowest znode, and each waiter watches its predecessor, so a release wakes one worker.
 //! - **At the end**: items and decisions are linearizable, nobody waits, and no lock is left.
 
-use crate::trial::{LogCursor, NO_WALL_CLOCKS, Trial, common_methods};
-use checkers::{Anomaly, Judged, Model, Verdict, linearizable};
+use crate::trial::{LogCursor, Trial, common_methods, usual_shape};
+use crate::{views, violated};
+use checkers::{Judged, Model, Verdict, linearizable};
 use explorer::{CaseFor, Pending, Run, Scenario, Shape};
 use node::{Map, Node, NodeId, Observe, Set};
 use proptest::prelude::*;
@@ -75,11 +76,9 @@ pub fn plain_nodes() -> Trial<ZooKeeper, Coordination> {
 /// Returns the scenario's settings, which allow one server or worker to fail permanently.
 fn shape() -> Shape {
     Shape {
-        faults: NO_WALL_CLOCKS,
-        may_lose: 1,
         deadline: Duration::from_secs(7),
         noise: &["Ensemble", "Ping", "Pong"],
-        ..Shape::default()
+        ..usual_shape()
     }
 }
 
@@ -259,10 +258,6 @@ where
     }
 }
 
-fn violated(what: &'static str, message: String) -> Judged {
-    Err(Box::new(Anomaly::new("locks", what, message)))
-}
-
 /// The state in the store's log, as checked so far.
 #[derive(Default)]
 struct Items {
@@ -278,19 +273,19 @@ impl Items {
             if fence < last {
                 let message =
                     format!("the store accepted fence {fence} on item {item} after fence {last}");
-                return violated("old fence", message);
+                return violated("locks", "old fence", message);
             }
             let mut now = holds;
             if let Some(Write { request, before, value }) = write {
                 if before != holds {
                     let message =
                         format!("item {item} holds {holds}, but {request:?} assumed {before}");
-                    return violated("lost update", message);
+                    return violated("locks", "lost update", message);
                 }
                 if !self.done.insert(request) {
                     let message =
                         format!("{request:?} was applied twice, the second time to item {item}");
-                    return violated("double effect", message);
+                    return violated("locks", "double effect", message);
                 }
                 now = value;
             }
@@ -298,14 +293,6 @@ impl Items {
         }
         Ok(())
     }
-}
-
-/// Returns the volatile state of every running node.
-fn views<N>(scene: &dyn ClusterView<N>) -> impl Iterator<Item = (NodeId, View)>
-where
-    N: Observe<View = View>,
-{
-    scene.ids().filter_map(|node| Some((node, scene.state(node)?.view())))
 }
 
 /// Returns the zxid, sessions and lock znodes of the most up-to-date server.
@@ -321,16 +308,13 @@ where
 }
 
 /// Checks the workers' lock states against the newest tree.
-fn look_at_locks<N>(scene: &dyn ClusterView<N>, ephemeral: bool) -> Judged
-where
-    N: Observe<Durable = Vec<Access>, View = View>,
-{
+fn look_at_locks<N: Observe<View = View>>(scene: &dyn ClusterView<N>, ephemeral: bool) -> Judged {
     let Some((zxid, sessions, locks)) = newest_tree(scene) else { return Ok(()) };
     if ephemeral
         && let Some((node, lock)) = locks.iter().find(|(_, l)| !sessions.contains(&l.session))
     {
         let message = format!("lock node {node} still exists after its session ended: {lock:?}");
-        return violated("orphan lock", message);
+        return violated("locks", "orphan lock", message);
     }
     for (worker, view) in views(scene) {
         // A worker whose session has expired may not know it yet.
@@ -348,14 +332,14 @@ where
                     "{worker} holds item {item} with lock node {node}, although {before} precedes \
                      it"
                 );
-                return violated("lock held out of turn", message);
+                return violated("locks", "lock held out of turn", message);
             }
             Lock::Behind(waits) if waits < before => {
                 let message = format!(
                     "{worker} with lock node {node} waits for {waits} instead of its predecessor \
                      {before}"
                 );
-                return violated("herd", message);
+                return violated("locks", "herd", message);
             }
             _ => {}
         }

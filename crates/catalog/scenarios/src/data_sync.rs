@@ -12,8 +12,8 @@
 //! long as that peer's clock is wrong, even after faults heal. If this lasts to the end of the run,
 //! convergence is not required, but safety still is.
 
-use crate::is_well_formed;
 use crate::trial::{Trial, common_methods};
+use crate::{is_well_formed, views, violated};
 use checkers::clock::Clock;
 use checkers::convergence::Siblings;
 use checkers::{Anomaly, Judged, Verdict};
@@ -130,10 +130,10 @@ where
                 judged = facts.write(node, &durable).and_then(|()| facts.store(node, &durable));
             }
             let judged = judged.and_then(|()| facts.check_events(&scene.history().events));
-            let running = |id| scene.state(id).map(|state| (id, state.view()));
-            let mut views = scene.ids().filter_map(running);
             Verdict::from(
-                judged.and_then(|()| views.try_for_each(|(id, view)| shown.check_log(id, view))),
+                judged.and_then(|()| {
+                    views(scene).try_for_each(|(id, view)| shown.check_log(id, view))
+                }),
             )
         }
     }
@@ -276,7 +276,7 @@ impl Facts {
             return Ok(());
         }
         let message = format!("{node} applied {operation:?} twice, the second time as {dot:?}");
-        Err(Box::new(Anomaly::new("idempotency", "double effect", message)))
+        violated("idempotency", "double effect", message)
     }
 
     /// Checks the values that a replica stores.
@@ -293,7 +293,7 @@ impl Facts {
             return Ok(());
         }
         let message = format!("{sibling:?} of {key:?} was never written");
-        Err(Box::new(Anomaly::new("convergence", "phantom version", message)))
+        violated("convergence", "phantom version", message)
     }
 
     /// Checks the client responses since this method last ran.
@@ -317,11 +317,7 @@ impl Facts {
                     if self.calls.get(&(key, *dot)) != Some(&event.call) {
                         let message =
                             format!("call {} returned {dot:?}, which it did not write", event.call);
-                        return Err(Box::new(Anomaly::new(
-                            "idempotency",
-                            "other's answer",
-                            message,
-                        )));
+                        return violated("idempotency", "other's answer", message);
                     }
                 }
                 _ => {}
@@ -346,7 +342,7 @@ impl Shown {
         if let Some(before) = self.seen.get(&node).filter(|before| !seen.covers(before)) {
             let message =
                 format!("the version vector of {node} regressed from {before:?} to {seen:?}");
-            return Err(Box::new(Anomaly::new("convergence", "replica went back", message)));
+            return violated("convergence", "replica went back", message);
         }
         self.seen.insert(node, seen);
         let before = match self.stamps.insert(node, (life, stamps)) {

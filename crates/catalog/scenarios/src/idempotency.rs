@@ -8,8 +8,8 @@
 //! - **At the end**: acknowledged payments are credited, and charged if by card, with the requested
 //!   amounts. Every payment has finished.
 
-use crate::is_well_formed;
-use crate::trial::{NO_WALL_CLOCKS, Trial, common_methods};
+use crate::trial::{Trial, common_methods, usual_shape};
+use crate::{is_well_formed, views};
 use checkers::idempotency::{Answer, Idempotency};
 use checkers::{Judged, Verdict};
 use explorer::{CaseFor, Run, Scenario, Shape};
@@ -44,24 +44,19 @@ pub fn idempotency() -> Trial<IdempotencyKey, Payments> {
         "an overtaken worker was refused",
         "the provider was out of order",
     ];
-    Trial::new("idempotency", about, Shape { marks, ..shape() }, Payments)
+    Trial::new("idempotency", about, Shape { marks, ..usual_shape() }, Payments)
 }
 
 /// Broken: looks up the key, pays, then stores the key.
 pub fn check_then_act() -> Trial<IdempotencyCheckThenAct, Payments> {
     let about = "the key is checked first and stored after the effect: duplicates pay twice";
-    Trial::exhibit("naive::idempotency_check_then_act", about, shape(), Payments)
+    Trial::exhibit("naive::idempotency_check_then_act", about, usual_shape(), Payments)
 }
 
 /// Broken: stores the key, then pays.
 pub fn key_first() -> Trial<IdempotencyKeyFirst, Payments> {
     let about = "the key is stored before the effect: a crash in between loses the payment";
-    Trial::exhibit("naive::idempotency_key_first", about, shape(), Payments)
-}
-
-/// Returns the scenario's settings, which allow one worker to fail permanently.
-fn shape() -> Shape {
-    Shape { faults: NO_WALL_CLOCKS, may_lose: 1, ..Shape::default() }
+    Trial::exhibit("naive::idempotency_key_first", about, usual_shape(), Payments)
 }
 
 impl<N> Scenario for Trial<N, Payments>
@@ -151,9 +146,8 @@ where
     }
 
     fn progress(&self, run: &Run<N>) -> Verdict {
-        for node in run.ids() {
-            let running = run.state(node).map(|state| state.view().running).unwrap_or_default();
-            if let Some(key) = running.iter().next() {
+        for (node, view) in views(run.scene) {
+            if let Some(key) = view.running.iter().next() {
                 let message = format!("{key:?} started at {node}, but never finished");
                 return Verdict::violated("progress", "payment never ends", message);
             }

@@ -19,9 +19,10 @@ mod line;
 
 use self::holds::{Hold, history_of, holds};
 use self::line::Line;
-use crate::trial::{NO_WALL_CLOCKS, Trial, common_methods};
+use crate::trial::{Trial, common_methods, usual_shape};
+use crate::violated;
 use checkers::models::FencedMutex;
-use checkers::{Keyed, Verdict, linearizable};
+use checkers::{Judged, Keyed, Verdict, linearizable};
 use explorer::{CaseFor, Pending, Run, Sample, Scenario, Shape};
 use history::{Actor, History, Outcome, What};
 use node::{Map, Node, NodeId, Observe, RequestId, Set};
@@ -85,13 +86,7 @@ pub fn first_free_node() -> Trial<Lock<FirstFreeNode>, LeaseLocks> {
 /// Returns the scenario's settings, which allow one holder to fail permanently, and keep clock
 /// drift within the assumed bound.
 fn shape() -> Shape {
-    Shape {
-        faults: NO_WALL_CLOCKS,
-        may_lose: 1,
-        rate_ppm: DRIFT_PPM,
-        give_up: Duration::from_secs(2),
-        ..Shape::default()
-    }
+    Shape { rate_ppm: DRIFT_PPM, give_up: Duration::from_secs(2), ..usual_shape() }
 }
 
 impl<N> Scenario for Trial<N, LeaseLocks>
@@ -180,16 +175,16 @@ where
         let mut audit = Audit::default();
         let mut line = Line::default();
         move |scene: &dyn ClusterView<N>| {
-            let verdict = match scene.changed() {
+            let judged = match scene.changed() {
                 Some(SERVER) => {
                     let view = scene.state(SERVER).map(Observe::view);
-                    let verdict = audit.server(&N::durable(scene.durable(SERVER)));
-                    verdict.and_then(|| line.server(view))
+                    let judged = audit.server(&N::durable(scene.durable(SERVER)));
+                    judged.and_then(|()| line.server(view))
                 }
                 Some(STORE) => audit.store(&N::durable(scene.durable(STORE))),
-                _ => Verdict::Holds,
+                _ => Ok(()),
             };
-            verdict.and_then(|| audit.clients(scene.history(), scene.nodes()))
+            Verdict::from(judged.and_then(|()| audit.clients(scene.history(), scene.nodes())))
         }
     }
 
@@ -201,23 +196,21 @@ where
             return Verdict::Holds;
         }
         for node in run.ids().filter(|node| !run.is_retired(*node)) {
-            let verdict = match run.state(node).map(Observe::view) {
-                Some(View::Holder { pending, .. }) if pending > 0 => {
-                    let message = format!("{pending} requests are still pending at {node}");
-                    Verdict::violated("progress", "request never ends", message)
-                }
+            let (class, message) = match run.state(node).map(Observe::view) {
+                Some(View::Holder { pending, .. }) if pending > 0 => (
+                    "request never ends",
+                    format!("{pending} requests are still pending at {node}"),
+                ),
                 Some(View::LockServer { leases, line }) if leases.len() + line.len() > 0 => {
                     let message = format!(
                         "at the end, {line:?} are still waiting and {leases:?} are still held"
                     );
-                    Verdict::violated("progress", "lock never free", message)
+                    ("lock never free", message)
                 }
-                None => Verdict::violated("progress", "node down", format!("{node} is down")),
-                _ => Verdict::Holds,
+                None => ("node down", format!("{node} is down")),
+                _ => continue,
             };
-            if verdict.is_violated() {
-                return verdict;
-            }
+            return Verdict::violated("progress", class, message);
         }
         in_time(run)
     }
@@ -335,11 +328,11 @@ struct Cell {
 
 impl Audit {
     /// Checks that fences are granted once each, in increasing order.
-    fn server(&mut self, durable: &Durable) -> Verdict {
+    fn server(&mut self, durable: &Durable) -> Judged {
         if durable.fence < self.fence {
             let message =
                 format!("the latest fence regressed from {} to {}", self.fence, durable.fence);
-            return Verdict::violated("lock", "fence goes back", message);
+            return violated("lock", "fence goes back", message);
         }
         for lease in durable.leases.iter().filter(|lease| !self.leases.contains(lease)) {
             if lease.fence <= self.fence {
@@ -347,30 +340,24 @@ impl Audit {
                     "{lease:?} was granted, although fence {} had already been issued",
                     self.fence
                 );
-                return Verdict::violated("lock", "fence granted again", message);
+                return violated("lock", "fence granted again", message);
             }
         }
         self.fence = durable.fence;
         self.leases.clone_from(&durable.leases);
-        Verdict::Holds
+        Ok(())
     }
 
-    fn store(&mut self, durable: &Durable) -> Verdict {
-        for (object, stored) in &durable.objects {
-            let verdict = self.object(*object, stored);
-            if verdict.is_violated() {
-                return verdict;
-            }
-        }
-        Verdict::Holds
+    fn store(&mut self, durable: &Durable) -> Judged {
+        durable.objects.iter().try_for_each(|(object, stored)| self.object(*object, stored))
     }
 
-    fn object(&mut self, object: Object, stored: &Stored) -> Verdict {
+    fn object(&mut self, object: Object, stored: &Stored) -> Judged {
         let mut cell = self.cells.get(&object).copied().unwrap_or_default();
         if stored.maxtoken < cell.maxtoken || stored.count < cell.count {
             let (token, count) = (cell.maxtoken, cell.count);
             let message = format!("{object:?}: token {token}, {count} writes; now {stored:?}");
-            return Verdict::violated("lock", "store goes back", message);
+            return violated("lock", "store goes back", message);
         }
         let before = stored.count.saturating_sub(stored.writes.len() as u64);
         let seen = cell.count.saturating_sub(before);
@@ -379,16 +366,16 @@ impl Audit {
                 || format!("{object:?} under token {}: {:?} wrote ", write.token, write.request);
             if write.to != write.from + 1 {
                 let message = format!("{}{} over {}", told(), write.to, write.from);
-                return Verdict::violated("lock", "lost update", message);
+                return violated("lock", "lost update", message);
             }
             if self.asked.get(&write.request) != Some(&object) {
-                return Verdict::violated("lock", "nobody asked", told() + "unasked");
+                return violated("lock", "nobody asked", told() + "unasked");
             }
             if self.failed.contains(&write.request) {
-                return Verdict::violated("lock", "failed request applied", told() + "and failed");
+                return violated("lock", "failed request applied", told() + "and failed");
             }
             if self.applied.insert((write.request, object), write.to).is_some() {
-                return Verdict::violated("lock", "applied twice", told() + "again");
+                return violated("lock", "applied twice", told() + "again");
             }
             cell.count += 1;
             cell.value = write.to;
@@ -398,15 +385,15 @@ impl Audit {
                 "{object:?}: the write count is {} and the value is {}",
                 stored.count, stored.value
             );
-            return Verdict::violated("lock", "value is not the number of writes", message);
+            return violated("lock", "value is not the number of writes", message);
         }
         cell.maxtoken = stored.maxtoken;
         self.cells.insert(object, cell);
-        Verdict::Holds
+        Ok(())
     }
 
     /// Checks that every response matches a durable write.
-    fn clients(&mut self, history: &History<Op, Ret>, nodes: usize) -> Verdict {
+    fn clients(&mut self, history: &History<Op, Ret>, nodes: usize) -> Judged {
         for event in &history.events[self.read..] {
             let Actor::Client(client) = event.actor else { continue };
             let request = RequestId { client: NodeId(nodes as u16 + client), call: event.call };
@@ -421,12 +408,12 @@ impl Audit {
                         let message = format!(
                             "{request:?} returned {ret:?}, but the durable write is {wrote:?}"
                         );
-                        return Verdict::violated("lock", "answer without a write", message);
+                        return violated("lock", "answer without a write", message);
                     }
                 }
                 What::Fail(_) if self.applied.keys().any(|(applied, _)| *applied == request) => {
                     let message = format!("{request:?} returned Fail, but was applied");
-                    return Verdict::violated("lock", "failed request applied", message);
+                    return violated("lock", "failed request applied", message);
                 }
                 What::Fail(_) => {
                     self.failed.insert(request);
@@ -435,7 +422,7 @@ impl Audit {
             }
         }
         self.read = history.events.len();
-        Verdict::Holds
+        Ok(())
     }
 }
 
@@ -509,9 +496,9 @@ mod tests {
         audit.asked.extend((1..=3).map(|call| (request(call), X)));
         let (last, before) = logs.split_last().expect("a log");
         for log in before {
-            assert!(audit.store(log).holds());
+            assert!(audit.store(log).is_ok());
         }
-        audit.store(last).anomaly().map(|anomaly| anomaly.class.to_string())
+        audit.store(last).err().map(|anomaly| anomaly.class.to_string())
     }
 
     #[test]
@@ -538,11 +525,11 @@ mod tests {
             ..Durable::default()
         };
         let mut audit = Audit::default();
-        assert!(audit.server(&server(1, &[lease(2, 1)])).holds());
-        assert!(audit.server(&server(1, &[])).holds());
-        assert!(audit.server(&server(2, &[lease(3, 2)])).holds());
-        assert!(audit.server(&server(2, &[lease(2, 2)])).is_violated());
-        assert!(audit.server(&server(1, &[])).is_violated());
+        assert!(audit.server(&server(1, &[lease(2, 1)])).is_ok());
+        assert!(audit.server(&server(1, &[])).is_ok());
+        assert!(audit.server(&server(2, &[lease(3, 2)])).is_ok());
+        assert!(audit.server(&server(2, &[lease(2, 2)])).is_err());
+        assert!(audit.server(&server(1, &[])).is_err());
     }
 
     #[test]
@@ -554,12 +541,12 @@ mod tests {
             let answer = line(What::Ok(Ret::Incremented(ret)));
             let mut history = History { events: vec![asked.clone()] };
             let mut audit = Audit::default();
-            assert!(audit.clients(&history, 4).holds());
-            assert!(audit.store(&stored(&[(1, 1, 0, 1)])).holds());
+            assert!(audit.clients(&history, 4).is_ok());
+            assert!(audit.store(&stored(&[(1, 1, 0, 1)])).is_ok());
             history.events.push(answer);
-            assert_eq!(audit.clients(&history, 4).holds(), holds);
+            assert_eq!(audit.clients(&history, 4).is_ok(), holds);
         }
         let history = History { events: vec![asked, line(What::Ok(Ret::Incremented(1)))] };
-        assert!(Audit::default().clients(&history, 4).is_violated(), "nothing is durable");
+        assert!(Audit::default().clients(&history, 4).is_err(), "nothing is durable");
     }
 }

@@ -25,8 +25,9 @@ pub mod trial;
 pub mod two_phase_commit;
 mod updates;
 
-use checkers::Verdict;
-use node::{NodeId, RequestId};
+use checkers::{Anomaly, Judged, Verdict};
+use node::{NodeId, Observe, RequestId};
+use world::ClusterView;
 
 /// Returns whether a case could have been generated. Each node's configuration must equal the one
 /// that `told` derives from the first node's, and every call must go to a node in `entries`.
@@ -41,13 +42,23 @@ fn is_well_formed<Op, C: Clone + PartialEq>(
         && case.calls.iter().all(|call| entries.contains(&call.to))
 }
 
+/// Returns the result of a failed check.
+fn violated(checker: &'static str, class: &'static str, message: String) -> Judged {
+    Err(Box::new(Anomaly::new(checker, class, message)))
+}
+
+/// Returns the volatile state of every running node.
+fn views<N: Observe>(scene: &dyn ClusterView<N>) -> impl Iterator<Item = (NodeId, N::View)> {
+    scene.ids().filter_map(|node| Some((node, scene.state(node)?.view())))
+}
+
 /// Reports the first node that still has an unfinished request at the end of the run.
-fn none_running(
-    nodes: impl Iterator<Item = NodeId>,
-    running: impl Fn(NodeId) -> Option<RequestId>,
+fn none_running<N: Observe>(
+    scene: &dyn ClusterView<N>,
+    running: impl Fn(N::View) -> Option<RequestId>,
 ) -> Verdict {
-    for node in nodes {
-        if let Some(request) = running(node) {
+    for (node, view) in views(scene) {
+        if let Some(request) = running(view) {
             let message = format!("{node} still runs {request:?} at the end");
             return Verdict::violated("progress", "operation never ends", message);
         }

@@ -8,8 +8,9 @@
 //! - **At the end**: no two requests got the same epoch, every request has finished, and no device
 //!   believes in a session that the server has ended.
 
-use crate::trial::{NO_WALL_CLOCKS, Trial, common_methods};
-use checkers::Verdict;
+use crate::trial::{Trial, common_methods, usual_shape};
+use crate::violated;
+use checkers::{Judged, Verdict};
 use explorer::{CaseFor, Run, Scenario, Shape};
 use history::{Actor, History, What};
 use node::{Map, Node, NodeId, Observe, RequestId, Set};
@@ -39,18 +40,13 @@ pub fn login() -> Trial<Sessions, Logins> {
         "an act of an earlier session was refused",
         "an earlier session was logged out",
     ];
-    Trial::new("login", about, Shape { marks, ..shape() }, Logins)
+    Trial::new("login", about, Shape { marks, ..usual_shape() }, Logins)
 }
 
 /// Broken: a login is a lock with a TTL.
 pub fn lock() -> Trial<LoginLock, Logins> {
     let about = "login as a lock with a TTL: a late action lands in the next user's session";
-    Trial::exhibit("naive::login_lock", about, shape(), Logins)
-}
-
-/// Returns the scenario's settings, which allow one device to fail permanently.
-fn shape() -> Shape {
-    Shape { faults: NO_WALL_CLOCKS, may_lose: 1, ..Shape::default() }
+    Trial::exhibit("naive::login_lock", about, usual_shape(), Logins)
 }
 
 impl<N> Scenario for Trial<N, Logins>
@@ -128,12 +124,12 @@ where
     fn invariant(&self) -> impl FnMut(&dyn ClusterView<N>) -> Verdict {
         let mut audit = Audit::default();
         move |scene: &dyn ClusterView<N>| {
-            let verdict = match scene.changed() {
+            let judged = match scene.changed() {
                 Some(SERVER) => audit.server(&N::durable(scene.durable(SERVER))),
                 Some(RESOURCE) => audit.resource(&N::durable(scene.durable(RESOURCE))),
-                _ => Verdict::Holds,
+                _ => Ok(()),
             };
-            verdict.and_then(|| audit.clients(scene.history(), scene.nodes()))
+            Verdict::from(judged.and_then(|()| audit.clients(scene.history(), scene.nodes())))
         }
     }
 
@@ -223,13 +219,13 @@ struct Audit {
 
 impl Audit {
     /// Checks that epochs are granted once each, in increasing order.
-    fn server(&mut self, durable: &Durable) -> Verdict {
+    fn server(&mut self, durable: &Durable) -> Judged {
         for (account, before) in &self.epochs {
             let now = durable.epochs.get(account).copied().unwrap_or(0);
             if now < *before {
                 let message =
                     format!("{account:?}: the latest epoch regressed from {before} to {now}");
-                return Verdict::violated("login", "epoch goes back", message);
+                return violated("login", "epoch goes back", message);
             }
         }
         for (account, session) in &durable.live {
@@ -239,60 +235,57 @@ impl Audit {
                     "{account:?}: {session:?} was granted, although epoch {before} had already \
                      been issued"
                 );
-                return Verdict::violated("login", "epoch granted again", message);
+                return violated("login", "epoch granted again", message);
             }
         }
         self.epochs.clone_from(&durable.epochs);
         self.live.clone_from(&durable.live);
-        Verdict::Holds
+        Ok(())
     }
 
-    fn resource(&mut self, durable: &Durable) -> Verdict {
+    fn resource(&mut self, durable: &Durable) -> Judged {
         if durable.count < self.count {
             let message = format!(
                 "the number of applied actions regressed from {} to {}",
                 self.count, durable.count
             );
-            return Verdict::violated("login", "resource goes back", message);
+            return violated("login", "resource goes back", message);
         }
         let before = durable.count.saturating_sub(durable.acts.len() as u64);
         let seen = usize::try_from(self.count.saturating_sub(before)).unwrap_or(usize::MAX);
         for act in durable.acts.iter().skip(seen) {
-            let verdict = self.act(act);
-            if verdict.is_violated() {
-                return verdict;
-            }
+            self.act(act)?;
         }
         self.count = durable.count;
-        Verdict::Holds
+        Ok(())
     }
 
-    fn act(&mut self, act: &Acted) -> Verdict {
+    fn act(&mut self, act: &Acted) -> Judged {
         let Acted { account, epoch, request } = *act;
         let told = |what| format!("{account:?} in session {epoch}: {request:?} {what}");
         let highest = self.highest.entry(account).or_default();
         if epoch < *highest {
             let message = format!("{} {highest}", told("acts after session"));
-            return Verdict::violated("login", "act of an earlier session", message);
+            return violated("login", "act of an earlier session", message);
         }
         *highest = epoch;
         if epoch > self.epochs.get(&account).copied().unwrap_or(0) {
-            return Verdict::violated("login", "epoch of nobody", told("acts, ungranted"));
+            return violated("login", "epoch of nobody", told("acts, ungranted"));
         }
         if self.asked.get(&request) != Some(&Op::Act(account)) {
-            return Verdict::violated("login", "nobody asked", told("acts unasked"));
+            return violated("login", "nobody asked", told("acts unasked"));
         }
         if self.failed.contains(&request) {
-            return Verdict::violated("login", "failed request done", told("had failed"));
+            return violated("login", "failed request done", told("had failed"));
         }
         if self.done.insert(request, epoch).is_some() {
-            return Verdict::violated("login", "done twice", told("acts again"));
+            return violated("login", "done twice", told("acts again"));
         }
-        Verdict::Holds
+        Ok(())
     }
 
     /// Checks that every response matches a durable write.
-    fn clients(&mut self, history: &History<Op, Ret>, nodes: usize) -> Verdict {
+    fn clients(&mut self, history: &History<Op, Ret>, nodes: usize) -> Judged {
         for event in &history.events[self.read..] {
             let Actor::Client(client) = event.actor else { continue };
             let request = RequestId { client: NodeId(nodes as u16 + client), call: event.call };
@@ -310,12 +303,12 @@ impl Audit {
                     };
                     if !is_there {
                         let message = format!("{request:?} returned {ret:?}, which is not durable");
-                        return Verdict::violated("login", "answer without a record", message);
+                        return violated("login", "answer without a record", message);
                     }
                 }
                 What::Fail(_) if self.done.contains_key(&request) => {
                     let message = format!("{request:?} returned Fail, but was applied");
-                    return Verdict::violated("login", "failed request done", message);
+                    return violated("login", "failed request done", message);
                 }
                 What::Fail(_) => {
                     self.failed.insert(request);
@@ -324,7 +317,7 @@ impl Audit {
             }
         }
         self.read = history.events.len();
-        Verdict::Holds
+        Ok(())
     }
 }
 
@@ -349,7 +342,7 @@ mod tests {
         audit.failed.insert(request(3));
         let verdict =
             audit.resource(&Durable { count: acts.len() as u64, acts, ..Durable::default() });
-        verdict.anomaly().map(|anomaly| anomaly.class.to_string())
+        verdict.err().map(|anomaly| anomaly.class.to_string())
     }
 
     #[test]
@@ -371,11 +364,11 @@ mod tests {
         };
         let session = |epoch, device| Some(Session { epoch, device: NodeId(device) });
         let mut audit = Audit::default();
-        assert!(audit.server(&server(1, session(1, 2))).holds());
-        assert!(audit.server(&server(1, None)).holds());
-        assert!(audit.server(&server(2, session(2, 3))).holds());
-        assert!(audit.server(&server(2, session(2, 2))).is_violated());
-        assert!(audit.server(&server(1, None)).is_violated());
+        assert!(audit.server(&server(1, session(1, 2))).is_ok());
+        assert!(audit.server(&server(1, None)).is_ok());
+        assert!(audit.server(&server(2, session(2, 3))).is_ok());
+        assert!(audit.server(&server(2, session(2, 2))).is_err());
+        assert!(audit.server(&server(1, None)).is_err());
     }
 
     #[test]
@@ -386,7 +379,7 @@ mod tests {
             let history = History { events: vec![line(What::Invoke(op)), line(What::Ok(ret))] };
             let mut audit = Audit { epochs: Map::from([(U, 3)]), ..Audit::default() };
             audit.done.insert(request(1), 2);
-            audit.clients(&history, 4).holds()
+            audit.clients(&history, 4).is_ok()
         };
         assert!(judge(Op::Login(U), Ret::LoggedIn { epoch: 3 }));
         assert!(!judge(Op::Login(U), Ret::LoggedIn { epoch: 4 }));

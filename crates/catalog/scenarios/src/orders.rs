@@ -8,11 +8,11 @@
 //! - **At the end**: every order has finished. A completed one is paid, sold and shipped; any other
 //!   is fully refunded and released. Each service's counts match its log.
 
-use crate::is_well_formed;
 use crate::trial::{NO_WALL_CLOCKS, Trial, common_methods};
+use crate::{is_well_formed, views, violated};
 use checkers::conservation::{Ledger, Reservations};
 use checkers::idempotency::{Answer, Idempotency};
-use checkers::{Anomaly, Judged, Verdict};
+use checkers::{Judged, Verdict};
 use explorer::{CaseFor, Pending, Run, Scenario, Shape};
 use history::{Event, What};
 use node::{Map, Node, NodeId, Observe, Set};
@@ -283,8 +283,7 @@ where
 
     /// Returns the unfinished orders.
     fn pending(&self, scene: &dyn ClusterView<N>) -> Vec<Pending> {
-        let views = scene.ids().filter_map(|node| scene.state(node)).map(Observe::view);
-        let open = views.flat_map(|view| view.open);
+        let open = views(scene).flat_map(|(_, view)| view.open);
         open.map(|number| Pending::new("open_order", number)).collect()
     }
 
@@ -305,12 +304,8 @@ where
 }
 
 /// Returns the number of an unfinished order, if there is one.
-fn open<N>(run: &Run<N>) -> Option<u32>
-where
-    N: Node<Config = Config, Op = Op, Ret = Ret> + Observe<View = View>,
-{
-    let mut states = run.ids().filter_map(|node| run.state(node));
-    states.find_map(|state| state.view().open.first().copied())
+fn open<N: Observe<View = View>>(run: &Run<N>) -> Option<u32> {
+    views(run.scene).find_map(|(_, view)| view.open.first().copied())
 }
 
 /// Returns whether a lease is long enough for a worker to wait for the other workers and then
@@ -456,7 +451,7 @@ impl Observed {
         for (number, end) in &durable.ends {
             if *self.ends.entry(*number).or_insert(*end) != *end {
                 let message = format!("order {number} is both completed and compensated");
-                return Err(Box::new(Anomaly::new("saga", "two ends", message)));
+                return violated("saga", "two ends", message);
             }
         }
         Ok(())
@@ -498,7 +493,7 @@ impl Observed {
         match unreserved.find(|(_, done)| paid(done)) {
             Some((number, _)) => {
                 let message = format!("order {number} is paid, but has no reservation");
-                Err(conservation("paid without reservation", message))
+                violated("conservation", "paid without reservation", message)
             }
             None => Ok(()),
         }
@@ -517,7 +512,7 @@ impl Observed {
             };
             if !whole {
                 let message = format!("order {number} has the steps {done:?} in effect at the end");
-                return Err(conservation("partial effect", message));
+                return violated("conservation", "partial effect", message);
             }
         }
         Ok(())
@@ -529,8 +524,4 @@ impl Observed {
         let mut taken = view.taken.iter();
         taken.try_for_each(|(account, taken)| left.ends(&Account(role, *account), opening - taken))
     }
-}
-
-fn conservation(class: &'static str, message: String) -> Box<Anomaly> {
-    Box::new(Anomaly::new("conservation", class, message))
 }

@@ -9,9 +9,10 @@
 //! the amounts sold, paid and shipped agree, and each order is exactly one of open, shipped and
 //! cancelled.
 
-use crate::commit::{self, Commit, Roles};
+use crate::commit::{self, Commit, Roles, shape};
 use crate::trial::{Trial, common_methods};
-use checkers::{Anomaly, Judged, Verdict};
+use crate::violated;
+use checkers::{Judged, Verdict};
 use explorer::{CaseFor, Run, Scenario, Shape};
 use history::Outcome;
 use node::{Map, NodeId, Rng};
@@ -58,11 +59,6 @@ pub fn orders_2pc() -> Trial<TwoPhaseCommit, Orders> {
 pub fn forgetful() -> Trial<TwoPhaseCommitD, Orders> {
     let about = "a refused order leaves the prepared participants waiting forever";
     Trial::exhibit("naive::orders_2pc", about, shape(), Orders)
-}
-
-/// Returns the scenario's settings, which exclude permanent node failures.
-fn shape() -> Shape {
-    Shape { faults: commit::FAULTS, marks: commit::MARKS, ..Shape::default() }
 }
 
 fn moved((at, from, to): (u16, u16, u16), (taken, given): (i64, i64)) -> [Item; 2] {
@@ -230,7 +226,7 @@ fn balanced(who: &str, books: &Books) -> Judged {
                     "{who}: {what} {key} started with {OPENING}, but has {has} left after \
                      giving {gave}"
                 );
-                return Err(broken("made or lost", message));
+                return violated("orders", "made or lost", message);
             }
         }
     }
@@ -238,7 +234,7 @@ fn balanced(who: &str, books: &Books) -> Judged {
     let shipped = kept(BOOK, ORDERS);
     if sold != paid || paid != shipped {
         let message = format!("{who}: {sold} are sold, {paid} paid and {shipped} shipped");
-        return Err(broken("partial order", message));
+        return violated("orders", "partial order", message);
     }
     for order in 0..ORDERS {
         let is_shipped = i64::from(of(BOOK, KEPT + order) > 0);
@@ -248,14 +244,10 @@ fn balanced(who: &str, books: &Books) -> Judged {
                 "{who}: order {order} must be in exactly one state, but has open = {open}, \
                  shipped = {is_shipped}, cancelled = {cancelled}"
             );
-            return Err(broken("two ends", message));
+            return violated("orders", "two ends", message);
         }
     }
     Ok(())
-}
-
-fn broken(class: &'static str, message: String) -> Box<Anomaly> {
-    Box::new(Anomaly::new("orders", class, message))
 }
 
 #[cfg(test)]

@@ -9,9 +9,10 @@
 //!   before it is acknowledged.
 //! - **At the end**: no transaction is open, and every input has its output.
 
-use crate::trial::{LogCursor, NO_WALL_CLOCKS, Trial, common_methods};
+use crate::trial::{LogCursor, Trial, common_methods, usual_shape};
+use crate::{views, violated};
 use checkers::delivery::Delivery;
-use checkers::{Anomaly, Judged, Verdict};
+use checkers::{Judged, Verdict};
 use explorer::{CaseFor, Pending, Run, Scenario, Shape};
 use history::{Event, What};
 use node::{Map, Node, NodeId, Observe, Set};
@@ -69,7 +70,7 @@ pub fn offsets_apart() -> Trial<PartitionedLog, Pipeline> {
 /// leave a partition unprocessed.
 fn shape() -> Shape {
     let noise = &["Fetch", "Fetched"];
-    Shape { faults: NO_WALL_CLOCKS, may_lose: 1, noise, ..Shape::default() }
+    Shape { noise, ..usual_shape() }
 }
 
 /// Builds a cluster: the coordinator, the brokers, then one worker for each partition number in
@@ -211,19 +212,17 @@ where
     }
 
     fn progress(&self, run: &Run<N>) -> Verdict {
-        let violated = |what, message| Verdict::violated("progress", what, message);
-        for node in run.ids() {
-            let open = run.state(node).and_then(|state| state.view().open.first().copied());
-            if let Some(id) = open {
+        for (_, view) in views(run.scene) {
+            if let Some(id) = view.open.first() {
                 let message = format!("a transaction of id {id} is open at the end");
-                return violated("transaction never ends", message);
+                return Verdict::violated("progress", "transaction never ends", message);
             }
         }
         let seen = Observed::of(run);
         for (input, (partition, offset)) in &seen.inputs {
             if !seen.has_committed(*input) && is_served(run, *partition) {
                 let message = format!("{input}, at {offset} in {partition:?}, has no output");
-                return violated("input never processed", message);
+                return Verdict::violated("progress", "input never processed", message);
             }
         }
         Verdict::Holds
@@ -231,8 +230,7 @@ where
 
     /// Returns the open transactions, which block readers.
     fn pending(&self, scene: &dyn ClusterView<N>) -> Vec<Pending> {
-        let views = scene.ids().filter_map(|node| scene.state(node)).map(Observe::view);
-        let open = views.flat_map(|view| view.open);
+        let open = views(scene).flat_map(|(_, view)| view.open);
         open.map(|id| Pending::new("open_transaction", id)).collect()
     }
 
@@ -487,8 +485,4 @@ impl Log {
             Entry::Marker { .. } => false,
         })
     }
-}
-
-fn violated(checker: &'static str, what: &'static str, message: String) -> Judged {
-    Err(Box::new(Anomaly::new(checker, what, message)))
 }

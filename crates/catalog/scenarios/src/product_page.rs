@@ -9,11 +9,11 @@
 //! - **At the end**: caches hold the newest versions or nothing, acknowledged writes are durable,
 //!   and every operation has finished.
 
-use crate::is_well_formed;
-use crate::trial::{NO_WALL_CLOCKS, Trial, common_methods};
+use crate::trial::{Trial, common_methods, usual_shape};
+use crate::{is_well_formed, violated};
 use checkers::cache::Cache;
 use checkers::idempotency::{Answer, Idempotency};
-use checkers::{Anomaly, Judged, Verdict};
+use checkers::{Judged, Verdict};
 use explorer::{CaseFor, Run, Scenario, Shape};
 use history::{Actor, Event, What};
 use node::{Map, Node, NodeId, Observe};
@@ -47,24 +47,19 @@ pub fn product_page() -> Trial<VersionedCache, ProductPages> {
         "who had been to the database too early was refused",
         "who had no lease any more was refused",
     ];
-    Trial::new("product_page", about, Shape { marks, ..shape() }, ProductPages)
+    Trial::new("product_page", about, Shape { marks, ..usual_shape() }, ProductPages)
 }
 
 /// Broken: deletes the cache entry, then writes.
 pub fn delete_then_write() -> Trial<CacheDeleteThenWrite, ProductPages> {
     let about = "delete the cache entry, then write: a reader in between caches the old page";
-    Trial::exhibit("naive::cache_delete_then_write", about, shape(), ProductPages)
+    Trial::exhibit("naive::cache_delete_then_write", about, usual_shape(), ProductPages)
 }
 
 /// Broken: also deletes the entry again after a delay.
 pub fn double_delete() -> Trial<CacheDoubleDelete, ProductPages> {
     let about = "delayed double delete: a slow reader still caches the old page";
-    Trial::exhibit("naive::cache_double_delete", about, shape(), ProductPages)
-}
-
-/// Returns the scenario's settings, which allow any node but the database to fail permanently.
-fn shape() -> Shape {
-    Shape { faults: NO_WALL_CLOCKS, may_lose: 1, ..Shape::default() }
+    Trial::exhibit("naive::cache_double_delete", about, usual_shape(), ProductPages)
 }
 
 impl<N> Scenario for Trial<N, ProductPages>
@@ -280,7 +275,7 @@ impl Observed {
                     "a cache holds {content:?} of {page:?} after the invalidation for version \
                      {heard}"
                 );
-                Err(Box::new(Anomaly::new("cache", "stale after its invalidation", message)))
+                violated("cache", "stale after its invalidation", message)
             }
         }
     }
@@ -295,7 +290,7 @@ impl Observed {
             return Ok(());
         }
         let message = format!("{content:?} of {page:?} was never committed");
-        Err(Box::new(Anomaly::new("cache", "not committed", message)))
+        violated("cache", "not committed", message)
     }
 
     fn check_events(&mut self, events: &[Event<Op, Ret>]) -> Judged {

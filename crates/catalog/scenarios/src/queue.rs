@@ -8,8 +8,8 @@
 //! - **At the end**: every accepted job is done or dead-lettered, the queues and the outbox are
 //!   empty, and nobody waits.
 
-use crate::is_well_formed;
-use crate::trial::{NO_WALL_CLOCKS, Trial, common_methods};
+use crate::trial::{Trial, common_methods, usual_shape};
+use crate::{is_well_formed, views};
 use checkers::delivery::Delivery;
 use checkers::{Anomaly, Judged, Verdict};
 use explorer::{CaseFor, Pending, Run, Scenario, Shape};
@@ -49,24 +49,19 @@ pub fn queue() -> Trial<DurableQueue, Jobs> {
         "the inbox forgot a job",
         "the inbox knew a job",
     ];
-    Trial::new("queue", about, Shape { marks, ..shape() }, Jobs)
+    Trial::new("queue", about, Shape { marks, ..usual_shape() }, Jobs)
 }
 
 /// Broken: workers pop a job, then process it.
 pub fn pop_then_process() -> Trial<QueuePopThenProcess, Jobs> {
     let about = "a job is popped and then processed: a crash between loses it";
-    Trial::exhibit("naive::queue_pop_then_process", about, shape(), Jobs)
+    Trial::exhibit("naive::queue_pop_then_process", about, usual_shape(), Jobs)
 }
 
 /// Broken: workers acknowledge a job, then process it.
 pub fn acknowledge_first() -> Trial<QueueAcknowledgeFirst, Jobs> {
     let about = "a job is acknowledged and then processed: a crash between loses it";
-    Trial::exhibit("naive::queue_acknowledge_first", about, shape(), Jobs)
-}
-
-/// Returns the scenario's settings, which allow one worker to fail permanently.
-fn shape() -> Shape {
-    Shape { faults: NO_WALL_CLOCKS, may_lose: 1, ..Shape::default() }
+    Trial::exhibit("naive::queue_acknowledge_first", about, usual_shape(), Jobs)
 }
 
 impl<N> Scenario for Trial<N, Jobs>
@@ -180,9 +175,8 @@ where
     }
 
     fn progress(&self, run: &Run<N>) -> Verdict {
-        for node in run.ids() {
-            let open = run.state(node).map(|state| state.view().open).unwrap_or_default();
-            if let Some(id) = open.first() {
+        for (node, view) in views(run.scene) {
+            if let Some(id) = view.open.first() {
                 let role = self.role(&run.case.nodes, node);
                 let message = format!("{:?} is still open at {role}", Call(id.call));
                 return Verdict::violated("progress", "queue not drained", message);

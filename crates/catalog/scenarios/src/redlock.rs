@@ -9,8 +9,9 @@
 //! jumps, with immediate restarts, and with a check for lost updates.
 
 use crate::trial::{Trial, common_methods};
+use crate::violated;
 use checkers::models::{Mutex, MutexOp, MutexRet};
-use checkers::{Keyed, Verdict, linearizable};
+use checkers::{Judged, Keyed, Verdict, linearizable};
 use explorer::{CaseFor, Pending, Run, Sample, Scenario, Shape};
 use history::{Actor, Event, History, Outcome, What};
 use node::{Map, Node, NodeId, Observe, RequestId};
@@ -208,11 +209,11 @@ where
             Audit { effects: self.setup.profile == Profile::Effects, ..Audit::default() };
         move |scene: &dyn ClusterView<N>| {
             let store = scene.config(NodeId(0)).map(|config| NodeId(config.servers));
-            let verdict = match scene.changed() {
+            let judged = match scene.changed() {
                 Some(node) if Some(node) == store => audit.store(&N::durable(scene.durable(node))),
-                _ => Verdict::Holds,
+                _ => Ok(()),
             };
-            verdict.and_then(|| audit.clients(scene.history(), scene.nodes()))
+            Verdict::from(judged.and_then(|()| audit.clients(scene.history(), scene.nodes())))
         }
     }
 
@@ -221,29 +222,22 @@ where
             return Verdict::Holds;
         }
         for node in run.ids().filter(|node| !run.is_retired(*node)) {
-            let verdict = match run.state(node).map(Observe::view) {
-                Some(View::Holder(pending)) if pending > 0 => {
-                    let message = format!("{pending} requests are still pending at {node}");
-                    Verdict::violated("progress", "request never ends", message)
-                }
+            let (class, message) = match run.state(node).map(Observe::view) {
+                Some(View::Holder(pending)) if pending > 0 => (
+                    "request never ends",
+                    format!("{pending} requests are still pending at {node}"),
+                ),
                 Some(View::LockServer(keys)) => {
                     let end = u64::try_from(run.case.end_at.as_nanos()).unwrap_or(u64::MAX);
                     let wall = run.clock(node).map_or(0, |clock| clock.wall(end));
                     let lives = |key: &&Key| key.expires > Duration::from_nanos(wall);
-                    match keys.iter().find(lives) {
-                        None => Verdict::Holds,
-                        Some(key) => {
-                            let message = format!("{node} still holds {key:?} at the end");
-                            Verdict::violated("progress", "lock never free", message)
-                        }
-                    }
+                    let Some(key) = keys.iter().find(lives) else { continue };
+                    ("lock never free", format!("{node} still holds {key:?} at the end"))
                 }
-                None => Verdict::violated("progress", "node down", format!("{node} is down")),
-                _ => Verdict::Holds,
+                None => ("node down", format!("{node} is down")),
+                _ => continue,
             };
-            if verdict.is_violated() {
-                return verdict;
-            }
+            return Verdict::violated("progress", class, message);
         }
         Verdict::Holds
     }
@@ -411,38 +405,35 @@ struct Audit {
 }
 
 impl Audit {
-    fn store(&mut self, durable: &Durable) -> Verdict {
+    fn store(&mut self, durable: &Durable) -> Judged {
         for (object, writes) in &durable.objects {
             let seen = self.seen.insert(*object, writes.len()).unwrap_or(0);
             for write in writes.iter().skip(seen) {
-                let verdict = self.write(*object, write);
-                if verdict.is_violated() {
-                    return verdict;
-                }
+                self.write(*object, write)?;
             }
         }
-        Verdict::Holds
+        Ok(())
     }
 
-    fn write(&mut self, object: Object, write: &Applied) -> Verdict {
+    fn write(&mut self, object: Object, write: &Applied) -> Judged {
         let told = || {
             format!("{object:?} under {:?}: {:?} wrote {}", write.token, write.request, write.to)
         };
         if self.asked.get(&write.request) != Some(&object) {
-            return Verdict::violated("lock", "nobody asked", told() + " unasked");
+            return violated("lock", "nobody asked", told() + " unasked");
         }
         if self.applied.insert((write.request, object), write.to).is_some() {
-            return Verdict::violated("lock", "applied twice", told() + " again");
+            return violated("lock", "applied twice", told() + " again");
         }
         if self.effects && write.to != write.from + 1 {
             let message = format!("{} over {}", told(), write.from);
-            return Verdict::violated("lock", "lost update", message);
+            return violated("lock", "lost update", message);
         }
-        Verdict::Holds
+        Ok(())
     }
 
     /// Checks that every response matches a durable write.
-    fn clients(&mut self, history: &History<Op, Ret>, nodes: usize) -> Verdict {
+    fn clients(&mut self, history: &History<Op, Ret>, nodes: usize) -> Judged {
         for event in &history.events[self.read..] {
             let Actor::Client(client) = event.actor else { continue };
             let request = RequestId { client: NodeId(nodes as u16 + client), call: event.call };
@@ -457,14 +448,14 @@ impl Audit {
                         let message = format!(
                             "{request:?} returned {ret:?}, but the durable write is {wrote:?}"
                         );
-                        return Verdict::violated("lock", "answer without a write", message);
+                        return violated("lock", "answer without a write", message);
                     }
                 }
                 What::Fail(_) | What::Info | What::Invoke(_) => {}
             }
         }
         self.read = history.events.len();
-        Verdict::Holds
+        Ok(())
     }
 }
 
@@ -520,7 +511,7 @@ mod tests {
         let mut audit = Audit { effects, ..Audit::default() };
         audit.asked.extend((1..=2).map(|call| (request(call), X)));
         let verdict = audit.store(&Durable { objects });
-        verdict.anomaly().map(|anomaly| anomaly.class.to_string())
+        verdict.err().map(|anomaly| anomaly.class.to_string())
     }
 
     #[test]
@@ -543,8 +534,8 @@ mod tests {
             let history = History { events: vec![asked.clone(), told(value)] };
             let applied = Map::from([((request, X), 1)]);
             let mut audit = Audit { applied, ..Audit::default() };
-            assert_eq!(audit.clients(&history, 4).holds(), holds);
-            assert!(Audit::default().clients(&history, 4).is_violated(), "nothing is durable");
+            assert_eq!(audit.clients(&history, 4).is_ok(), holds);
+            assert!(Audit::default().clients(&history, 4).is_err(), "nothing is durable");
         }
     }
 }

@@ -1,7 +1,8 @@
 //! The quorum register, which must stay linearizable when a minority fails permanently.
 
-use crate::trial::{NO_WALL_CLOCKS, Trial, common_methods};
-use checkers::{Model, Verdict, linearizable};
+use crate::trial::{Trial, common_methods, usual_shape};
+use crate::violated;
+use checkers::{Judged, Model, Verdict, linearizable};
 use explorer::{CaseFor, Run, Scenario, Shape};
 use history::{Event, What};
 use node::{Map, Node, NodeId, Observe, Set};
@@ -38,7 +39,7 @@ pub fn without_write_back() -> Trial<RegisterWithoutWriteBack, QuorumRegisters> 
 
 /// Returns the scenario's settings, which allow a minority to fail permanently.
 fn shape() -> Shape {
-    Shape { clients: 5, faults: NO_WALL_CLOCKS, may_lose: 1, ..Shape::default() }
+    Shape { clients: 5, ..usual_shape() }
 }
 
 impl<N> Scenario for Trial<N, QuorumRegisters>
@@ -98,19 +99,19 @@ where
     fn invariant(&self) -> impl FnMut(&dyn ClusterView<N>) -> Verdict {
         let mut seen = Observed::default();
         move |scene: &dyn ClusterView<N>| {
-            let verdict = match scene.changed() {
+            let judged = match scene.changed() {
                 Some(node) => seen.check_log(node, &N::durable(scene.durable(node))),
-                None => Verdict::Holds,
+                None => Ok(()),
             };
-            verdict.and_then(|| seen.check_events(&scene.history().events, scene.nodes()))
+            Verdict::from(
+                judged.and_then(|()| seen.check_events(&scene.history().events, scene.nodes())),
+            )
         }
     }
 
     /// Checks that operations at live front ends have finished.
     fn progress(&self, run: &Run<N>) -> Verdict {
-        crate::none_running(run.ids().filter(|node| !run.is_retired(*node)), |node| {
-            run.state(node)?.view().running.first().copied()
-        })
+        crate::none_running(run.scene, |view| view.running.first().copied())
     }
 
     fn check(&self, run: &Run<N>) -> Verdict {
@@ -131,7 +132,7 @@ struct Observed {
 }
 
 impl Observed {
-    fn check_log(&mut self, node: NodeId, durable: &Durable) -> Verdict {
+    fn check_log(&mut self, node: NodeId, durable: &Durable) -> Judged {
         for (key, cell) in &durable.cells {
             let before = self.cells.insert((node, *key), cell.ts).unwrap_or(Ts::ZERO);
             if before > cell.ts {
@@ -139,18 +140,12 @@ impl Observed {
                     "the timestamp of key {key} at {node} regressed from {before:?} to {:?}",
                     cell.ts
                 );
-                return Verdict::violated("register", "cell goes back", message);
+                return violated("register", "cell goes back", message);
             }
-            let verdict = self.agree(*key, cell.ts, cell.value);
-            if verdict.is_violated() {
-                return verdict;
-            }
+            self.agree(*key, cell.ts, cell.value)?;
         }
         for Recorded { key, ts, value, .. } in durable.recorded.values() {
-            let verdict = self.agree(*key, *ts, *value);
-            if verdict.is_violated() {
-                return verdict;
-            }
+            self.agree(*key, *ts, *value)?;
         }
         let highest = durable.recorded.values().map(|recorded| recorded.ts).max();
         let highest = highest.unwrap_or(Ts::ZERO);
@@ -159,13 +154,13 @@ impl Observed {
             let message = format!(
                 "the highest timestamp recorded at {node} regressed from {before:?} to {highest:?}"
             );
-            return Verdict::violated("register", "record goes back", message);
+            return violated("register", "record goes back", message);
         }
-        Verdict::Holds
+        Ok(())
     }
 
     /// Checks the client responses since this method last ran.
-    fn check_events(&mut self, events: &[Event<Op, Ret>], nodes: usize) -> Verdict {
+    fn check_events(&mut self, events: &[Event<Op, Ret>], nodes: usize) -> Judged {
         for event in &events[self.heard..] {
             match (&event.what, self.writes.get(&event.op)) {
                 (What::Invoke(Op::Write { key, value }), _) => {
@@ -182,24 +177,24 @@ impl Observed {
                             "the write of {value} was acknowledged, but is durable on {stored} of \
                              {nodes} nodes"
                         );
-                        return Verdict::violated("register", "answer without a majority", message);
+                        return violated("register", "answer without a majority", message);
                     }
                 }
                 _ => {}
             }
         }
         self.heard = events.len();
-        Verdict::Holds
+        Ok(())
     }
 
-    fn agree(&mut self, key: u8, ts: Ts, value: u32) -> Verdict {
+    fn agree(&mut self, key: u8, ts: Ts, value: u32) -> Judged {
         self.stamps.insert((key, value), ts);
         let known = *self.values.entry((key, ts)).or_insert(value);
         if known == value {
-            return Verdict::Holds;
+            return Ok(());
         }
         let message = format!("key {key} has two values at {ts:?}: {known} and {value}");
-        Verdict::violated("register", "one timestamp, two values", message)
+        violated("register", "one timestamp, two values", message)
     }
 }
 

@@ -8,8 +8,9 @@
 //! - **At the end**: each key's history is linearizable, every operation has finished, and each
 //!   range is where the authority assigned it.
 
-use crate::trial::{LogCursor, NO_WALL_CLOCKS, Trial, common_methods};
-use checkers::{Anomaly, Judged, Model, Verdict, linearizable};
+use crate::trial::{LogCursor, Trial, common_methods, usual_shape};
+use crate::{views, violated};
+use checkers::{Judged, Model, Verdict, linearizable};
 use explorer::{CaseFor, Run, Scenario, Shape};
 use history::{Event, What};
 use node::{Map, Node, NodeId, Observe, Set};
@@ -42,18 +43,13 @@ pub fn sharded() -> Trial<Shards, KeyValue> {
         "a restarted server went on with a move",
         "a write came again",
     ];
-    Trial::new("sharded_kv", about, Shape { marks, ..shape() }, KeyValue)
+    Trial::new("sharded_kv", about, Shape { marks, ..usual_shape() }, KeyValue)
 }
 
 /// Broken: moves have no epochs.
 pub fn without_epochs() -> Trial<ShardsWithoutEpochs, KeyValue> {
     let about = "ranges move without epochs: a delayed transfer creates a second owner";
-    Trial::exhibit("naive::shards_without_epochs", about, shape(), KeyValue)
-}
-
-/// Returns the scenario's settings, which allow one router to fail permanently.
-fn shape() -> Shape {
-    Shape { faults: NO_WALL_CLOCKS, may_lose: 1, ..Shape::default() }
+    Trial::exhibit("naive::shards_without_epochs", about, usual_shape(), KeyValue)
 }
 
 /// Builds a cluster: the authority, the servers, then the routers. Ranges are assigned to the
@@ -153,17 +149,13 @@ where
     fn invariant(&self) -> impl FnMut(&dyn ClusterView<N>) -> Verdict {
         let mut seen = Observed::default();
         move |scene: &dyn ClusterView<N>| {
-            let judged = match scene.changed() {
-                Some(node) => seen.check_log(scene, node),
-                None => Ok(()),
-            };
+            let judged = scene.changed().map_or(Ok(()), |node| seen.check_log(scene, node));
             Verdict::from(judged.and_then(|()| seen.check_events(&scene.history().events)))
         }
     }
 
     fn progress(&self, run: &Run<N>) -> Verdict {
-        let views: Map<NodeId, View> =
-            run.ids().filter_map(|node| Some((node, run.state(node)?.view()))).collect();
+        let views: Map<NodeId, View> = views(run.scene).collect();
         let violated = |what, message| Verdict::violated("progress", what, message);
         for (node, view) in &views {
             if let Some(request) = view.running.first() {
@@ -230,7 +222,7 @@ impl Observed {
                     let message = format!(
                         "{value} was written twice, the second time to key {key} at {node}"
                     );
-                    return violated("double effect", message);
+                    return violated("ownership", "double effect", message);
                 }
             }
             Step::Gave { range } => {
@@ -241,7 +233,7 @@ impl Observed {
                 if let Some(owner) = self.owners.insert(range, Some(node)).flatten() {
                     let message =
                         format!("{node} took over {range:?} while {owner} still owned it");
-                    return violated("two owners", message);
+                    return violated("ownership", "two owners", message);
                 }
                 let here = self.cells.iter().filter(|(key, _)| Range::of(**key) == range);
                 let left: Map<u8, u32> = here.map(|(key, value)| (*key, *value)).collect();
@@ -249,7 +241,7 @@ impl Observed {
                     let message = format!(
                         "{range:?} contained {left:?}, but {node} took it over with {cells:?}"
                     );
-                    return violated("lost write", message);
+                    return violated("ownership", "lost write", message);
                 }
             }
         }
@@ -259,9 +251,11 @@ impl Observed {
     fn owned(&self, range: Range, node: NodeId, what: &'static str) -> Judged {
         match self.owners.get(&range) {
             Some(Some(owner)) if *owner == node => Ok(()),
-            owner => {
-                violated(what, format!("{node} does not own {range:?}; the owner is {owner:?}"))
-            }
+            owner => violated(
+                "ownership",
+                what,
+                format!("{node} does not own {range:?}; the owner is {owner:?}"),
+            ),
         }
     }
 
@@ -276,7 +270,7 @@ impl Observed {
                     let message = format!(
                         "the write of {value} was acknowledged, but is not durable on any node"
                     );
-                    return violated("answer without a record", message);
+                    return violated("ownership", "answer without a record", message);
                 }
                 _ => {}
             }
@@ -284,10 +278,6 @@ impl Observed {
         self.heard = events.len();
         Ok(())
     }
-}
-
-fn violated(what: &'static str, message: String) -> Judged {
-    Err(Box::new(Anomaly::new("ownership", what, message)))
 }
 
 /// The sequential model: one register per key. Moves change nothing.

@@ -8,7 +8,7 @@
 //!   Acknowledged updates are durable, and every operation has finished.
 
 use crate::is_well_formed;
-use crate::trial::{NO_WALL_CLOCKS, Trial, common_methods};
+use crate::trial::{Trial, common_methods, usual_shape};
 use crate::updates::Updates;
 use checkers::conservation::Ledger;
 use checkers::{Judged, Model, Verdict, linearizable};
@@ -39,7 +39,7 @@ pub fn optimistic() -> Trial<Optimistic, Stock> {
         "given up after conflicts",
         "sold out",
     ];
-    Trial::new("optimistic", about, Shape { marks, ..shape() }, Stock)
+    Trial::new("optimistic", about, Shape { marks, ..usual_shape() }, Stock)
 }
 
 /// Redis transactions: WATCH, MULTI, EXEC.
@@ -53,7 +53,7 @@ pub fn watch() -> Trial<Watch, Stock> {
         "given up after conflicts",
         "sold out",
     ];
-    Trial::new("watch", about, Shape { marks, ..shape() }, Stock)
+    Trial::new("watch", about, Shape { marks, ..usual_shape() }, Stock)
 }
 
 /// Row locks: SELECT … FOR UPDATE.
@@ -68,37 +68,32 @@ pub fn row_lock() -> Trial<RowLock, Stock> {
         "an update was rolled back",
         "sold out",
     ];
-    Trial::new("row_lock", about, Shape { marks, ..shape() }, Stock)
+    Trial::new("row_lock", about, Shape { marks, ..usual_shape() }, Stock)
 }
 
 /// Broken: GET, then an unconditional SET.
 pub fn get_set() -> Trial<OptimisticGetSet, Stock> {
     let about = "GET, then SET, without a version: the second of two writers overwrites the first";
-    Trial::exhibit("naive::optimistic_get_set", about, shape(), Stock)
+    Trial::exhibit("naive::optimistic_get_set", about, usual_shape(), Stock)
 }
 
 /// Broken: compares values instead of versions.
 pub fn by_value() -> Trial<OptimisticByValue, Stock> {
     let about = "compares the value instead of a version: the ABA problem";
-    Trial::exhibit("naive::optimistic_by_value", about, shape(), Stock)
+    Trial::exhibit("naive::optimistic_by_value", about, usual_shape(), Stock)
 }
 
 /// Broken: never sends EXEC.
 pub fn without_exec() -> Trial<WatchWithoutExec, Stock> {
     let about = "WATCH, MULTI, SET and no EXEC: acknowledged writes are never applied";
-    Trial::exhibit("naive::watch_without_exec", about, shape(), Stock)
+    Trial::exhibit("naive::watch_without_exec", about, usual_shape(), Stock)
 }
 
 /// Broken: takes a session-level lock over a pooled connection, so all tasks that share the session
 /// get the lock.
 pub fn pooled() -> Trial<RowLockPooled, Stock> {
     let about = "a session lock through a connection pool: tasks that share a session all get it";
-    Trial::exhibit("naive::row_lock_pooled", about, shape(), Stock)
-}
-
-/// Returns the scenario's settings, which allow one worker to fail permanently.
-fn shape() -> Shape {
-    Shape { faults: NO_WALL_CLOCKS, may_lose: 1, ..Shape::default() }
+    Trial::exhibit("naive::row_lock_pooled", about, usual_shape(), Stock)
 }
 
 impl<N> Scenario for Trial<N, Stock>
@@ -181,15 +176,12 @@ where
     }
 
     fn progress(&self, run: &Run<N>) -> Verdict {
-        crate::none_running(run.ids(), |node| {
-            run.state(node)?.view().running.iter().next().copied()
-        })
+        crate::none_running(run.scene, |view| view.running.iter().next().copied())
     }
 
     /// Returns the row locks whose operation is no longer running at any worker.
     fn pending(&self, scene: &dyn ClusterView<N>) -> Vec<Pending> {
-        let views: Vec<View> =
-            scene.ids().filter_map(|node| scene.state(node)).map(Observe::view).collect();
+        let views: Vec<View> = crate::views(scene).map(|(_, view)| view).collect();
         let runs = |request| views.iter().any(|view| view.running.contains(request));
         let orphans = views.iter().flat_map(|view| &view.locked).filter(|it| !runs(it));
         orphans.map(|request| Pending::new("orphan_lock", request)).collect()
@@ -200,11 +192,8 @@ where
         linearizable(&Books, &with_final_reads(run.history(), &durable, run.now())).and_then(|| {
             let mut seen = Observed::default();
             let judged = seen.check_events(&run.history().events);
-            Verdict::from(
-                judged
-                    .and_then(|()| seen.check_log(&durable))
-                    .and_then(|()| seen.updates.checker.end()),
-            )
+            let judged = judged.and_then(|()| seen.check_log(&durable));
+            Verdict::from(judged.and_then(|()| seen.updates.checker.end()))
         })
     }
 }

@@ -17,7 +17,7 @@ mod parcels;
 mod parties;
 mod patients;
 
-use crate::trial::{NO_WALL_CLOCKS, Trial, common_methods};
+use crate::trial::{Trial, common_methods, usual_shape};
 use checkers::conservation::Ledger;
 use checkers::isolation::{
     Analysis, Isolation, Level, ListOp, Order, RwOp, list_append, rw_register,
@@ -181,7 +181,7 @@ fn shape() -> Shape {
         "an operation was found done",
         "given up after conflicts",
     ];
-    Shape { faults: NO_WALL_CLOCKS, may_lose: 1, marks, ..Shape::default() }
+    Shape { marks, ..usual_shape() }
 }
 
 /// Builds a cluster: the timestamp oracle, the tablets, then the workers.
@@ -369,15 +369,12 @@ where
     }
 
     fn progress(&self, run: &Run<N>) -> Verdict {
-        crate::none_running(run.ids(), |node| {
-            run.state(node)?.view().running.iter().next().copied()
-        })
+        crate::none_running(run.scene, |view| view.running.iter().next().copied())
     }
 
     /// Returns the locks whose operation is no longer running at any worker.
     fn pending(&self, scene: &dyn ClusterView<N>) -> Vec<Pending> {
-        let views: Vec<View> =
-            scene.ids().filter_map(|node| scene.state(node)).map(Observe::view).collect();
+        let views: Vec<View> = crate::views(scene).map(|(_, view)| view).collect();
         let runs = |tx: &Tx| views.iter().any(|view| view.running.contains(&tx.operation));
         let orphans = views.iter().flat_map(|view| &view.locks).filter(|(_, tx)| !runs(tx));
         orphans.map(|lock| Pending::new("orphan_lock", lock)).collect()
@@ -472,24 +469,17 @@ where
     };
     let mut asked: Vec<&Op> = Vec::new();
     let mut events = Vec::new();
-    for Event { at, op, actor, process, call, what } in &run.history().events {
+    for &Event { at, op, actor, process, call, ref what } in &run.history().events {
         let what = match what {
             What::Invoke(steps) => {
                 asked.push(steps);
-                What::Invoke(words(*call, steps, None))
+                What::Invoke(words(call, steps, None))
             }
-            What::Ok(ret) => What::Ok(words(*call, asked[*op as usize], Some(ret))),
+            What::Ok(ret) => What::Ok(words(call, asked[op as usize], Some(ret))),
             What::Fail(why) => What::Fail(why.clone()),
             What::Info => What::Info,
         };
-        events.push(Event {
-            at: *at,
-            op: *op,
-            actor: *actor,
-            process: *process,
-            call: *call,
-            what,
-        });
+        events.push(Event { at, op, actor, process, call, what });
     }
     let left = |key| versions.get(&Key(key)).and_then(|lists| lists.last()).cloned();
     let ret = Ret { reads: (0..KEYS).map(|key| left(key).unwrap_or_default()).collect() };

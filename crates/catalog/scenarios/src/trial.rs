@@ -3,14 +3,15 @@
 
 use explorer::{Expected, Planted, Shape};
 use node::{Map, Node, NodeId, Observe};
-use world::{ClusterView, FaultKind, Faults, Make};
+use world::{ClusterView, Faults, Make};
 
 /// Every fault except wall-clock faults, for protocols that never read the wall clock.
-pub(crate) const NO_WALL_CLOCKS: Faults = Faults::ALL.without(Faults::of(&[
-    FaultKind::WallOffset,
-    FaultKind::WallDrift,
-    FaultKind::WallJump,
-]));
+pub(crate) const NO_WALL_CLOCKS: Faults = Faults::ALL.without(world::parts::WALL);
+
+/// Returns the usual settings: no wall-clock faults, and at most one permanent failure.
+pub(crate) fn usual_shape() -> Shape {
+    Shape { faults: NO_WALL_CLOCKS, may_lose: 1, ..Shape::default() }
+}
 
 /// A scenario that runs the node type `N`. Each module of this crate defines a setup type `S`,
 /// which holds its options, and implements [`explorer::Scenario`] for `Trial<N, S>`.

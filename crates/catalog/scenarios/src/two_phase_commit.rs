@@ -39,16 +39,14 @@ impl FreeVotes {
 
     /// Returns the scenario of a commit protocol that is expected to fail.
     pub fn exhibit<N: Commit>(name: &'static str, about: &'static str) -> Trial<N, Self> {
-        let shape = Shape { faults: commit::FAULTS, ..Shape::default() };
-        Trial::exhibit(name, about, shape, Self::PLAIN)
+        Trial::exhibit(name, about, commit::shape(), Self::PLAIN)
     }
 }
 
 /// Two-phase commit with presumed abort.
 pub fn two_phase_commit() -> Trial<TwoPhaseCommit, FreeVotes> {
     let about = "two-phase commit, presumed abort: all participants or none, and nothing in doubt";
-    let shape = Shape { faults: commit::FAULTS, marks: commit::MARKS, ..Shape::default() };
-    Trial::new("two_phase_commit", about, shape, FreeVotes::PLAIN)
+    Trial::new("two_phase_commit", about, commit::shape(), FreeVotes::PLAIN)
 }
 
 /// Two-phase commit with presumed commit.

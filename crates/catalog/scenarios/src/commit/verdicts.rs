@@ -15,8 +15,7 @@ use world::Case;
 
 /// Checks AC5: once faults heal, every transaction is decided and every lock released.
 pub fn settled<N: Commit>(run: &Run<N>) -> Verdict {
-    let views: Vec<(NodeId, View)> =
-        run.ids().filter_map(|node| Some((node, run.state(node)?.view()))).collect();
+    let views: Vec<(NodeId, View)> = crate::views(run.scene).collect();
     if views.iter().all(|(_, view)| view.is_idle()) {
         return Verdict::Holds;
     }

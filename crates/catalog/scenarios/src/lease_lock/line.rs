@@ -1,7 +1,8 @@
 //! Checks fairness: a request that waits at the lock server is not overtaken twice by the same
 //! owner.
 
-use checkers::Verdict;
+use crate::violated;
+use checkers::Judged;
 use node::{Map, NodeId};
 use protocols::lease_lock::{Lease, View, Waiter};
 
@@ -17,10 +18,10 @@ pub(super) struct Line {
 
 impl Line {
     /// Checks the lock server's state after a step. `view` is `None` while it is down.
-    pub(super) fn server(&mut self, view: Option<View>) -> Verdict {
+    pub(super) fn server(&mut self, view: Option<View>) -> Judged {
         let Some(View::LockServer { leases, line }) = view else {
             self.passed.clear();
-            return Verdict::Holds;
+            return Ok(());
         };
         self.passed.retain(|waiting, _| line.contains(waiting));
         for Lease { object, owner, .. } in leases.iter().filter(|l| !self.leases.contains(l)) {
@@ -29,7 +30,7 @@ impl Line {
                     let waiting = waiter.owner;
                     let message =
                         format!("{owner} was granted {object:?} twice while {waiting} was waiting");
-                    return Verdict::violated("lock", "passed by", message);
+                    return violated("lock", "passed by", message);
                 }
                 passed.push(*owner);
             }
@@ -38,7 +39,7 @@ impl Line {
             self.passed.entry(waiter).or_default();
         }
         self.leases = leases;
-        Verdict::Holds
+        Ok(())
     }
 }
 
@@ -58,7 +59,7 @@ mod tests {
                 line: waiting.iter().map(|&owner| waiter(owner)).collect(),
             })
         });
-        views.map(|view| line.server(view)).last().is_some_and(|verdict| verdict.holds())
+        views.map(|view| line.server(view)).last().is_some_and(|judged| judged.is_ok())
     }
 
     fn waiter(owner: u16) -> Waiter {

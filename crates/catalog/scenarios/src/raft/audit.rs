@@ -5,7 +5,8 @@
 //! has caught up with it, and the leader of a one-member cluster is checked once its term is
 //! durable.
 
-use checkers::Verdict;
+use crate::violated;
+use checkers::Judged;
 use node::{Map, Node, NodeId, Observe};
 use protocols::replicated::{Config, Durable, Fact, Index, Members, Payload, Position, Term, View};
 use world::ClusterView;
@@ -70,13 +71,13 @@ impl<C> Default for Audit<C> {
     }
 }
 
-fn broken(class: &'static str, message: String) -> Verdict {
-    Verdict::violated("raft", class, message)
+fn broken(class: &'static str, message: String) -> Judged {
+    violated("raft", class, message)
 }
 
 impl<C: Clone + Eq> Audit<C> {
     /// Checks the changes of the last step.
-    pub fn step<N>(&mut self, scene: &dyn ClusterView<N>) -> Verdict
+    pub fn step<N>(&mut self, scene: &dyn ClusterView<N>) -> Judged
     where
         N: Node<Config = Config> + Observe<Durable = Durable<C>, View = View>,
     {
@@ -96,54 +97,43 @@ impl<C: Clone + Eq> Audit<C> {
             let log = scene.durable(id);
             let new = N::durable(log.get(server.seen..).unwrap_or_default());
             server.seen = log.len();
-            let verdict = self.read(id, new);
-            if verdict.is_violated() {
-                return verdict;
-            }
+            self.read(id, new)?;
         }
         for id in (0..self.servers.len() as u16).map(NodeId) {
             let Some(view) = scene.state(id).map(Observe::view) else { continue };
             if self.servers[id.index()].view != view {
-                let verdict = self.check_view(id, view);
-                if verdict.is_violated() {
-                    return verdict;
-                }
+                self.check_view(id, view)?;
             }
         }
-        changed.map_or(Verdict::Holds, |id| self.keeps(id))
+        changed.map_or(Ok(()), |id| self.keeps(id))
     }
 
     /// Checks a server's new log records.
-    fn read(&mut self, id: NodeId, facts: Durable<C>) -> Verdict {
+    fn read(&mut self, id: NodeId, facts: Durable<C>) -> Judged {
         for fact in facts {
             let server = &mut self.servers[id.index()];
-            let verdict = match fact {
-                Fact::Term { term, voted_for } => Self::vote(id, server, term, voted_for),
+            match fact {
+                Fact::Term { term, voted_for } => Self::vote(id, server, term, voted_for)?,
                 Fact::Entry { term, payload } => {
                     let before = server.terms.last().copied().unwrap_or(server.base.term);
                     server.terms.push(term);
                     let at = Position { index: server.last(), term };
-                    self.matches(id, at, before, payload)
+                    self.matches(id, at, before, payload)?;
                 }
                 Fact::Truncated { from } => {
                     let kept = from.saturating_sub(server.base.index).saturating_sub(1);
                     server.terms.truncate(kept as usize);
-                    Verdict::Holds
                 }
                 Fact::Snapshot { last, members } => {
                     (server.base, server.members, server.terms) = (last, members, Vec::new());
-                    Verdict::Holds
                 }
-            };
-            if verdict.is_violated() {
-                return verdict;
             }
         }
-        Verdict::Holds
+        Ok(())
     }
 
     /// Checks that a server's term never decreases, and that it votes at most once per term.
-    fn vote(id: NodeId, server: &mut Server, term: Term, vote: Option<NodeId>) -> Verdict {
+    fn vote(id: NodeId, server: &mut Server, term: Term, vote: Option<NodeId>) -> Judged {
         let before = (server.term, server.voted_for);
         (server.term, server.voted_for) = (term, vote);
         if before.0 > term {
@@ -157,13 +147,13 @@ impl<C: Clone + Eq> Audit<C> {
                 "election safety",
                 format!("{id} changed its vote in term {term} from {other} to {vote:?}"),
             ),
-            _ => Verdict::Holds,
+            _ => Ok(()),
         }
     }
 
     /// Checks log matching: entries with the same index and term have the same payload, and their
     /// predecessors have the same term.
-    fn matches(&mut self, id: NodeId, at: Position, before: Term, payload: Payload<C>) -> Verdict {
+    fn matches(&mut self, id: NodeId, at: Position, before: Term, payload: Payload<C>) -> Judged {
         let place = at.index as usize - 1;
         if self.entries.len() <= place {
             self.entries.resize_with(place + 1, Vec::new);
@@ -172,9 +162,9 @@ impl<C: Clone + Eq> Audit<C> {
         match known.iter().find(|(term, ..)| *term == at.term) {
             None => {
                 known.push((at.term, before, payload));
-                Verdict::Holds
+                Ok(())
             }
-            Some((_, known, same)) if (*known, same) == (before, &payload) => Verdict::Holds,
+            Some((_, known, same)) if (*known, same) == (before, &payload) => Ok(()),
             Some(_) => broken(
                 "log matching",
                 format!(
@@ -185,29 +175,26 @@ impl<C: Clone + Eq> Audit<C> {
     }
 
     /// Checks a change in a server's volatile state.
-    fn check_view(&mut self, id: NodeId, view: View) -> Verdict {
+    fn check_view(&mut self, id: NodeId, view: View) -> Judged {
         // The only member of a cluster elects itself within one step, before its new term is
         // durable.
         let alone = view.members == Members::default().with(id);
         if alone && view.leads && view.term > self.servers[id.index()].term {
-            return Verdict::Holds;
+            return Ok(());
         }
         if view.leads {
-            let verdict = self.leads(id, view.term);
-            if verdict.is_violated() {
-                return verdict;
-            }
+            self.leads(id, view.term)?;
         }
         if view.commit.index > self.servers[id.index()].last() {
-            return Verdict::Holds;
+            return Ok(());
         }
-        let verdict = self.commits(id, view);
+        let judged = self.commits(id, view);
         self.servers[id.index()].view = view;
-        verdict
+        judged
     }
 
     /// Checks election safety and leader completeness.
-    fn leads(&mut self, id: NodeId, term: Term) -> Verdict {
+    fn leads(&mut self, id: NodeId, term: Term) -> Judged {
         let known = *self.leaders.entry(term).or_insert(id);
         if known != id {
             return broken("election safety", format!("{known} and {id} both lead term {term}"));
@@ -222,13 +209,13 @@ impl<C: Clone + Eq> Audit<C> {
                     format!("{id} leads term {term} without the committed entry {earlier}@{of}");
                 broken("leader completeness", message)
             }
-            _ => Verdict::Holds,
+            _ => Ok(()),
         }
     }
 
     /// Checks state machine safety, and that a leader's committed entries are durable on a
     /// majority.
-    fn commits(&mut self, id: NodeId, view: View) -> Verdict {
+    fn commits(&mut self, id: NodeId, view: View) -> Judged {
         let mut at = view.commit;
         let known = self.committed.len() as Index;
         let mut new = Vec::new();
@@ -276,18 +263,18 @@ impl<C: Clone + Eq> Audit<C> {
         if led && view.commit.index > before.commit.index {
             self.on_majority(id, view)
         } else {
-            Verdict::Holds
+            Ok(())
         }
     }
 
     /// Checks that the entry at the leader's commit index is durable on a majority. The majority
     /// may be of the leader's latest configuration or of the last committed one, because the leader
     /// may have begun a membership change after committing.
-    fn on_majority(&self, id: NodeId, view: View) -> Verdict {
+    fn on_majority(&self, id: NodeId, view: View) -> Judged {
         let holders = self.holders(view.commit);
         let counted_by = [view.members, self.members];
         if counted_by.iter().any(|members| members.majority(holders)) {
-            return Verdict::Holds;
+            return Ok(());
         }
         let (at, members) = (view.commit, view.members);
         let message = format!(
@@ -305,16 +292,13 @@ impl<C: Clone + Eq> Audit<C> {
     /// Checks that a server keeps the entries committed in its current term or earlier, and that
     /// its snapshot has only committed entries. Entries committed in later terms are exempt,
     /// because the server may still follow an old leader that lacks them.
-    fn keeps(&mut self, id: NodeId) -> Verdict {
+    fn keeps(&mut self, id: NodeId) -> Judged {
         let Server { base, members, term: now, .. } = self.servers[id.index()];
         // A server can commit and compact in one step, then crash before the commit is visible.
         let unsaid = base.index > self.committed.len() as Index;
         let holders = self.holders(base);
         if unsaid && (self.members.majority(holders) || members.majority(holders)) {
-            let verdict = self.commits(id, View { commit: base, term: now, ..View::default() });
-            if verdict.is_violated() {
-                return verdict;
-            }
+            self.commits(id, View { commit: base, term: now, ..View::default() })?;
         }
         let committed =
             |index: Index| self.committed.get(index as usize - 1).map(|(term, _)| *term);
@@ -333,6 +317,6 @@ impl<C: Clone + Eq> Audit<C> {
             return broken("committed entry lost", message);
         }
         server.held = held;
-        Verdict::Holds
+        Ok(())
     }
 }

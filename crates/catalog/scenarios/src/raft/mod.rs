@@ -175,7 +175,7 @@ where
 
     fn invariant(&self) -> impl FnMut(&dyn ClusterView<N>) -> Verdict {
         let mut audit = Audit::default();
-        move |scene: &dyn ClusterView<N>| audit.step(scene)
+        move |scene: &dyn ClusterView<N>| Verdict::from(audit.step(scene))
     }
 
     fn progress(&self, run: &Run<N>) -> Verdict {
@@ -235,12 +235,9 @@ where
 }
 
 /// Checks that there is a leader, all live members have caught up, and no request is waiting.
-fn check_progress<N>(run: &Run<N>) -> Verdict
-where
-    N: Observe<View = View>,
-{
+fn check_progress<N: Observe<View = View>>(run: &Run<N>) -> Verdict {
     let stuck = |class, message| Verdict::violated("progress", class, message);
-    let views = || run.ids().filter_map(|id| Some((id, run.state(id)?.view())));
+    let views = || crate::views(run.scene);
     let leader = views().filter(|(_, view)| view.leads).max_by_key(|(_, view)| view.term);
     let Some((leader, view)) = leader else {
         return stuck("no leader", "there is no leader at the end".to_owned());

@@ -93,10 +93,7 @@ impl Rules for FileSystem {
                     format!("call {call} missed i{inode}, which existed throughout the call");
                 Self::broken("missed", message)
             }
-            None => {
-                let message = format!("call {call} returned a result that matches no snapshot");
-                Self::broken("no such moment", message)
-            }
+            None => Self::no_snapshot(read),
         }
     }
 }

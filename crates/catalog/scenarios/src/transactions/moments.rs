@@ -2,11 +2,12 @@
 //! in each of those states.
 
 use super::Written;
-use checkers::{Anomaly, Judged};
+use crate::violated;
+use checkers::Judged;
 use explorer::Run;
 use history::{Operation, Outcome};
 use node::{Map, Node, Set};
-use protocols::transactions::{Lists, Op, Ret};
+use protocols::transactions::{Key, Lists, Op, Ret};
 
 /// A client operation with its outcome.
 pub(super) type Asked<'a> = Operation<'a, Op, Ret>;
@@ -36,11 +37,19 @@ pub(super) trait Rules {
     }
 
     /// Reports a read whose result matches none of the states it may have seen.
-    fn unseen(read: &Asked<'_>, possible: &[Moment<'_>]) -> Judged;
+    fn unseen(read: &Asked<'_>, _possible: &[Moment<'_>]) -> Judged {
+        Self::no_snapshot(read)
+    }
+
+    /// Reports such a read when there is no more specific explanation.
+    fn no_snapshot(read: &Asked<'_>) -> Judged {
+        let message = format!("call {} returned a result that matches no snapshot", read.call);
+        Self::broken("no such moment", message)
+    }
 
     /// Returns a violation of this checker.
     fn broken(class: &'static str, message: String) -> Judged {
-        Err(Box::new(Anomaly::new(Self::CHECKER, class, message)))
+        violated(Self::CHECKER, class, message)
     }
 }
 
@@ -88,6 +97,11 @@ fn possible<'m, 'a>(asked: &Asked<'_>, moments: &'m [Moment<'a>]) -> &'m [Moment
 /// Returns whether a read's result matches a state.
 fn is_told(read: &Asked<'_>, moment: &Moment<'_>) -> bool {
     let Outcome::Ok(ret) = &read.outcome else { return true };
-    let rows = read.op.steps.iter().map(|step| moment.rows.get(&step.key));
-    rows.map(|row| row.map_or(&[][..], Vec::as_slice)).eq(ret.reads.iter().map(Vec::as_slice))
+    let rows = read.op.steps.iter().map(|step| row(&moment.rows, step.key));
+    rows.eq(ret.reads.iter().map(Vec::as_slice))
+}
+
+/// Returns the list at `key`, which is empty until it is written.
+pub(super) fn row(lists: &Lists, key: Key) -> &[i64] {
+    lists.get(&key).map_or(&[], Vec::as_slice)
 }

@@ -1,7 +1,7 @@
 //! Parcel tracking. Despite late, duplicated and reordered scans, a parcel's stage never goes back,
 //! each stage is reported as new once, and a parcel is in one warehouse until it ships.
 
-use super::moments::{Asked, Moment, Rules};
+use super::moments::{Asked, Moment, Rules, row};
 use checkers::Judged;
 use history::Outcome;
 use node::Rng;
@@ -38,10 +38,6 @@ pub(super) fn has(op: &Op, looks: bool) -> bool {
         }
         _ => op.only_reads() && op.steps.iter().all(|step| step.key.0 < ROWS),
     }
-}
-
-fn row(lists: &Lists, key: Key) -> &[i64] {
-    lists.get(&key).map_or(&[], Vec::as_slice)
 }
 
 fn parcel(lists: &Lists, key: Key) -> Parcel {
@@ -110,10 +106,5 @@ impl Rules for Parcels {
             return Ok(());
         }
         Self::broken("lost", format!("call {} was acknowledged, but had no effect", asked.call))
-    }
-
-    fn unseen(read: &Asked<'_>, _: &[Moment<'_>]) -> Judged {
-        let message = format!("call {} returned a result that matches no snapshot", read.call);
-        Self::broken("no such moment", message)
     }
 }

@@ -1,7 +1,7 @@
 //! Patient records. A record changes only by appending the requested entries, every read sees one
 //! consistent state, and some doctor is on call in every state.
 
-use super::moments::{Asked, Moment, Rules};
+use super::moments::{Asked, Moment, Rules, row};
 use checkers::Judged;
 use history::Outcome;
 use node::Rng;
@@ -31,10 +31,6 @@ pub(super) fn has(op: &Op) -> bool {
         Action::GoOnCall | Action::GoOffCall => (RECORDS..ROWS).contains(&step.key.0),
         _ => false,
     })
-}
-
-fn row(lists: &Lists, key: Key) -> &[i64] {
-    lists.get(&key).map_or(&[], Vec::as_slice)
 }
 
 /// The invariants of records and doctors.
@@ -86,9 +82,6 @@ impl Rules for Patients {
                 return Self::broken("no such version", message);
             }
         }
-        Self::broken(
-            "no such moment",
-            format!("call {call} returned a result that matches no snapshot"),
-        )
+        Self::no_snapshot(read)
     }
 }
