@@ -225,12 +225,8 @@ pub trait AnyScenario: Send + Sync {
     /// Returns `None` if it does not fail. Save the resulting repro rather than the bytes, which
     /// decode to a different case once the generator changes.
     fn exhibit_bytes(&self, bytes: &[u8], narrow: &CaseOptions) -> Option<Counterexample> {
-        exhibit_case(
-            Runner::new(self.erased(), None),
-            from_bytes(self.erased(), bytes, narrow),
-            Some(&Effort::default()),
-        )
-        .ok()?
+        let case = from_bytes(self.erased(), bytes, narrow);
+        exhibit_case(Runner::new(self.erased(), None), case, Some(&Effort::default())).ok()?
     }
 
     /// Returns the case that these bytes decode to, as TOML.
@@ -294,10 +290,6 @@ pub fn exhibit<S: Scenario>(
     case: CaseFor<S>,
     shrinking: bool,
 ) -> Option<Counterexample> {
-    exhibit_case(
-        Runner::new(scenario, None),
-        erase::<S::Node>(&case),
-        shrinking.then(Effort::default).as_ref(),
-    )
-    .ok()?
+    let effort = shrinking.then(Effort::default);
+    exhibit_case(Runner::new(scenario, None), erase::<S::Node>(&case), effort.as_ref()).ok()?
 }

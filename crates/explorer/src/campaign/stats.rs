@@ -324,7 +324,7 @@ impl Stats {
         use world::FaultKind as K;
         let mut kinds = Faults::NONE;
         if !self.uses.wall {
-            kinds = kinds.and(Faults::of(&[K::WallOffset, K::WallDrift, K::WallJump]));
+            kinds = kinds.and(world::parts::WALL);
         }
         if !self.uses.clock {
             kinds = kinds.and(Faults::of(&[K::Rate]));

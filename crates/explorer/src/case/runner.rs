@@ -7,6 +7,7 @@ use crate::run::engine::Engine;
 use crate::run::logs::{self, Capture};
 use crate::run::look::Seen;
 use crate::run::outcome::{Outcome, Record};
+use crate::run::shape::Shape;
 use crate::run::watch::{Live, Schedule, Turn, Watch};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -166,6 +167,12 @@ impl<'a> Runner<'a> {
     /// Returns the engine's name, unless it is the heap engine.
     pub(crate) fn engine_name(&self) -> Option<&'static str> {
         self.engine.map(|engine| engine.name())
+    }
+
+    /// Returns the scenario's shape, adapted to the engine.
+    pub(crate) fn shape(&self) -> Shape {
+        let shape = self.scenario.shape();
+        if let Some(engine) = self.engine { engine.shape(shape) } else { shape }
     }
 
     /// Returns the kinds of faults that the engine supports.

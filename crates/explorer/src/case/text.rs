@@ -174,14 +174,11 @@ fn from_value(scenario: &dyn Erased, mut case: Value) -> Result<AnyCase, Error> 
         *nodes = Value::Array(vec![Value::Boolean(true); count.into()]);
     }
     let case: Case<Value, Value> = value::read(case)?;
-    let nodes = scenario.unit_nodes(case.nodes.len()).map_or_else(
-        || {
-            let error_at =
-                |(at, error): (usize, Error)| error.within(Step::Item(at)).within("nodes");
-            scenario.read_nodes(case.nodes.clone()).map_err(error_at)
-        },
-        Ok,
-    )?;
+    let error_at = |(at, error): (usize, Error)| error.within(Step::Item(at)).within("nodes");
+    let nodes = match scenario.unit_nodes(case.nodes.len()) {
+        Some(nodes) => nodes,
+        None => scenario.read_nodes(case.nodes.clone()).map_err(error_at)?,
+    };
     let op = |(at, call): (usize, &Call<Value>)| {
         let error_at = |error: Error| error.within("op").within(Step::Item(at)).within("calls");
         scenario.read_op(call.op.clone()).map_err(error_at)

@@ -135,14 +135,11 @@ impl PlanBuilder<'_> {
     }
 
     fn clock(&self, kind: FaultKind, node: NodeId, c: &mut impl Choices) -> Kind {
-        let ppm = |bound: u64, c: &mut dyn FnMut(u64) -> u64| {
-            i64::try_from(c(2 * bound + 1)).unwrap_or(0) - bound as i64
-        };
-        let below = &mut |bound| c.below(bound);
+        let mut signed = |bound: u64| c.below(2 * bound + 1) as i64 - bound as i64;
         match kind {
-            FaultKind::Rate => Kind::Rate { node, ppm: ppm(self.shape.rate_ppm.into(), below) },
-            FaultKind::WallDrift => Kind::WallDrift { node, ppm: ppm(100_000, below) },
-            _ => Kind::WallOffset { node, millis: ppm(10_000, below) },
+            FaultKind::Rate => Kind::Rate { node, ppm: signed(self.shape.rate_ppm.into()) },
+            FaultKind::WallDrift => Kind::WallDrift { node, ppm: signed(100_000) },
+            _ => Kind::WallOffset { node, millis: signed(10_000) },
         }
     }
 
@@ -257,13 +254,10 @@ impl PlanBuilder<'_> {
             }
             FaultKind::TornWrite => Kind::TornWrite { node, down: lasts },
             FaultKind::Reboot => Kind::Reboot { node, down: lasts },
-            FaultKind::BitRot => match c.below(2) {
-                0 => Kind::BitRot { node, permanent: false },
-                _ => match self.lose(c) {
-                    Some(node) => Kind::BitRot { node, permanent: true },
-                    None => Kind::BitRot { node, permanent: false },
-                },
-            },
+            FaultKind::BitRot => {
+                let lost = if c.below(2) == 0 { None } else { self.lose(c) };
+                Kind::BitRot { node: lost.unwrap_or(node), permanent: lost.is_some() }
+            }
             FaultKind::FailedSync => Kind::FailedSync {
                 node,
                 leaves: c.pick(&[SyncFailure::Lost, SyncFailure::Kept, SyncFailure::Vanishing]),

@@ -102,16 +102,11 @@ fn generate(
     narrow: &CaseOptions,
     c: &mut impl Choices,
 ) -> AnyCase {
-    let shape = scenario.shape();
-    let mut shape = match &narrow.engine {
-        Some(engine) => engine.shape(shape),
-        None => shape,
-    };
+    let mut shape = narrow.runner(scenario).shape();
     let timed = narrow.engine.as_ref().is_some_and(|engine| !engine.sees_effects());
     shape.calls = shape.calls.min(narrow.max_calls.unwrap_or(u16::MAX));
     let nodes = expect_value(scenario.cluster(&shape, c.runner()));
-    let engine = narrow.engine.as_ref().map_or(Faults::ALL, |engine| engine.kinds());
-    let kinds = narrow.faults.unwrap_or(Faults::ALL).only(engine);
+    let kinds = narrow.faults.unwrap_or(Faults::ALL).only(narrow.runner(scenario).kinds());
     let allowed = shape.kinds().only(kinds);
     let mut kinds = swarm(allowed, c);
     let named = shape.reboots || narrow.faults.is_some_and(|kinds| kinds.has(FaultKind::Reboot));

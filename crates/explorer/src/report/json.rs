@@ -16,14 +16,6 @@ pub fn report(report: &Report, is_expected: bool) -> Value {
         Verdict::Unknown(_) => "unknown",
         Verdict::Violated(_) => "violated",
     };
-    let faults: serde_json::Map<String, Value> = report
-        .faults
-        .iter()
-        .map(|(kind, tally)| {
-            let tally = json!({ "drawn": tally.drawn, "effective": tally.effective });
-            ((*kind).to_owned(), tally)
-        })
-        .collect();
     json!({
         "version": VERSION,
         "kind": "report",
@@ -38,7 +30,7 @@ pub fn report(report: &Report, is_expected: bool) -> Value {
         "deliveries": report.deliveries,
         "operations": report.operations.0,
         "ok": report.operations.1,
-        "faults": faults,
+        "faults": report.faults,
         "marks": report.marks,
         "late": report.late,
         "rare": report.rare(),

@@ -337,8 +337,7 @@ impl Shrinker<'_> {
         if self.best.network.fates().is_empty() {
             return;
         }
-        let (_, record) = self.runner.record(&self.best);
-        let Record { drawn, .. } = record;
+        let (_, Record { drawn, .. }) = self.runner.record(&self.best);
         self.edit(|case| {
             case.network = case.network.calm();
             let free = case.faults.iter().map(|fault| fault.id + 1).max().unwrap_or(0);

@@ -30,15 +30,11 @@ pub(super) struct Moves<'a> {
 
 impl<'a> Moves<'a> {
     pub(super) fn new(runner: Runner<'a>, seed: Seed, events: Vec<TraceEvent>) -> Self {
-        let mut shape = runner.scenario().shape();
-        if let Some(engine) = runner.engine() {
-            shape = engine.shape(shape);
-        }
         let narrow =
             CaseOptions { engine: runner.engine(), max_calls: Some(1), ..CaseOptions::default() };
         let cases = (0..48).map(|seed| from_seed(runner.scenario(), Seed(seed), &narrow));
         let drawn = cases.map(|case| AnyCase { network: case.network.calm(), ..case }).collect();
-        Self { runner, shape, rng: Rng::new(seed.0), drawn, events }
+        Self { runner, shape: runner.shape(), rng: Rng::new(seed.0), drawn, events }
     }
 
     /// Returns a copy of the case with a few random changes. About half of the time, this also

@@ -4,9 +4,10 @@
 use crate::case::erased::AnyCase;
 use world::FaultKind::{
     BitRot, Crash, CrashLoop, Duplicate, DuplicateRequest, FailedSync, FullDisk, PowerLoss, Reboot,
-    Restart, Retry, TornWrite, WallDrift, WallJump, WallOffset,
+    Restart, Retry, TornWrite,
 };
 use world::Faults;
+use world::parts::WALL;
 
 /// The faults that restart a process.
 pub(super) const RESTARTS: Faults = Faults::of(&[
@@ -15,11 +16,7 @@ pub(super) const RESTARTS: Faults = Faults::of(&[
 
 /// The classes of faults that change more than message timing: restarts, duplicates and wall clock
 /// errors.
-const CAUSES: [Faults; 3] = [
-    RESTARTS,
-    Faults::of(&[Duplicate, Retry, DuplicateRequest]),
-    Faults::of(&[WallOffset, WallDrift, WallJump]),
-];
+const CAUSES: [Faults; 3] = [RESTARTS, Faults::of(&[Duplicate, Retry, DuplicateRequest]), WALL];
 
 /// Returns the fault classes, out of `CAUSES`, that a case contains.
 pub(super) fn causes(case: &AnyCase) -> Vec<Faults> {

@@ -114,7 +114,7 @@ impl Pool {
 /// from the case's seed.
 pub(super) fn own_draws(runner: Runner<'_>, case: &AnyCase) -> Map<u32, TestRunner> {
     let (scenario, mut draws) = (runner.scenario(), Map::new());
-    let shape = runner.engine().map_or(scenario.shape(), |engine| engine.shape(scenario.shape()));
+    let shape = runner.shape();
     // A seed draws the cluster first, and then one operation after another.
     let (draw, mut state) = (scenario.op(), test_runner(case.seed.0));
     let _cluster = scenario.cluster(&shape, &mut state);

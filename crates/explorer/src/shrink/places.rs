@@ -40,23 +40,11 @@ pub(super) fn adjacent_places(events: &[TraceEvent], fault: &Fault) -> Vec<Place
             .filter(|e| effect(e) == Some(kind) && name(e) == variant)
             .filter(|e| origin.is_none() || e.origin == origin)
             .count();
-        Some(Place::Effect {
-            edge,
-            node,
-            effect: EffectPattern { kind: Some(kind), variant: Some(variant) },
-            origin,
-            nth: same as u32,
-        })
+        let effect = EffectPattern { kind: Some(kind), variant: Some(variant) };
+        Some(Place::Effect { edge, node, effect, origin, nth: same as u32 })
     };
     let before = (0..at).rev().find(|i| effect(&events[*i]).is_some());
     let after = (at + 1..events.len()).find(|i| effect(&events[*i]).is_some());
-    let mut places = Vec::new();
-    if let Some(index) = before {
-        places.extend(place(index, Edge::After));
-        places.extend(place(index, Edge::During));
-    }
-    if let Some(index) = after {
-        places.extend(place(index, Edge::Before));
-    }
-    places
+    let places = [(before, Edge::After), (before, Edge::During), (after, Edge::Before)];
+    places.into_iter().filter_map(|(index, edge)| place(index?, edge)).collect()
 }

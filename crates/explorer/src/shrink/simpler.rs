@@ -24,21 +24,14 @@ pub(crate) fn simpler(kind: &Kind) -> Vec<Kind> {
         Kind::PowerLoss { nodes, down } => {
             found.extend(nodes.iter().map(|node| Kind::Crash { node: *node, down: *down }));
         }
-        Kind::Reboot { node, down } => {
+        Kind::Reboot { node, down } | Kind::TornWrite { node, down } => {
             found.push(Kind::Crash { node: *node, down: *down });
             found.push(Kind::PowerLoss { nodes: vec![*node], down: *down });
-        }
-        Kind::TornWrite { node, down } => {
-            found.push(Kind::Crash { node: *node, down: *down });
-            found.push(Kind::PowerLoss { nodes: vec![*node], down: *down });
-        }
-        Kind::CrashLoop { node, every, .. } => {
-            found.push(Kind::Crash { node: *node, down: *every });
         }
         Kind::BitRot { node, .. } | Kind::Crash { node, .. } => {
             found.push(Kind::Restart { node: *node });
         }
-        Kind::FailedSync { node, down, .. } => {
+        Kind::CrashLoop { node, every: down, .. } | Kind::FailedSync { node, down, .. } => {
             found.push(Kind::Crash { node: *node, down: *down });
         }
         Kind::Cut { nodes, direction, lasts } if nodes.len() > 1 => {

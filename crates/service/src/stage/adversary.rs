@@ -136,14 +136,9 @@ impl State {
                 met.add(FaultKind::Pause);
             }
         }
-        let links = self.case.as_ref().filter(|_| !self.healed).map(|case| &case.network);
-        for (chance, kind) in [
-            (links.map_or(0, |links| links.delay), FaultKind::Delay),
-            (links.map_or(0, |links| links.loss), FaultKind::Loss),
-        ] {
-            if chance > 0 {
-                met.add(kind);
-            }
+        if let Some(case) = self.case.as_ref().filter(|_| !self.healed) {
+            let random = Faults::of(&[FaultKind::Delay, FaultKind::Loss]);
+            met = met.and(case.network.fates().only(random));
         }
         self.plan.count(met);
     }

@@ -2,7 +2,7 @@
 
 use super::attempts::{Attempts, Stragglers};
 use super::block_on;
-use super::state::{SharedRun, happening};
+use super::state::SharedRun;
 use crate::data::Data;
 use crate::trial::{Failure, Lines, Workload};
 use history::{Actor, Event, What};
@@ -117,10 +117,10 @@ impl SharedRun {
     ) -> u32 {
         let mut state = self.state();
         state.open -= 1;
-        let (what, text) = match told {
-            Ok((ret, text)) => (What::Ok(ret), text),
-            Err(Failure::Fail(why)) => (What::Fail(why.clone().into()), why),
-            Err(Failure::Info(why)) => (What::Info, why),
+        let (kind, what, text) = match told {
+            Ok((ret, text)) => (EventKind::Ok, What::Ok(ret), text),
+            Err(Failure::Fail(why)) => (EventKind::Fail, What::Fail(why.clone().into()), why),
+            Err(Failure::Info(why)) => (EventKind::Info, What::Info, why),
         };
         let mut next = process;
         if matches!(what, What::Ok(_)) {
@@ -135,8 +135,7 @@ impl SharedRun {
         }
         let node = state.client(call.client);
         let about = (call.id, text.clone());
-        let happening = happening(&what);
-        state.note(happening, node, Some(Origin::Call(call.id)), &about, || text);
+        state.note(kind, node, Some(Origin::Call(call.id)), &about, || text);
         state.record(call, process, number, what);
         next
     }

@@ -12,7 +12,6 @@ use crate::scenario::timing::{FINISH_TIMEOUT, recovery_time};
 use crate::scenario::{Group, Name, ServiceCase, names, role};
 use crate::trial::{Life, Lines, Workload};
 use checkers::Verdict;
-use history::What;
 use kernel::{Loss, Program, control};
 use node::NodeId;
 use std::collections::BTreeMap;
@@ -458,15 +457,5 @@ impl State {
     /// Returns a client's machine id.
     pub(super) fn client(&self, client: u16) -> NodeId {
         NodeId(self.names.len() as u16 + client)
-    }
-}
-
-/// Returns the kind of trace event for an event of the history.
-pub(super) fn happening<Op, Ret>(what: &What<Op, Ret>) -> EventKind {
-    match what {
-        What::Invoke(_) => EventKind::Invoke,
-        What::Ok(_) => EventKind::Ok,
-        What::Fail(_) => EventKind::Fail,
-        What::Info => EventKind::Info,
     }
 }

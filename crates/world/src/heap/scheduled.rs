@@ -6,6 +6,7 @@ use super::state::{Envelope, Event, Payload, World};
 use crate::fault::{Edge, EffectPattern, Fault, FaultKind, Faults, Kind, Place};
 use crate::model::adversary::Act;
 use crate::model::clock::nanos;
+use crate::model::routing::Header;
 use derive_where::derive_where;
 use node::{Answer, Effect, EffectKind, Node, NodeId, mix};
 use std::collections::VecDeque;
@@ -74,8 +75,7 @@ impl<N: Node> World<N> {
     /// Enables [`Control`]. The scheduler must release each message that it holds within `longest`.
     #[doc(hidden)]
     pub fn schedule(&mut self, longest: Duration) {
-        let ids = (0..self.env.plan.len()).map(|fault| self.env.plan.fault(fault).id + 1);
-        let next_fault = ids.max().unwrap_or(0);
+        let next_fault = self.env.plan.unused_id();
         let sent = vec![0; self.machines.len()];
         let scheduled = Scheduled { next_fault, longest, sent, ..Scheduled::default() };
         self.scheduled = Some(Box::new(scheduled));
@@ -86,7 +86,7 @@ impl<N: Node> World<N> {
     #[doc(hidden)]
     pub fn decisions(&self) -> Decisions {
         let mut all = self.scheduled.as_ref().map(|it| it.decisions.clone()).unwrap_or_default();
-        all.faults.extend((0..self.env.plan.len()).map(|fault| self.env.plan.fault(fault).clone()));
+        all.faults.extend_from_slice(&self.env.plan.faults);
         all
     }
 
@@ -139,8 +139,8 @@ impl<N: Node> World<N> {
     }
 
     /// Places a fault on a message, and returns the fault's index in `Decisions::faults`.
-    fn add_fate(&mut self, envelope: &Envelope<N>, kind: Kind) -> usize {
-        let place = Place::Message(self.env.address(&envelope.header));
+    fn add_fate(&mut self, header: Header, kind: Kind) -> usize {
+        let place = Place::Message(self.env.address(&header));
         let scheduled = self.scheduled();
         let fault = scheduled.new_fault(place, kind);
         scheduled.decisions.faults.push(fault);
@@ -148,7 +148,7 @@ impl<N: Node> World<N> {
     }
 
     fn add_held(&mut self, envelope: Envelope<N>, kind: Kind, since: u64) -> usize {
-        let fault = self.add_fate(&envelope, kind);
+        let fault = self.add_fate(envelope.header, kind);
         let held = &mut self.scheduled().held;
         held.push(Held { envelope: Some(envelope), fault, since });
         held.len() - 1
@@ -194,10 +194,7 @@ impl<N: Node> Control for World<N> {
     }
 
     fn lose(&mut self) {
-        let place = Place::Message(self.env.address(&self.arriving().header));
-        let scheduled = self.scheduled();
-        let fault = scheduled.new_fault(place, Kind::Loss);
-        scheduled.decisions.faults.push(fault);
+        self.add_fate(self.arriving().header, Kind::Loss);
         if let Some(Event::Deliver(envelope)) = self.queue.peek_mut() {
             envelope.header.lose();
         }

@@ -58,16 +58,14 @@ impl<N: Node> World<N> {
 
     /// Returns the changes made through [`Stage`].
     pub fn went(&self) -> Went {
-        let faults =
-            (0..self.env.plan.len()).map(|fault| self.env.plan.fault(fault).clone()).collect();
+        let faults = self.env.plan.faults.clone();
         let calls = self.clients.calls.iter().map(|call| Duration::from_nanos(call.at)).collect();
         let sent = self.steering.as_ref().map_or(Vec::new(), |steering| steering.sent.clone());
         Went { faults, calls, sent }
     }
 
     fn new_fault(&mut self, place: Place, kind: Kind) -> usize {
-        let ids = (0..self.env.plan.len()).map(|fault| self.env.plan.fault(fault).id + 1);
-        let id = ids.max().unwrap_or(0);
+        let id = self.env.plan.unused_id();
         self.env.plan.add(&[Fault { id, place, kind }], &mut self.env.origins);
         self.env.plan.len() - 1
     }

@@ -244,13 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn a_retry_is_still_open() {
-        assert!(!fail_is_final("copy copy reply arrive0"));
-    }
-
-    #[test]
-    fn a_network_duplicate_counts() {
-        // One send by the client; the second `copy` is the network's duplicate of it.
+    fn a_retry_or_a_network_duplicate_counts() {
         assert!(!fail_is_final("copy copy reply arrive0"));
         // A duplicate of the answer is not a second answer.
         assert!(!fail_is_final("copy copy reply arrive0 arrive0"));

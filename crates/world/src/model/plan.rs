@@ -20,7 +20,7 @@ struct Armed {
 
 /// The faults of a case, and their progress. Methods identify a fault by its index.
 pub struct Plan {
-    faults: Vec<Fault>,
+    pub(crate) faults: Vec<Fault>,
     origins: Vec<OriginId>,
     injected: Vec<bool>,
     /// The kind of the most recently injected fault.
@@ -117,6 +117,11 @@ impl Plan {
     /// Returns whether the plan has no faults.
     pub fn is_empty(&self) -> bool {
         self.faults.is_empty()
+    }
+
+    /// Returns an id above those of all faults.
+    pub(crate) fn unused_id(&self) -> u32 {
+        self.faults.iter().map(|fault| fault.id + 1).max().unwrap_or(0)
     }
 
     /// Returns the number of faults.

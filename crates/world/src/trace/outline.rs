@@ -111,17 +111,9 @@ impl Outline {
     }
 
     /// Adds the start of a node that has read `log`.
-    pub(crate) fn add_start(&mut self, (at, node): (u64, NodeId), origin: Origin, log: &impl Hash) {
-        let (content, effects) = (hash(log), self.effects.len());
-        self.inputs.push(Handled {
-            at,
-            node,
-            from: None,
-            origin,
-            content,
-            effects,
-            is_start: true,
-        });
+    pub(crate) fn add_start(&mut self, place: (u64, NodeId), origin: Origin, log: &impl Hash) {
+        self.add_input(place, None, origin, log);
+        self.inputs.last_mut().expect("it was just added").is_start = true;
     }
 
     /// Sets the history, at the end of the run.
@@ -164,9 +156,7 @@ impl Outline {
     fn intern(&mut self, kind: EffectKind, prefix: u64, name: &dyn Fn() -> String) -> u64 {
         *self.variants.entry((kind, prefix)).or_insert_with(|| {
             let name = name();
-            let mut hasher = Digest::default();
-            name.hash(&mut hasher);
-            let variant = hasher.unmixed();
+            let variant = hash(&name);
             // A fault placed at a mark matches only the kind, not the label.
             let name = if kind == EffectKind::Mark { String::new() } else { name };
             self.names.insert((kind, variant), name);

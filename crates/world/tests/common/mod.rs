@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 use std::time::Duration;
 use world::case::{CASE_VERSION, Clients};
 use world::{
-    Call, CaseOf, ClusterView, Edge, EffectPattern, EventKind, Fault, FaultKind, Kind, Network,
-    Place, Seed, World,
+    Address, Call, CaseOf, ClusterView, Edge, EffectPattern, EventKind, Fault, FaultKind, Kind,
+    Network, Origin, Place, Seed, World,
 };
 
 /// One line of a script.
@@ -219,6 +219,11 @@ impl With for PuppetCase {
 
 pub fn at(n: u64) -> Place {
     Place::At(ms(n))
+}
+
+/// Places a fault on the `nth` message that call 0 causes from `from` to `to`.
+pub fn message(from: u16, to: u16, nth: u32) -> Place {
+    Place::Message(Address { from: n(from), to: n(to), origin: Origin::Call(0), nth })
 }
 
 /// Places a fault at the node's `nth` effect of this kind.

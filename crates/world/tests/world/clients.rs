@@ -4,18 +4,7 @@ use crate::common;
 use crate::common::*;
 use history::{Actor, What};
 use node::EffectKind;
-use world::{
-    Address, ClusterView, Direction, Edge, End, EventKind, FaultKind, Kind, Origin, Place, World,
-};
-
-fn on_call(call: u32) -> Place {
-    Place::Call(call)
-}
-
-/// Places a fault on the `nth` message that call 0 causes from `from` to `to`.
-fn message(from: u16, to: u16, nth: u32) -> Place {
-    Place::Message(Address { from: n(from), to: n(to), origin: Origin::Call(0), nth })
-}
+use world::{ClusterView, Direction, Edge, End, EventKind, FaultKind, Kind, Place, World};
 
 #[test]
 fn a_call_completes_once_whatever_is_answered() {
@@ -30,7 +19,7 @@ fn a_call_completes_once_whatever_is_answered() {
         case.calls[1].client = 0;
         for seed in 0..30 {
             case.seed.0 = seed;
-            let world = run(&case.clone().with(on_call(0), Kind::Retry { after: ms(7) }));
+            let world = run(&case.clone().with(Place::Call(0), Kind::Retry { after: ms(7) }));
             let mut open = None;
             for event in &world.history().events {
                 match event.what {
@@ -87,12 +76,13 @@ fn fails() -> PuppetCase {
 #[test]
 fn a_fail_is_info_while_a_retry_is_open() {
     let retried = fails()
-        .with(on_call(0), Kind::Retry { after: ms(15) })
+        .with(Place::Call(0), Kind::Retry { after: ms(15) })
         .with(message(2, 0, 2), Kind::Delay { by: ms(50) });
     assert_eq!(history(&acts(&retried, FaultKind::Retry)), ["0 invoke", "0 info"]);
     // The retry is lost, but the client cannot know that.
-    let lost =
-        fails().with(on_call(0), Kind::Retry { after: ms(15) }).with(message(2, 0, 2), Kind::Loss);
+    let lost = fails()
+        .with(Place::Call(0), Kind::Retry { after: ms(15) })
+        .with(message(2, 0, 2), Kind::Loss);
     assert_eq!(history(&run(&lost)), ["0 invoke", "0 info"]);
     // A duplicate of the request is still in flight when the `Fail` arrives.
     let both = still(1, vec![(10, 0, vec![Do::Fail])]).with(message(1, 0, 1), DUPLICATE);
@@ -115,7 +105,7 @@ fn a_fail_is_info_while_a_duplicate_is_open() {
 fn a_fail_is_info_when_an_answer_never_arrived() {
     let case = still(1, vec![(10, 0, vec![Do::Fail])])
         .with(message(0, 1, 1), Kind::Loss)
-        .with(on_call(0), Kind::Retry { after: ms(50) });
+        .with(Place::Call(0), Kind::Retry { after: ms(50) });
     let world = acts(&case, FaultKind::Retry);
     assert_eq!(history(&world), ["0 invoke", "0 info"]);
     assert_eq!(world.history().events[1].at, 62_000_000, "at the answer, not at the give up");
@@ -131,7 +121,7 @@ fn a_fail_stays_a_fail_where_requests_are_deduplicated() {
 #[test]
 fn a_duplicate_of_the_answer_is_no_second_answer() {
     let case = fails()
-        .with(on_call(0), Kind::Retry { after: ms(15) })
+        .with(Place::Call(0), Kind::Retry { after: ms(15) })
         .with(message(2, 0, 2), Kind::Loss)
         .with(message(0, 2, 1), Kind::Duplicate { takes: ms(1) });
     assert_eq!(history(&run(&case)), ["0 invoke", "0 info"]);
@@ -168,7 +158,7 @@ fn a_fail_after_a_retry_answer_is_final() {
     let case = still(2, vec![(10, 0, script)]);
     assert_eq!(history(&run(&case)), ["0 invoke", "0 fail"]);
     // The `Fail` is not final while a third copy of the request is in flight.
-    let case = case.with(on_call(0), Kind::Retry { after: ms(6) });
+    let case = case.with(Place::Call(0), Kind::Retry { after: ms(6) });
     assert_eq!(history(&run(&case)), ["0 invoke", "0 info"]);
 }
 
@@ -176,7 +166,7 @@ fn a_fail_after_a_retry_answer_is_final() {
 fn a_crashed_client_comes_back_as_a_new_process() {
     let mut case = still(1, vec![(10, 0, vec![]), (20, 0, vec![Do::Ok(1)])]);
     case.calls[1].client = 0;
-    let world = run(&case.with(on_call(0), Kind::ClientCrash { after: ms(5) }));
+    let world = run(&case.with(Place::Call(0), Kind::ClientCrash { after: ms(5) }));
     assert_eq!(history(&world), ["0 invoke", "0 info", "1 invoke", "1 ok 1"]);
     let events = &world.history().events;
     assert_eq!(events[1].at, 15_000_000);

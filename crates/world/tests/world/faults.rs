@@ -4,14 +4,8 @@
 use crate::common::*;
 use node::EffectKind;
 use world::{
-    Address, ClusterView, Direction, Edge, EventKind, FaultKind, Kind, Origin, Place, Profile,
-    SyncFailure,
+    ClusterView, Direction, Edge, EventKind, FaultKind, Kind, Origin, Place, Profile, SyncFailure,
 };
-
-/// Places a fault on the first message that call 0 causes from `from` to `to`.
-fn message(from: u16, to: u16) -> Place {
-    Place::Message(Address { from: n(from), to: n(to), origin: Origin::Call(0), nth: 1 })
-}
 
 /// Builds a case in which a call at 10 ms makes node 0 send a message to node 1, which then records
 /// the value 7.
@@ -37,35 +31,35 @@ fn on_a_stream(mut case: PuppetCase) -> PuppetCase {
 
 #[test]
 fn delay() {
-    let late = told().with(message(0, 1), Kind::Delay { by: ms(100) });
+    let late = told().with(message(0, 1, 1), Kind::Delay { by: ms(100) });
     assert_eq!(timed_notes(&acts(&late, FaultKind::Delay), 1), [(112, 7)]);
-    let lost_too = late.with(message(0, 1), Kind::Loss);
+    let lost_too = late.with(message(0, 1, 1), Kind::Loss);
     idles(&lost_too, FaultKind::Delay);
-    idles(&told().with(message(0, 1), Kind::Delay { by: ms(0) }), FaultKind::Delay);
-    let to_nobody = told().with(message(1, 0), Kind::Delay { by: ms(100) });
+    idles(&told().with(message(0, 1, 1), Kind::Delay { by: ms(0) }), FaultKind::Delay);
+    let to_nobody = told().with(message(1, 0, 1), Kind::Delay { by: ms(100) });
     assert_eq!(idles(&to_nobody, FaultKind::Delay).missed().len(), 1);
 }
 
 #[test]
 fn loss() {
-    let lost = told().with(message(0, 1), Kind::Loss);
+    let lost = told().with(message(0, 1, 1), Kind::Loss);
     assert!(notes(&acts(&lost, FaultKind::Loss), 1).is_empty());
     let down = lost.with(at(5), Kind::Crash { node: n(1), down: ms(500) });
     idles(&down, FaultKind::Loss);
     // The message is not lost if it arrives after faults have healed.
-    let mut late = told().with(message(0, 1), Kind::Loss);
-    late = late.with(message(0, 1), Kind::Delay { by: ms(1500) });
+    let mut late = told().with(message(0, 1, 1), Kind::Loss);
+    late = late.with(message(0, 1, 1), Kind::Delay { by: ms(1500) });
     assert_eq!(notes(&idles(&late, FaultKind::Loss), 1), [7]);
 }
 
 #[test]
 fn duplicate() {
-    let twice = told().with(message(0, 1), Kind::Duplicate { takes: ms(50) });
+    let twice = told().with(message(0, 1, 1), Kind::Duplicate { takes: ms(50) });
     assert_eq!(timed_notes(&acts(&twice, FaultKind::Duplicate), 1), [(12, 7), (61, 7)]);
     // A duplicate may overtake the original.
     let early = told()
-        .with(message(0, 1), Kind::Delay { by: ms(99) })
-        .with(message(0, 1), Kind::Duplicate { takes: ms(50) });
+        .with(message(0, 1, 1), Kind::Delay { by: ms(99) })
+        .with(message(0, 1, 1), Kind::Duplicate { takes: ms(50) });
     assert_eq!(timed_notes(&acts(&early, FaultKind::Duplicate), 1), [(61, 7), (111, 7)]);
     let nobody = twice.clone().with(at(20), Kind::Crash { node: n(1), down: ms(500) });
     idles(&nobody, FaultKind::Duplicate);
@@ -75,19 +69,19 @@ fn duplicate() {
 #[test]
 fn a_second_answer_that_no_client_waits_for_is_no_duplicate() {
     let asked = still(1, vec![(10, 0, vec![Do::Ok(7)])]);
-    let twice = asked.with(message(0, 1), Kind::Duplicate { takes: ms(50) });
+    let twice = asked.with(message(0, 1, 1), Kind::Duplicate { takes: ms(50) });
     assert_eq!(history(&idles(&twice, FaultKind::Duplicate)), ["0 invoke", "0 ok 7"]);
 }
 
 #[test]
 fn reorder() {
-    let overtaken = told_twice().with(message(0, 1), Kind::Reorder { by: ms(5) });
+    let overtaken = told_twice().with(message(0, 1, 1), Kind::Reorder { by: ms(5) });
     assert_eq!(timed_notes(&acts(&overtaken, FaultKind::Reorder), 1), [(14, 2), (17, 1)]);
-    let too_little = told_twice().with(message(0, 1), Kind::Reorder { by: ms(1) });
+    let too_little = told_twice().with(message(0, 1, 1), Kind::Reorder { by: ms(1) });
     assert_eq!(notes(&idles(&too_little, FaultKind::Reorder), 1), [1, 2]);
-    let alone = told().with(message(0, 1), Kind::Reorder { by: ms(5) });
+    let alone = told().with(message(0, 1, 1), Kind::Reorder { by: ms(5) });
     idles(&alone, FaultKind::Reorder);
-    let lost = overtaken.clone().with(message(0, 1), Kind::Loss);
+    let lost = overtaken.clone().with(message(0, 1, 1), Kind::Loss);
     idles(&lost, FaultKind::Reorder);
     let stream = on_a_stream(overtaken);
     assert_eq!(timed_notes(&idles(&stream, FaultKind::Reorder), 1), [(17, 1), (17, 2)]);
@@ -95,11 +89,11 @@ fn reorder() {
 
 #[test]
 fn corrupt() {
-    let refused = told().with(message(0, 1), Kind::Corrupt);
+    let refused = told().with(message(0, 1, 1), Kind::Corrupt);
     let world = acts(&refused, FaultKind::Corrupt);
     assert!(notes(&world, 1).is_empty());
     assert!(texts(&world, 1, EventKind::Drop)[0].starts_with("corrupt: "));
-    idles(&refused.with(message(0, 1), Kind::Loss), FaultKind::Corrupt);
+    idles(&refused.with(message(0, 1, 1), Kind::Loss), FaultKind::Corrupt);
 }
 
 #[test]
@@ -135,7 +129,7 @@ fn slow_link() {
     assert_eq!(timed_notes(&world, 1), [(14, 2), (42, 1)], "the second leaves when it is over");
     idles(&slow(1, 0, 100), FaultKind::SlowLink);
     idles(&slow(0, 1, 2), FaultKind::SlowLink);
-    let lost = slow(0, 1, 7).with(message(0, 1), Kind::Loss);
+    let lost = slow(0, 1, 7).with(message(0, 1, 1), Kind::Loss);
     idles(&lost, FaultKind::SlowLink);
 }
 
@@ -333,25 +327,21 @@ fn failed_sync() {
         let kind = Kind::FailedSync { node: n(0), leaves, down: ms(100) };
         still(1, vec![(10, 0, script)]).with(at(when), kind)
     };
-    for (leaves, log) in [
+    for (leaves, left) in [
         (SyncFailure::Lost, vec![]),
         (SyncFailure::Kept, vec![1, 2]),
         (SyncFailure::Vanishing, vec![1, 2]),
     ] {
         let world = acts(&fails(leaves, 5), FaultKind::FailedSync);
-        assert_eq!(world.state(n(0)).expect("up again").log, log);
+        assert_eq!(world.state(n(0)).expect("up again").log, left);
         assert_eq!(times(&world, 0, EventKind::Boot), [0, 111]);
         assert_eq!(history(&world), ["0 invoke", "0 info"], "nothing behind the force happens");
         let mut boots = world.events().iter().filter(|e| e.what == EventKind::Boot);
         assert_eq!(boots.next_back().and_then(|boot| boot.origin), Some(Origin::Fault(10)));
         let world = idles(&fails(leaves, 50), FaultKind::FailedSync);
-        assert_eq!(log_of_first_life(&world), [1, 2]);
+        assert_eq!(world.state(n(0)).expect("up").incarnation, 1);
+        assert_eq!(log(&world, 0), [1, 2]);
     }
-}
-
-fn log_of_first_life(world: &world::World<Puppet>) -> Vec<u32> {
-    assert_eq!(world.state(n(0)).expect("up").incarnation, 1);
-    log(world, 0)
 }
 
 #[test]
@@ -403,69 +393,63 @@ fn looks(clock: Do) -> PuppetCase {
     still(2, vec![(0, 0, vec![clock.clone()]), (99, 0, vec![clock]), (99, 1, vec![])])
 }
 
-fn clock_kinds(case: &PuppetCase) -> (world::World<Puppet>, world::Faults) {
-    let world = run(case);
-    let kinds = world.clock_effects();
-    (world, kinds)
-}
-
 const EPOCH: u64 = 1_767_225_600_000;
 
 #[test]
 fn wall_offset() {
     let off = |node, clock| looks(clock).with(at(0), Kind::WallOffset { node, millis: -50 });
-    let (world, kinds) = clock_kinds(&off(n(0), Do::Wall));
+    let world = run(&off(n(0), Do::Wall));
     assert_eq!(notes(&world, 0), [EPOCH + 1 - 50, EPOCH + 100 - 50]);
-    assert!(kinds.has(FaultKind::WallOffset));
-    assert!(!clock_kinds(&off(n(0), Do::Now)).1.has(FaultKind::WallOffset));
-    assert!(!clock_kinds(&off(n(1), Do::Wall)).1.has(FaultKind::WallOffset));
+    assert!(world.clock_effects().has(FaultKind::WallOffset));
+    assert!(!run(&off(n(0), Do::Now)).clock_effects().has(FaultKind::WallOffset));
+    assert!(!run(&off(n(1), Do::Wall)).clock_effects().has(FaultKind::WallOffset));
 }
 
 #[test]
 fn wall_drift() {
     let off = |node, clock| looks(clock).with(at(0), Kind::WallDrift { node, ppm: 100_000 });
-    let (world, kinds) = clock_kinds(&off(n(0), Do::Wall));
+    let world = run(&off(n(0), Do::Wall));
     assert_eq!(notes(&world, 0), [EPOCH + 1, EPOCH + 110]);
-    assert!(kinds.has(FaultKind::WallDrift));
-    assert!(!clock_kinds(&off(n(0), Do::Now)).1.has(FaultKind::WallDrift));
-    assert!(!clock_kinds(&off(n(1), Do::Wall)).1.has(FaultKind::WallDrift));
+    assert!(world.clock_effects().has(FaultKind::WallDrift));
+    assert!(!run(&off(n(0), Do::Now)).clock_effects().has(FaultKind::WallDrift));
+    assert!(!run(&off(n(1), Do::Wall)).clock_effects().has(FaultKind::WallDrift));
 }
 
 #[test]
 fn wall_jump() {
     let jump =
         |node, when, clock| looks(clock).with(at(when), Kind::WallJump { node, millis: -80 });
-    let (world, kinds) = clock_kinds(&jump(n(0), 50, Do::Wall));
+    let world = run(&jump(n(0), 50, Do::Wall));
     assert_eq!(notes(&world, 0), [EPOCH + 1, EPOCH + 20]);
-    assert!(kinds.has(FaultKind::WallJump));
-    assert!(!clock_kinds(&jump(n(0), 200, Do::Wall)).1.has(FaultKind::WallJump), "too late");
-    assert!(!clock_kinds(&jump(n(0), 50, Do::Now)).1.has(FaultKind::WallJump));
-    assert!(!clock_kinds(&jump(n(1), 50, Do::Wall)).1.has(FaultKind::WallJump));
+    assert!(world.clock_effects().has(FaultKind::WallJump));
+    assert!(!run(&jump(n(0), 200, Do::Wall)).clock_effects().has(FaultKind::WallJump), "too late");
+    assert!(!run(&jump(n(0), 50, Do::Now)).clock_effects().has(FaultKind::WallJump));
+    assert!(!run(&jump(n(1), 50, Do::Wall)).clock_effects().has(FaultKind::WallJump));
 }
 
 #[test]
 fn rate() {
     let off = |node, clock| looks(clock).with(at(0), Kind::Rate { node, ppm: -100_000 });
-    let (world, kinds) = clock_kinds(&off(n(0), Do::Now));
+    let world = run(&off(n(0), Do::Now));
     assert_eq!(notes(&world, 0), [0, 90]);
-    assert!(kinds.has(FaultKind::Rate));
-    assert!(!clock_kinds(&off(n(0), Do::Wall)).1.has(FaultKind::Rate));
-    assert!(!clock_kinds(&off(n(1), Do::Now)).1.has(FaultKind::Rate));
+    assert!(world.clock_effects().has(FaultKind::Rate));
+    assert!(!run(&off(n(0), Do::Wall)).clock_effects().has(FaultKind::Rate));
+    assert!(!run(&off(n(1), Do::Now)).clock_effects().has(FaultKind::Rate));
     let timer = off(n(0), Do::Timer(90, 1, vec![Do::Note(5)]));
-    let (world, kinds) = clock_kinds(&timer);
+    let world = run(&timer);
     assert_eq!(times(&world, 0, EventKind::Timer), [101, 200], "90 ms of its own");
-    assert!(kinds.has(FaultKind::Rate));
+    assert!(world.clock_effects().has(FaultKind::Rate));
 }
 
 #[test]
 fn reboot() {
     let again = |node, clock| looks(clock).with(at(50), Kind::Reboot { node, down: ms(1) });
-    let (world, kinds) = clock_kinds(&again(n(0), Do::Now));
+    let world = run(&again(n(0), Do::Now));
     assert_eq!(notes(&world, 0), [50], "its clock began when the power went");
-    assert!(kinds.has(FaultKind::Reboot));
-    assert!(!clock_kinds(&again(n(1), Do::Now)).1.has(FaultKind::Reboot));
+    assert!(world.clock_effects().has(FaultKind::Reboot));
+    assert!(!run(&again(n(1), Do::Now)).clock_effects().has(FaultKind::Reboot));
     let timer = again(n(0), Do::Timer(90, 1, vec![Do::Note(5)]));
-    let (world, _) = clock_kinds(&timer);
+    let world = run(&timer);
     assert_eq!(times(&world, 0, EventKind::Timer), [190], "the first one went with its life");
 }
 
@@ -494,8 +478,7 @@ fn duplicate_request() {
     assert_eq!(times(&world, 0, EventKind::Request), [11, 16]);
     let late = on_call(Kind::DuplicateRequest { after: ms(50) });
     idles(&late, FaultKind::DuplicateRequest);
-    let second = Address { from: n(1), to: n(0), origin: Origin::Call(0), nth: 2 };
-    let lost = twice.with(Place::Message(second), Kind::Loss);
+    let lost = twice.with(message(1, 0, 2), Kind::Loss);
     idles(&lost, FaultKind::DuplicateRequest);
 }
 

@@ -7,9 +7,8 @@ use world::{
 
 #[test]
 fn an_old_message_reaches_a_restarted_node() {
-    let late = Place::Message(Address { from: n(0), to: n(1), origin: Origin::Call(0), nth: 1 });
     let case = still(2, vec![(10, 0, vec![Do::Send(1, vec![Do::Note(7)])])])
-        .with(late, Kind::Delay { by: ms(100) })
+        .with(message(0, 1, 1), Kind::Delay { by: ms(100) })
         .with(at(50), Kind::Restart { node: n(1) });
     let world = run(&case);
     let puppet = world.state(n(1)).expect("up");
@@ -195,10 +194,9 @@ fn a_timer_runs_on_the_nodes_own_clock() {
 #[test]
 fn messages_to_self_bypass_the_network() {
     let itself = Kind::SlowLink { from: n(0), to: n(0), by: ms(30), lasts: ms(100) };
-    let own = Place::Message(Address { from: n(0), to: n(0), origin: Origin::Call(0), nth: 1 });
     let case = still(1, vec![(10, 0, vec![Do::Send(0, vec![Do::Note(7)])])])
         .with(at(5), itself)
-        .with(own, Kind::Loss);
+        .with(message(0, 0, 1), Kind::Loss);
     let world = idles(&case, FaultKind::SlowLink);
     assert_eq!(timed_notes(&world, 0), [(11, 7)]);
     assert_eq!(world.missed().len(), 1);
