@@ -1,5 +1,5 @@
-//! Measures the CPU time of the protocol checkers for each key, with ascending and with random
-//! keys. Words after `--` select the rows whose names contain one of them.
+//! Measures the CPU time of the protocol checkers for each key, with random keys. Words after `--`
+//! select the rows whose names contain one of them.
 
 use checkers::cache::Cache;
 use checkers::clock::Clock;
@@ -13,13 +13,13 @@ use checkers::progress::Progress;
 use checkers::{Judged, Verdict};
 use cpu_time::ProcessTime;
 use history::{Actor, Event, History, What};
-use node::{Map, Rng};
+use node::Rng;
 use std::time::Duration;
 
 /// Feeds a checker the facts of each key, and returns the CPU time of that and of its verdict.
 type Row = fn(&[u64]) -> Duration;
 
-const ROWS: [(&str, Row); 15] = [
+const ROWS: [(&str, Row); 13] = [
     ("commit", commit),
     ("delivery", delivery),
     ("idempotency", idempotency),
@@ -27,26 +27,23 @@ const ROWS: [(&str, Row); 15] = [
     ("reservations", reservations),
     ("cache", cache),
     ("convergence", convergence),
-    ("siblings", |keys| siblings(keys, false)),
-    ("siblings, one key", |keys| siblings(keys, true)),
+    ("siblings", siblings),
     ("clock", clock),
     ("progress", progress),
     ("bank history", bank_history),
     ("counter history", counter_history),
     ("set history", set_history),
-    ("node::Map, collect", collect),
 ];
 
 fn main() {
     let words: Vec<String> = std::env::args().skip(1).filter(|w| !w.starts_with("--")).collect();
     let mut rng = Rng::new(1);
     let random: Vec<u64> = (0..1_000_000).map(|_| rng.below(u64::MAX)).collect();
-    let ascending: Vec<u64> = (0..1_000_000).collect();
-    println!("{:18} {:>12} {:>12} {:>12}", "ns per key", "1k random", "1M random", "1M ascending");
+    println!("{:18} {:>12} {:>12}", "ns per key", "1k keys", "1M keys");
     for (name, row) in ROWS {
         if words.is_empty() || words.iter().any(|word| name.contains(word.as_str())) {
             print!("{name:18}");
-            for (keys, rounds) in [(&random[..1_000], 100), (&random, 3), (&ascending, 3)] {
+            for (keys, rounds) in [(&random[..1_000], 100), (&random, 3)] {
                 let best = (0..rounds).map(|_| row(keys)).min().unwrap_or_default();
                 print!(" {:>12}", best.as_nanos() / keys.len() as u128);
             }
@@ -138,16 +135,13 @@ fn convergence(keys: &[u64]) -> Duration {
     feed(Convergence::new(0..3), keys, facts, Convergence::verdict)
 }
 
-/// With `chain`, all versions are of one key, and each replaces the one before.
-fn siblings(versions: &[u64], chain: bool) -> Duration {
-    let mut last = None;
-    let facts = |sync: &mut Siblings<_, _, _>, version| {
-        let (key, read) = if chain { (0, last.replace(version)) } else { (version, None) };
-        sync.written(key, version, read)?;
-        sync.acknowledged(key, version)?;
-        (0..3).try_for_each(|replica| sync.stored(replica, key, [version]))
+fn siblings(keys: &[u64]) -> Duration {
+    let facts = |sync: &mut Siblings<_, _, _>, key| {
+        sync.written(key, key, None)?;
+        sync.acknowledged(key, key)?;
+        (0..3).try_for_each(|replica| sync.stored(replica, key, [key]))
     };
-    feed(Siblings::new(0..3), versions, facts, Siblings::verdict)
+    feed(Siblings::new(0..3), keys, facts, Siblings::verdict)
 }
 
 fn clock(keys: &[u64]) -> Duration {
@@ -195,11 +189,4 @@ fn set_history(keys: &[u64]) -> Duration {
     let read = (SetOp::Read, SetRet::Elements(keys.to_vec()));
     let history = history(keys.iter().map(|key| (SetOp::Add(*key), SetRet::Done)).chain([read]));
     timed(|| Set::default().check(&history))
-}
-
-fn collect(keys: &[u64]) -> Duration {
-    let start = ProcessTime::now();
-    let map: Map<u64, u64> = keys.iter().map(|key| (*key, 1)).collect();
-    assert_eq!(map.len(), keys.len());
-    start.elapsed()
 }

@@ -1,17 +1,17 @@
 //! The shell's overhead on the loopback interface: bank transfers over two-phase commit, with and
 //! without syncs, and a node that only answers, compared with a plain tokio echo of the same
-//! frames. Also shows where the time of a transfer goes.
+//! frames. Also shows the number and duration of a transfer's syncs.
 //!
 //! Everything runs in one process, on a runtime with two threads. Machines are tasks, and each
 //! client sends its next request as soon as it has a reply.
 
 use bytes::{Buf, Bytes, BytesMut};
-use node::{Context, Cx, Effect, EffectKind, Incarnation, Node, NodeId, RequestId, Rng};
+use node::{Cx, Effect, EffectKind, Node, NodeId, RequestId, Rng};
 use protocols::commit::{Config, Key, Op, Role};
 use protocols::two_phase_commit::TwoPhaseCommit;
 use shell::tcp::{Limits, Tcp};
 use shell::{
-    Client, Clock, Disk, Edge, Event, Files, Identity, Observer, Outcome, Policy, Resend, Server,
+    Client, Clock, Disk, Edge, Files, Identity, Observer, Outcome, Policy, Resend, Server,
     SystemClock,
 };
 use std::io;
@@ -31,7 +31,7 @@ use tokio::task::JoinHandle;
 const LASTS: Duration = Duration::from_secs(2);
 
 /// The numbers of concurrent clients.
-const CLIENTS: [u16; 3] = [1, 8, 32];
+const CLIENTS: [u16; 2] = [1, 32];
 
 /// Accounts at each participant, so that transfers seldom wait for each other.
 const ACCOUNTS: u16 = 1000;
@@ -55,9 +55,9 @@ fn main() {
         row("shell, a node that answers", clients, &answered, echo);
         for synced in [false, true] {
             let name = if synced { "bank, syncs to files" } else { "bank, no syncs" };
-            let (calls, spent) = bank(&runtime, &place, clients, synced, lasts);
+            let (calls, syncs) = bank(&runtime, &place, clients, synced, lasts);
             row(name, clients, &calls, echo);
-            spent.tell();
+            syncs.print();
         }
     }
 }
@@ -313,82 +313,46 @@ impl Disk for MaybeSynced {
     }
 }
 
-/// The nodes' time in nanoseconds, and the number of calls, by activity.
+/// The syncs of all nodes, and the replies that they were for.
 #[derive(Default)]
-struct Spent {
-    handlers: [AtomicU64; 2],
-    writes: [AtomicU64; 2],
-    syncs: [AtomicU64; 2],
-    frames: [AtomicU64; 2],
-    snapshots: [AtomicU64; 2],
-    answers: AtomicU64,
+struct Syncs {
+    count: AtomicU64,
+    nanos: AtomicU64,
+    replies: AtomicU64,
 }
 
-impl Spent {
-    fn add([nanos, times]: &[AtomicU64; 2], time: Duration) {
-        nanos.fetch_add(time.as_nanos() as u64, Ordering::Relaxed);
-        times.fetch_add(1, Ordering::Relaxed);
-    }
-
-    fn tell(&self) {
-        let calls = self.answers.load(Ordering::Relaxed).max(1) as f64;
-        for (name, [nanos, times]) in [
-            ("handlers", &self.handlers),
-            ("log writes", &self.writes),
-            ("syncs", &self.syncs),
-            ("frames encoded and queued", &self.frames),
-            ("snapshots", &self.snapshots),
-        ] {
-            let (nanos, times) = (nanos.load(Ordering::Relaxed), times.load(Ordering::Relaxed));
-            let each = nanos as f64 / times.max(1) as f64 / 1e3;
-            let (times, micros) = (times as f64 / calls, nanos as f64 / calls / 1e3);
-            println!("    {name:<26} {times:>6.2} a call × {each:>8.2} µs = {micros:>8.1} µs");
-        }
+impl Syncs {
+    fn print(&self) {
+        let [count, nanos, replies] =
+            [&self.count, &self.nanos, &self.replies].map(|it| it.load(Ordering::Relaxed) as f64);
+        println!("    {:.2} syncs a call, of {:.2} µs each", count / replies, nanos / count / 1e3);
     }
 }
 
 struct Watch {
-    spent: Arc<Spent>,
+    syncs: Arc<Syncs>,
     began: Duration,
 }
 
 impl Observer<TwoPhaseCommit> for Watch {
-    fn booted(&mut self, _: Incarnation, _: &[<TwoPhaseCommit as Node>::Record]) {
-        self.began = SystemClock.now();
-    }
-
-    fn event(&mut self, _: &Event<TwoPhaseCommit>) {
-        self.began = SystemClock.now();
-    }
-
-    fn handled(&mut self, _: &TwoPhaseCommit, _: &Context) {
-        Spent::add(&self.spent.handlers, SystemClock.now() - self.began);
-    }
-
     async fn effect(
         &mut self,
         edge: Edge,
         effect: &Effect<TwoPhaseCommit>,
         _: &'static Location<'static>,
     ) -> ControlFlow<()> {
-        let now = SystemClock.now();
-        let took = now - self.began;
-        let spent = match (edge, effect.kind()) {
-            (Edge::Before, _) => None,
-            (Edge::During, EffectKind::Force) => Some(&self.spent.writes),
-            (Edge::After, EffectKind::Persist) => Some(&self.spent.writes),
-            (Edge::After, EffectKind::Force) => Some(&self.spent.syncs),
-            (_, EffectKind::Snapshot) => Some(&self.spent.snapshots),
-            (_, EffectKind::Send | EffectKind::Reply) => Some(&self.spent.frames),
-            _ => None,
-        };
-        if edge == Edge::After && effect.kind() == EffectKind::Reply {
-            self.spent.answers.fetch_add(1, Ordering::Relaxed);
+        match (edge, effect.kind()) {
+            (Edge::During, EffectKind::Force) => self.began = SystemClock.now(),
+            (Edge::After, EffectKind::Force) => {
+                let took = SystemClock.now() - self.began;
+                self.syncs.nanos.fetch_add(took.as_nanos() as u64, Ordering::Relaxed);
+                self.syncs.count.fetch_add(1, Ordering::Relaxed);
+            }
+            (Edge::After, EffectKind::Reply) => {
+                self.syncs.replies.fetch_add(1, Ordering::Relaxed);
+            }
+            _ => {}
         }
-        if let Some(spent) = spent {
-            Spent::add(spent, took);
-        }
-        self.began = now;
         ControlFlow::Continue(())
     }
 }
@@ -399,8 +363,8 @@ fn bank(
     clients: u16,
     synced: bool,
     lasts: Duration,
-) -> (Calls, Arc<Spent>) {
-    let spent = Arc::new(Spent::default());
+) -> (Calls, Arc<Syncs>) {
+    let syncs = Arc::new(Syncs::default());
     let mut nodes: Vec<_> = (0..NODES).map(|node| runtime.block_on(listen(node))).collect();
     let addresses: Vec<SocketAddr> = nodes.iter().map(|(_, address)| *address).collect();
     let mut servers = Vec::new();
@@ -430,7 +394,7 @@ fn bank(
             transport,
             disk: MaybeSynced(Files::open(place.of(node)).expect("a folder"), synced),
             clock: SystemClock,
-            observer: Watch { spent: Arc::clone(&spent), began: Duration::ZERO },
+            observer: Watch { syncs: Arc::clone(&syncs), began: Duration::ZERO },
         };
         servers.push(runtime.spawn(server.run(std::future::pending())));
     }
@@ -449,5 +413,5 @@ fn bank(
     let clients = (0..clients).map(|me| runtime.spawn(one(me))).collect();
     let calls = gather(runtime, clients);
     servers.iter().for_each(JoinHandle::abort);
-    (calls, spent)
+    (calls, syncs)
 }

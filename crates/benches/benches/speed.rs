@@ -11,7 +11,7 @@ mod transactions;
 
 use checkers::isolation::{Analysis, Level, list_append, rw_register};
 use checkers::models::{Mutex, Queue, Register};
-use checkers::{Keyed, Model, Online, Options, Report, Verdict, check};
+use checkers::{Keyed, Model, Options, Report, Verdict, check};
 use history::History;
 use shapes::{Numbers, Shape, lock, queue, register, registers};
 use std::process::Command;
@@ -35,15 +35,10 @@ const fn row(name: &'static str, goal: &'static str, run: fn() -> Measured) -> R
     Row { name, goal, run }
 }
 
-const ROWS: [Row; 19] = [
+const ROWS: [Row; 14] = [
     row("the 66 etcd logs, total", "2.4 ms", etcd::all),
     row("cas register, unique, 10k, c=16", "60 ms, 10 MiB", || one(&Shape::new(10_000, 16))),
     row("cas register, unique, 1M, c=8", "0.5 s, 16 MiB", || one(&Shape::new(1_000_000, 8))),
-    row("cas register, unique, 1k, c=32", "", || one(&Shape::new(1_000, 32))),
-    row("cas register, unique, 100, c=64", "open", || one(&Shape::new(100, 64))),
-    row("cas register, 5 values, 10k, c=20", "", || {
-        one(&Shape { values: 5, ..Shape::new(10_000, 20) })
-    }),
     row("read/write register, 1M, c=64", "0.15 s", || {
         one(&Shape { mix: [50, 50, 0], ..Shape::new(1_000_000, 64) })
     }),
@@ -52,9 +47,6 @@ const ROWS: [Row; 19] = [
     }),
     row("unknown 6 %, 5 values, 10k, c=8", "1 s", || {
         one(&Shape { lost: 30, values: 5, ..Shape::new(10_000, 8) })
-    }),
-    row("unknown 2 %, 5 values, 10k, c=8", "open", || {
-        one(&Shape { lost: 10, values: 5, ..Shape::new(10_000, 8) })
     }),
     row("stale read at 90 %, 10k, c=16", "50 ms", || {
         one(&Shape { wrong_at: Some(90), ..Shape::new(10_000, 16) })
@@ -71,7 +63,6 @@ const ROWS: [Row; 19] = [
     row("queue, 1M, c=64", "0.5 s", || {
         measure(&Queue::new(), &queue(&Shape::new(1_000_000, 64)), 3)
     }),
-    row("online, hard queue of 25, slowest", "0.5 s", slowest_online),
     row("list-append, 100k", "0.4 s, 300 MiB", || lists(100_000)),
     row("rw-register, recorded order, 10k", "50 ms", || recorded_order(10_000)),
     row("rw-register, 10k", "1 s", || {
@@ -79,23 +70,6 @@ const ROWS: [Row; 19] = [
         judge(3, || strict(&rw_register(&history)))
     }),
 ];
-
-/// Measures the slowest online check among queue histories of 25 operations, with 20% timeouts.
-fn slowest_online() -> Measured {
-    let mut unknown = 0;
-    let times = (1..=300).map(|seed| {
-        let shape = Shape { values: 3, lost: 100, seed, ..Shape::new(25, 8) };
-        let history = queue(&shape);
-        let (time, holds) = best(1, || {
-            let mut online = Online::new(Queue::new());
-            history.events.iter().all(|event| online.event(event).is_ok())
-        });
-        unknown += u32::from(!holds);
-        time
-    });
-    let time = times.max().unwrap_or_default();
-    Measured { time, memory: 0, told: format!("300 queues, {unknown} of them undecided") }
-}
 
 /// A checker's name, its maximum history length, and a function that measures one length.
 type Curve = (&'static str, usize, fn(usize) -> Measured);

@@ -4,7 +4,7 @@
 //! - Upon receiving a request, answer it.
 //! - Upon receiving an answer, ask again, until all calls are made.
 
-use crate::{DELAY, NODES, Size};
+use crate::{CALLS, DELAY, NODES};
 use node::{Cx, Node, NodeId, RequestId};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -75,7 +75,7 @@ impl Node for Peer {
 }
 
 /// Returns a case with no calls, no faults, a latency of 1 ms, and enough time to finish.
-pub fn case(size: Size) -> CaseOf<Peer> {
+pub fn case() -> CaseOf<Peer> {
     let time = Duration::from_secs(3600);
     Case {
         version: CASE_VERSION,
@@ -87,7 +87,7 @@ pub fn case(size: Size) -> CaseOf<Peer> {
         sync: DELAY,
         clients: Clients { count: 0, give_up: time, deduplicated: false },
         network: Network { fastest: DELAY, slowest: DELAY, ..Network::default() },
-        nodes: vec![Config { calls: size.calls() }; usize::from(NODES)],
+        nodes: vec![Config { calls: CALLS }; usize::from(NODES)],
         calls: Vec::new(),
         faults: Vec::new(),
     }

@@ -4,7 +4,7 @@
 //! has no RNG, digest, history, trace, clocks or faults.
 
 use benches::workload::{Config, Msg, Peer};
-use benches::{DELAY, NODES, Size};
+use benches::{CALLS, DELAY, NODES};
 use node::{Context, Cx, Effect, Node, NodeId};
 use std::cmp::Ordering;
 use std::collections::BinaryHeap;
@@ -65,14 +65,9 @@ impl Loop {
     }
 }
 
-/// Returns a closure that performs one run per call.
-pub fn runner(size: Size) -> impl FnMut() -> u64 {
-    move || run(size)
-}
-
 /// Runs the ring until it is idle, and returns the number of messages delivered.
-fn run(size: Size) -> u64 {
-    let config = Config { calls: size.calls() };
+pub fn run() -> u64 {
+    let config = Config { calls: CALLS };
     let mut nodes: Vec<Peer> = (0..NODES).map(|id| Peer::new(NodeId(id), &config)).collect();
     let cx = Cx::new(Context::default());
     let mut bare = Loop { heap: BinaryHeap::new(), now: 0, sequence: 0, cx };

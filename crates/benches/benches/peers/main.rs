@@ -22,12 +22,8 @@ mod heap;
 mod worker;
 
 use anyhow::Context;
-use benches::{Sample, Size, measure};
-use std::time::Duration;
+use benches::{MESSAGES, measure};
 use worker::Worker;
-
-/// The minimum duration of a measurement.
-const LEAST: Duration = Duration::from_millis(250);
 
 /// The baseline of the table's ratios.
 const ENGINE: &str = "heap engine";
@@ -36,63 +32,40 @@ const ENGINE: &str = "heap engine";
 const OURS: &str = "our network";
 const THEIRS: &str = "madsim RPC";
 
-struct Contestant {
-    name: &'static str,
-    measure: Box<dyn Fn(Size) -> anyhow::Result<Sample>>,
-}
-
-impl Contestant {
-    fn ours<R: FnMut() -> u64 + 'static>(name: &'static str, runner: fn(Size) -> R) -> Self {
-        Self { name, measure: Box::new(move |size| Ok(measure(size, LEAST, runner(size)))) }
-    }
-
-    fn peer(name: &'static str, worker: &'static Worker, contestant: &'static str) -> Self {
-        Self { name, measure: Box::new(move |size| worker.measure(contestant, size, LEAST)) }
-    }
-}
+/// A row's name, and a function that measures its deliveries per second.
+type Contestant<'a> = (&'a str, &'a dyn Fn() -> anyhow::Result<f64>);
 
 fn main() -> anyhow::Result<()> {
     let rounds = rounds()?;
-    // The workers live as long as the program.
-    let madsim: &Worker = Box::leak(Box::new(Worker::build("madsim", &["--cfg", "madsim"])?));
-    let turmoil: &Worker = Box::leak(Box::new(Worker::build("turmoil", &[])?));
-    let contestants = [
-        Contestant::ours("bare loop", bare::runner),
-        Contestant::ours(ENGINE, heap::runner),
-        Contestant::peer("madsim Endpoint", madsim, "endpoint"),
-        Contestant::peer(THEIRS, madsim, "rpc"),
-        Contestant::peer("madsim TCP", madsim, "tcp"),
-        Contestant::peer(OURS, madsim, "network"),
-        Contestant::peer("the shell", madsim, "shell"),
-        Contestant::peer("turmoil UDP", turmoil, "udp"),
-        Contestant::peer("turmoil TCP", turmoil, "tcp"),
+    let madsim = Worker::build("madsim", &["--cfg", "madsim"])?;
+    let turmoil = Worker::build("turmoil", &[])?;
+    let contestants: [Contestant<'_>; 9] = [
+        ("bare loop", &|| Ok(measure(bare::run))),
+        (ENGINE, &|| Ok(measure(heap::runner()))),
+        ("madsim Endpoint", &|| madsim.measure("endpoint")),
+        (THEIRS, &|| madsim.measure("rpc")),
+        ("madsim TCP", &|| madsim.measure("tcp")),
+        (OURS, &|| madsim.measure("network")),
+        ("the shell", &|| madsim.measure("shell")),
+        ("turmoil UDP", &|| turmoil.measure("udp")),
+        ("turmoil TCP", &|| turmoil.measure("tcp")),
     ];
-    let mut rates = vec![Size::ALL.map(|_| Vec::new()); contestants.len()];
+    let mut rows = contestants.map(|(name, _)| (name, Vec::new()));
     for round in 1..=rounds {
         eprintln!("round {round} of {rounds}");
-        for (contestant, rates) in contestants.iter().zip(&mut rates) {
-            for (size, rates) in Size::ALL.into_iter().zip(rates) {
-                let sample = (contestant.measure)(size).context(contestant.name)?;
-                rates.push(sample.rate(size));
-            }
+        for ((name, measure), (_, rates)) in contestants.iter().zip(&mut rows) {
+            rates.push(measure().with_context(|| format!("cannot measure {name}"))?);
         }
     }
-    for (index, size) in Size::ALL.into_iter().enumerate() {
-        let rows = contestants.iter().zip(&rates).map(|(one, rates)| (one.name, &rates[index]));
-        table(size, rounds, rows.collect());
-    }
+    table(rounds, &rows);
     Ok(())
 }
 
-/// Prints the table for one size. The last column is the heap engine's speed-up.
-fn table(size: Size, rounds: usize, rows: Vec<(&str, &Vec<f64>)>) {
-    let unit = match size {
-        Size::Long => "deliveries/s",
-        Size::Short => "runs/s",
-    };
-    println!("\n{} messages a run, {rounds} rounds, {unit} of processor time", size.messages());
+/// Prints the table. The last column is the heap engine's speed-up.
+fn table(rounds: usize, rows: &[(&str, Vec<f64>)]) {
+    println!("\n{MESSAGES} messages a run, {rounds} rounds, deliveries/s of processor time");
     println!("{:<16} {:>11} {:>11} {:>11} {:>8}", "", "min", "median", "max", "engine ×");
-    let rows: Vec<_> = rows.into_iter().map(|(name, rates)| (name, spread(rates))).collect();
+    let rows: Vec<_> = rows.iter().map(|(name, rates)| (*name, spread(rates))).collect();
     let median = |of| rows.iter().find(|(name, _)| *name == of).map_or(0.0, |(_, [_, m, _])| *m);
     for (name, [min, median_of_it, max]) in &rows {
         let times = median(ENGINE) / median_of_it;

@@ -6,10 +6,8 @@
 //! `CARGO_ENCODED_RUSTFLAGS`, which no other setting overrides.
 
 use anyhow::{Context, bail, ensure};
-use benches::{Sample, Size};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::time::Duration;
 
 /// A built worker.
 pub struct Worker(PathBuf);
@@ -44,10 +42,10 @@ impl Worker {
             .with_context(|| format!("cargo names no program for the worker of {peer}"))
     }
 
-    /// Measures once.
-    pub fn measure(&self, contestant: &str, size: Size, least: Duration) -> anyhow::Result<Sample> {
+    /// Measures once, and returns deliveries per second.
+    pub fn measure(&self, contestant: &str) -> anyhow::Result<f64> {
         let output = Command::new(&self.0)
-            .args([contestant, size.name(), &least.as_millis().to_string()])
+            .arg(contestant)
             .stderr(Stdio::inherit())
             .output()
             .with_context(|| format!("cannot start {}", self.0.display()))?;
@@ -55,7 +53,7 @@ impl Worker {
             bail!("{} {contestant} ended with {}", self.0.display(), output.status);
         }
         let line = String::from_utf8(output.stdout)?;
-        serde_json::from_str(line.trim()).with_context(|| format!("not a measurement: {line:?}"))
+        line.trim().parse().with_context(|| format!("not a measurement: {line:?}"))
     }
 }
 

@@ -26,7 +26,7 @@ fn main() -> anyhow::Result<()> {
 #[cfg(madsim)]
 mod simulated {
     use benches::workload::{Peer, case};
-    use benches::{ANSWER, DELAY, FRAME, NODES, REQUEST, Size, serve};
+    use benches::{ANSWER, CALLS, DELAY, FRAME, NODES, REQUEST, serve};
     use bytes::Bytes;
     use engine_madsim::worker::{Wire, carry};
     use madsim::net::rpc::Request;
@@ -41,18 +41,16 @@ mod simulated {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
     pub fn main() -> anyhow::Result<()> {
-        serve(|contestant, size| {
-            let run: fn(Size) -> u64 = match contestant {
-                "endpoint" => |size| run(size, datagrams),
-                "rpc" => |size| run(size, calls),
-                "tcp" => |size| run(size, streams),
-                "network" => {
-                    |size| carry::<Peer, _>(&case(size), move |me, wire| frames(me, wire, size))
-                }
-                "shell" => |size| engine_madsim::worker::serve::<Peer>(&case(size)),
+        serve(|contestant| {
+            let run: fn() -> u64 = match contestant {
+                "endpoint" => || run(datagrams),
+                "rpc" => || run(calls),
+                "tcp" => || run(streams),
+                "network" => || carry::<Peer, _>(&case(), frames),
+                "shell" => || engine_madsim::worker::serve::<Peer>(&case()),
                 _ => return None,
             };
-            Some(move || run(size))
+            Some(run)
         })
     }
 
@@ -60,7 +58,7 @@ mod simulated {
         SocketAddr::new(IpAddr::V4(Ipv4Addr::new(10, 0, 0, node as u8 + 1)), 700)
     }
 
-    fn run<F>(size: Size, machine: fn(u16, u32) -> F) -> u64
+    fn run<F>(machine: fn(u16, u32) -> F) -> u64
     where
         F: Future<Output = io::Result<u64>> + Send + 'static,
     {
@@ -72,7 +70,7 @@ mod simulated {
             let (mut nodes, mut tasks) = (Vec::new(), Vec::new());
             for id in 0..NODES {
                 let node = handle.create_node().ip(address(id).ip()).build();
-                tasks.push(node.spawn(machine(id, size.calls())));
+                tasks.push(node.spawn(machine(id, CALLS)));
                 nodes.push(node.id());
             }
             let mut deliveries = 0;
@@ -134,9 +132,9 @@ mod simulated {
     }
 
     /// Runs the datagram workload over Tribunal's network.
-    async fn frames(me: NodeId, mut wire: Wire<Peer>, size: Size) {
+    async fn frames(me: NodeId, mut wire: Wire<Peer>) {
         let successor = NodeId((me.0 + 1) % NODES);
-        let (mut unanswered, mut unserved) = (size.calls(), size.calls());
+        let (mut unanswered, mut unserved) = (CALLS, CALLS);
         wire.send(successor, Bytes::from(vec![REQUEST; FRAME]));
         while unanswered > 0 || unserved > 0 {
             let (from, frame) = wire.recv().await;

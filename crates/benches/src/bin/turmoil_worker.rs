@@ -4,7 +4,7 @@
 //! latency and the tick are both 1 ms, so messages arrive in every tick. Half or double that tick
 //! is no faster, and without latency messages arrive before their receiver has bound its port.
 
-use benches::{ANSWER, DELAY, FRAME, NODES, REQUEST, Size, serve};
+use benches::{ANSWER, CALLS, DELAY, FRAME, MESSAGES, NODES, REQUEST, serve};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
@@ -14,13 +14,13 @@ use turmoil::net::{TcpListener, TcpStream, UdpSocket};
 const HERE: (IpAddr, u16) = (IpAddr::V4(Ipv4Addr::UNSPECIFIED), 700);
 
 fn main() -> anyhow::Result<()> {
-    serve(|contestant, size| {
+    serve(|contestant| {
         let tcp = match contestant {
             "udp" => false,
             "tcp" => true,
             _ => return None,
         };
-        Some(move || run(tcp, size))
+        Some(move || run(tcp))
     })
 }
 
@@ -28,7 +28,7 @@ fn address(node: u16) -> SocketAddr {
     SocketAddr::new(IpAddr::V4(Ipv4Addr::new(192, 168, 0, node as u8 + 1)), HERE.1)
 }
 
-fn run(tcp: bool, size: Size) -> u64 {
+fn run(tcp: bool) -> u64 {
     let mut sim = turmoil::Builder::new()
         .rng_seed(1)
         .tick_duration(DELAY)
@@ -36,17 +36,16 @@ fn run(tcp: bool, size: Size) -> u64 {
         .max_message_latency(DELAY)
         .simulation_duration(Duration::from_secs(3600))
         .build();
-    let calls = size.calls();
     for id in 0..NODES {
         if tcp {
-            sim.client(address(id).ip(), async move { Ok(streams(id, calls).await?) });
+            sim.client(address(id).ip(), async move { Ok(streams(id, CALLS).await?) });
         } else {
-            sim.client(address(id).ip(), async move { Ok(datagrams(id, calls).await?) });
+            sim.client(address(id).ip(), async move { Ok(datagrams(id, CALLS).await?) });
         }
     }
     sim.run().expect("every node makes its calls");
     // Each node ends when it has served all requests and has all its answers, and not before.
-    size.messages()
+    MESSAGES
 }
 
 async fn datagrams(id: u16, calls: u32) -> io::Result<()> {
