@@ -2,7 +2,7 @@
 //! response.
 
 use crate::brute::brute_force;
-use crate::common::{Call, history};
+use crate::common::{Call, history, timed};
 use checkers::models::{
     Counter, CounterOp, CounterRet, FencedMutex, FencedOp, FencedRet, Mutex, MutexOp, MutexRet,
     Register, RegisterOp, RegisterRet,
@@ -358,19 +358,9 @@ fn what_had_its_place_was_possible() {
         (122, 150, Read, Total(1)),
         (130, 144, Read, Total(3)),
     ];
-    let calls: Vec<_> = (0..)
-        .zip(calls)
-        .map(|(call, (from, to, op, ret))| Call {
-            client: 1,
-            call,
-            from,
-            to,
-            op,
-            end: What::Ok(ret),
-        })
-        .collect();
+    let history = timed(&calls.map(|(from, to, op, ret)| (from, to, op, Some(ret))));
     let options = Options { explain: true, ..Options::default() };
-    let report = check(&Counter::default(), &history(&calls), &options);
+    let report = check(&Counter::default(), &history, &options);
     let explanation = report.explanation.expect("no order has both reads");
     let ended_by = explanation.ended_by.as_ref().expect("it was possible before");
     assert_eq!((explanation.culprit.call, ended_by.call), (3, 4), "{explanation}");

@@ -40,11 +40,16 @@ fn register(text: &str, class: &str, holds: &str, violated: &str) {
     assert_eq!((&*a, &*b, &*c), (class, holds, violated), "{text}");
 }
 
+/// Checks that lists and registers give the same result.
+fn both(text: &str, class: &str, holds: &str, violated: &str) {
+    list(text, class, holds, violated);
+    register(text, class, holds, violated);
+}
+
 #[test]
 fn one_after_the_other() {
     let text = "0 0-1: wx1 \n 1 2-3: rx1 wx2 \n 0 4-5: rx1.2";
-    list(text, "", "strict-serializable", "");
-    register(text, "", "strict-serializable", "");
+    both(text, "", "strict-serializable", "");
 }
 
 #[test]
@@ -74,8 +79,7 @@ fn a_write_that_its_process_has_overtaken() {
 #[test]
 fn a_read_of_an_aborted_write() {
     let text = "0 0-5 fail: wx1 \n 1 1-9: rx1";
-    list(text, "G1a", "strong-read-uncommitted", "read-committed");
-    register(text, "G1a", "strong-read-uncommitted", "read-committed");
+    both(text, "G1a", "strong-read-uncommitted", "read-committed");
 }
 
 #[test]
@@ -94,27 +98,19 @@ fn a_write_on_top_of_an_aborted_one() {
 #[test]
 fn a_read_in_the_middle_of_a_transaction() {
     let text = "0 0-9: wx1 wx2 \n 1 1-8: rx1 \n 1 10-11: rx1.2";
-    list(text, "G1b", "strong-read-uncommitted", "read-committed");
-    register(text, "G1b", "strong-read-uncommitted", "read-committed");
+    both(text, "G1b", "strong-read-uncommitted", "read-committed");
 }
 
 #[test]
 fn information_in_a_circle() {
     let text = "0 0-9: wx1 ry2 \n 1 1-8: wy2 rx1";
-    list(text, "G1c", "strong-read-uncommitted", "read-committed");
-    register(text, "G1c", "strong-read-uncommitted", "read-committed");
+    both(text, "G1c", "strong-read-uncommitted", "read-committed");
 }
 
 #[test]
 fn a_read_of_what_is_written_later() {
     let text = "0 0-1: rx1 \n 1 2-3: wx1";
-    list(
-        text,
-        "G1c-realtime",
-        "strong-read-uncommitted strong-session-serializable",
-        "strong-read-committed",
-    );
-    register(
+    both(
         text,
         "G1c-realtime",
         "strong-read-uncommitted strong-session-serializable",
@@ -125,40 +121,34 @@ fn a_read_of_what_is_written_later() {
 #[test]
 fn a_read_that_is_skewed() {
     let text = "0 0-9: wx1 wy2 \n 1 1-8: rx1 ry";
-    list(text, "G-single", "strong-read-committed", "repeatable-read snapshot-isolation");
-    register(text, "G-single", "strong-read-committed", "repeatable-read snapshot-isolation");
+    both(text, "G-single", "strong-read-committed", "repeatable-read snapshot-isolation");
 }
 
 #[test]
 fn a_read_that_does_not_repeat() {
     let text = "0 0-9: wx1 \n 1 1-8: rx rx1";
-    list(text, "G-single", "strong-read-committed", "repeatable-read snapshot-isolation");
-    register(text, "G-single", "strong-read-committed", "repeatable-read snapshot-isolation");
+    both(text, "G-single", "strong-read-committed", "repeatable-read snapshot-isolation");
 }
 
 #[test]
 fn an_update_that_is_lost() {
     let text = "0 0-9: rx wx1 \n 1 1-8: rx wx2 \n 0 10-11: rx1.2";
-    list(text, "lost update", "strong-read-committed", "repeatable-read snapshot-isolation");
-    register(text, "lost update", "strong-read-committed", "repeatable-read snapshot-isolation");
+    both(text, "lost update", "strong-read-committed", "repeatable-read snapshot-isolation");
 }
 
 #[test]
 fn a_stale_read() {
     let text = "0 0-1: wx1 \n 1 2-3: rx";
-    list(text, "G-single-realtime", SESSION_AND_TIME, STRONG);
-    register(text, "G-single-realtime", SESSION_AND_TIME, STRONG);
+    both(text, "G-single-realtime", SESSION_AND_TIME, STRONG);
     let text = "0 0-1: wx1 \n 0 2-3: rx";
     let violated = "strong-session-repeatable-read strong-session-snapshot-isolation";
-    list(text, "G-single-process", "strong-read-committed serializable", violated);
-    register(text, "G-single-process", "strong-read-committed serializable", violated);
+    both(text, "G-single-process", "strong-read-committed serializable", violated);
 }
 
 #[test]
 fn a_long_fork() {
     let text = "0 0-9: wx1 \n 1 0-9: wy2 \n 2 1-8: rx1 ry \n 3 1-8: rx ry2";
-    list(text, "long fork", "strong-read-committed", "repeatable-read snapshot-isolation");
-    register(text, "long fork", "strong-read-committed", "repeatable-read snapshot-isolation");
+    both(text, "long fork", "strong-read-committed", "repeatable-read snapshot-isolation");
 }
 
 #[test]
@@ -171,8 +161,7 @@ fn anti_dependencies_that_are_not_adjacent() {
 #[test]
 fn a_skew_of_writes() {
     let text = "0 0-10: rx ry wx1 \n 1 1-11: rx ry wy2";
-    list(text, "G2-item", "strong-snapshot-isolation", "repeatable-read");
-    register(text, "G2-item", "strong-snapshot-isolation", "repeatable-read");
+    both(text, "G2-item", "strong-snapshot-isolation", "repeatable-read");
 }
 
 #[test]
@@ -185,8 +174,7 @@ fn appends_that_nobody_saw_come_after_all_reads() {
 #[test]
 fn values_from_nowhere() {
     let text = "0 0-1: wx1 \n 1 2-3: rx1.7";
-    list(text, "phantom value", "", "read-uncommitted");
-    register(text, "phantom value", "", "read-uncommitted");
+    both(text, "phantom value", "", "read-uncommitted");
 }
 
 #[test]
@@ -199,8 +187,7 @@ fn an_element_twice() {
 fn own_writes_unseen() {
     // As in Elle, this violates snapshot isolation, and no weaker level.
     let text = "0 0-1: wx1 rx \n 1 2-3: rx1";
-    list(text, "internal", "strong-repeatable-read", "snapshot-isolation");
-    register(text, "internal", "strong-repeatable-read", "snapshot-isolation");
+    both(text, "internal", "strong-repeatable-read", "snapshot-isolation");
     // The value that was read instead is still checked.
     let text = "0 0-9 fail: wx2 \n 0 10-11: wx1 rx2 \n 1 12-13: rx1";
     register(text, "internal", "strong-read-uncommitted", "read-committed");
@@ -211,8 +198,7 @@ fn own_writes_unseen() {
 #[test]
 fn own_writes_seen_too_early() {
     let text = "0 0-1: rx1 wx1 \n 1 2-3: rx1";
-    list(text, "G1c", "strong-read-uncommitted", "read-committed");
-    register(text, "G1c", "strong-read-uncommitted", "read-committed");
+    both(text, "G1c", "strong-read-uncommitted", "read-committed");
 }
 
 #[test]
@@ -231,12 +217,10 @@ fn reads_of_lists_that_fit_no_order() {
 #[test]
 fn an_unknown_outcome_takes_effect_if_it_is_seen() {
     let text = "0 0-5 info: wx1 \n 1 6-7: rx \n 2 8-9: rx1 \n 3 10-11: rx1";
-    list(text, "", "strict-serializable", "");
-    register(text, "", "strict-serializable", "");
+    both(text, "", "strict-serializable", "");
     let text = "0 0-5 info: wx1 wy2 \n 1 6-7: rx1 ry \n 2 8-9: wx3";
     let violated = "repeatable-read snapshot-isolation";
-    list(text, "G-single", "strong-read-committed", violated);
-    register(text, "G-single", "strong-read-committed", violated);
+    both(text, "G-single", "strong-read-committed", violated);
 }
 
 fn unknown(verdict: &Verdict, because: &str) {

@@ -1,6 +1,6 @@
 //! Tests each model's sequential rules, and its verdict on small histories.
 
-use crate::common::{Call, history};
+use crate::common::timed;
 use checkers::models::{
     Access, Counter, CounterOp, CounterRet, FencedMutex, FencedOp, FencedRet, FetchAndAdd,
     FetchAndAddOp, Fetched, KeyValue, KeyValueOp, KeyValueRet, ListedSet, ListedSetOp,
@@ -9,7 +9,6 @@ use checkers::models::{
     SetRet, Stack, StackOp, StackRet, UnownedMutex,
 };
 use checkers::{Keyed, Model, Verdict, linearizable};
-use history::What;
 use serde::{Serialize, de::DeserializeOwned};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
@@ -214,23 +213,6 @@ fn fetch_and_add() {
     assert_eq!(first_wrong(&FetchAndAdd(5), &calls), Some(3));
 }
 
-/// A call's start, end, operation and response. Without a response its outcome is unknown.
-type Timed<M> = (u64, u64, <M as Model>::Op, Option<<M as Model>::Ret>);
-
-fn verdict<M>(model: &M, calls: &[Timed<M>]) -> Verdict
-where
-    M: Model<Op: Clone, Ret: Clone>,
-{
-    let calls: Vec<Call<M::Op, M::Ret>> = (0..)
-        .zip(calls)
-        .map(|(call, (from, to, op, ret))| {
-            let end = ret.clone().map_or(What::Info, What::Ok);
-            Call { client: call as u16, call, from: *from, to: *to, op: op.clone(), end }
-        })
-        .collect();
-    linearizable(model, &history(&calls))
-}
-
 /// With repeated values no model-specific algorithm applies, so the search decides.
 #[test]
 fn values_may_repeat() {
@@ -245,9 +227,9 @@ fn values_may_repeat() {
             (11, 12, Dequeue, Some(last)),
         ]
     };
-    assert_eq!(verdict(&Queue::new(), &twice(Value(1))), Verdict::Holds);
-    assert!(verdict(&Queue::new(), &twice(Value(2))).is_violated());
-    assert!(verdict(&Queue::new(), &twice(Empty)).is_violated());
+    assert_eq!(linearizable(&Queue::new(), &timed(&twice(Value(1)))), Verdict::Holds);
+    assert!(linearizable(&Queue::new(), &timed(&twice(Value(2)))).is_violated());
+    assert!(linearizable(&Queue::new(), &timed(&twice(Empty))).is_violated());
 }
 
 #[test]
@@ -260,9 +242,9 @@ fn an_insertion_of_unknown_outcome_takes_effect_late_or_never() {
             (6, 7, StackOp::Pop, Some(end)),
         ]
     };
-    assert_eq!(verdict(&Stack::new(), &push(StackRet::Empty)), Verdict::Holds);
-    assert_eq!(verdict(&Stack::new(), &push(StackRet::Value(1))), Verdict::Holds);
-    assert!(verdict(&Stack::new(), &push(StackRet::Value(2))).is_violated());
+    assert_eq!(linearizable(&Stack::new(), &timed(&push(StackRet::Empty))), Verdict::Holds);
+    assert_eq!(linearizable(&Stack::new(), &timed(&push(StackRet::Value(1)))), Verdict::Holds);
+    assert!(linearizable(&Stack::new(), &timed(&push(StackRet::Value(2)))).is_violated());
 }
 
 #[test]
@@ -275,8 +257,8 @@ fn objects_are_told_apart_by_key() {
             (4, 5, ("a", LogOp::Append(3)), Some(LogRet::Offset(offset))),
         ]
     };
-    assert_eq!(verdict(&model, &calls(1)), Verdict::Holds);
-    assert!(verdict(&model, &calls(2)).is_violated());
+    assert_eq!(linearizable(&model, &timed(&calls(1))), Verdict::Holds);
+    assert!(linearizable(&model, &timed(&calls(2))).is_violated());
 }
 
 /// Checks a model's `observes`, `overwrites` and `alike` hints against `step`, in every state that

@@ -1,11 +1,10 @@
 //! Compares the model-specific algorithms with brute force.
 
-use crate::common::{Call, history};
+use crate::common::{Timed, timed};
 use crate::objects;
 use crate::truth::{self, Dice, Object, Shape, Tally, differ};
 use checkers::models::{Mutex, MutexOp, MutexRet, Register, RegisterOp, RegisterRet};
 use checkers::{Conflict, Decision, Model, Options};
-use history::What;
 
 const HISTORIES: u64 = 20_000;
 
@@ -95,15 +94,8 @@ fn texts() {
 }
 
 /// Runs the register algorithm on operations with these start and end times.
-fn decide(calls: &[(u64, u64, RegisterOp, Option<RegisterRet>)]) -> Option<Decision> {
-    let calls: Vec<Call<RegisterOp, RegisterRet>> = (0..)
-        .zip(calls)
-        .map(|(call, (from, to, op, ret))| {
-            let end = ret.clone().map_or(What::Info, What::Ok);
-            Call { client: call as u16, call, from: *from, to: *to, op: op.clone(), end }
-        })
-        .collect();
-    Register(0).decide(&(), history(&calls).operations().into_iter())
+fn decide(calls: &[Timed<RegisterOp, RegisterRet>]) -> Option<Decision> {
+    Register(0).decide(&(), timed(calls).operations().into_iter())
 }
 
 /// The value that a failed compare-and-set saw is only a guess, so it cannot prove a violation.
@@ -156,20 +148,16 @@ fn conflicts_say_what_is_wrong() {
 #[test]
 fn an_owner_may_have_let_another_in_between() {
     use MutexOp::{Acquire, Release};
-    let done = |from, to, op| (from, to, op, What::Ok(MutexRet::Done));
+    let done = |from, to, op| (from, to, op, Some(MutexRet::Done));
     let calls = [
-        (0, 99, Acquire(0), What::Info),
+        (0, 99, Acquire(0), None),
         done(2, 3, Acquire(0)),
-        (4, 99, Release(0), What::Info),
+        (4, 99, Release(0), None),
         done(5, 6, Acquire(1)),
         done(7, 8, Release(1)),
         done(9, 10, Release(0)),
         done(11, 12, Acquire(0)),
     ];
-    let calls: Vec<Call<MutexOp, MutexRet>> = (0..)
-        .zip(calls)
-        .map(|(call, (from, to, op, end))| Call { client: call as u16, call, from, to, op, end })
-        .collect();
-    let decision = Mutex.decide(&(), history(&calls).operations().into_iter());
+    let decision = Mutex.decide(&(), timed(&calls).operations().into_iter());
     assert!(!matches!(decision, Some(Decision::Conflict(_))), "{decision:?}");
 }

@@ -1,13 +1,14 @@
 //! Compares the methods on histories too long for brute force. Also tests threads, sequential
 //! consistency and explanations.
 
+use crate::common::{Call, history};
 use crate::shapes::{Numbers, Shape, lock, queue, register, registers};
 use checkers::models::{Mutex, Queue, Register, RegisterOp, RegisterRet};
 use checkers::{
     Budget, Consistency, Keyed, Method, Model, Online, Options, Verdict, check, linearizable,
     linearizable_within, validate,
 };
-use history::{Actor, Event, History, What};
+use history::{Event, History, What};
 
 /// Checks that every method agrees with the depth-first search.
 fn agree<M>(model: &M, history: &History<M::Op, M::Ret>) -> bool
@@ -219,24 +220,12 @@ const NEVER: u64 = u64::MAX;
 
 /// Builds a history with one client for each (operation, response, start, end).
 fn told(calls: &[(RegisterOp, RegisterRet, u64, u64)]) -> History<RegisterOp, RegisterRet> {
-    let mut lines: Vec<(u64, usize, bool)> = Vec::new();
-    for (nth, (_, _, from, to)) in calls.iter().enumerate() {
-        lines.extend([(*from, nth, true), (*to, nth, false)]);
-    }
-    lines.retain(|(at, ..)| *at != NEVER);
-    lines.sort_unstable();
-    let mut history = History::new();
-    let (mut numbers, mut begun) = (vec![0; calls.len()], 0);
-    for (at, nth, begins) in lines {
-        let (op, ret, ..) = &calls[nth];
-        if begins {
-            numbers[nth] = begun;
-            begun += 1;
-        }
-        let what = if begins { What::Invoke(op.clone()) } else { What::Ok(ret.clone()) };
-        let (actor, process) = (Actor::Client(nth as u16), nth as u32);
-        history.events.push(Event { at, op: numbers[nth], actor, process, call: 0, what });
-    }
+    let calls = (0..).zip(calls.iter().cloned()).map(|(client, (op, ret, from, to))| {
+        let end = What::Ok(ret);
+        Call { client, call: 0, from, to, op, end }
+    });
+    let mut history = history(&calls.collect::<Vec<_>>());
+    history.events.retain(|event| event.at != NEVER);
     history
 }
 

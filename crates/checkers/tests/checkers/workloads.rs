@@ -32,47 +32,34 @@ fn total_queues() {
     let failed = (Enqueue(1), What::Fail("".into()));
     let empty = (Dequeue, What::Ok(Empty));
     let once = TotalQueue { exactly_once: true };
-    for (lines, any, exactly_once) in [
-        (vec![put(1), put(2), got(2), got(1), empty.clone()], "HOLDS", "HOLDS"),
-        (vec![lost(Enqueue(1)), got(1)], "HOLDS", "HOLDS"),
-        (vec![lost(Enqueue(1)), empty.clone()], "HOLDS", "HOLDS"),
-        (
-            vec![put(1), got(1), got(1)],
-            "HOLDS",
-            "VIOLATED   duplicate: 1 was dequeued more often than enqueued: 2 to 1",
-        ),
+    for (lines, expected) in [
+        (vec![put(1), put(2), got(2), got(1), empty.clone()], "HOLDS"),
+        (vec![lost(Enqueue(1)), got(1)], "HOLDS"),
+        (vec![lost(Enqueue(1)), empty.clone()], "HOLDS"),
         (
             vec![put(1), put(2), got(2), empty.clone()],
-            "VIOLATED   lost: 1 was enqueued by client 0 (call 0), but never dequeued",
             "VIOLATED   lost: 1 was enqueued by client 0 (call 0), but never dequeued",
         ),
         (
             vec![put(1), lost(Dequeue), empty.clone()],
             "UNKNOWN   delivery: elements missing at the end: 1; dequeues with an unknown \
              outcome, which may have removed them: 1",
-            "UNKNOWN   delivery: elements missing at the end: 1; dequeues with an unknown \
-             outcome, which may have removed them: 1",
         ),
         (
             vec![failed, got(1)],
             "VIOLATED   phantom: 1 was dequeued, and every enqueue of it failed",
-            "VIOLATED   phantom: 1 was dequeued, and every enqueue of it failed",
         ),
-        (
-            vec![got(1)],
-            "VIOLATED   phantom: 1 was dequeued, and nobody enqueued it",
-            "VIOLATED   phantom: 1 was dequeued, and nobody enqueued it",
-        ),
-        (
-            vec![put(1)],
-            "UNKNOWN   delivery: no dequeue completed",
-            "UNKNOWN   delivery: no dequeue completed",
-        ),
+        (vec![got(1)], "VIOLATED   phantom: 1 was dequeued, and nobody enqueued it"),
+        (vec![put(1)], "UNKNOWN   delivery: no dequeue completed"),
     ] {
         let history = history(&calls(lines, &[]));
-        assert_eq!(TotalQueue::default().check(&history).to_string(), any);
-        assert_eq!(once.check(&history).to_string(), exactly_once);
+        assert_eq!(TotalQueue::default().check(&history).to_string(), expected);
+        assert_eq!(once.check(&history).to_string(), expected);
     }
+    let twice = history(&calls([put(1), got(1), got(1)], &[]));
+    assert!(TotalQueue::default().check(&twice).holds());
+    let duplicate = "VIOLATED   duplicate: 1 was dequeued more often than enqueued: 2 to 1";
+    assert_eq!(once.check(&twice).to_string(), duplicate);
 }
 
 #[test]

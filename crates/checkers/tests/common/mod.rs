@@ -38,3 +38,19 @@ pub fn history<Op: Clone, Ret: Clone>(calls: &[Call<Op, Ret>]) -> History<Op, Re
         .collect();
     History { events }
 }
+
+/// A call's start, end, operation and response. Without a response its outcome is unknown.
+pub type Timed<Op, Ret> = (u64, u64, Op, Option<Ret>);
+
+/// Builds a history in which each call has its own client.
+pub fn timed<Op: Clone, Ret: Clone>(calls: &[Timed<Op, Ret>]) -> History<Op, Ret> {
+    let calls = (0..).zip(calls.iter().cloned()).map(|(call, (from, to, op, ret))| Call {
+        client: call as u16,
+        call,
+        from,
+        to,
+        op,
+        end: ret.map_or(What::Info, What::Ok),
+    });
+    history(&calls.collect::<Vec<_>>())
+}
