@@ -30,9 +30,10 @@ check_lint() {
   RUSTDOCFLAGS='-D warnings' cargo doc --workspace --exclude surface --no-deps --lib \
     --features "$features" --locked
 
-  # The flag changes every crate, so this needs a directory of its own.
-  RUSTFLAGS='--cfg madsim' cargo check --package engine-madsim --no-default-features --locked \
-    --target-dir "$target/madsim"
+  # The madsim engine, and the stand-ins for platforms without the simulated kernel. The flag
+  # changes every crate, so this needs a directory of its own.
+  RUSTFLAGS='--cfg madsim' cargo check --package tribunal --no-default-features --locked \
+    --features services,stores --target-dir "$target/madsim"
 }
 
 # `lint` has all of Tribunal's features on. This is the build that most users start with.
