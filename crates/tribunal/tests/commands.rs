@@ -255,10 +255,17 @@ fn every_command_works_on_every_subject() {
             package.run(&format!("export {id} last"), 64, "a store's sweep");
         }
         package.run(&format!("why {id}"), if subject == "protocol" { 1 } else { 64 }, "");
-        package.run(&format!("shrink {id} --refit --budget 5s --repros small"), 1, "  shrunk ");
+        let shrink = format!("shrink {id} --refit --budget 5s --repros small --emit-test");
+        assert_eq!(package.run(&shrink, 1, "  shrunk ").contains("#[test]"), subject == "protocol");
         let [small] = &repro::below(&package.home.join("small"))[..] else { panic!("one case") };
         package.run(&format!("replay {}", small.display()), 1, "as saved");
     }
+}
+
+/// Returns the ids of these processes' children. Both lists are separated by commas.
+fn children(parents: &str) -> String {
+    let found = Command::new("pgrep").args(["-d,", "-P", parents]).output().expect("pgrep");
+    String::from_utf8_lossy(&found.stdout).trim().to_owned()
 }
 
 /// Ctrl-C ends cargo and the test at once, but the search still reports and saves what it has.
@@ -278,17 +285,16 @@ fn an_interrupted_test_keeps_its_failure() {
         let mut lines = output.by_ref().lines().map_while(Result::ok);
         assert!(lines.any(|line| line.contains("not shrunk yet")), "{subject}");
         assert!(!package.saved().is_empty(), "{subject}: a failure is saved before it is shrunk");
-        // Progress lines are ten seconds apart, so wait for only one subject's.
-        if subject == "store" {
-            let progress = lines.find(|line| line.ends_with("violations so far")).expect("a line");
-            assert!(!progress.contains(" 0 "), "{progress}");
-        }
+        let progress = lines.find(|line| line.ends_with("violations so far")).expect("a line");
+        let workers = children(&children(&test.id().to_string()));
         let group = format!("-{}", test.id());
         assert!(
             Command::new("kill").args(["-INT", "--", &group]).status().expect("kill").success()
         );
         let mut report = String::new();
         output.read_to_string(&mut report).expect("text");
+        assert!(!progress.contains(" 0 "), "{progress}");
+        assert!(workers.parse::<u32>().is_ok(), "{subject}: one job has the workers {workers}");
         assert!(!test.wait().expect("a status").success());
         assert!(report.contains("   VIOLATED   ") && report.contains("  saved    "), "{report}");
         assert!(!package.saved().is_empty(), "{subject}");

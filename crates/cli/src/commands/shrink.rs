@@ -5,7 +5,7 @@ use super::values;
 use crate::exit::{self, Failure};
 use crate::report::text;
 use crate::resolve::scenarios::Registry;
-use crate::resolve::{cases, repros};
+use crate::resolve::{cases, repros, tests};
 use crate::terminal::print::print_line;
 use crate::terminal::progress;
 use clap::Args;
@@ -73,7 +73,10 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
         print_line(&exhibit.repro)?;
     }
     let saved = saved?;
-    if arguments.emit_test {
+    if arguments.emit_test && tests::is_test_engine(case.header.engine.as_deref()) {
+        let name = &exhibit.scenario;
+        print_line(format!("  test     none is needed: {name} replays its cases in tests/repros"))?;
+    } else if arguments.emit_test {
         print_line(test_source(&saved))?;
     }
     Ok(exit::VIOLATED)
