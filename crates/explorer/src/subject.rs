@@ -49,6 +49,9 @@ pub enum Error {
     /// The subject cannot run.
     #[error("{0}")]
     Internal(String),
+    /// The command was interrupted during a case that did not end in time.
+    #[error("interrupted while a case was still running")]
+    Interrupted,
 }
 
 impl From<ReproError> for Error {

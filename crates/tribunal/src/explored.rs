@@ -87,7 +87,7 @@ fn explore_scenario(
         test: None,
         call,
     };
-    run(&subject, plan, &AtomicBool::new(false)).unwrap_or_else(|why| panic!("{why}"))
+    run(&subject, plan, &AtomicBool::new(false), || {}).unwrap_or_else(|why| panic!("{why}"))
 }
 
 /// Replays a subject's saved cases, searches it until `stop` is set, and shrinks the first failure.
@@ -98,6 +98,7 @@ pub(crate) fn run(
     subject: &dyn Subject,
     plan: Plan,
     stop: &AtomicBool,
+    on_searched: fn(),
 ) -> Result<Explored, String> {
     let Plan { budget, expects_pass, shrink_time, saved, mut repros, alone, test, call } = plan;
     if let Err(why) = explorer::logs::filter() {
@@ -140,6 +141,7 @@ pub(crate) fn run(
     let watch = Watch { name: &name, drafts: live_drafts, progress, effort, stop };
     let (report, exhibit) = watch.during(|| {
         let mut report = subject.search(&budget, progress);
+        on_searched();
         let first = report.findings.first().filter(|_| report.broken.is_none());
         let exhibit = first.map(|it| subject.explain(&report, it, shrink_time.map(|_| effort)));
         let exhibit = exhibit.transpose().unwrap_or_else(|broken| {

@@ -19,11 +19,15 @@ use worker::test_program::{
     ARGUMENT, Request, Response, Role, Search, Searched, TestProgram, libtest_name,
 };
 
-/// How long an interrupted search may take to save and report its results.
+/// How long an interrupted search waits for its running cases. Its failures are saved already.
+const CASE_TIME: Duration = Duration::from_secs(5);
+/// How long it may then take to explain and save a failure.
 const STOP_TIME: Duration = Duration::from_secs(120);
 
 /// Set when the process that sent the request has hung up, as it does on Ctrl-C.
 static STOP: AtomicBool = AtomicBool::new(false);
+/// Set once only a report remains to be finished after a hangup.
+static REPORTING: AtomicBool = AtomicBool::new(false);
 
 /// A test of a service or a store.
 pub(crate) trait Test {
@@ -111,11 +115,16 @@ pub(crate) fn run(test: &dyn Test) -> Result<String, String> {
 fn serve_request(test: &dyn Test) -> io::Result<()> {
     let host = Role::Subject.connect()?;
     let Some((request, _)) = host.receive::<Request>()? else { return Ok(()) };
-    let (exit, has_results) =
-        (test.exit(), matches!(request, Request::Search(_) | Request::Shrink(..)));
+    let (exit, is_search) = (test.exit(), matches!(request, Request::Search(_)));
+    REPORTING.store(matches!(request, Request::Shrink(..)), Ordering::Relaxed);
     on_hangup(move || {
         STOP.store(true, Ordering::Relaxed);
-        std::thread::sleep(if has_results { STOP_TIME } else { Duration::ZERO });
+        if is_search {
+            std::thread::sleep(CASE_TIME);
+        }
+        if REPORTING.load(Ordering::Relaxed) {
+            std::thread::sleep(STOP_TIME);
+        }
         exit(1)
     });
     let response = catch_unwind(AssertUnwindSafe(|| respond(test, &request, &host)));
@@ -197,7 +206,8 @@ fn search(
         test: Some(libtest_name(&subject.name()).to_owned()),
         call: 1,
     };
-    let explored = explored::run(subject, plan, &STOP).map_err(Error::Unsupported)?;
+    let on_searched = || REPORTING.store(true, Ordering::Relaxed);
+    let explored = explored::run(subject, plan, &STOP, on_searched).map_err(Error::Unsupported)?;
     let Explored { report, exhibit, .. } = &explored;
     let (passes, mut lines) = describe(&explored, *expects_pass, finds_all);
     if let Some((exhibit, to)) = exhibit.as_ref().zip(std::env::var_os("TRIBUNAL_EXPORT")) {

@@ -208,6 +208,7 @@ impl TestProgram {
                 Ok(Response::Failed(error)) => return Err(error),
                 Ok(response) => return Ok(response),
                 Err(Exit::Timeout(_)) => {}
+                Err(_) if stop.load(Ordering::Relaxed) => return Err(Error::Interrupted),
                 Err(exit) => return Err(failed(exit)),
             }
             if stop.load(Ordering::Relaxed) {

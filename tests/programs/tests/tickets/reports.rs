@@ -189,7 +189,7 @@ fn eventually<T>(what: &str, poll: impl Fn() -> Option<T>) -> T {
 fn no_process_outlives_an_interrupted_or_killed_run() {
     const NAME: &str = "reports::no_process_outlives_an_interrupted_or_killed_run";
     if std::env::var_os("ENDLESS").is_some() {
-        let test = Test { seeds: 1, ..test(format!("tickets::{NAME}").leak()) };
+        let test = Test { seeds: 1, deadline_s: 600, ..test(format!("tickets::{NAME}").leak()) };
         return tribunal::service::test(&test, async |trial| {
             let script = "sleep 1000 & i=0; while :; do i=$((i + 1)); done";
             trial.node("tickets").run(Command::new("sh").args(["-c", script]));

@@ -8,6 +8,7 @@ use crate::resolve::scenarios::{Registry, find};
 use crate::resolve::tests;
 use crate::terminal::print::print_line;
 use crate::terminal::progress;
+use explorer::subject::Error;
 use explorer::{Verdict, unclaimed};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
@@ -46,12 +47,16 @@ pub(super) fn run(package: &Path, arguments: &Arguments) -> Result<u8, Failure> 
     let mut results = Results::open(arguments.output.json, arguments.output.out.as_deref())?;
     let (stop, mut code) = (progress::stop_on_interrupt()?, exit::HOLDS);
     for (index, test) in tests.iter().enumerate() {
-        if stop.load(Ordering::Relaxed) {
+        let searched = match stop.load(Ordering::Relaxed) {
+            true => Err(Error::Interrupted),
+            false => test.search(search.clone(), &stop),
+        };
+        if let Err(Error::Interrupted) = searched {
             results.report_not_run(arguments.scenarios[index..].to_vec())?;
             code = worse(code, exit::UNKNOWN);
             break;
         }
-        let searched = test.search(search.clone(), &stop)?;
+        let searched = searched?;
         results.write_line(&searched.json)?;
         if let Some((exhibit, saved)) = &searched.failure {
             results.write_line(&json::failure_json(exhibit, saved.as_deref()))?;
