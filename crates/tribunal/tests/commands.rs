@@ -287,9 +287,10 @@ fn an_interrupted_test_keeps_its_failure() {
         assert!(!package.saved().is_empty(), "{subject}: a failure is saved before it is shrunk");
         let progress = lines.find(|line| line.ends_with("violations so far")).expect("a line");
         let workers = children(&children(&test.id().to_string()));
+        // This acts like SIGINT, which a shell's background jobs ignore.
         let group = format!("-{}", test.id());
         assert!(
-            Command::new("kill").args(["-INT", "--", &group]).status().expect("kill").success()
+            Command::new("kill").args(["-TERM", "--", &group]).status().expect("kill").success()
         );
         let mut report = String::new();
         output.read_to_string(&mut report).expect("text");

@@ -22,7 +22,7 @@ pub const COPIES: bool = cfg!(feature = "copies");
 /// bugs. `, family` runs a naive protocol on the engine of its family in `mutants::naive`.
 macro_rules! register {
     ($($name:literal => $module:ident::$constructor:ident $(, $($ending:ident)+)?;)*) => {
-        /// Returns all scenarios: the correct protocols first, then those that are expected to fail.
+        /// Returns all scenarios: the correct protocols first, then those that should fail.
         pub fn all() -> Vec<Box<dyn AnyScenario>> {
             let mut all = Vec::new();
             // The condition is a constant, so no engine is compiled for an unwanted scenario.

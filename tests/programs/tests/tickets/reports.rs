@@ -196,7 +196,8 @@ fn no_process_outlives_an_interrupted_or_killed_run() {
             unique(&trial).await
         });
     }
-    for signal in ["INT", "KILL"] {
+    // SIGTERM acts like SIGINT, which a shell's background jobs ignore.
+    for signal in ["TERM", "KILL"] {
         let mut command = again(&std::env::current_exe().unwrap(), NAME);
         command.env("ENDLESS", "").process_group(0).stdout(Stdio::null()).stderr(Stdio::null());
         let mut run = command.spawn().unwrap();
