@@ -111,7 +111,12 @@ check_policy() {
   provision pipx install check-jsonschema==0.39.0
   provision pipx install zizmor==1.32.0
   need cargo-deny check-jsonschema zizmor
-  cargo deny --locked check
+  cargo deny --locked check bans licenses sources
+  if cargo deny fetch db; then
+    cargo deny --locked check advisories
+  else
+    skip_part 'cannot download the advisories'
+  fi
   local workflows=(.github/workflows/*.yml examples/workflows/*.yml)
   check-jsonschema --builtin-schema vendor.github-workflows "${workflows[@]}"
   zizmor --offline --no-progress "${workflows[@]}"
