@@ -72,8 +72,9 @@ impl RaftLog for Disk {
     }
     fn set_hard_state(&mut self, new: HardState) -> Done<()> {
         let vote = new.voted_for.map_or(String::new(), |id| format!(", vote for n{id}"));
-        let call = format_args!("Term({}{vote})", new.term);
-        self.call(call, |state| (state.term, state.voted_for) = (new.term, new.voted_for))
+        self.call(format_args!("Term({}{vote})", new.term), |state| {
+            (state.term, state.voted_for) = (new.term, new.voted_for);
+        })
     }
     fn sync(&mut self) -> Done<()> {
         self.1.sync();

@@ -182,10 +182,9 @@ fn sums<N: Commit>(run: &Run<N>) -> Verdict {
         if !is_read_all(operation.op) || operation.op.items.len() != all {
             continue;
         }
-        let call = format_args!("call {}", operation.call);
         let balances = values.iter().map(|reading| ((reading.at, reading.key), reading.balance));
         let ledger = ledger.get_or_insert_with(|| Ledger::new(opening()));
-        if let Err(anomaly) = ledger.snapshot(call, balances) {
+        if let Err(anomaly) = ledger.snapshot(format_args!("call {}", operation.call), balances) {
             return Verdict::Violated(*anomaly);
         }
     }

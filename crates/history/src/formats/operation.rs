@@ -173,7 +173,7 @@ impl Interpreter {
         if !self.has_invocations
             && let Some(start) = fields.other(Role::Start)
         {
-            let found = format_args!("a whole operation with `{}` in one record", start.name);
+            let found = format!("a whole operation with `{}` in one record", start.name);
             let expected = "one record for its invocation and one for its completion, each with \
                             a `type` and a `time`";
             return Err(unexpected(&found, expected));
@@ -246,7 +246,7 @@ impl Interpreter {
         };
         let first = self.time_field.get_or_insert_with(|| name.to_string());
         if *first != name && !first.eq_ignore_ascii_case(&name) {
-            let found = format_args!("a time in `{name}` after times in `{first}`");
+            let found = format!("a time in `{name}` after times in `{first}`");
             return Err(unexpected(&found, "all times in one field"));
         }
         // Spreadsheets often have the date and the time of day in two columns.
@@ -283,7 +283,7 @@ impl Interpreter {
         }
         match fields.other(Role::OtherTime) {
             Some(field) => {
-                let found = format_args!("`{}` but no `time`", field.name);
+                let found = format!("`{}` but no `time`", field.name);
                 Err(unexpected(&found, "the time of each event in `time`"))
             }
             None => Ok(None),
@@ -334,7 +334,7 @@ impl Interpreter {
             }
             match value {
                 None if needs_value(kind, f) => {
-                    let found = format_args!("`{}` but no `value`", field.name);
+                    let found = format!("`{}` but no `value`", field.name);
                     return Err(unexpected(&found, "the argument or result in `value`"));
                 }
                 None => {}

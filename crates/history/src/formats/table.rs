@@ -122,7 +122,7 @@ impl<'a> Table<'a> {
     /// Refuses a row that has extra cells, or that lacks a cell which may affect the verdict.
     fn check_length(&self, row: &StringRecord) -> Result<(), Problem> {
         if let Some(extra) = row.iter().skip(self.columns.len()).find(|c| !c.trim().is_empty()) {
-            let found = format_args!("an extra cell, {extra}");
+            let found = format!("an extra cell, {extra}");
             return Err(unexpected(&found, "a cell per column, and quotes around separators"));
         }
         let cell = |role| self.cell(row, role);
@@ -137,7 +137,7 @@ impl<'a> Table<'a> {
         };
         match self.columns.iter().skip(row.len()).find(is_needed) {
             Some(column) if !cell(Role::Process).eq_ignore_ascii_case("nemesis") => {
-                let found = format_args!("a row that ends before `{}`", column.name);
+                let found = format!("a row that ends before `{}`", column.name);
                 Err(unexpected(&found, "a cell per column"))
             }
             _ => Ok(()),
