@@ -73,10 +73,14 @@ check_linux() {
 
 check_workflows() { python3 -B tests/workflows.py; }
 
-# Uses the program that `cargo test` has built: `cargo run` has other features, and would compile
-# the libraries again. `cargo test` itself has samples of documents, power-cut, programs and search.
+# Uses the program that `cargo test` has built, which `cargo run` must reuse. `cargo test` itself has
+# samples of documents, power-cut, programs and search.
 check_samples() {
   cargo test --quiet --no-run
+  cargo build --bin tribunal --message-format json >"$work/built"
+  if grep '"fresh":false' "$work/built" | cut -d '"' -f 8 | grep .; then
+    fail 'a dev-dependency enables more features of these: enable them in tests/Cargo.toml too'
+  fi
   local tribunal=$target/debug/tribunal
   step "$tribunal" explore register two_phase_commit --campaign 0x5eed --seeds 2000 \
     --out "$work/results.jsonl"

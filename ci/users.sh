@@ -102,15 +102,14 @@ check_documents() {
   tribunal=$target/release/tribunal
   step cargo run --release
   DIFFERENTIAL_HISTORIES=10000 step cargo test --release -p checkers --features long-tests --test differential
-  step cargo run --release -p tests --features copies --example mutants -- A1
   finds cargo run -p check -- crates/check/tests/histories/overwritten.edn --model cas-register
   step cargo run -p observe --features trial --example own_server -- --time 10s || [ $? = 1 ]
   step cargo test -p clocks
-  step cargo test -p kernel
+  step cargo test --test simulation observed
   step cargo test -p placement --test placement trial::
-  step cargo test -p registry --test scenarios cost
+  step cargo test --test scenarios cost
   step cargo test -p protocols
-  step cargo test -p mutants
+  step cargo test --test patches
   step cargo doc -p tribunal --no-deps --open
 
   # The tutorials, with their output.
@@ -165,6 +164,7 @@ check_documents() {
   # Published crates: the results page, then the guide with its own manifest.
   (
     cd examples/crates/omnipaxos-0.2.3
+    unset CARGO_TARGET_DIR # shares the build of `crates`
     finds cargo run -- explore omnipaxos --seeds 2000
     finds cargo run -- replay omnipaxos.toml
   )

@@ -25,6 +25,7 @@ check_engines() {
 check_mutants() {
   # Selecting the whole workspace keeps the gate's features, so cargo reuses the gate's build.
   cargo test --features tests/copies --test mutants --test repros
+  cargo run --features tests/copies --example mutants -- A1
 }
 
 # Tests `observe` with the example server and with every named trial. Servers that the packages start
@@ -54,11 +55,10 @@ check_page() {
   has_browser || skip 'needs Chromium'
   need node npm
   (cd crates/page/web && npm ci --silent)
-  cargo build --bin tribunal
-  # Planted bugs are built once, for all scenarios that have a saved one.
-  planted=$(find tests/repros/mutants -mindepth 1 -maxdepth 1 -printf '%f,')
+  # The build of `mutants`, because many saved cases have a planted bug.
+  cargo test --features tests/copies --locked --no-run --test cli
   find tests/repros -name '*.toml' -printf '%P\n' | sort | while read -r case; do
-    TRIBUNAL_ONLY=$planted "$target/debug/tribunal" view "tests/repros/$case" \
+    "$target/debug/tribunal" view "tests/repros/$case" \
       --out "$pages/$(tr / . <<<"${case%.toml}").html" >/dev/null </dev/null
   done
 

@@ -13,7 +13,7 @@
 //!   which is usually the shortest that an explicit-state model checker found. Fewer can suffice if
 //!   a check sees more than the model, or if a lost message triggers the bug.
 //!
-//! `cargo run --release -p tests --features copies --example mutants`.
+//! `cargo run --features tests/copies --example mutants`.
 
 use explorer::{AnyScenario, Effort};
 use mutants::{ALL, Bug, Class};
