@@ -1,6 +1,7 @@
 # Checks of the workspace that need another build, or other tools, than the gate's.
 
-# Runs every scenario on `madsim` and on `real`, and the same cases on all engines.
+# Runs every scenario on `madsim` and on `real`, and the same cases on all engines. `real` needs an
+# idle machine: under load its verdicts are unknown, which fails the check.
 check_engines() {
   # As a user would type it: the default build lacks these engines, and builds them on demand.
   cargo run -- explore register --engine madsim --seeds 300
@@ -8,8 +9,8 @@ check_engines() {
 
   # Selecting the same packages and features each time lets these share one build.
   local all=tests/engines,shell/tls
-  cargo test --features real,$all --test madsim --test repros --test real --test members \
-    --test engines --test documents --test explorer --test tls
+  cargo test --features real,$all --no-fail-fast --test madsim --test repros --test real \
+    --test members --test engines --test documents --test explorer --test tls
   cargo test --features real,$all --lib real::
 
   # Installs the madsim worker as docs/reference/engines.md says.
