@@ -166,7 +166,7 @@ explore() { tribunal "$1" explore "$1" --engine service --repros "$work/repros/$
 # time, and with different numbers of threads.
 holds_and_repeats() {
   explore "$1" --seeds "$2" --jobs 1 --out "$work/one" >/dev/null &
-  explore "$1" --seeds "$2" --jobs 3 --out "$work/other" >/dev/null
+  explore "$1" --seeds "$2" --jobs 3 --out "$work/other"
   wait $!
   [ "$(jq -r 'select(.kind == "report").digest | strings' "$work/one" "$work/other" | uniq -c |
     awk '{ print $1 }')" = 2 ]

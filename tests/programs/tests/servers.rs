@@ -101,6 +101,10 @@ async fn monitor([primary, replica]: [SocketAddr; 2], promoted: Arc<AtomicBool>)
     std::future::pending().await
 }
 
+/// A power loss while etcd creates its database can leave a file that it cannot open
+/// (etcd-io/bbolt#567). A member that has no log yet has promised nothing, so it may start afresh.
+const START_ETCD: &str = r#"[ -d data/member/wal ] || rm -rf data; exec etcd --data-dir data "$@""#;
+
 async fn etcd(trial: Trial, serializable: bool) -> Verdict {
     let (members, service) = (trial.nodes("etcd", 3..=3), etcd_register(serializable));
     let url = |member: &Machine, port| format!("http://{}:{port}", member.address().ip());
@@ -108,7 +112,8 @@ async fn etcd(trial: Trial, serializable: bool) -> Verdict {
     let peers = peers.collect::<Vec<_>>().join(",");
     for (member, number) in members.iter().zip(1..) {
         let (client, peer) = (url(member, member.address().port()), url(member, 2380));
-        let mut command = Command::new("etcd");
+        let mut command = Command::new("sh");
+        command.args(["-c", START_ETCD, "etcd"]);
         command.args(["--name", &format!("m{number}"), "--initial-cluster", &peers]);
         command.args(["--listen-client-urls", &client, "--advertise-client-urls", &client]);
         command.args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);
