@@ -75,71 +75,36 @@ enum Phase<Op, Ret> {
     Done(u32, Ret),
 }
 
-pub type Registers = History<(u64, RegisterOp), RegisterRet>;
-
-/// Returns a history of registers that start at 0, a value that is never written.
-pub fn registers(shape: &Shape) -> Registers {
+/// Runs clients against `state`. An operation that times out may still take effect later.
+fn simulate<State, Op: Clone, Ret: Clone>(
+    shape: &Shape,
+    mut state: State,
+    mut draw: impl FnMut(&mut Numbers, &State) -> Op,
+    apply: impl Fn(&mut State, &Op) -> Ret,
+) -> History<Op, Ret> {
     let mut numbers = Numbers(shape.seed);
     let mut recorder = Recorder::new(shape);
     let mut clients = vec![Phase::Idle; shape.clients];
-    let mut values = vec![0_u64; shape.keys as usize];
-    let mut ghosts: Vec<(u64, RegisterOp)> = Vec::new();
-    let mut unique = 0;
-    let apply = |values: &mut [u64], (key, op): &(u64, RegisterOp)| {
-        let value = &mut values[*key as usize];
-        match op {
-            RegisterOp::Read => RegisterRet::Value(*value),
-            RegisterOp::Write(new) => {
-                *value = *new;
-                RegisterRet::Done
-            }
-            RegisterOp::CompareAndSet(old, new) if value == old => {
-                *value = *new;
-                RegisterRet::Done
-            }
-            RegisterOp::CompareAndSet(..) => RegisterRet::Refused,
-        }
-    };
-    let mut idle = shape.clients;
-    while (recorder.begun as usize) < shape.operations || idle < shape.clients {
+    let mut ghosts = Vec::new();
+    let lost = |numbers: &mut Numbers| shape.lost > 0 && numbers.below(1000) < shape.lost;
+    // Each operation has two events.
+    while recorder.events.len() < 2 * shape.operations {
         let who = numbers.below(shape.clients as u64) as usize;
-        let lost = |numbers: &mut Numbers| shape.lost > 0 && numbers.below(1000) < shape.lost;
         clients[who] = match std::mem::replace(&mut clients[who], Phase::Idle) {
             Phase::Idle if recorder.begun as usize >= shape.operations => Phase::Idle,
             Phase::Idle => {
-                let key = numbers.below(shape.keys);
-                let mut new = |numbers: &mut Numbers| {
-                    unique += 1;
-                    if shape.values > 0 { 1 + numbers.below(shape.values) } else { unique }
-                };
-                let draw = numbers.below(100);
-                let op = if draw < shape.mix[0] {
-                    RegisterOp::Read
-                } else if draw < shape.mix[0] + shape.mix[1] {
-                    RegisterOp::Write(new(&mut numbers))
-                } else {
-                    let old = match shape.values {
-                        0 => values[key as usize],
-                        some => 1 + numbers.below(some),
-                    };
-                    RegisterOp::CompareAndSet(old, new(&mut numbers))
-                };
-                idle -= 1;
-                Phase::Invoked(recorder.invoke(who, (key, op.clone())), (key, op))
+                let op = draw(&mut numbers, &state);
+                Phase::Invoked(recorder.invoke(who, op.clone()), op)
             }
             Phase::Invoked(number, op) if lost(&mut numbers) => {
                 recorder.line(who, number, What::Info);
-                if numbers.below(2) == 0 {
-                    ghosts.push(op);
-                }
-                idle += 1;
+                ghosts.extend((numbers.below(2) == 0).then_some(op));
                 Phase::Idle
             }
             Phase::Invoked(number, op) => {
-                let ret = apply(&mut values, &op);
+                let ret = apply(&mut state, &op);
                 if lost(&mut numbers) {
                     recorder.line(who, number, What::Info);
-                    idle += 1;
                     Phase::Idle
                 } else {
                     Phase::Done(number, ret)
@@ -147,16 +112,52 @@ pub fn registers(shape: &Shape) -> Registers {
             }
             Phase::Done(number, ret) => {
                 recorder.line(who, number, What::Ok(ret));
-                idle += 1;
                 Phase::Idle
             }
         };
         if !ghosts.is_empty() && numbers.below(200) == 0 {
             let which = numbers.below(ghosts.len() as u64) as usize;
-            apply(&mut values, &ghosts.swap_remove(which));
+            apply(&mut state, &ghosts.swap_remove(which));
         }
     }
-    let mut history = History { events: recorder.events };
+    History { events: recorder.events }
+}
+
+/// Returns a function that draws the values to write.
+fn values(shape: &Shape) -> impl FnMut(&mut Numbers) -> u64 {
+    let mut unique = 0;
+    move |numbers| {
+        unique += 1;
+        if shape.values > 0 { 1 + numbers.below(shape.values) } else { unique }
+    }
+}
+
+pub type Registers = History<(u64, RegisterOp), RegisterRet>;
+
+/// Returns a history of registers that start at 0, a value that is never written.
+pub fn registers(shape: &Shape) -> Registers {
+    let mut new = values(shape);
+    let draw = |numbers: &mut Numbers, values: &Vec<u64>| {
+        let key = numbers.below(shape.keys);
+        let op = match numbers.below(100) {
+            draw if draw < shape.mix[0] => RegisterOp::Read,
+            draw if draw < shape.mix[0] + shape.mix[1] => RegisterOp::Write(new(numbers)),
+            _ if shape.values == 0 => RegisterOp::CompareAndSet(values[key as usize], new(numbers)),
+            _ => RegisterOp::CompareAndSet(new(numbers), new(numbers)),
+        };
+        (key, op)
+    };
+    let mut history = simulate(shape, vec![0; shape.keys as usize], draw, |values, (key, op)| {
+        let value = &mut values[*key as usize];
+        match op {
+            RegisterOp::Read => RegisterRet::Value(*value),
+            RegisterOp::CompareAndSet(old, _) if value != old => RegisterRet::Refused,
+            RegisterOp::Write(new) | RegisterOp::CompareAndSet(_, new) => {
+                *value = *new;
+                RegisterRet::Done
+            }
+        }
+    });
     if let Some(percent) = shape.wrong_at {
         make_stale(&mut history, percent);
     }
@@ -249,45 +250,16 @@ pub fn lock(shape: &Shape) -> History<MutexOp, MutexRet> {
 
 /// Returns a queue history in which half of the operations are enqueues.
 pub fn queue(shape: &Shape) -> History<QueueOp, QueueRet> {
-    let mut numbers = Numbers(shape.seed);
-    let mut recorder = Recorder::new(shape);
-    let mut clients = vec![Phase::Idle; shape.clients];
-    let mut queue = VecDeque::new();
-    let mut idle = shape.clients;
-    while (recorder.begun as usize) < shape.operations || idle < shape.clients {
-        let who = numbers.below(shape.clients as u64) as usize;
-        let lost = |numbers: &mut Numbers| shape.lost > 0 && numbers.below(1000) < shape.lost;
-        clients[who] = match std::mem::replace(&mut clients[who], Phase::Idle) {
-            Phase::Idle if recorder.begun as usize >= shape.operations => Phase::Idle,
-            Phase::Idle => {
-                let new = match shape.values {
-                    0 => u64::from(recorder.begun),
-                    some => 1 + numbers.below(some),
-                };
-                let enqueue = numbers.below(2) == 0;
-                let op = if enqueue { QueueOp::Enqueue(new) } else { QueueOp::Dequeue };
-                idle -= 1;
-                Phase::Invoked(recorder.invoke(who, op.clone()), op)
-            }
-            Phase::Invoked(number, _) if lost(&mut numbers) => {
-                recorder.line(who, number, What::Info);
-                idle += 1;
-                Phase::Idle
-            }
-            Phase::Invoked(number, QueueOp::Enqueue(value)) => {
-                queue.push_back(value);
-                Phase::Done(number, QueueRet::Done)
-            }
-            Phase::Invoked(number, QueueOp::Dequeue) => {
-                Phase::Done(number, queue.pop_front().map_or(QueueRet::Empty, QueueRet::Value))
-            }
-            Phase::Done(number, ret) => {
-                let end = if lost(&mut numbers) { What::Info } else { What::Ok(ret) };
-                recorder.line(who, number, end);
-                idle += 1;
-                Phase::Idle
-            }
-        };
-    }
-    History { events: recorder.events }
+    let mut new = values(shape);
+    let draw = |numbers: &mut Numbers, _: &VecDeque<u64>| match numbers.below(2) {
+        0 => QueueOp::Enqueue(new(numbers)),
+        _ => QueueOp::Dequeue,
+    };
+    simulate(shape, VecDeque::new(), draw, |queue, op| match op {
+        QueueOp::Enqueue(value) => {
+            queue.push_back(*value);
+            QueueRet::Done
+        }
+        QueueOp::Dequeue => queue.pop_front().map_or(QueueRet::Empty, QueueRet::Value),
+    })
 }
