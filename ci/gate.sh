@@ -95,7 +95,14 @@ check_samples() {
   cargo test --quiet --no-run
   cargo build --bin tribunal --message-format json >"$work/built"
   if grep '"fresh":false' "$work/built" | cut -d '"' -f 8 | grep .; then
-    fail 'a dev-dependency enables more features of these: enable them in tests/Cargo.toml too'
+    fail "a dev-dependency enables more features of these: add them to cli's feature shared-build"
+  fi
+  # `cargo install` selects only `cli`, and may compile only two small crates differently.
+  features() { cargo tree "$@" --edges no-dev --prefix none --no-dedupe --format '{p} {f}' | sort -u; }
+  features >"$work/workspace"
+  features --package cli >"$work/installed"
+  if comm -13 "$work/workspace" "$work/installed" | grep -vE '^(engine-madsim|futures-core) '; then
+    fail "the workspace enables more features of these: add them to cli's feature shared-build"
   fi
   local tribunal=$target/debug/tribunal
   step "$tribunal" explore register two_phase_commit --campaign 0x5eed --seeds 2000 \
