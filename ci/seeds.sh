@@ -62,22 +62,32 @@ campaign_of() {
 
 # Runs campaigns for `search` seconds, in slices of at most ten minutes so that a tool failure loses
 # little. Stops after three such failures. Of every four slices, one uses `madsim` and one `real`.
-# Those run only correct scenarios, because they are too slow to catch every exhibit.
+# Those run only correct scenarios, because they are too slow to catch every exhibit. A short search
+# has shorter slices, so that it reaches every engine too.
 campaigns() {
-  local end=$((SECONDS + search)) slice each
+  local end slice each sample longest=$((search < 2400 ? search / 4 : 600))
   target/campaign/tribunal list >"$out/list.txt" 2>&1 ||
     broken+=("\`tribunal list\` ended $?: see \`list.txt\`")
   # Exhibits stop at their first violation, so they take almost no time.
   mapfile -t holding < <(awk '/^$/ { exit } $2 == "holds" { print $1 }' "$out/list.txt")
   scenarios=${#holding[@]}
   [ "$scenarios" -gt 0 ] || scenarios=1
+  [ "$longest" -ge "$scenarios" ] || longest=$scenarios
+  # Builds the madsim worker outside the search's time. If that fails, so does its slice.
+  build madsim.log target/campaign/tribunal explore "${holding[@]}" --engine madsim --seeds 1
+  end=$((SECONDS + search))
   for ((slice = 1; slice <= minutes && ${#broken[@]} < 3; slice++)); do
-    each=$((end - SECONDS < 600 ? end - SECONDS : 600))
+    each=$((end - SECONDS < longest ? end - SECONDS : longest))
     each=$((each / scenarios))
     [ $each -gt 0 ] || break
     case $((slice % 4)) in
       3) campaign_of "$campaign-$slice" "$each" madsim "${holding[@]}" ;;
-      0) campaign_of "$campaign-$slice" "$each" real "${holding[@]}" ;;
+      0)
+        # A scenario needs about 15 seconds here whatever its budget, so a short slice takes a sample.
+        mapfile -t sample < <(shuf --echo "${holding[@]}" --head-count $((each * scenarios / 15)) \
+          --random-source <(yes "$(sha256sum <<<"$campaign-$slice")"))
+        campaign_of "$campaign-$slice" "$each" real "${sample[@]}"
+        ;;
       *) campaign_of "$campaign-$slice" "$each" heap ;;
     esac
   done
