@@ -15,7 +15,7 @@ use crate::terminal::width::wrap;
 use clap::Args;
 use explorer::subject::ticking;
 use explorer::{AnyScenario, Budget, CaseOptions, Expected, Progress, Report, Strategy};
-use measured::{Measured, SpeedUp, summary};
+use measured::{Measured, SpeedUp, summary, total};
 use node::MutationKind;
 use serde_json::json;
 use std::num::NonZero;
@@ -110,7 +110,10 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     for (nth, strategy) in arguments.strategies.iter().enumerate().filter(|_| !arguments.json) {
         let bugs: Vec<_> =
             rows.iter().filter_map(|row| Some((&*row.name, row.results[nth].1?))).collect();
-        summary(strategy.name(), &bugs).map_or(Ok(()), |summary| print_line(wrap(&summary)))?;
+        let total = total(strategy.name(), rows.iter().map(|row| &row.results[nth].0));
+        for line in total.into_iter().chain(summary(strategy.name(), &bugs)) {
+            print_line(wrap(&line))?;
+        }
     }
     if let Some((text, out)) = page.filter(|_| !rows.is_empty()) {
         out.write(&table::update(&text, &arguments.strategies, &rows))?;

@@ -26,6 +26,14 @@ fn a_planted_bug_is_found_and_the_correct_protocol_holds() {
 }
 
 #[test]
+fn several_bugs_get_a_total() {
+    let bugs = "--mutants=drop_force,persist_instead_of_force";
+    let flags = ["--strategies=portfolio", "--campaigns=1", "--seeds=2000"];
+    let table = ran(&[&["power", "register", bugs], &flags[..]].concat()).exits(0).out;
+    assert!(table.ends_with("portfolio finds 2 of 2 bugs, 2 in every campaign\n"), "{table}");
+}
+
+#[test]
 fn a_page_keeps_its_text_and_the_rows_that_were_not_measured() {
     let page = crate::common::scratch_dir("power-table").join("bugs.md");
     std::fs::write(&page, "# Bugs\n").expect("a page");

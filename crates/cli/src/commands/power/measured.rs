@@ -89,6 +89,19 @@ impl Measured {
     }
 }
 
+/// Counts the bugs that a strategy found. Returns `None` unless there are several.
+pub(super) fn total<'a>(
+    strategy: &str,
+    results: impl Iterator<Item = &'a Measured>,
+) -> Option<String> {
+    let bugs: Vec<_> = results.filter(|result| result.expected == Expected::Violated).collect();
+    let once = bugs.iter().filter(|bug| !bug.found.is_empty()).count();
+    let always = bugs.iter().filter(|bug| bug.found.len() == bug.campaigns as usize).count();
+    let count = bugs.len();
+    (count > 1)
+        .then(|| format!("{strategy} finds {once} of {count} bugs, {always} in every campaign"))
+}
+
 /// Compares a strategy with random search over all bugs, and names each bug on which the strategy
 /// does worse. Returns `None` if no bug was found.
 pub(super) fn summary(strategy: &str, bugs: &[(&str, SpeedUp)]) -> Option<String> {
@@ -134,6 +147,15 @@ mod tests {
         assert_eq!(of_three(&[5, 9], 1).median(), Some(9));
         assert_eq!(of_three(&[1, 2, 3], 6).speed_up(&of_three(&[1], 6)), Some(SpeedUp::Times(3.0)));
         assert_eq!(of_three(&[], 6).speed_up(&of_three(&[1], 6)), Some(SpeedUp::Lost));
+    }
+
+    #[test]
+    fn the_total_counts_only_bugs() {
+        let correct = Measured { expected: Expected::Holds, ..of_three(&[], 1) };
+        let results = [correct, of_three(&[1, 2, 3], 1), of_three(&[4], 1), of_three(&[], 1)];
+        let text = "aimed finds 2 of 3 bugs, 1 in every campaign";
+        assert_eq!(total("aimed", results.iter()).as_deref(), Some(text));
+        assert_eq!(total("aimed", results[..2].iter()), None);
     }
 
     #[test]
