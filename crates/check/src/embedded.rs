@@ -1,9 +1,33 @@
 //! Checks a history that a simulation holds in memory, as `tribunal test` does.
 
-use crate::{Against, Refused, page, plan};
+use crate::recorded::{Finding, Pass, Shown};
+use crate::{Against, Refused, html, page, plan};
 use checkers::Verdict;
 use clap::Parser;
-use history::recorded::{Format, Misread};
+use history::recorded::{Format, Kind, Misread, read};
+use history::value::Value;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The verdict on a history, and a record of what was checked. Function names are in lower case.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Judgement {
+    /// The verdict. It is `Holds` also if nothing could be checked.
+    pub verdict: Verdict,
+    /// The line (from 1) of the latest invocation whose result could have been wrong, or else the
+    /// reason why nothing was checked.
+    pub checked: Result<usize, String>,
+    /// For each function (`f`) that the checker uses: its number of invocations, and how many gave
+    /// a result that the checker took as a success or an observation.
+    pub operations: BTreeMap<String, (u32, u32)>,
+    /// The functions that the checker skipped although they completed with `ok` and a non-null
+    /// value other than their argument.
+    pub unjudged: BTreeSet<String>,
+    /// The notes that `tribunal check` prints as "assumed".
+    pub assumptions: Vec<String>,
+    /// For a violation, the lines of the invocations and completions that its message cites, in
+    /// ascending order. Otherwise empty.
+    pub cited: Vec<usize>,
+}
 
 /// A check of histories in JSON lines.
 #[derive(Parser)]
@@ -28,29 +52,141 @@ impl Check {
             return Err("--format: the history is always JSON".into());
         }
         // Some flags are validated only when they are used.
-        let _empty = check.run("").map_err(|refused| refused.message)?;
+        let _empty = check.run("", &Pass::default()).map_err(|refused| refused.message)?;
         Ok(check)
     }
 
-    fn run(&self, text: &str) -> Result<Result<plan::Judged, Misread>, Refused> {
-        plan::judge(String::new(), text.into(), &self.against, Vec::new(), 1)
+    fn run(&self, text: &str, pass: &Pass) -> Result<Result<plan::Judged, Misread>, Refused> {
+        plan::judge(String::new(), text.into(), &self.against, Vec::new(), 1, pass)
     }
 
-    /// Returns the verdict on a history, or `None` if nothing in it could be wrong.
+    /// Checks a history.
+    ///
+    /// Keys that never repeat may be request ids, or the objects of a history that shrinking has
+    /// cut short. A violation must then exist under both readings.
     ///
     /// # Errors
     /// The first line that the checker cannot read.
-    pub fn judge(&self, text: &str) -> Result<Option<Verdict>, Misread> {
-        let (_, mut finding) = match self.run(text) {
-            Ok(judged) => judged?,
-            Err(refused) => return Ok(Some(Verdict::Unknown(refused.message))),
-        };
-        if let (Verdict::Violated(anomaly), Some(evidence)) =
-            (&mut finding.verdict, &finding.evidence)
-        {
-            anomaly.message =
-                format!("{}\n{}", anomaly.message, page::details(evidence).trim_end());
+    pub fn judge(&self, text: &str) -> Result<Judgement, Misread> {
+        let pass = Pass { embedded: true, ..Pass::default() };
+        let mut judgement = self.judge_once(text, &pass)?;
+        if !pass.dropped_keys.get() {
+            return Ok(judgement);
         }
-        Ok(Some(finding.verdict).filter(|it| it.is_violated() || finding.constrained > 0))
+        // These workloads rarely have several objects, and often have request ids. The `place`
+        // changes the signature, so that shrinking cannot cross from one reading to the other.
+        if self.against.checker.is_some_and(|it| matches!(it.name, "bank" | "unique-ids")) {
+            if let Verdict::Violated(anomaly) = &mut judgement.verdict {
+                anomaly.place = "keys as request ids".into();
+                anomaly.message += "\n  No key repeats, so the keys were read as request ids.";
+            }
+            return Ok(judgement);
+        }
+        let pass = Pass { embedded: true, keys_are_objects: true, ..Pass::default() };
+        Ok(match self.judge_once(text, &pass) {
+            Ok(as_objects) => combine(as_objects, judgement),
+            // The keys cannot name objects, for example because some operations have none.
+            Err(_) => judgement,
+        })
     }
+
+    /// Checks a history under one reading of its keys.
+    fn judge_once(&self, text: &str, pass: &Pass) -> Result<Judgement, Misread> {
+        let (assumptions, finding) = match self.run(text, pass) {
+            Ok(judged) => judged.map(|(checked, finding)| (checked.assumptions, finding))?,
+            Err(refused) => unreachable!("`new` accepted the flags: {}", refused.message),
+        };
+        let cited = cited(&finding);
+        let Finding { mut verdict, evidence, vacuous, latest, .. } = finding;
+        let mut checked = latest.map(|line| line as usize).ok_or_else(|| match &verdict {
+            Verdict::Unknown(reason) => reason.clone(),
+            _ => "no operation returned a result that depends on another".to_owned(),
+        });
+        match &mut verdict {
+            Verdict::Unknown(_) if vacuous => verdict = Verdict::Holds,
+            Verdict::Violated(anomaly) => {
+                checked = checked.or(Ok(cited.first().copied().unwrap_or(1)));
+                if let Some(evidence) = &evidence {
+                    anomaly.message += &format!("\n{}", page::details(evidence).trim_end());
+                }
+            }
+            _ => {}
+        }
+        let (operations, unjudged) = functions(text, pass)?;
+        Ok(Judgement { verdict, checked, operations, unjudged, assumptions, cited })
+    }
+}
+
+/// Combines the judgements under the two readings of keys that never repeat.
+fn combine(mut objects: Judgement, ids: Judgement) -> Judgement {
+    objects.assumptions.retain(|note| ids.assumptions.contains(note));
+    objects.assumptions.push("no key repeats, so keys may name objects or requests".to_owned());
+    match (&mut objects.verdict, ids.verdict) {
+        (Verdict::Violated(anomaly), Verdict::Violated(other)) => {
+            anomaly.message += &format!("\n  If the keys are request ids instead: {other}");
+            objects.cited.extend(ids.cited);
+            objects.cited.sort_unstable();
+            objects.cited.dedup();
+            return objects;
+        }
+        (Verdict::Holds, Verdict::Holds) => objects.checked = ids.checked.and(objects.checked),
+        (Verdict::Unknown(_), _) => {}
+        (_, unknown @ Verdict::Unknown(_)) => objects.verdict = unknown,
+        _ => {
+            let reason = "the verdict depends on whether keys name objects or requests, so the \
+                          check needs keys that repeat";
+            (objects.verdict, objects.checked) = (Verdict::Holds, Err(reason.to_owned()));
+        }
+    }
+    Judgement { cited: Vec::new(), ..objects }
+}
+
+/// Returns [`Judgement::cited`].
+fn cited(finding: &Finding) -> Vec<usize> {
+    if !finding.verdict.is_violated() {
+        return Vec::new();
+    }
+    let mut lines: BTreeSet<_> = finding.cited.iter().map(|line| *line as usize).collect();
+    if let Some(evidence) = &finding.evidence {
+        lines.extend(html::evidence_lines(evidence));
+        if let Shown::NoOrder(explanation) = &evidence.shown
+            && explanation.core.len() > 1
+            && explanation.core_from > 0
+        {
+            lines.insert(evidence.line(explanation.core_from as u32) as usize);
+        }
+    }
+    lines.into_iter().collect()
+}
+
+/// The number of invocations and of results for each function.
+type Operations = BTreeMap<String, (u32, u32)>;
+
+/// Returns [`Judgement::operations`] and [`Judgement::unjudged`]. They come from the original
+/// lines, because the parser drops some operations and expands others.
+fn functions(text: &str, pass: &Pass) -> Result<(Operations, BTreeSet<String>), Misread> {
+    let (skipped, results) = (pass.skipped.borrow(), pass.results.borrow());
+    let (mut operations, mut unjudged) = (Operations::new(), BTreeSet::new());
+    let (mut arguments, mut has_invocations) = (BTreeMap::new(), false);
+    for line in read(Format::Json, text) {
+        let line = line?;
+        if !line.process.is_client() {
+            continue;
+        }
+        let (f, invoked) = (line.f.to_ascii_lowercase(), line.kind == Kind::Invoke);
+        has_invocations |= invoked;
+        if !skipped.contains(&f) {
+            let counts = operations.entry(f).or_default();
+            counts.0 += u32::from(invoked || !has_invocations);
+            counts.1 += u32::from(results.contains(&line.line));
+        } else if invoked {
+            arguments.insert(line.process, line.value.canonical());
+        } else if line.kind == Kind::Ok
+            && line.value != Value::Nil
+            && arguments.get(&line.process) != Some(&line.value.canonical())
+        {
+            unjudged.insert(f);
+        }
+    }
+    Ok((operations, unjudged))
 }

@@ -55,7 +55,7 @@ pub(super) fn data(checked: &Checked, finding: &Finding, command: &str, text: &s
 }
 
 /// Returns the lines on which the operations in the evidence begin and end.
-fn evidence_lines(evidence: &Evidence) -> BTreeSet<usize> {
+pub(super) fn evidence_lines(evidence: &Evidence) -> BTreeSet<usize> {
     let ends = |told: &OperationText| [Some(told.invoked), told.completed].into_iter().flatten();
     let lines: Vec<u32> = match &evidence.shown {
         Shown::NoOrder(explanation) => {

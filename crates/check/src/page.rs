@@ -18,7 +18,8 @@ const WITNESSES: usize = 3;
 /// Formats the text report: the verdict, its evidence and the method.
 pub(super) fn page(checked: &Checked, finding: &Finding) -> String {
     let Checked { file, format, sniffed, against, assumptions, ignored, .. } = checked;
-    let Finding { verdict, method, operations, unknown, constrained, evidence, limit } = finding;
+    let Finding { verdict, method, operations, unknown, constrained, evidence, limit, .. } =
+        finding;
     let mut text = match (verdict, evidence) {
         (Verdict::Violated(anomaly), Some(evidence)) => {
             let is_order = matches!(evidence.shown, Shown::NoOrder(_));

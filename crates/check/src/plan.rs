@@ -1,6 +1,6 @@
 //! Turns the flags and a history's text into a check, and runs it.
 
-use crate::recorded::{self, Finding, Judge, Source, Terms};
+use crate::recorded::{self, Finding, Judge, Pass, Source, Terms};
 use crate::{Against, Refused};
 use checkers::conservation::Bank;
 use checkers::isolation::{Criterion, Order};
@@ -44,7 +44,7 @@ pub(crate) fn check(
     assumed: Vec<String>,
 ) -> Result<Judged, Refused> {
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
-    judge(file.clone(), text, arguments, assumed, threads)?
+    judge(file.clone(), text, arguments, assumed, threads, &Pass::default())?
         .map_err(|misread| Refused::bad_input(format!("{file}: {misread}")))
 }
 
@@ -55,6 +55,7 @@ pub(crate) fn judge(
     arguments: &Against,
     assumed: Vec<String>,
     threads: usize,
+    pass: &Pass,
 ) -> Result<Result<Judged, Misread>, Refused> {
     let format = arguments.format.map_or_else(|| detect_format(&file, &text), Ok)?;
     let (flag, judge) = against(arguments, Some(format)).map_err(|refused| {
@@ -84,7 +85,7 @@ pub(crate) fn judge(
     ignored.extend(arguments.steps.filter(|_| flag == "--checker").map(|_| "--steps"));
     let assumptions = Assumptions::default();
     assumed.into_iter().for_each(|note| assumptions.note(note));
-    let source = Source::text(format, text, &assumptions);
+    let source = Source::text(format, text, &assumptions, pass);
     let (finding, level) = match (flag, judge.name) {
         ("--txn", _) => {
             let finding = judge.isolation(criterion, &terms, source);

@@ -50,7 +50,7 @@ use history::value::{Scalar, Value};
 use history::{Answer, History, Outcome, What};
 use source::Lines;
 use std::borrow::Cow;
-pub(crate) use {counters::bank as check_bank, source::Source};
+pub(crate) use {counters::bank as check_bank, source::Pass, source::Source};
 
 /// A recording tool's conventions for what its histories leave unsaid, such as initial values.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -202,7 +202,7 @@ pub struct Opinion {
     pub evidence: Option<Evidence>,
 }
 
-/// An [`Opinion`] with one more field, which that exhaustive type cannot gain.
+/// An [`Opinion`] with more fields, which that exhaustive type cannot gain.
 pub(crate) struct Finding {
     pub(crate) verdict: Verdict,
     pub(crate) method: String,
@@ -212,6 +212,13 @@ pub(crate) struct Finding {
     pub(crate) evidence: Option<Evidence>,
     /// The limit that left the verdict unknown.
     pub(crate) limit: Option<SearchLimit>,
+    /// Whether an unknown verdict means only that there was nothing to check, in the history or in
+    /// one of its objects.
+    pub(crate) vacuous: bool,
+    /// The line of the latest invocation whose result could have been wrong.
+    pub(crate) latest: Option<u32>,
+    /// The lines that a violation's message cites, apart from those of `evidence`.
+    pub(crate) cited: Vec<u32>,
 }
 
 /// The evidence of a violation, and its position in the file.
@@ -419,7 +426,7 @@ fn with_assumptions(
 ) -> Result<Opinion, Misread> {
     let assumptions = Assumptions::default();
     let Finding { verdict, mut method, operations, unknown, constrained, evidence, .. } =
-        judge(Source { lines, assumptions: assumptions.clone() })?;
+        judge(Source { lines, assumptions: assumptions.clone(), pass: &Pass::default() })?;
     for note in assumptions.take() {
         method.push_str("; ");
         method.push_str(&note);
@@ -433,12 +440,15 @@ fn tally<Op, Ret>(
     history: &History<Op, Ret>,
     constrained_by: impl Fn(&Op, &Ret) -> bool,
 ) -> Finding {
-    let (mut operations, mut unknown, mut constrained) = (0, 0, 0);
+    let (mut operations, mut unknown, mut constrained, mut latest) = (0, 0, 0, None);
     for operation in history.operations() {
         operations += 1;
         match operation.outcome {
             Outcome::Info => unknown += 1,
-            Outcome::Ok(ret) if constrained_by(operation.op, ret) => constrained += 1,
+            Outcome::Ok(ret) if constrained_by(operation.op, ret) => {
+                constrained += 1;
+                latest = latest.max(Some(operation.call));
+            }
             Outcome::Ok(_) | Outcome::Fail => {}
         }
     }
@@ -450,7 +460,18 @@ fn tally<Op, Ret>(
         ),
     });
     let method = "counting constrained results".to_owned();
-    Finding { verdict, method, operations, unknown, constrained, evidence: None, limit: None }
+    Finding {
+        verdict,
+        method,
+        operations,
+        unknown,
+        constrained,
+        evidence: None,
+        limit: None,
+        vacuous: true,
+        latest,
+        cited: Vec::new(),
+    }
 }
 
 /// Returns whether a completion says that nothing happened: `:fail`, or `:ok` with `false`.
@@ -476,5 +497,5 @@ fn micro_operation<'r, 'a>(
 
 /// Parses an integer.
 fn int(recorded: &Recorded<'_>, value: &Value<'_>) -> Result<i64, Problem> {
-    value.int().ok_or_else(|| Problem::shape(recorded, "an integer"))
+    value.int().ok_or_else(|| Problem::shape(recorded, "an integer of at most 64 bits"))
 }

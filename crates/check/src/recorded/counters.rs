@@ -168,8 +168,9 @@ impl Recording for FetchAndAddOp {
     }
 }
 
-const TRANSFER: &str = "{:from a, :to b, :amount n}";
-const BALANCES: &str = "every account with its balance as an integer, {0 100, 1 20} or [100 20]";
+const TRANSFER: &str = "{:from a, :to b, :amount n}, where n is an integer of at most 64 bits";
+const BALANCES: &str =
+    "every account with its balance as an integer of at most 64 bits, {0 100, 1 20} or [100 20]";
 
 impl Recording for BankOp<Scalar> {
     type Ret = BankRet<Scalar>;

@@ -10,7 +10,7 @@ pub(super) fn unless(suspect: Option<&str>, finding: Finding) -> Finding {
     match (suspect, &finding.verdict) {
         (Some(suspect), Verdict::Violated(anomaly)) => {
             let verdict = Verdict::Unknown(format!("{suspect} may explain this: {anomaly}"));
-            Finding { verdict, evidence: None, ..finding }
+            Finding { verdict, evidence: None, vacuous: false, ..finding }
         }
         _ => finding,
     }

@@ -5,8 +5,8 @@ use super::rules::rule;
 use super::{Judge, counters, locks, maelstrom, registers, sets, transactions, workloads};
 use checkers::Verdict;
 use checkers::conservation::Bank;
-use checkers::delivery::{causal_reverse_citing, monotonic_citing, unique_ids_citing};
-use checkers::isolation::{Criterion, long_fork_citing};
+use checkers::delivery::{causal_reverse_citing, unique_ids_citing};
+use checkers::isolation::Criterion;
 use checkers::models::{Counter, FencedMutex, FetchAndAdd, Log, Mutex};
 use checkers::models::{Queue, ReentrantMutex, Stack, UnownedMutex};
 use history::What;
@@ -125,7 +125,7 @@ pub static CHECKERS: &[Judge] = &[
     Judge {
         name: "monotonic",
         about: "add, read of rows: values increase with their database timestamps",
-        judge: |terms, lines| rule(terms, lines, "delivery", monotonic_citing),
+        judge: workloads::monotonic,
     },
     Judge {
         name: "causal-reverse",
@@ -136,7 +136,7 @@ pub static CHECKERS: &[Judge] = &[
     Judge {
         name: "long-fork",
         about: "txn, read of [:r k v]: no two readers see two writes in different orders",
-        judge: |terms, lines| rule(terms, lines, "long fork", long_fork_citing),
+        judge: transactions::long_fork,
     },
     Judge {
         name: "broadcast",

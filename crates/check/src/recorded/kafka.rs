@@ -8,15 +8,15 @@ use super::{Dialect, Finding, Recording, Terms, tally};
 use checkers::kafka::{self, Offset};
 use history::recorded::{Assumptions, Entry, Kind, Misread, Problem, Recorded};
 use history::value::{Scalar, Value};
-use history::{Answer, ParsedHistory, What};
+use history::{Answer, History, Outcome, ParsedHistory, What};
 use std::mem::{replace, take};
 
 type Op = kafka::Op<Scalar, Scalar>;
 type Step = kafka::Step<Scalar, Scalar>;
 
 const FUNCTIONS: &str = "send, poll, txn, assign, subscribe or crash";
-const STEPS: &str =
-    "a list of [:send key value], [:send key [offset value]] or [:poll {key [[offset value] ...]}]";
+const STEPS: &str = "a list of [:send key value], [:send key [offset value]] or [:poll {key [[offset value] ...]}], \
+     with offsets of at most 64 bits";
 
 /// The map key under which [`expose_info`] stores the value of an `:info` line.
 const INFO: &str = "unknown outcome";
@@ -40,12 +40,31 @@ pub(super) fn judge(terms: &Terms, source: Source<'_>) -> Result<Finding, Misrea
     doubts.omitted = doubts.omitted.or_else(|| any_unknown(&told.history, blank));
     Ok(each(told, &doubts, |told| {
         let finding = tally(&told.history, |_, steps| has_offsets(steps));
-        let verdict = match finding.operations {
-            0 => finding.verdict,
+        let (verdict, cited) = match finding.operations {
+            0 => (finding.verdict, Vec::new()),
             _ => by_lines(told, |cite| kafka::check(&told.history, cite)),
         };
-        Finding { verdict, method: "log offsets".to_owned(), ..finding }
+        let vacuous = !verdict.holds() && !has_useful_poll(&told.history);
+        Finding { verdict, method: "log offsets".to_owned(), vacuous, cited, ..finding }
     }))
+}
+
+/// Returns whether a successful poll returned a message, or may have missed an acknowledged one.
+fn has_useful_poll(history: &History<Op, Vec<Step>>) -> bool {
+    let mut first_sent = usize::MAX;
+    history.operations().into_iter().any(|operation| {
+        let Outcome::Ok(steps) = operation.outcome else { return false };
+        if sends(steps).next().is_some() {
+            first_sent = first_sent.min(operation.completed);
+        }
+        steps.iter().any(|step| match step {
+            Step::Send { .. } => false,
+            Step::Poll(batches) if first_sent > operation.invoked => {
+                batches.iter().any(|(_, batch)| !batch.is_empty())
+            }
+            _ => true,
+        })
+    })
 }
 
 /// Disguises an `:info` line that has offsets as a `:fail`. Otherwise the offsets would be lost,

@@ -158,8 +158,10 @@ fn judge(
     let mut evidence = report.explanation.map(|explanation| {
         Evidence::new(Shown::NoOrder(Box::new(explanation)), history, lines.to_vec())
     });
+    let mut cited = Vec::new();
     if let (Verdict::Violated(anomaly), Some(evidence)) = (&mut report.verdict, &mut evidence)
-        && let Some(why) = never_there(history, evidence, &terms.dialect.initial, sayings)
+        && let Some(why) =
+            never_there(history, evidence, &terms.dialect.initial, sayings, &mut cited)
         && let Shown::NoOrder(explanation) = &mut evidence.shown
     {
         anomaly.message = format!("{}; {why}", anomaly.message);
@@ -167,15 +169,17 @@ fn judge(
     }
     let method = methods(&report.parts);
     let limit = limit.filter(|_| matches!(report.verdict, Verdict::Unknown(_)));
-    Finding { verdict: report.verdict, method, evidence, limit, ..finding }
+    Finding { verdict: report.verdict, method, evidence, limit, vacuous: false, cited, ..finding }
 }
 
 /// Explains a read of a value that never existed: nothing wrote it, or all its writes failed.
+/// Adds the lines that the explanation names to `cited`.
 fn never_there(
     history: &Asked,
     evidence: &Evidence,
     initial: &Scalar,
     sayings: Sayings,
+    cited: &mut Vec<u32>,
 ) -> Option<String> {
     let Shown::NoOrder(explanation) = &evidence.shown else { return None };
     let operations = history.operations();
@@ -193,9 +197,11 @@ fn never_there(
         if !putting.all(|operation| matches!(operation.outcome, Outcome::Fail)) {
             return None;
         }
-        let on = match evidence.lines_of(failed?) {
-            (begin, Some(end)) => format!("lines {begin}..{end}"),
-            (begin, None) => format!("line {begin}"),
+        let (begin, end) = evidence.lines_of(failed?);
+        cited.extend([begin].into_iter().chain(end));
+        let on = match end {
+            Some(end) => format!("lines {begin}..{end}"),
+            None => format!("line {begin}"),
         };
         Some(format!("{seen} comes from the operation of {on}, which failed"))
     })

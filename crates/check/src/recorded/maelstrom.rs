@@ -79,7 +79,8 @@ pub(super) fn counter(terms: &Terms, source: Source<'_>) -> Result<Finding, Misr
         let finals = history.project(|op| Some(op.0), |op, ret| counts(op, ret).then_some(ret.0));
         eventual_counter(terms.number(), &finals, cite)
     });
-    Ok(unless(suspect.as_deref(), finding))
+    // With a final read, the verdict is unknown only if there are too many possible totals.
+    Ok(unless(suspect.as_deref(), Finding { vacuous: finding.constrained == 0, ..finding }))
 }
 
 /// Marks as final the reads of Maelstrom's last phase, in which each process reads once.

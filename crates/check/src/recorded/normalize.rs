@@ -12,7 +12,7 @@ pub(super) use times::Origin;
 
 use super::Recording;
 use super::parse::{Doubts, Reading};
-use super::source::Occurrences;
+use super::source::{Occurrences, Pass};
 use super::unnamed::Unnamed;
 use history::recorded::{Assumptions, Kind, Misread, Problem, Process, Recorded};
 use history::value::Value;
@@ -168,10 +168,11 @@ pub(super) fn normalize<'a>(
     mut lines: Vec<Recorded<'a>>,
     origin: Origin,
     notes: &Assumptions,
+    pass: &Pass,
 ) -> Result<Normal<'a>, Misread> {
     let mut doubts = Doubts::default();
     if grammar.reading.skips_others {
-        doubts.omitted = skip_others(grammar, &mut lines, notes)?;
+        doubts.omitted = skip_others(grammar, &mut lines, notes, pass)?;
     }
     (lines, doubts.ties) = times::sort(lines, origin, notes)?;
     let invocations = lines.iter().any(|line| line.kind == Kind::Invoke);
@@ -179,7 +180,7 @@ pub(super) fn normalize<'a>(
     // invocations.
     let leads = |line: &Recorded<'_>| line.kind == Kind::Invoke || !invocations;
     if !grammar.own_keys {
-        resolve_keys(&mut lines, leads, notes)?;
+        resolve_keys(&mut lines, leads, notes, pass)?;
     }
     let keyed = are_keyed(grammar, lines.iter().filter(|line| leads(line)), notes);
     if !invocations && !grammar.reading.needs_invocations && !lines.is_empty() {
@@ -201,6 +202,7 @@ fn skip_others(
     grammar: &Grammar,
     lines: &mut Vec<Recorded<'_>>,
     notes: &Assumptions,
+    pass: &Pass,
 ) -> Result<Option<String>, Misread> {
     let mut known = FxHashSet::default();
     let mut skipped: BTreeMap<String, Occurrences> = BTreeMap::new();
@@ -233,6 +235,7 @@ fn skip_others(
     }
     for (f, occurrences) in skipped {
         occurrences.note(notes, "line", |some| format!(":{f} changes nothing: skipped {some}"));
+        pass.skipped.borrow_mut().insert(f);
     }
     Ok(omitted)
 }
@@ -243,13 +246,15 @@ fn resolve_keys(
     lines: &mut [Recorded<'_>],
     leads: impl Fn(&Recorded<'_>) -> bool,
     notes: &Assumptions,
+    pass: &Pass,
 ) -> Result<(), Misread> {
     if lines.iter().all(|line| line.key.is_none()) {
         return Ok(());
     }
     let mut seen = FxHashSet::default();
     let mut keys = lines.iter().filter(|line| leads(line)).filter_map(|line| line.key.as_ref());
-    if keys.all(|key| seen.insert(key.canonical())) {
+    if !pass.keys_are_objects && keys.all(|key| seen.insert(key.canonical())) {
+        pass.dropped_keys.set(seen.len() > 1);
         notes.note(":key is a request id, because no two operations share one");
         lines.iter_mut().for_each(|line| line.key = None);
         return Ok(());

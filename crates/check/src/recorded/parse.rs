@@ -3,7 +3,7 @@
 //! are not in time order, all lines are collected and passed to `normalize` instead.
 
 use super::normalize::{Grammar, Origin, Survey, normalize};
-use super::source::{Occurrences, Source};
+use super::source::{Occurrences, Pass, Source};
 use super::unnamed::Unnamed;
 use super::{Dialect, Recording};
 use history::recorded::{Assumptions, Entry, Kind, Misread, Problem, Process, Recorded};
@@ -84,7 +84,7 @@ pub(super) fn parse_with<Op: Recording>(
     asked: impl Fn(&Recorded<'_>, &Value<'_>) -> Result<Op, Problem>,
     answer: impl Fn(&Op, &Recorded<'_>, &Value<'_>) -> Result<Answer<Op::Ret>, Problem>,
 ) -> Result<Parsed<Op, Op::Ret>, Misread> {
-    let (grammar, notes) = (Grammar::of::<Op>(reading), &source.assumptions);
+    let (grammar, notes, pass) = (Grammar::of::<Op>(reading), &source.assumptions, source.pass);
     let indexed = &Cell::new(true);
     let client_lines = || {
         let mut last = None;
@@ -116,7 +116,7 @@ pub(super) fn parse_with<Op: Recording>(
         streamed |= line.is_some();
         line
     });
-    let built = build(&mut plain, keyed, &asked, &answer);
+    let built = build(&mut plain, keyed, pass, &asked, &answer);
     // With times or keys, an error is not final: normalising may fix it by reordering the lines or
     // by reading pairs differently.
     survey.found |= built.as_ref().is_ok_and(|(_, results)| results.different.any());
@@ -130,9 +130,9 @@ pub(super) fn parse_with<Op: Recording>(
     let lines = if streamed { client_lines().peekable() } else { lines };
     let lines = lines.collect::<Result<_, _>>().map_err(|late| error.unwrap_or(late))?;
     let origin = Origin { format: source.format(), indexed: indexed.get() };
-    let normal = normalize(&grammar, lines, origin, notes)?;
+    let normal = normalize(&grammar, lines, origin, notes, pass)?;
     let (told, results) =
-        build(&mut normal.lines.into_iter().map(Ok), normal.keyed, &asked, &answer)?;
+        build(&mut normal.lines.into_iter().map(Ok), normal.keyed, pass, &asked, &answer)?;
     results.note::<Op>(notes);
     let doubts = Doubts { queries: results.queries, ..normal.doubts };
     Ok(Parsed { told, unnamed: normal.unnamed, doubts })
@@ -177,10 +177,13 @@ type Built<Op> = (ParsedHistory<Of<Op>, <Op as Recording>::Ret>, Results);
 fn build<'a, Op: Recording>(
     lines: &mut dyn Iterator<Item = Result<Recorded<'a>, Misread>>,
     keyed: bool,
+    pass: &Pass,
     asked: impl Fn(&Recorded<'_>, &Value<'_>) -> Result<Op, Problem>,
     answer: impl Fn(&Op, &Recorded<'_>, &Value<'_>) -> Result<Answer<Op::Ret>, Problem>,
 ) -> Result<Built<Op>, Misread> {
     let (mut results, mut queries) = (Results::default(), false);
+    // Discard the results of a streaming attempt.
+    pass.results.take();
     // Each process's latest argument, which its completion should repeat.
     let arguments: RefCell<FxHashMap<Process<'a>, Value<'a>>> = RefCell::default();
     let echoes = |line: &Recorded<'_>| {
@@ -207,6 +210,9 @@ fn build<'a, Op: Recording>(
                 _ => return Err(Problem::shape(line, "the key of its invocation")),
             };
             let answer = answer(op, line, value)?;
+            if pass.embedded && ok && matches!(answer, Answer::Ok(_)) {
+                pass.results.borrow_mut().insert(line.line);
+            }
             match (&answer, without_own_key::<Op>(line, value)) {
                 _ if !ok => {}
                 (Answer::Nothing, _) => results.skipped.add(line.line),

@@ -1,7 +1,7 @@
 //! Parses the operations of queues, stacks and logs.
 
 use super::parse::{Reading, parse};
-use super::rules::rule_parsed;
+use super::rules::{checked, explained};
 use super::source::Source;
 use super::{Dialect, Finding, Recording, Terms, declined, int};
 use checkers::Verdict;
@@ -16,14 +16,19 @@ pub(super) fn total(terms: &Terms, source: Source<'_>) -> Result<Finding, Misrea
     let reading = Reading { rewrite: Some(found_empty), ..Reading::WORKLOAD };
     let parsed = parse::<QueueOp<Scalar>>(&terms.dialect, source, reading)?;
     let check = TotalQueue::default();
-    Ok(rule_parsed(parsed, "delivery", |history, cite| {
-        let verdict = check.check_citing(history, cite);
+    Ok(explained(parsed, |told| {
         let moved =
             |what: &What<_, _>| matches!(what, What::Ok(QueueRet::Done | QueueRet::Value(_)));
-        if verdict.holds() && !history.events.iter().any(|event| moved(&event.what)) {
-            return Verdict::Unknown("delivery: no element was enqueued or dequeued".into());
-        }
-        verdict
+        let idle = !told.history.events.iter().any(|event| moved(&event.what));
+        let finding =
+            checked(told, "delivery", |history, cite| match check.check_citing(history, cite) {
+                Verdict::Holds if idle => {
+                    Verdict::Unknown("delivery: no element was enqueued or dequeued".into())
+                }
+                verdict => verdict,
+            });
+        // Otherwise an unknown verdict means that elements are missing.
+        Finding { vacuous: idle || finding.constrained == 0, ..finding }
     }))
 }
 

@@ -20,15 +20,21 @@ pub(super) fn register(terms: &Terms, source: Source<'_>) -> Result<Finding, Mis
 
 /// Checks transactions over several registers.
 pub(super) fn multi_register(terms: &Terms, source: Source<'_>) -> Result<Finding, Misread> {
-    let notes = source.assumptions.clone();
+    let (notes, pass) = (source.assumptions.clone(), source.pass);
     let parsed = parse::<Accesses>(&terms.dialect, source, Reading::MODEL)?;
     let mut skipped = Occurrences::default();
     for operation in parsed.told.history.operations() {
         let Outcome::Ok(results) = operation.outcome else { continue };
+        let line = parsed.told.lines[operation.completed] as usize;
+        let mut used = false;
         for (access, result) in operation.op.op.iter().zip(results) {
-            if let (Access::Read(_), None) = (access, result) {
-                skipped.add(parsed.told.lines[operation.completed] as usize);
+            match (access, result) {
+                (Access::Read(_), None) => skipped.add(line),
+                _ => used = true,
             }
+        }
+        if !used {
+            pass.results.borrow_mut().remove(&line);
         }
     }
     skipped

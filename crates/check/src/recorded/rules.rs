@@ -11,7 +11,7 @@ use history::recorded::Misread;
 use history::value::Scalar;
 use history::{History, ParsedHistory, What};
 use rustc_hash::FxHashMap;
-use std::cell::LazyCell;
+use std::cell::{LazyCell, RefCell};
 
 /// Parses a history, and runs the workload checker `check` on each object. `check` itself must
 /// return an unknown verdict if the history gives it nothing to verify.
@@ -33,18 +33,20 @@ pub(super) fn rule_parsed<Op: Recording>(
     explained(parsed, |told| checked(told, method, &check))
 }
 
-/// Checks one object.
+/// Checks one object. An unknown verdict counts as vacuous, so a caller whose `check` has other
+/// reasons for one must correct [`Finding::vacuous`].
 pub(super) fn checked<Op: Recording>(
     told: &ParsedHistory<Op, Op::Ret>,
     method: &str,
     check: impl FnOnce(&History<Op, Op::Ret>, Cite<'_>) -> Verdict,
 ) -> Finding {
     let finding = tally(&told.history, Op::constrained_by);
-    let verdict = match finding.operations {
-        0 => finding.verdict,
+    let (verdict, cited) = match finding.operations {
+        0 => (finding.verdict, Vec::new()),
         _ => by_lines(told, |cite| check(&told.history, cite)),
     };
-    Finding { verdict, method: method.to_owned(), ..finding }
+    let vacuous = matches!(verdict, Verdict::Unknown(_)) && told.history.validate().is_ok();
+    Finding { verdict, method: method.to_owned(), vacuous, cited, ..finding }
 }
 
 /// Like [`each`], but first accounts for the operations whose argument and outcome are unknown:
@@ -84,37 +86,52 @@ pub(super) fn each<Op, Ret>(
         {
             anomaly.message = format!("{object}: {}", anomaly.message);
         }
+        if finding.vacuous && matches!(finding.verdict, Verdict::Unknown(_)) {
+            finding.latest = None;
+        }
         finding
     });
     let worst = findings.reduce(|a, b| {
         let sums = (a.operations + b.operations, a.unknown + b.unknown);
-        let constrained = a.constrained + b.constrained;
+        let (constrained, latest) = (a.constrained + b.constrained, a.latest.max(b.latest));
         let worse = match (&a.verdict, &b.verdict) {
             (Verdict::Violated(_), _) => a,
             (_, Verdict::Violated(_)) => b,
+            (_, Verdict::Unknown(_)) if !b.vacuous => b,
+            (Verdict::Unknown(_), _) if !a.vacuous => a,
             (Verdict::Unknown(_), _) if a.constrained == 0 => b,
             (_, Verdict::Unknown(_)) if b.constrained > 0 => b,
             _ => a,
         };
-        Finding { operations: sums.0, unknown: sums.1, constrained, ..worse }
+        Finding { operations: sums.0, unknown: sums.1, constrained, latest, ..worse }
     });
     unless(doubts.omitted.as_deref(), worst.expect("even an empty history has one object"))
 }
 
 /// Calls `check` with a function that formats an operation's client and line numbers for a message.
 /// This works because, in a recorded history, an operation's call number is the line of its
-/// invocation.
-pub(super) fn by_lines<Op, Ret, T>(
+/// invocation. Returns the verdict, and the lines that it cites if it is a violation.
+pub(super) fn by_lines<Op, Ret>(
     told: &ParsedHistory<Op, Ret>,
-    check: impl FnOnce(Cite<'_>) -> T,
-) -> T {
+    check: impl FnOnce(Cite<'_>) -> Verdict,
+) -> (Verdict, Vec<u32>) {
     let ends = LazyCell::new(|| {
         let events = told.history.events.iter().zip(&told.lines);
         let completions = events.filter(|(event, _)| !matches!(event.what, What::Invoke(_)));
         completions.map(|(event, line)| (event.call, *line)).collect::<FxHashMap<_, _>>()
     });
-    check(&|actor, begin| match ends.get(&begin) {
-        Some(end) if *end != begin => format!("{actor} (lines {begin}..{end})"),
-        _ => format!("{actor} (line {begin})"),
-    })
+    let citations = RefCell::new(Vec::new());
+    let verdict = check(&|actor, begin| {
+        let end = ends.get(&begin).copied().unwrap_or(begin);
+        let text = match end == begin {
+            true => format!("{actor} (line {begin})"),
+            false => format!("{actor} (lines {begin}..{end})"),
+        };
+        citations.borrow_mut().push((text.clone(), [begin, end]));
+        text
+    });
+    // A checker may also have cited operations for a message that it discarded.
+    let mut citations = citations.into_inner();
+    citations.retain(|(text, _)| verdict.anomaly().is_some_and(|it| it.message.contains(text)));
+    (verdict, citations.into_iter().flat_map(|(_, lines)| lines).collect())
 }

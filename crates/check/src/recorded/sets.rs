@@ -94,8 +94,8 @@ fn as_one_object(
     if vacuous && finding.verdict.holds() {
         return counts;
     }
-    let Finding { operations, unknown, constrained, .. } = counts;
-    Finding { operations, unknown, constrained, ..finding }
+    let Finding { operations, unknown, constrained, latest, .. } = counts;
+    Finding { operations, unknown, constrained, latest, ..finding }
 }
 
 /// Replaces each addition or removal that has an unknown outcome with a `MemberOp::Token`, which

@@ -2,6 +2,8 @@
 
 use history::recorded::{Assumptions, Entry, Format, Misread, Recorded, entries};
 use std::borrow::Cow;
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
 
 /// A history as text or as parsed lines. Text is parsed as a stream, and parsed a second time if it
 /// turns out to need normalising.
@@ -15,11 +17,32 @@ pub(crate) enum Lines<'a> {
 pub(crate) struct Source<'a> {
     pub(crate) lines: Lines<'a>,
     pub(crate) assumptions: Assumptions,
+    pub(crate) pass: &'a Pass,
+}
+
+/// One pass over a history: the caller's choices, and what the parser reports back.
+#[derive(Default)]
+pub(crate) struct Pass {
+    /// Whether the history comes from a simulation, which may shrink it.
+    pub(crate) embedded: bool,
+    /// Whether keys name objects even if none repeats.
+    pub(crate) keys_are_objects: bool,
+    /// Whether the keys of several operations were taken for request ids.
+    pub(crate) dropped_keys: Cell<bool>,
+    /// The functions that the checker skipped.
+    pub(crate) skipped: RefCell<BTreeSet<String>>,
+    /// The completion lines that counted as a success or an observation. Only kept if `embedded`.
+    pub(crate) results: RefCell<BTreeSet<usize>>,
 }
 
 impl<'a> Source<'a> {
-    pub(crate) fn text(format: Format, text: Cow<'a, str>, assumptions: &Assumptions) -> Self {
-        Self { lines: Lines::Text(format, text), assumptions: assumptions.clone() }
+    pub(crate) fn text(
+        format: Format,
+        text: Cow<'a, str>,
+        assumptions: &Assumptions,
+        pass: &'a Pass,
+    ) -> Self {
+        Self { lines: Lines::Text(format, text), assumptions: assumptions.clone(), pass }
     }
 
     pub(super) fn format(&self) -> Option<Format> {

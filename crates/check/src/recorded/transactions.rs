@@ -2,20 +2,22 @@
 
 use super::doubts::unless;
 use super::names::{Name, Names};
-use super::parse::{Doubts, Of, Parsed, Reading, parse_with};
-use super::rules::{by_lines, each};
+use super::parse::{Doubts, Of, Parsed, Reading, parse, parse_with};
+use super::rules::{by_lines, checked, each, explained};
 use super::source::{Lines, Source};
 use super::unnamed::{Unnamed, any_unknown};
-use super::{Dialect, Evidence, Finding, Recording, Shown, micro_operation, sessions, tally};
+use super::{
+    Dialect, Evidence, Finding, Recording, Shown, Terms, micro_operation, sessions, tally,
+};
 use checkers::isolation::{
     Analysis, Criterion, Judgement, Level, ListOp, Phenomenon, RwOp, Witness, list_append,
-    rw_register,
+    long_fork_citing, rw_register,
 };
 use checkers::{Anomaly, Budget, Verdict};
 use history::recorded::{Format, Kind, Misread, Problem, Recorded};
 use history::value::{Scalar, Value};
 use history::{Answer, History, ParsedHistory, What};
-use rustc_hash::FxHashSet;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 /// Checks list-append transactions.
 pub(super) fn lists(
@@ -62,6 +64,24 @@ pub(super) fn registers(
     }
     let finding = each(told, &doubts, |told| starting_at(initial, told, check));
     Ok(unless_written_by(writer.as_deref(), finding))
+}
+
+/// Checks for long forks among transactions on write-once registers.
+pub(super) fn long_fork(terms: &Terms, source: Source<'_>) -> Result<Finding, Misread> {
+    let parsed = parse::<OnRegisters>(&terms.dialect, source, Reading::WORKLOAD)?;
+    Ok(explained(parsed, |told| {
+        let finding = checked(told, "long fork", long_fork_citing);
+        // The checker gives up at a register's second value, which may hide a fork.
+        let mut values = FxHashMap::default();
+        let vacuous = finding.vacuous
+            && results(&mut told.history).flatten().all(|access| match &*access {
+                RwOp::Read(_, None) => true,
+                RwOp::Read(key, Some(value)) | RwOp::Write(key, value) => {
+                    *values.entry(key).or_insert(value) == value
+                }
+            });
+        Finding { vacuous, ..finding }
+    }))
 }
 
 /// Returns the accesses of each committed transaction.
@@ -127,17 +147,17 @@ fn unless_written_by(writer: Option<&str>, finding: Finding) -> Finding {
     unless(writer.filter(|_| phantom == Some(true)), finding)
 }
 
-fn check<Op>(
+fn check<M: Micro>(
     criterion: Criterion,
     budget: Budget,
-    told: &ParsedHistory<Op, Op>,
+    told: &ParsedHistory<Vec<M>, Vec<M>>,
     mut analysis: Analysis<'_, Name, Name>,
 ) -> Finding {
     analysis = analysis.within_memory(budget.memory);
     if let Some(steps) = budget.steps {
         analysis = analysis.within(steps);
     }
-    let finding = tally(&told.history, |_, _| false);
+    let finding = tally(&told.history, Vec::constrained_by);
     if finding.operations == 0 {
         return finding;
     }
@@ -147,9 +167,15 @@ fn check<Op>(
         analysis.limit_reached().filter(|_| matches!(verdict, Verdict::Unknown(_)))
     };
     let Criterion::Level(level) = criterion else {
-        let verdict = by_lines(told, |cite| analysis.satisfies_citing(criterion, cite));
+        let (verdict, cited) = by_lines(told, |cite| analysis.satisfies_citing(criterion, cite));
         let method = format!("isolation: an order of {} transactions", coverage.transactions);
-        return Finding { limit: limit(&verdict), verdict, method, constrained, ..finding };
+        let limit = limit(&verdict);
+        // A criterion that is not decided exactly is also unknown if a stronger one is violated.
+        let vacuous = constrained == 0
+            && limit.is_none()
+            && !(matches!(criterion, Criterion::Bracketed(_))
+                && analysis.check(Level::STRICT_SERIALIZABLE).is_violated());
+        return Finding { limit, verdict, method, constrained, vacuous, cited, ..finding };
     };
     let method = format!(
         "isolation: graph of {} transactions; {} of {} reads could have shown another's write",
@@ -164,7 +190,9 @@ fn check<Op>(
             (verdict, Some(Evidence::new(shown, &told.history, told.lines.clone())))
         }
     };
-    Finding { limit: limit(&verdict), verdict, method, constrained, evidence, ..finding }
+    let limit = limit(&verdict);
+    let vacuous = constrained == 0 && limit.is_none();
+    Finding { limit, verdict, method, constrained, evidence, vacuous, ..finding }
 }
 
 fn anomaly(level: Level, witnesses: &[Witness]) -> Anomaly {
@@ -180,6 +208,8 @@ trait Micro: Sized {
     /// The expected form of a transaction, for error messages.
     const EXPECTED: &'static str;
 
+    fn is_read(&self) -> bool;
+
     fn writes_nil(&self) -> bool;
 
     /// Parses a micro-operation from its function, key and value. Returns `None` if they do not
@@ -190,6 +220,10 @@ trait Micro: Sized {
 
 impl Micro for ListOp<Name, Name> {
     const EXPECTED: &'static str = "a list of [:append k v] and [:r k vs]";
+
+    fn is_read(&self) -> bool {
+        matches!(self, Self::Read(..))
+    }
 
     fn writes_nil(&self) -> bool {
         matches!(self, Self::Append(_, value) if **value == Scalar::Nil)
@@ -214,6 +248,10 @@ impl Micro for ListOp<Name, Name> {
 
 impl Micro for RwOp<Name, Name> {
     const EXPECTED: &'static str = "a list of [:w k v] and [:r k v]";
+
+    fn is_read(&self) -> bool {
+        matches!(self, Self::Read(..))
+    }
 
     fn writes_nil(&self) -> bool {
         matches!(self, Self::Write(_, value) if **value == Scalar::Nil)
@@ -313,5 +351,9 @@ impl<M: Micro> Recording for Vec<M> {
         value: &Value<'_>,
     ) -> Result<Answer<Self>, Problem> {
         committed(recorded, value, &Names::default())
+    }
+
+    fn constrained_by(&self, ret: &Self) -> bool {
+        ret.iter().any(M::is_read)
     }
 }

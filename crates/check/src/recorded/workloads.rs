@@ -1,10 +1,13 @@
 //! Parses Jepsen's workloads that are checked by a dedicated rule rather than against a model.
 
-use super::{Dialect, Recording};
-use checkers::delivery::{MonotonicOp, MonotonicRet};
-use history::Answer;
-use history::recorded::{Kind, Problem, Recorded};
+use super::parse::{Reading, parse};
+use super::rules::{checked, explained};
+use super::source::Source;
+use super::{Dialect, Finding, Recording, Terms};
+use checkers::delivery::{MonotonicOp, MonotonicRet, monotonic_citing};
+use history::recorded::{Kind, Misread, Problem, Recorded};
 use history::value::{Scalar, Value};
+use history::{Answer, What};
 
 /// An operation of `unique-ids`. Any function is accepted, and its result is an identifier.
 #[derive(Clone, Copy, Debug)]
@@ -31,6 +34,16 @@ impl Recording for Generate {
     }
 }
 
+/// Checks the read of a `monotonic` history that completed last.
+pub(super) fn monotonic(terms: &Terms, source: Source<'_>) -> Result<Finding, Misread> {
+    let parsed = parse::<MonotonicOp>(&terms.dialect, source, Reading::WORKLOAD)?;
+    Ok(explained(parsed, |told| {
+        let mut events = told.history.events.iter();
+        let last = events.rfind(|event| matches!(event.what, What::Ok(MonotonicRet::Rows(_))));
+        Finding { latest: last.map(|it| it.call), ..checked(told, "delivery", monotonic_citing) }
+    }))
+}
+
 /// A database timestamp, as its integer part and its fractional digits. The two are kept apart
 /// because together they may not fit in an integer.
 type Time = (i128, String);
@@ -50,6 +63,12 @@ fn row(recorded: &Recorded<'_>, row: &Value<'_>) -> Result<(Scalar, Time), Probl
             )
         }
     };
+    // Such an integer is kept as a word, and words are not ordered by their numeric value.
+    if let Value::Word(word) = value
+        && word.trim_start_matches('-').bytes().all(|byte| byte.is_ascii_digit())
+    {
+        return Err(Problem::shape(recorded, "values of at most 64 bits"));
+    }
     let time = time.scalar().ok_or_else(wrong)?.to_string();
     let time = time.trim_matches('"');
     let (whole, rest) = time.split_once('.').unwrap_or((time, ""));

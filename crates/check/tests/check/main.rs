@@ -18,6 +18,7 @@ mod workloads;
 
 mod assumptions;
 mod command;
+mod embedded;
 mod evidence;
 mod kafka;
 mod recorded;
