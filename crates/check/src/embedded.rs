@@ -106,6 +106,9 @@ impl Check {
             Verdict::Unknown(_) if vacuous => verdict = Verdict::Holds,
             Verdict::Violated(anomaly) => {
                 checked = checked.or(Ok(cited.first().copied().unwrap_or(1)));
+                if let Some(guess) = pass.guess.get() {
+                    anomaly.place = guess.into();
+                }
                 if let Some(evidence) = &evidence {
                     anomaly.message += &format!("\n{}", page::details(evidence).trim_end());
                 }

@@ -16,6 +16,7 @@ use rustc_hash::FxHashSet;
 /// Checks that each read of a counter lies between the lowest and the highest value that the
 /// additions so far allow.
 pub(super) fn counter(terms: &Terms, source: Source<'_>) -> Result<Finding, Misread> {
+    let pass = source.pass;
     let Parsed { told, unnamed, mut doubts } =
         parse::<CounterOp>(&terms.dialect, source, Reading::WORKLOAD)?;
     let stray = unnamed.iter().find(|one| one.object.is_none());
@@ -25,6 +26,9 @@ pub(super) fn counter(terms: &Terms, source: Source<'_>) -> Result<Finding, Misr
     let subtracts = told.history.events.iter().any(
         |event| matches!(&event.what, What::Invoke(of) if matches!(of.op, CounterOp::Add(..0))),
     );
+    if !subtracts && !unnamed.is_empty() {
+        pass.guess.set(Some("unknown amounts as positive"));
+    }
     let mut seen = FxHashSet::default();
     let amounts = unnamed.iter().map(|one| match !seen.insert(&one.object) && subtracts {
         true => Some(CounterOp::Add(-i64::MAX)),

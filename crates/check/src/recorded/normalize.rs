@@ -190,7 +190,7 @@ pub(super) fn normalize<'a>(
     if grammar.drains {
         lines = drains::expand(lines, keyed)?;
     }
-    let incomplete = arguments::replace(grammar, keyed, &mut lines, notes);
+    let incomplete = arguments::replace(grammar, keyed, &mut lines, notes, pass);
     doubts.omitted = doubts.omitted.or(incomplete);
     let (lines, unnamed) = arguments::fill(grammar, keyed, lines, notes)?;
     Ok(Normal { lines, keyed, unnamed, doubts })

@@ -14,6 +14,7 @@ use history::{Answer, What};
 /// Checks that every enqueued element is also dequeued. The order does not matter.
 pub(super) fn total(terms: &Terms, source: Source<'_>) -> Result<Finding, Misread> {
     let reading = Reading { rewrite: Some(found_empty), ..Reading::WORKLOAD };
+    let pass = source.pass;
     let parsed = parse::<QueueOp<Scalar>>(&terms.dialect, source, reading)?;
     let check = TotalQueue::default();
     Ok(explained(parsed, |told| {
@@ -27,7 +28,16 @@ pub(super) fn total(terms: &Terms, source: Source<'_>) -> Result<Finding, Misrea
                 }
                 verdict => verdict,
             });
-        // Otherwise an unknown verdict means that elements are missing.
+        // Only a lost element cites an operation, its enqueue. The element may still be in the
+        // queue, unless a later dequeue found that empty.
+        if let Some(enqueued) = finding.cited.last()
+            && !told.history.events.iter().any(|event| {
+                event.call > *enqueued && matches!(event.what, What::Ok(QueueRet::Empty))
+            })
+        {
+            pass.guess.set(Some("never drained"));
+        }
+        // With other histories, an unknown verdict means that elements are missing.
         Finding { vacuous: idle || finding.constrained == 0, ..finding }
     }))
 }

@@ -29,6 +29,9 @@ pub(crate) struct Pass {
     pub(crate) keys_are_objects: bool,
     /// Whether the keys of several operations were taken for request ids.
     pub(crate) dropped_keys: Cell<bool>,
+    /// A guess that more or fewer operations could change. The embedded check adds it to the
+    /// signature of a violation, so that shrinking cannot cross from one reading to another.
+    pub(crate) guess: Cell<Option<&'static str>>,
     /// The functions that the checker skipped.
     pub(crate) skipped: RefCell<BTreeSet<String>>,
     /// The completion lines that counted as a success or an observation. Only kept if `embedded`.

@@ -195,3 +195,26 @@ fn integers_beyond_64_bits_are_exact_or_refused() {
         assert!(misread.to_string().contains("64 bits"), "{misread}");
     }
 }
+
+#[test]
+fn a_reading_that_shrinking_can_flip_changes_the_signature() {
+    for (flags, long, short) in [
+        (
+            "--checker total-queue",
+            "enqueue 1 ok 1; enqueue 2 ok 2; dequeue null ok 1; dequeue null ok null",
+            "enqueue 1 ok 1; enqueue 2 ok 2; dequeue null ok 1",
+        ),
+        (
+            "--checker counter",
+            "add -1 ok -1; read null ok 5; add null info null",
+            "add null info null; read null ok -1",
+        ),
+        (
+            REGISTER,
+            "write 1 ok 2; read null ok 2; write 2 ok 3; read null ok 3; read null ok 2",
+            "write 1 ok 2; read null ok 2; write 2 ok 3",
+        ),
+    ] {
+        assert_ne!(signature(flags, long), signature(flags, short));
+    }
+}

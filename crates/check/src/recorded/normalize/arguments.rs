@@ -1,7 +1,7 @@
 //! Fills in the arguments that a client chose after the invocation was recorded.
 
 use super::{Grammar, ends, refuse};
-use crate::recorded::source::Occurrences;
+use crate::recorded::source::{Occurrences, Pass};
 use crate::recorded::unnamed::Unnamed;
 use history::recorded::{Assumptions, Kind, Misread, Recorded};
 use history::value::{Scalar, Value};
@@ -84,6 +84,7 @@ pub(super) fn replace(
     keyed: bool,
     lines: &mut [Recorded<'_>],
     notes: &Assumptions,
+    pass: &Pass,
 ) -> Option<String> {
     let stores = |line: &Recorded<'_>| {
         line.kind == Kind::Invoke && STORES.contains(&&*line.f) && !grammar.is_blank(line, keyed)
@@ -126,6 +127,7 @@ pub(super) fn replace(
     if !found {
         return None;
     }
+    pass.guess.set(Some("values from completions"));
     let mut occurrences = Occurrences::default();
     for (begin, end) in different {
         lines[begin].value = lines[end].value.clone();
