@@ -1,7 +1,7 @@
 //! The command line of `check`.
 
 use crate::quoted;
-use crate::recorded::{self, CHECKERS, Judge, MODELS, TXNS};
+use crate::recorded::{self, CHECKERS, EventOrder, Judge, MODELS, TXNS};
 use checkers::isolation::{Criterion, lookup};
 use clap::{ArgGroup, Args};
 use history::recorded::Format;
@@ -49,6 +49,9 @@ pub struct Against {
     /// The initial value of registers, counters and keys. With nil, reads of nil are checked too
     #[arg(long, value_name = "VALUE", value_parser = initial)]
     pub(crate) initial: Option<Scalar>,
+    /// Whether the order of the entries or their times give the order of events
+    #[arg(long, value_enum)]
+    pub(crate) order: Option<EventOrder>,
     /// For --checker bank: the sum of all accounts [default: the sum in the first read]
     #[arg(long, value_name = "SUM", allow_negative_numbers = true)]
     pub(crate) total: Option<i64>,
@@ -79,6 +82,10 @@ impl Against {
             self.initial
                 .as_ref()
                 .map(|initial| format!("--initial={}", quoted(&initial.to_string()))),
+            self.order.map(|order| match order {
+                EventOrder::Entries => "--order=entries".to_owned(),
+                EventOrder::Time => "--order=time".to_owned(),
+            }),
             self.total.map(|total| format!("--total={total}")),
             (!accounts.is_empty()).then(|| format!("--accounts={}", quoted(&accounts.join(",")))),
             self.negative_balances.then(|| "--negative-balances".to_owned()),

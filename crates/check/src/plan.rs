@@ -1,6 +1,6 @@
 //! Turns the flags and a history's text into a check, and runs it.
 
-use crate::recorded::{self, Finding, Judge, Pass, Source, Terms};
+use crate::recorded::{self, EventOrder, Finding, Judge, Pass, Source, Terms};
 use crate::{Against, Refused};
 use checkers::conservation::Bank;
 use checkers::isolation::{Criterion, Order};
@@ -85,21 +85,28 @@ pub(crate) fn judge(
     ignored.extend(arguments.steps.filter(|_| flag == "--checker").map(|_| "--steps"));
     let assumptions = Assumptions::default();
     assumed.into_iter().for_each(|note| assumptions.note(note));
-    let source = Source::text(format, text, &assumptions, pass);
-    let (finding, level) = match (flag, judge.name) {
-        ("--txn", _) => {
-            let finding = judge.isolation(criterion, &terms, source);
-            (finding, format!(" --isolation {criterion}"))
+    let run = |text: Cow<'_, str>, notes: &Assumptions, order| {
+        let source = Source::text(format, text, notes, order, pass);
+        match (flag, judge.name) {
+            ("--txn", _) => judge.isolation(criterion, &terms, source),
+            (_, "bank") => recorded::check_bank(&terms, source, &bank, &arguments.accounts),
+            _ => judge.run(&terms, source),
         }
-        (_, "bank") => {
-            (recorded::check_bank(&terms, source, &bank, &arguments.accounts), String::new())
-        }
-        _ => (judge.run(&terms, source), String::new()),
     };
-    let mut finding = match finding {
+    let mut finding = match run(text, &assumptions, arguments.order) {
         Ok(finding) => finding,
         Err(misread) => return Ok(Err(misread)),
     };
+    // If the history is invalid in the other order, the first one stands.
+    if let Some((order, text)) = pass.other_order.take()
+        && let Ok(other) = run(text.into(), &Assumptions::default(), Some(order))
+    {
+        finding = across_orders(finding, &other.verdict, order);
+    }
+    if arguments.order == Some(EventOrder::Time) && !pass.timed.get() {
+        assumptions.note("in the order of the entries, because they have no times");
+    }
+    let level = if flag == "--txn" { format!(" --isolation {criterion}") } else { String::new() };
     if let (Verdict::Unknown(reason), Some(limit)) = (&mut finding.verdict, finding.limit) {
         reason.push_str(match limit {
             SearchLimit::Steps => "; --steps N raises the limit",
@@ -119,6 +126,27 @@ pub(crate) fn judge(
         ignored,
     };
     Ok(Ok((checked, finding)))
+}
+
+/// Makes the verdict unknown if it differs from `other`, the verdict in the other `order`.
+fn across_orders(finding: Finding, other: &Verdict, order: EventOrder) -> Finding {
+    let describe = |verdict: &Verdict| match verdict {
+        Verdict::Holds => "valid",
+        Verdict::Unknown(_) => "undecided",
+        Verdict::Violated(_) => "invalid",
+    };
+    let (by_entries, by_time) = match order {
+        EventOrder::Entries => (describe(other), describe(&finding.verdict)),
+        EventOrder::Time => (describe(&finding.verdict), describe(other)),
+    };
+    if by_entries == by_time {
+        return finding;
+    }
+    let verdict = Verdict::Unknown(format!(
+        "the history is {by_entries} in the order of its entries and {by_time} in the order of \
+         :time, and has no :index; choose with --order entries or --order time"
+    ));
+    Finding { verdict, evidence: None, limit: None, vacuous: false, ..finding }
 }
 
 /// Returns the criterion that transactions must satisfy.

@@ -50,7 +50,7 @@ use history::value::{Scalar, Value};
 use history::{Answer, History, Outcome, What};
 use source::Lines;
 use std::borrow::Cow;
-pub(crate) use {counters::bank as check_bank, source::Pass, source::Source};
+pub(crate) use {counters::bank as check_bank, source::EventOrder, source::Pass, source::Source};
 
 /// A recording tool's conventions for what its histories leave unsaid, such as initial values.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -426,7 +426,12 @@ fn with_assumptions(
 ) -> Result<Opinion, Misread> {
     let assumptions = Assumptions::default();
     let Finding { verdict, mut method, operations, unknown, constrained, evidence, .. } =
-        judge(Source { lines, assumptions: assumptions.clone(), pass: &Pass::default() })?;
+        judge(Source {
+            lines,
+            assumptions: assumptions.clone(),
+            order: None,
+            pass: &Pass::default(),
+        })?;
     for note in assumptions.take() {
         method.push_str("; ");
         method.push_str(&note);

@@ -18,7 +18,8 @@ fn shared() -> Option<PathBuf> {
 }
 
 /// Checks every row of a directory's EXPECTED.tsv. A row has a file name, the flags, and the
-/// expected verdict or exit code. A row with `--format` must also pass without that flag.
+/// expected verdict or exit code, or `!` and the one wrong verdict. A row with `--format` must also
+/// pass without that flag.
 fn hold(folder: &Path) {
     let expected = fs::read_to_string(folder.join("EXPECTED.tsv")).expect("the verdicts");
     let (mut right, mut complaints) = (0, Vec::new());
@@ -32,7 +33,12 @@ fn hold(folder: &Path) {
             "unknown" => check::UNKNOWN,
             code => code.parse().expect("an exit code"),
         };
-        let wanted: Vec<u8> = verdict.split('|').map(code).collect();
+        let wanted: Vec<u8> = match verdict.strip_prefix('!') {
+            Some(wrong) => {
+                (check::HOLDS..=check::UNKNOWN).filter(|it| *it != code(wrong)).collect()
+            }
+            None => verdict.split('|').map(code).collect(),
+        };
         let unnamed = flags.strip_prefix("--format ").and_then(|rest| rest.split_once(' '));
         for flags in [Some(flags), unnamed.map(|(_, rest)| rest)].into_iter().flatten() {
             let row = format!("{file} {flags}");

@@ -15,8 +15,8 @@ type Op = kafka::Op<Scalar, Scalar>;
 type Step = kafka::Step<Scalar, Scalar>;
 
 const FUNCTIONS: &str = "send, poll, txn, assign, subscribe or crash";
-const STEPS: &str = "a list of [:send key value], [:send key [offset value]] or [:poll {key [[offset value] ...]}], \
-     with offsets of at most 64 bits";
+const STEPS: &str = "a list of [:send key value], [:send key [offset value]] or \
+    [:poll {key [[offset value] ...]}], with offsets of at most 64 bits";
 
 /// The map key under which [`expose_info`] stores the value of an `:info` line.
 const INFO: &str = "unknown outcome";

@@ -12,7 +12,7 @@ pub(super) use times::Origin;
 
 use super::Recording;
 use super::parse::{Doubts, Reading};
-use super::source::{Occurrences, Pass};
+use super::source::{EventOrder, Occurrences, Pass};
 use super::unnamed::Unnamed;
 use history::recorded::{Assumptions, Kind, Misread, Problem, Process, Recorded};
 use history::value::Value;
@@ -160,6 +160,8 @@ pub(super) struct Normal<'a> {
     pub(super) keyed: bool,
     pub(super) unnamed: Vec<Unnamed>,
     pub(super) doubts: Doubts,
+    /// The order that was not used, if the times contradict the order of the lines.
+    pub(super) other_order: Option<EventOrder>,
 }
 
 /// Normalises a history, given only the lines of its clients. See the module's docs for the steps.
@@ -174,7 +176,8 @@ pub(super) fn normalize<'a>(
     if grammar.reading.skips_others {
         doubts.omitted = skip_others(grammar, &mut lines, notes, pass)?;
     }
-    (lines, doubts.ties) = times::sort(lines, origin, notes)?;
+    let other_order;
+    (doubts.ties, other_order) = times::sort(&mut lines, origin, notes)?;
     let invocations = lines.iter().any(|line| line.kind == Kind::Invoke);
     // Selects one line per operation: its invocation, or its completion if there are no
     // invocations.
@@ -193,7 +196,7 @@ pub(super) fn normalize<'a>(
     let incomplete = arguments::replace(grammar, keyed, &mut lines, notes, pass);
     doubts.omitted = doubts.omitted.or(incomplete);
     let (lines, unnamed) = arguments::fill(grammar, keyed, lines, notes)?;
-    Ok(Normal { lines, keyed, unnamed, doubts })
+    Ok(Normal { lines, keyed, unnamed, doubts, other_order })
 }
 
 /// Removes the lines of functions that the checker does not know. Returns a description of the

@@ -3,10 +3,10 @@
 //! are not in time order, all lines are collected and passed to `normalize` instead.
 
 use super::normalize::{Grammar, Origin, Survey, normalize};
-use super::source::{Occurrences, Pass, Source};
+use super::source::{Lines, Occurrences, Pass, Source};
 use super::unnamed::Unnamed;
 use super::{Dialect, Recording};
-use history::recorded::{Assumptions, Entry, Kind, Misread, Problem, Process, Recorded};
+use history::recorded::{Assumptions, Entry, Format, Kind, Misread, Problem, Process, Recorded};
 use history::value::{Scalar, Value};
 use history::{Answer, Event, History, ParsedHistory, What};
 use rustc_hash::FxHashMap;
@@ -85,13 +85,15 @@ pub(super) fn parse_with<Op: Recording>(
     answer: impl Fn(&Op, &Recorded<'_>, &Value<'_>) -> Result<Answer<Op::Ret>, Problem>,
 ) -> Result<Parsed<Op, Op::Ret>, Misread> {
     let (grammar, notes, pass) = (Grammar::of::<Op>(reading), &source.assumptions, source.pass);
-    let indexed = &Cell::new(true);
+    let (indexed, has_index) = (&Cell::new(true), &Cell::new(false));
     let client_lines = || {
         let mut last = None;
         let entries = source.entries().map(move |entry| {
             let mut entry = entry?;
             if entry.recorded.process.is_client() {
                 indexed.set(indexed.get() && entry.index > last);
+                has_index.set(has_index.get() || entry.index.is_some());
+                pass.timed.set(pass.timed.get() || entry.recorded.time.is_some());
                 last = entry.index;
             }
             if entry.recorded.f.bytes().any(|byte| byte.is_ascii_uppercase()) {
@@ -129,8 +131,13 @@ pub(super) fn parse_with<Op: Recording>(
     let error = built.err();
     let lines = if streamed { client_lines().peekable() } else { lines };
     let lines = lines.collect::<Result<_, _>>().map_err(|late| error.unwrap_or(late))?;
-    let origin = Origin { format: source.format(), indexed: indexed.get() };
+    let origin = Origin { format: source.format(), indexed: indexed.get(), order: source.order };
     let normal = normalize(&grammar, lines, origin, notes, pass)?;
+    if let (Some(other), None, false) = (normal.other_order, source.order, has_index.get())
+        && let Lines::Text(Format::Edn | Format::PorcupineKv, text) = &source.lines
+    {
+        pass.other_order.set(Some((other, text.to_string())));
+    }
     let (told, results) =
         build(&mut normal.lines.into_iter().map(Ok), normal.keyed, pass, &asked, &answer)?;
     results.note::<Op>(notes);

@@ -17,7 +17,16 @@ pub(crate) enum Lines<'a> {
 pub(crate) struct Source<'a> {
     pub(crate) lines: Lines<'a>,
     pub(crate) assumptions: Assumptions,
+    /// The order that the user chose, if any.
+    pub(crate) order: Option<EventOrder>,
     pub(crate) pass: &'a Pass,
+}
+
+/// The source of the order of events.
+#[derive(Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub(crate) enum EventOrder {
+    Entries,
+    Time,
 }
 
 /// One pass over a history: the caller's choices, and what the parser reports back.
@@ -32,6 +41,11 @@ pub(crate) struct Pass {
     /// A guess that more or fewer operations could change. The embedded check adds it to the
     /// signature of a violation, so that shrinking cannot cross from one reading to another.
     pub(crate) guess: Cell<Option<&'static str>>,
+    /// Whether any operation has a time.
+    pub(crate) timed: Cell<bool>,
+    /// For EDN without `:index` whose times contradict its entries: the order that was not used,
+    /// and a copy of the text to check in that order.
+    pub(crate) other_order: Cell<Option<(EventOrder, String)>>,
     /// The functions that the checker skipped.
     pub(crate) skipped: RefCell<BTreeSet<String>>,
     /// The completion lines that counted as a success or an observation. Only kept if `embedded`.
@@ -43,9 +57,10 @@ impl<'a> Source<'a> {
         format: Format,
         text: Cow<'a, str>,
         assumptions: &Assumptions,
+        order: Option<EventOrder>,
         pass: &'a Pass,
     ) -> Self {
-        Self { lines: Lines::Text(format, text), assumptions: assumptions.clone(), pass }
+        Self { lines: Lines::Text(format, text), assumptions: assumptions.clone(), order, pass }
     }
 
     pub(super) fn format(&self) -> Option<Format> {

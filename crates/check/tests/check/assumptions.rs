@@ -192,11 +192,11 @@ fn equal_times_leave_operations_concurrent() {
     let never = reader("read nil -> read 1", "read nil -> read 3");
     let untimed = "1 invoke read; 1 ok read 1";
     expect(&[
-        (&[&writer, &early], "--model cas-register", 2, "equal times"),
+        (&[&writer, &early], "--model cas-register --order time", 2, "equal times"),
         (&[&writer, &never], "--model cas-register", 1, "Value(3)"),
         (
             &[&writer, "1 invoke read nil, :time 1; 1 ok read 2, :time 2"],
-            "--model cas-register",
+            "--model cas-register --order time",
             0,
             "order of :time",
         ),
@@ -205,7 +205,7 @@ fn equal_times_leave_operations_concurrent() {
 }
 
 #[test]
-fn the_order_of_a_jepsen_history_is_that_of_its_entries() {
+fn an_index_or_a_flag_decides_between_entries_and_times() {
     let history = |times: [u32; 6], indexed: bool| {
         let writes = "0 invoke write 1; 0 ok write 1; 0 invoke write 2; 0 ok write 2";
         let lines = writes.split(';').chain(["1 invoke read nil", "1 ok read 1"]).zip(times);
@@ -217,12 +217,27 @@ fn the_order_of_a_jepsen_history_is_that_of_its_entries() {
     };
     let (overtaken, merged) = ([10, 20, 30, 40, 39, 50], [10, 20, 30, 40, 21, 22]);
     let flags = "--model cas-register";
+    let (by_entries, by_time) =
+        (&format!("{flags} --order entries"), &format!("{flags} --order time"));
     expect(&[
         (&[&history(overtaken, true)], flags, 1, "order of the entries"),
-        (&[&history(overtaken, false)], flags, 1, "order of the entries"),
         (&[&history(merged, true)], flags, 1, "order of the entries"),
-        (&[&history(merged, false)], flags, 0, "order of :time"),
+        (&[&history(merged, true)], by_time, 0, "order of :time"),
+        (&[&history(overtaken, false).replace("read 1", "read 2")], flags, 0, "in the order of"),
+        (&[WRITE], by_time, 0, "because they have no times"),
     ]);
+    let differ = "invalid in the order of its entries and valid in the order of :time";
+    for unindexed in [history(overtaken, false), history(merged, false)] {
+        expect(&[
+            (&[&unindexed], flags, 2, differ),
+            (&[&unindexed], by_entries, 1, "order of the entries"),
+            (&[&unindexed], by_time, 0, "order of :time"),
+            (&[&unindexed.replace("read 1", "read 3")], flags, 1, "in the order of"),
+        ]);
+    }
+    let table = "process,type,f,value,time\n0,invoke,read,,3\n0,ok,read,1,4\n\
+                 1,invoke,write,1,1\n1,ok,write,1,2\n";
+    assert_eq!([flags, by_time, by_entries].map(|flags| code(table, flags)), [0, 0, 1]);
 }
 
 #[test]

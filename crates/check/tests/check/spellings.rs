@@ -218,7 +218,10 @@ fn a_register_gets_one_verdict() {
         texts.extend(with_fields(&in_time, None, rng));
         for clock in CLOCKS {
             texts.extend(with_fields(&in_time, Some(clock), rng));
-            texts.extend(with_fields(&by_client, Some(clock), rng));
+            for text in with_fields(&by_client, Some(clock), rng) {
+                let order = if text.contains("{:") { "--order time" } else { "" };
+                assert_verdict(&text, &format!("--model cas-register {order}"), stale);
+            }
         }
         for text in texts {
             assert_verdict(&text, "--model cas-register", stale);

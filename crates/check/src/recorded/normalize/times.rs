@@ -1,5 +1,6 @@
 //! Decides whether the order of the lines or their times give the order of events.
 
+use crate::recorded::EventOrder;
 use history::recorded::{Assumptions, Format, Kind, Misread, Problem, Process, Recorded};
 use rustc_hash::{FxHashMap, FxHashSet};
 
@@ -9,6 +10,8 @@ pub(in crate::recorded) struct Origin {
     pub(in crate::recorded) format: Option<Format>,
     /// Whether every line has an `:index`, and each is greater than the one before.
     pub(in crate::recorded) indexed: bool,
+    /// The order that the user chose, if any.
+    pub(in crate::recorded) order: Option<EventOrder>,
 }
 
 impl Origin {
@@ -37,20 +40,27 @@ fn is_one_log(lines: &[Recorded<'_>]) -> bool {
 
 /// Sorts the lines by time, unless they are Jepsen's, whose order decides. Also keeps the file's
 /// order if it is a possible history and time order is not (each process must alternate between
-/// invocations and completions). The returned flag says whether operations that may be concurrent
-/// had to be ordered arbitrarily, because their times are equal.
-pub(super) fn sort<'a>(
-    mut lines: Vec<Recorded<'a>>,
+/// invocations and completions). The user's choice overrides both rules.
+///
+/// Returns whether operations that may be concurrent had to be ordered arbitrarily, because their
+/// times are equal, and the order that was not used, if it differs and may be possible.
+pub(super) fn sort(
+    lines: &mut Vec<Recorded<'_>>,
     origin: Origin,
     notes: &Assumptions,
-) -> Result<(Vec<Recorded<'a>>, bool), Misread> {
+) -> Result<(bool, Option<EventOrder>), Misread> {
     if lines.iter().filter_map(|line| line.time).is_sorted() {
-        return Ok((lines, false));
+        return Ok((false, None));
     }
+    if origin.order == Some(EventOrder::Entries) {
+        notes.note("in the order of the entries, although :time differs from it");
+        return Ok((false, None));
+    }
+    let may_choose = origin.order.is_none();
     let only_completions = lines.iter().all(|line| line.kind != Kind::Invoke);
-    if origin.is_jepsen(&lines) && (only_completions || is_possible(lines.iter())) {
+    if may_choose && origin.is_jepsen(lines) && (only_completions || is_possible(lines.iter())) {
         notes.note("in the order of the entries, as in Jepsen, although :time differs from it");
-        return Ok((lines, false));
+        return Ok((false, Some(EventOrder::Time)));
     }
     if let Some(line) = lines.iter().find(|line| line.time.is_none()) {
         let found = "no time".to_owned();
@@ -70,21 +80,22 @@ pub(super) fn sort<'a>(
         grouped.sort_by_key(|index| (lines[*index].time, lines[*index].kind != Kind::Invoke));
         match [reversed, grouped].into_iter().find(|order| alternates(order)) {
             Some(other) => order = other,
-            None if is_possible(lines.iter()) => {
+            None if may_choose && is_possible(lines.iter()) => {
                 notes.note("in the order of the lines, because the order of :time is impossible");
-                return Ok((lines, false));
+                return Ok((false, None));
             }
             None => {}
         }
     }
     notes.note("in the order of :time, which differs from the order of the lines");
+    let other = (only_completions || is_possible(lines.iter())).then_some(EventOrder::Entries);
     let mut ties = false;
     for moment in order.chunk_by_mut(|a, b| lines[*a].time == lines[*b].time) {
-        ties |= moment.len() > 1 && !overlap(moment, &lines);
+        ties |= moment.len() > 1 && !overlap(moment, lines);
     }
     let mut slots: Vec<_> = lines.drain(..).map(Some).collect();
     lines.extend(order.into_iter().filter_map(|index| slots[index].take()));
-    Ok((lines, ties))
+    Ok((ties, other))
 }
 
 /// Returns whether each process alternates between invocations and completions.
