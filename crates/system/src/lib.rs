@@ -8,6 +8,7 @@
 //! - `machines`: setup, start and readiness
 //! - `workload`: client programs
 //! - `history`, `assertions`: what programs report
+//! - `json`: JSON that keeps every number exact
 //! - `maelstrom`: nodes that speak Maelstrom's protocol
 //! - `subject`: the evidence that a pass needs
 //! - `test`: the trial, as the runner sees it
@@ -17,6 +18,7 @@
 mod assertions;
 mod file;
 mod history;
+mod json;
 mod machines;
 mod maelstrom;
 mod shell;
