@@ -26,6 +26,8 @@ pub(crate) struct Net {
     pub(crate) cut: BTreeSet<(Id, Id)>,
     /// The extra latency of links, in nanoseconds.
     pub(crate) extra_latency: BTreeMap<(Id, Id), u64>,
+    /// Whether UDP sockets ignore the size of their receive buffers.
+    pub(crate) has_unbounded_udp: bool,
     /// The links that hold their packets back, with those packets.
     held: BTreeMap<(Id, Id), Vec<Packet>>,
     /// The number of packets on each link, without bare acknowledgements.

@@ -71,9 +71,9 @@ impl Udp {
     }
 
     /// Charges a datagram to the receive buffer, and returns whether there was room.
-    fn charge(&mut self, datagram: &Datagram) -> bool {
+    fn charge(&mut self, datagram: &Datagram, is_unbounded: bool) -> bool {
         let capacity = self.common.options.receive_buffer.unwrap_or(DEFAULT_BUFFER);
-        let fits = self.charged == 0 || self.charged + datagram.cost() <= capacity;
+        let fits = is_unbounded || self.charged == 0 || self.charged + datagram.cost() <= capacity;
         self.charged += if fits { datagram.cost() } else { 0 };
         fits
     }
@@ -282,7 +282,7 @@ impl Kernel {
 
     fn enqueue_datagram(&mut self, id: usize, datagram: Datagram) {
         let socket = &mut self.net.udp[id];
-        if socket.charge(&datagram) {
+        if socket.charge(&datagram, self.net.has_unbounded_udp) {
             socket.queue.push_back(datagram);
             let file = socket.common.file;
             self.notify(file, READABLE);
@@ -296,7 +296,7 @@ impl Kernel {
             SocketAddr::V4(_) => options::RECEIVE_ERRORS,
             SocketAddr::V6(_) => options::V6_RECEIVE_ERRORS,
         });
-        if queues && socket.charge(&datagram) {
+        if queues && socket.charge(&datagram, false) {
             socket.refused.push_back(datagram);
         }
         if queues || socket.peer.is_some() {

@@ -15,6 +15,7 @@ use explorer::Sample;
 use kernel::{Program, control};
 use node::NodeId;
 use proptest::strategy::Just;
+use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::net::SocketAddr;
 use std::os::fd::{AsRawFd as _, OwnedFd};
@@ -22,7 +23,8 @@ use std::process::{Command, Output};
 use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
-use world::{Call, EventKind};
+use world::parts::nanos;
+use world::{Call, EventKind, Kind};
 
 /// What a [`Driver`] has told its run.
 #[derive(Default)]
@@ -35,6 +37,8 @@ pub(super) struct Driven {
     pub(super) calm_length: Duration,
     /// The clients whose commands have not ended.
     pub(super) running: Vec<Option<u16>>,
+    /// For each machine, when a packet to or from it was last lost or delayed.
+    pub(super) packet_fault_at: BTreeMap<NodeId, u64>,
     pub(super) messages: Option<u64>,
     pub(super) samples: Vec<Sample>,
 }
@@ -113,6 +117,46 @@ impl Driver {
     /// Returns how often a machine has started.
     pub fn incarnation(&self, node: NodeId) -> u32 {
         self.0.state().machines.get(node.index()).map_or(0, |it| it.incarnation)
+    }
+
+    /// Makes every UDP socket queue any number of datagrams, so that only faults drop them.
+    pub fn lift_udp_buffer_limit(&self) {
+        control::lift_udp_buffer_limit();
+    }
+
+    /// Returns whether a machine is down or paused, or has a slow or full disk, or whether such a
+    /// fault has begun since this time.
+    pub fn is_impaired(&self, node: NodeId, since: Duration) -> bool {
+        let state = self.0.state();
+        let (up, host) = (state.machines[node.index()].up, &state.machines[node.index()].host);
+        let impairs = |kind: &Kind| match *kind {
+            Kind::Pause { node: it, .. } | Kind::SlowSync { node: it, .. } => it == node,
+            Kind::FullDisk { node: it, .. } | Kind::FailedSync { node: it, .. } => it == node,
+            _ => false,
+        };
+        let mut recent = state.injected_at.iter().filter(|(_, at)| **at >= nanos(since));
+        !up || host.paused.is_some()
+            || host.full.is_some()
+            || host.slow > 0
+            || recent.any(|(fault, _)| impairs(&state.plan.fault(*fault).kind))
+    }
+
+    /// Returns whether a client's link with a machine is slow, or whether a fault has slowed, lost
+    /// or delayed the client's packets since this time.
+    pub fn is_link_impaired(&self, client: u16, node: NodeId, since: Duration) -> bool {
+        let mut state = self.0.state();
+        state.catch_up();
+        let client = state.client(client);
+        let slows = |kind: &Kind| match *kind {
+            Kind::SlowLink { from, to, .. } => {
+                [(client, node), (node, client)].contains(&(from, to))
+            }
+            _ => false,
+        };
+        let mut recent = state.injected_at.iter().filter(|(_, at)| **at >= nanos(since));
+        state.links.slowness(client, node).max(state.links.slowness(node, client)) > 0
+            || state.driven.packet_fault_at.get(&client).is_some_and(|at| *at >= nanos(since))
+            || recent.any(|(fault, _)| slows(&state.plan.fault(*fault).kind))
     }
 
     /// Restarts a machine's program whenever it exits.

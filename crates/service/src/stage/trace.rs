@@ -67,6 +67,8 @@ impl State {
             Activity::Preempt | Activity::Output => (EventKind::Mark, None),
             Activity::Error => (EventKind::Fault, None),
             Activity::Packet(fault, index) => {
+                let ends = node.into_iter().chain(peer);
+                self.driven.packet_fault_at.extend(ends.map(|end| (end, at)));
                 origin = self.add_packet_fault(address, fault, index, &mut text);
                 // A story shows every `Fault` event, so random faults are marks.
                 (if origin.is_some() { EventKind::Fault } else { EventKind::Mark }, None)
