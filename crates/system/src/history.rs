@@ -1,5 +1,6 @@
 //! The history of a run, as JSON lines for the checkers.
 
+use crate::json;
 use crate::subject::Evidence;
 use check::Check;
 use explorer::Verdict;
@@ -33,7 +34,7 @@ impl History {
 
     /// Returns the checker's verdict. A history with nothing to check holds, but is no evidence.
     pub(crate) async fn judge(&self, driver: &Driver, check: &Check) -> Verdict {
-        let text: String = self.entries.iter().map(|it| format!("{}\n", it.fields)).collect();
+        let text: String = self.entries.iter().map(|it| json::text(&it.fields) + "\n").collect();
         match check.judge(&text) {
             Ok(Some(verdict)) if !self.has_only_new_keys() => {
                 driver.mark(Evidence::Judged.mark());
@@ -64,5 +65,5 @@ impl History {
 
 /// Formats a value for a story, without quotes.
 pub(crate) fn terse(value: &Value) -> String {
-    value.to_string().replace('"', "")
+    json::text(value).replace('"', "")
 }
