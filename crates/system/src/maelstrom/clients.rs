@@ -6,13 +6,16 @@ use super::ops::{Op, Step};
 use super::services::{KEY_DOES_NOT_EXIST, PRECONDITION_FAILED};
 use super::{Text, lock};
 use crate::history::{Entry, History, terse};
+use crate::json;
 use crate::subject::LATENCY;
 use explorer::{Sample, Verdict};
+use node::NodeId;
 use serde_json::{Value, json};
 use service::{Failure, Request};
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
+use std::time::Duration;
 use tokio::net::UdpSocket;
 
 /// The error codes which promise that a request has had no effect.
@@ -22,11 +25,51 @@ pub(super) struct Clients {
     pub(super) network: Arc<Network>,
     pub(super) logs: Mutex<Logs>,
     history: Mutex<History>,
-    /// The process of each client and node. As in Maelstrom, a process stays with one node. It is
-    /// taken out during an operation, and never returns after an unknown outcome.
-    idle: Mutex<BTreeMap<(u16, String), u32>>,
-    /// The operations without a result, by their ids.
+    /// The process of each client and node, with its last `msg_id`. As in Maelstrom, a process has
+    /// its own name and stays with one node. It is taken out during an operation, and never returns
+    /// after an unknown outcome.
+    idle: Mutex<BTreeMap<(u16, NodeId), (u32, u64)>>,
+    /// The operations that have not succeeded, by their ids, unless a fault excuses that.
     unanswered: Mutex<BTreeMap<u32, String>>,
+    /// Describes the first reply whose steps are not those of its transaction.
+    altered: OnceLock<String>,
+}
+
+/// Excuses an operation from total availability if a fault hits its node, or if it times out after
+/// a fault on its client's link. A timeout drops the operation's future, so this acts on drop.
+struct Excuse<'a> {
+    clients: &'a Clients,
+    id: u32,
+    client: u16,
+    node: NodeId,
+    began: Duration,
+    /// The node's incarnation at the start, if it was ready and no fault impaired it.
+    healthy: Option<u32>,
+    had_slow_link: bool,
+    has_reply: bool,
+}
+
+impl<'a> Excuse<'a> {
+    fn new(clients: &'a Clients, id: u32, client: u16, node: NodeId) -> Self {
+        let (driver, began) = (&clients.network.driver, clients.network.driver.now());
+        let is_healthy = clients.network.is_ready(node) && !driver.is_impaired(node, began);
+        let healthy = is_healthy.then(|| driver.incarnation(node));
+        let had_slow_link = driver.is_link_impaired(client, node, began);
+        Self { clients, id, client, node, began, healthy, had_slow_link, has_reply: false }
+    }
+}
+
+impl Drop for Excuse<'_> {
+    fn drop(&mut self) {
+        let Self { clients, id, client, node, began, healthy, had_slow_link, has_reply } = *self;
+        let driver = &clients.network.driver;
+        if healthy != Some(driver.incarnation(node))
+            || driver.is_impaired(node, began)
+            || !has_reply && (had_slow_link || driver.is_link_impaired(client, node, began))
+        {
+            lock(&clients.unanswered).remove(&id);
+        }
+    }
 }
 
 /// A client during one operation.
@@ -34,7 +77,7 @@ pub(super) struct Session<'a> {
     pub(super) clients: &'a Clients,
     pub(super) process: u32,
     name: String,
-    node: &'a str,
+    pub(super) node: NodeId,
     socket: UdpSocket,
     last_id: u64,
 }
@@ -44,8 +87,8 @@ pub(super) type Reply = Result<Value, (u64, String)>;
 
 impl Clients {
     pub(super) fn new(network: Arc<Network>) -> Self {
-        let (logs, history, idle, unanswered) = Default::default();
-        Self { network, logs, history, idle, unanswered }
+        let (logs, history, idle, unanswered, altered) = Default::default();
+        Self { network, logs, history, idle, unanswered, altered }
     }
 
     pub(super) fn history(&self) -> History {
@@ -58,18 +101,27 @@ impl Clients {
         Some(Verdict::violated("availability", "not totally available", what))
     }
 
+    /// Returns a violation if a node has acknowledged other steps than a transaction had.
+    pub(super) fn altered(&self) -> Option<Verdict> {
+        Some(Verdict::violated("maelstrom", "altered transaction", self.altered.get()?.clone()))
+    }
+
     pub(super) async fn ask(self: Arc<Self>, request: Request, op: Op) -> Result<Text, Failure> {
         let (Request { id, client, .. }, driver) = (request, &self.network.driver);
         let node = client.servers.iter().position(|server| *server == client.server);
-        let (node, began) = (&self.network.nodes[node.unwrap_or(0)], driver.now());
+        let (node, began) = (NodeId(node.unwrap_or(0) as u16), driver.now());
         lock(&self.unanswered).insert(id, format!("{op:?} on {node}"));
-        let process = lock(&self.idle).remove(&(client.id, node.clone()));
-        let process = process.unwrap_or_else(|| lock(&self.history).new_process(client.id));
+        let mut excuse = Excuse::new(&self, id, client.id, node);
+        let idle = lock(&self.idle).remove(&(client.id, node));
+        let (process, last_id) =
+            idle.unwrap_or_else(|| (lock(&self.history).new_process(client.id), 0));
         let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).await?;
-        let (name, last_id) = (format!("c{}", u64::from(id) + 1), u64::from(id) * 100);
+        let name = format!("c{}", process + 1);
         let mut session = Session { clients: &self, process, name, node, socket, last_id };
-        let reply = session.perform(&op).await?;
-        lock(&self.idle).insert((client.id, node.clone()), process);
+        let reply = session.perform(&op).await;
+        excuse.has_reply = true;
+        let reply = reply?;
+        lock(&self.idle).insert((client.id, node), (process, session.last_id));
         driver.sample(Sample::time(LATENCY, driver.now() - began));
         let text = match (reply, op) {
             (Ok(value), _) => terse(&value),
@@ -116,20 +168,38 @@ impl Session<'_> {
             Op::PollAll => return self.poll_all().await,
         };
         let is_final = matches!(op, Op::FinalRead);
-        self.record(json!({ "type": "invoke", "f": f, "value": argument, "final": is_final }));
+        let invocation =
+            self.record(json!({ "type": "invoke", "f": f, "value": argument, "final": is_final }));
         let reply = match (self.call(f, body, field).await?, op) {
             (Ok(value), Op::Get(key)) => Ok(json!([key, value])),
             (Err((KEY_DOES_NOT_EXIST, _)), Op::Get(_)) => Ok(argument.clone()),
+            // This cas has changed nothing and has seen that the key is missing, as a read would.
+            (Err(error @ (KEY_DOES_NOT_EXIST, _)), Op::Cas(key, ..)) => {
+                let read = json!([key, null]);
+                self.record(json!({ "type": "ok", "f": "read", "value": read }));
+                let fields = &mut lock(&self.clients.history).entries[invocation].fields;
+                (fields["f"], fields["value"]) = ("read".into(), read);
+                return Ok(Err(error));
+            }
+            (Ok(done), Op::Txn(steps)) if !Step::are_completed_by(steps, &done) => {
+                let (node, asked, got) = (self.node, json::text(&argument), json::text(&done));
+                let what = format!("{node} answered the transaction {asked} with {got:.300}");
+                self.clients.altered.get_or_init(|| what);
+                Ok(done)
+            }
             (Ok(_), _) if field.is_none() => Ok(argument.clone()),
             (reply, _) => reply,
         };
         Ok(self.complete(f, &argument, reply))
     }
 
-    pub(super) fn record(&self, mut fields: Value) {
+    /// Adds an entry to the history, and returns its index.
+    pub(super) fn record(&self, mut fields: Value) -> usize {
         fields["process"] = self.process.into();
         let source = format!("a reply of {}", self.node);
-        lock(&self.clients.history).entries.push(Entry { fields, source });
+        let entries = &mut lock(&self.clients.history).entries;
+        entries.push(Entry { fields, source });
+        entries.len() - 1
     }
 
     /// Records the completion of an operation.
@@ -155,9 +225,8 @@ impl Session<'_> {
         let network = &self.clients.network;
         self.last_id += 1;
         (body["type"], body["msg_id"]) = (kind.into(), self.last_id.into());
-        network
-            .send(&self.socket, Message { src: self.name.clone(), dest: self.node.into(), body })
-            .await?;
+        let request = Message { src: self.name.clone(), dest: self.node.to_string(), body };
+        network.send(&self.socket, request).await?;
         let reply = loop {
             let (_, Message { dest, body, .. }) = network.receive(&self.socket).await?;
             if dest == self.name && body["in_reply_to"] == self.last_id {
@@ -187,13 +256,22 @@ impl Session<'_> {
         let why = format!(
             "a reply of {}: expected {expected}\n    │ {:.300}",
             self.node,
-            reply.to_string()
+            json::text(reply)
         );
         self.clients.network.driver.refuse(why).await
     }
 }
 
 impl Step {
+    /// Returns whether a reply repeats these steps, apart from the values that it has read.
+    fn are_completed_by(steps: &[Self], reply: &Value) -> bool {
+        let completed = steps.iter().enumerate().map(|(index, step)| match step {
+            Self::Read(key) => json!(["r", key, reply[index][2]]),
+            write => write.to_json(),
+        });
+        completed.collect::<Value>() == *reply
+    }
+
     fn to_json(&self) -> Value {
         match self {
             Self::Read(key) => json!(["r", key, null]),

@@ -4,6 +4,7 @@ use super::clients::{Clients, Reply, Session};
 use super::lock;
 use super::ops::KEYS;
 use explorer::Verdict;
+use node::NodeId;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 use service::Failure;
@@ -20,16 +21,19 @@ pub(super) struct Logs {
     /// The next offsets of each process that has polled.
     positions: BTreeMap<u32, Offsets>,
     acknowledged: BTreeSet<u64>,
-    polled: BTreeSet<u64>,
+    /// The messages in each node's final read.
+    final_reads: BTreeMap<NodeId, BTreeSet<u64>>,
 }
 
 impl Clients {
-    /// Returns a violation if no poll has returned an acknowledged message. The checker leaves that
-    /// open, because it cannot know that every node was polled to the end.
+    /// Returns a violation if a node's final read lacks an acknowledged message. The checker leaves
+    /// that open, because it cannot know that every node was polled to the end.
     pub(super) fn unpolled(&self) -> Option<Verdict> {
         let logs = lock(&self.logs);
-        let message = logs.acknowledged.difference(&logs.polled).next()?;
-        let what = format!("message {message} was acknowledged, but no node returns it");
+        let mut reads = logs.final_reads.iter();
+        let (node, message) = reads
+            .find_map(|(node, read)| Some((node, logs.acknowledged.difference(read).next()?)))?;
+        let what = format!("message {message} was acknowledged, but {node} does not return it");
         Some(Verdict::violated("kafka", "unseen", what))
     }
 }
@@ -61,6 +65,7 @@ impl Session<'_> {
 
     pub(super) async fn poll_all(&mut self) -> Result<Reply, Failure> {
         self.assign(&Value::Null);
+        lock(&self.clients.logs).final_reads.insert(self.node, BTreeSet::new());
         let mut all = Vec::new();
         loop {
             match self.poll().await? {
@@ -96,7 +101,9 @@ impl Session<'_> {
         let (mut logs, mut last) = (lock(&self.clients.logs), Offsets::new());
         for (key, next) in &mut positions {
             for (offset, message) in batches.get(key).into_iter().flatten().flatten() {
-                logs.polled.extend(message.as_u64());
+                if let Some(read) = logs.final_reads.get_mut(&self.node) {
+                    read.extend(message.as_u64());
+                }
                 if offset >= next {
                     *next = offset.saturating_add(1);
                     last.insert(key.clone(), *offset);

@@ -18,7 +18,6 @@ pub(crate) use relay::Topology;
 
 use crate::file::{File, Maelstrom, Variables};
 use crate::history::History;
-use crate::machines::until;
 use crate::shell;
 use check::Check;
 use clients::Clients;
@@ -83,7 +82,8 @@ pub(crate) async fn run(
     let clients = Arc::new(Clients::new(network.clone()));
     let asked = clients.clone();
     let script = trial.script_requests(move |request, op| asked.clone().ask(request, op));
-    tokio::spawn(services::serve(network.clone()));
+    let recovery_time = maelstrom.recovery_time.map_or(RECOVERY_TIME, |time| time.0);
+    tokio::spawn(services::serve(network.clone(), recovery_time.min(RECOVERY_TIME) / 2));
 
     let topology = (kind == Kind::Broadcast).then_some(maelstrom.topology);
     let relay = Arc::new(Relay::new(network, maelstrom.command(file), topology));
@@ -93,8 +93,7 @@ pub(crate) async fn run(
     }
     let await_nodes = async || {
         for id in (0..count).map(NodeId) {
-            let lack = "it has not answered `init`, or `topology`: does it flush its output?";
-            driver.await_ready(id, until(|| relay.is_ready(id)), lack).await;
+            relay.await_ready(id).await;
         }
     };
     await_nodes().await;
@@ -107,7 +106,7 @@ pub(crate) async fn run(
     trial.heal().await;
     await_nodes().await;
     if kind.converges() {
-        sleep(maelstrom.recovery_time.map_or(RECOVERY_TIME, |time| time.0)).await;
+        sleep(recovery_time).await;
     }
     let check = maelstrom.check().expect("the file is valid");
     match conclude(kind, &script, &machines, &clients, &check).await {
@@ -148,7 +147,7 @@ async fn conclude(
     }
     match judge(clients.history()).await {
         verdict if verdict.is_violated() => verdict,
-        verdict => clients.unpolled().unwrap_or(verdict),
+        verdict => clients.altered().or_else(|| clients.unpolled()).unwrap_or(verdict),
     }
 }
 

@@ -2,12 +2,12 @@
 
 use super::{lock, services};
 use crate::history::terse;
+use crate::json;
 use node::NodeId;
-use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use service::Machine;
 use service::driver::Driver;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Mutex;
@@ -16,7 +16,7 @@ use tokio::net::UdpSocket;
 /// The length of a datagram's summary.
 const SUMMARY: usize = 60;
 
-#[derive(Clone, Serialize, Deserialize)]
+#[derive(Clone)]
 pub(super) struct Message {
     pub(super) src: String,
     pub(super) dest: String,
@@ -26,6 +26,8 @@ pub(super) struct Message {
 pub(super) struct Network {
     pub(super) driver: Driver,
     pub(super) nodes: Vec<String>,
+    /// The nodes and incarnations that have answered `init` and `topology`.
+    ready: Mutex<BTreeSet<(NodeId, u32)>>,
     /// The address of each node and service, and of each client that has sent something.
     addresses: Mutex<BTreeMap<String, SocketAddr>>,
     /// Every message so far. A datagram has only an index into this list and a summary for the
@@ -40,7 +42,28 @@ impl Network {
         let addresses = nodes.iter().cloned().zip(machines.iter().map(Machine::address));
         let addresses = Mutex::new(addresses.chain(services).collect());
         driver.count_messages(0);
-        Self { driver: driver.clone(), nodes, addresses, sent: Mutex::default() }
+        driver.lift_udp_buffer_limit();
+        let (ready, sent) = Default::default();
+        Self { driver: driver.clone(), nodes, ready, addresses, sent }
+    }
+
+    pub(super) fn set_ready(&self, id: NodeId) {
+        let incarnation = self.driver.incarnation(id);
+        lock(&self.ready).insert((id, incarnation));
+    }
+
+    pub(super) fn is_ready(&self, id: NodeId) -> bool {
+        let incarnation = self.driver.incarnation(id);
+        lock(&self.ready).contains(&(id, incarnation))
+    }
+
+    /// Returns whether a node may use this message's `src`. A node that forwards a message may keep
+    /// its sender, as one of Maelstrom's demos does.
+    pub(super) fn may_send(&self, node: &str, Message { src, dest, .. }: &Message) -> bool {
+        src == node
+            || src != dest
+                && !(is_client(src) && is_client(dest))
+                && lock(&self.sent).iter().rev().any(|it| it.src == *src && it.dest == node)
     }
 
     pub(super) fn knows(&self, name: &str) -> bool {
@@ -49,7 +72,6 @@ impl Network {
 
     pub(super) async fn send(&self, socket: &UdpSocket, message: Message) -> io::Result<()> {
         let to = lock(&self.addresses).get(&message.dest).copied();
-        let is_client = |name: &String| name.starts_with('c');
         self.driver.count_messages((!is_client(&message.src) && !is_client(&message.dest)).into());
         let datagram = {
             let (summary, mut sent) = (message.summary(), lock(&self.sent));
@@ -67,12 +89,42 @@ impl Network {
             String::from_utf8_lossy(&buffer[..len]).lines().last().and_then(|it| it.parse().ok());
         let found = id.and_then(|id: usize| Some((id, lock(&self.sent).get(id)?.clone())));
         let (id, message) = found.ok_or(io::ErrorKind::InvalidData)?;
-        lock(&self.addresses).entry(message.src.clone()).or_insert(from);
+        // A client has a new socket for each operation, and a node may forward its request.
+        let mut addresses = lock(&self.addresses);
+        if is_client(&message.src) && self.nodes.iter().all(|node| addresses[node] != from) {
+            addresses.insert(message.src.clone(), from);
+        }
         Ok((id, message))
     }
 }
 
+pub(super) fn is_client(name: &str) -> bool {
+    name.starts_with('c')
+}
+
 impl Message {
+    /// Parses a line of a node's output. The error says what was expected.
+    pub(super) fn parse(line: &str) -> Result<Self, &'static str> {
+        const MESSAGE: &str = "a JSON message with src, dest and body on standard output: logs go \
+                               to standard error";
+        let Ok(Value::Object(mut fields)) = json::parse(line) else { return Err(MESSAGE) };
+        let [Some(Value::String(src)), Some(Value::String(dest)), Some(body)] =
+            ["src", "dest", "body"].map(|name| fields.remove(name))
+        else {
+            return Err(MESSAGE);
+        };
+        let is_id = |it: &Value| it.is_null() || json::text(it).parse::<i128>().is_ok();
+        if !body.is_object() {
+            Err("a JSON object as the message's body")
+        } else if fields.iter().any(|(name, value)| name != "id" || !is_id(value)) {
+            Err("a message with only src, dest, body and an optional integer id")
+        } else if is_client(&dest) && !(is_id(&body["msg_id"]) && is_id(&body["in_reply_to"])) {
+            Err("integers as a reply's msg_id and in_reply_to")
+        } else {
+            Ok(Self { src, dest, body })
+        }
+    }
+
     fn summary(&self) -> String {
         let service =
             [&self.src, &self.dest].into_iter().find(|it| services::NAMES.contains(&it.as_str()));

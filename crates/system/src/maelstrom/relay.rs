@@ -1,25 +1,32 @@
 //! Connects a node's standard streams to the network. The relay runs on the node's machine, so it
 //! crashes and pauses with the program.
 
-use super::network::{Message, Network};
-use super::{Text, lock};
+use super::Text;
+use super::network::{Message, Network, is_client};
+use crate::json;
+use crate::machines::until;
 use explorer::Verdict;
 use node::NodeId;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use service::Machine;
 use service::driver::describe_output;
-use std::collections::BTreeSet;
 use std::io;
 use std::process::Command;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
+use std::time::Duration;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::UdpSocket;
 use tokio::net::unix::pipe::{Receiver, Sender, pipe};
+use tokio::sync::Notify;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 /// The client that sends `init` and `topology`.
 const OPERATOR: &str = "c0";
+/// How long a node may take to initialize before it gets its peers' requests anyway.
+const HOLD_TIME: Duration = Duration::from_millis(100);
+/// The start of the line that Python's Antithesis SDK prints when it is imported.
+const SDK_BANNER: &str = "Assertion output will be sent to: \"";
 
 /// The neighbors that the nodes of `broadcast` are told.
 #[derive(Clone, Copy, Default, Deserialize)]
@@ -54,18 +61,28 @@ pub(super) struct Relay {
     network: Arc<Network>,
     command: Command,
     topology: Option<Topology>,
-    /// The nodes and incarnations that have answered the operator.
-    ready: Mutex<BTreeSet<(NodeId, u32)>>,
+    /// Tells the relays of nodes that are not ready to pass on the peers' requests.
+    release: Notify,
 }
 
 impl Relay {
     pub(super) fn new(network: Arc<Network>, command: Command, topology: Option<Topology>) -> Self {
-        Self { network, command, topology, ready: Mutex::default() }
+        Self { network, command, topology, release: Notify::new() }
     }
 
-    pub(super) fn is_ready(&self, id: NodeId) -> bool {
-        let incarnation = self.network.driver.incarnation(id);
-        lock(&self.ready).contains(&(id, incarnation))
+    /// Waits until a node has answered the operator. If that takes long, nodes may be waiting for
+    /// each other. A timer in the relay could not tell that from a pause or a slow disk.
+    pub(super) async fn await_ready(&self, id: NodeId) {
+        let driver = &self.network.driver;
+        let release_at = driver.now() + HOLD_TIME;
+        let is_ready = || {
+            if driver.now() >= release_at {
+                self.release.notify_waiters();
+            }
+            self.network.is_ready(id)
+        };
+        let lack = "it has not answered `init`, or `topology`: does it flush its output?";
+        driver.await_ready(id, until(is_ready), lack).await;
     }
 
     /// Runs one incarnation of a node. The error says how its program has ended.
@@ -100,16 +117,18 @@ impl Relay {
         let nodes = &self.network.nodes;
         let mut write = async |(id, Message { src, dest, body }): (usize, Message)| {
             let line = json!({ "id": id, "src": src, "dest": dest, "body": body });
-            input.write_all(format!("{line}\n").as_bytes()).await
+            input.write_all((json::text(&line) + "\n").as_bytes()).await
         };
         let init = ("init", json!({ "node_id": id.to_string(), "node_ids": nodes }));
         let topology =
             self.topology.map(|it| ("topology", json!({ "topology": it.neighbors(nodes) })));
         let mut held = Vec::new();
+        let is_from_peer = |(_, message): &(usize, Message)| !is_client(&message.src);
         for (number, (kind, mut body)) in (1..).zip([init].into_iter().chain(topology)) {
             (body["type"], body["msg_id"]) = (kind.into(), number.into());
             write((0, Message { src: OPERATOR.into(), dest: id.to_string(), body })).await?;
-            // A node may need a service before it answers. Other messages wait until then.
+            // A node may need replies before it answers. Requests wait, because a restarted node
+            // would otherwise get a broadcast before its topology.
             let reply = loop {
                 tokio::select! {
                     biased;
@@ -118,16 +137,21 @@ impl Relay {
                         it if it.1.body["in_reply_to"].is_null() => held.push(it),
                         it => write(it).await?,
                     },
+                    () = self.release.notified(), if held.iter().any(is_from_peer) => {
+                        for message in held.extract_if(.., |it| is_from_peer(it)) {
+                            write(message).await?;
+                        }
+                    }
                 }
             };
             if reply["type"] != format!("{kind}_ok") || reply["in_reply_to"] != number {
                 return Err(io::Error::other(format!(
-                    "expected {kind}_ok with in_reply_to {number}, not {reply}"
+                    "expected {kind}_ok with in_reply_to {number}, not {}",
+                    json::text(&reply)
                 )));
             }
         }
-        let incarnation = self.network.driver.incarnation(id);
-        lock(&self.ready).insert((id, incarnation));
+        self.network.set_ready(id);
         for message in held {
             write(message).await?;
         }
@@ -146,26 +170,22 @@ impl Relay {
     ) -> io::Result<()> {
         let mut lines = BufReader::new(output).lines();
         while let Some(line) = lines.next_line().await? {
-            match serde_json::from_str::<Message>(&line) {
-                Ok(message) if message.dest == OPERATOR => _ = replies.send(message.body),
-                Ok(message) if self.network.knows(&message.dest) => {
-                    self.network.send(socket, message).await?
-                }
-                Ok(Message { dest, .. }) => {
-                    let what = format!("{id} sent a message to {dest:?}, which does not exist");
-                    self.network.driver.violate(Verdict::violated(
-                        "maelstrom",
-                        "no such node",
-                        what,
-                    ));
-                }
-                Err(_) if line.trim().is_empty() => {}
-                Err(_) => {
-                    return Err(io::Error::other(format!(
-                        "expected a JSON message with src, dest and body on standard output: \
-                         logs go to standard error\n    │ {line:.300}"
-                    )));
-                }
+            if line.trim().is_empty() || line.starts_with(SDK_BANNER) && line.ends_with('"') {
+                continue;
+            }
+            let refuse =
+                |what: &str| io::Error::other(format!("expected {what}\n    │ {line:.300}"));
+            let message = Message::parse(&line).map_err(refuse)?;
+            let dest = &message.dest;
+            if dest != OPERATOR && !self.network.knows(dest) {
+                let what = format!("{id} sent a message to {dest:?}, which does not exist");
+                self.network.driver.violate(Verdict::violated("maelstrom", "no such node", what));
+            } else if !self.network.may_send(&id.to_string(), &message) {
+                return Err(refuse(&format!("\"{id}\" as the message's src")));
+            } else if dest == OPERATOR {
+                _ = replies.send(message.body);
+            } else {
+                self.network.send(socket, message).await?;
             }
         }
         Ok(())

@@ -1,11 +1,13 @@
 //! Maelstrom's services. They run on the body's machine, which no partition or crash affects.
 
 use super::network::{Message, Network};
+use crate::json;
 use node::Rng;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::net::UdpSocket;
 
 pub(super) const NAMES: [&str; 4] = ["lin-kv", "seq-kv", "lww-kv", "lin-tso"];
@@ -18,12 +20,14 @@ pub(super) const PRECONDITION_FAILED: u64 = 22;
 /// How many changes a read of `seq-kv` may miss.
 const MAX_STALENESS: usize = 32;
 
-/// Answers the requests to all services.
-pub(super) async fn serve(network: Arc<Network>) -> io::Result<()> {
+/// Answers the requests to all services. `lww-kv` never misses a change older than `merge_time`.
+pub(super) async fn serve(network: Arc<Network>, merge_time: Duration) -> io::Result<()> {
     let socket = UdpSocket::bind(network.driver.address()).await?;
     let mut rng = Rng::new(network.driver.seed().unwrap_or(0));
     let ([mut linearizable, mut sequential, mut eventual], mut timestamps) =
         (<[Store; 3]>::default(), 0_u64..);
+    // For each change of `lww-kv`, the time at which all its replicas have it.
+    let mut merged_at = Vec::new();
     loop {
         let (_, Message { src, dest, body: request }) = network.receive(&socket).await?;
         let mut body = match &*dest {
@@ -31,7 +35,12 @@ pub(super) async fn serve(network: Arc<Network>) -> io::Result<()> {
             "seq-kv" => sequential.apply_in_session(&src, &request, &mut rng),
             "lww-kv" => {
                 let lag = if rng.below(4) == 0 { 1 + rng.below(4) as usize } else { 0 };
-                eventual.apply(&request, eventual.changes.len().saturating_sub(lag))
+                let now = network.driver.now();
+                let merged = merged_at.partition_point(|at| *at <= now);
+                let version = eventual.changes.len().saturating_sub(lag).max(merged);
+                let reply = eventual.apply(&request, version);
+                merged_at.resize(eventual.changes.len(), now + merge_time);
+                reply
             }
             _ if request["type"] == "ts" => json!({ "type": "ts_ok", "ts": timestamps.next() }),
             _ => error(NOT_SUPPORTED, "expected ts"),
@@ -64,7 +73,9 @@ impl Store {
             ("write", _) => return (json!({ "type": "write_ok" }), Some(&request["value"])),
             ("cas", Some(value)) if *value == request["from"] => return swapped,
             ("cas", None) if request["create_if_not_exists"] == true => return swapped,
-            ("cas", Some(value)) => error(PRECONDITION_FAILED, &format!("the value is {value}")),
+            ("cas", Some(value)) => {
+                error(PRECONDITION_FAILED, &format!("the value is {}", json::text(value)))
+            }
             ("read", Some(value)) => json!({ "type": "read_ok", "value": value }),
             ("read" | "cas", None) => error(KEY_DOES_NOT_EXIST, "key does not exist"),
             _ => error(NOT_SUPPORTED, "expected read, write or cas"),
