@@ -11,6 +11,7 @@ use crate::report::drafts::Drafts;
 use crate::report::why::{self, Why};
 use crate::run::engine::Engine;
 use crate::shrink::Effort;
+use checkers::Anomaly;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{RecvTimeoutError, channel};
@@ -138,8 +139,16 @@ pub trait Subject: Sync {
 pub struct Summary {
     /// What the search covered, and what it did not.
     pub lines: Vec<String>,
+    /// What no search of this subject covers. Only a verdict that holds needs these lines.
+    pub limits: Vec<String>,
     /// The warnings that the user must see even if the test passes.
     pub warnings: Vec<String>,
+    /// The seed of a case that shows why the verdict is unknown.
+    pub seed: Option<SeedToken>,
+    /// The failures of the test's first run, which precedes the cases and so cannot be saved.
+    pub first_run: Vec<Anomaly>,
+    /// What the cases have checked, for the report in JSON.
+    pub evidence: Option<serde_json::Value>,
 }
 
 /// Runs `work`, while another thread calls `on_tick` every `tick`, with the count so far.

@@ -16,6 +16,8 @@ pub(crate) struct Machine {
     id: Id,
     pub(crate) ip: Ipv4Addr,
     pub(crate) name: String,
+    /// Its other host names.
+    pub(crate) aliases: Vec<String>,
     /// The number of times that its process has ended.
     pub(crate) incarnation: u32,
     /// The number of threads that this incarnation has started.
@@ -70,6 +72,7 @@ impl Machine {
             id,
             ip,
             name: name.to_owned(),
+            aliases: Vec::new(),
             incarnation: 0,
             threads: 0,
             powered: true,

@@ -17,7 +17,12 @@ use syn::{DeriveInput, Error, ExprArray, ItemFn, LitBool, LitInt, LitStr, parse_
 ///   `duplicate_request` and `reboot`), or `"none"`. The verdict is unknown if none takes effect
 /// - `calls = 20`: the most calls per case (default: 20)
 /// - `deadline_s = 20`: the limit on real time per case, in seconds (default: 20)
-/// - `expected = "violated"`: passes if a violation is found, and fails if not
+/// - `expected = "delivery / lost"`: passes only if it finds a failure whose signature starts with
+///   these parts; `"violated"` accepts any failure
+/// - `ignore(signature = "service / ended", message = "bad epoch")`: a known failure, whose cases
+///   count as unchecked. The `message` is a text that it must contain. This can be repeated
+/// - `allow_unchecked = ["crash", "Delete"]`: the faults that no result needs to follow, and the
+///   operations that need not succeed
 /// - `shrink = false`: do not shrink a failing case
 /// - `fault_period = "30s"`: the longest period of faults (default: 2 s, and up to 42 s in some
 ///   cases)
@@ -60,7 +65,8 @@ pub fn deserialize(item: TokenStream) -> TokenStream {
     reading::derive(&item).unwrap_or_else(Error::into_compile_error).into()
 }
 
-const KNOWN: &str = "expected seeds, faults, calls, deadline_s, expected, shrink, fault_period, \
+const KNOWN: &str = "expected seeds, faults, calls, deadline_s, expected, ignore, \
+                     allow_unchecked, shrink, fault_period, \
                      call_timeout, finish_timeout, startup_time, marks, allow_caught_panics, \
                      disk, posix, io_errors, flavor or features";
 const SWITCHES: [&str; 2] = ["allow_caught_panics", "io_errors"];
@@ -76,6 +82,8 @@ struct Arguments {
     shrink: bool,
     /// Whether `disk` or `posix = true` has been given.
     has_disk: bool,
+    /// A pair of a signature and a message for each known failure.
+    ignore: Vec<proc_macro2::TokenStream>,
     /// Assignments to fields of `options`.
     options: proc_macro2::TokenStream,
 }
@@ -93,6 +101,7 @@ impl Default for Arguments {
             violated,
             shrink: true,
             has_disk: false,
+            ignore: Vec::new(),
             options,
         }
     }
@@ -118,18 +127,23 @@ impl Arguments {
         } else if meta.path.is_ident("shrink") {
             self.shrink = meta.value()?.parse::<LitBool>()?.value;
         } else if meta.path.is_ident("expected") {
-            self.violated = match string("violated")?.value().as_str() {
-                "violated" => true,
-                "holds" => false,
-                _ => return Err(meta.error("expected \"holds\" or \"violated\"")),
-            };
+            let expected = string("violated")?.value();
+            self.violated = expected != "holds";
+            if expected.contains(" / ") {
+                let some = quote!(::core::option::Option::Some(#expected));
+                self.options.extend(quote!(options.expected = #some;));
+            } else if expected != "holds" && expected != "violated" {
+                return Err(meta.error(r#"expected "holds", "violated" or a signature"#));
+            }
+        } else if meta.path.is_ident("ignore") {
+            self.ignore.push(known_failure(meta)?);
         } else if TIMES.iter().any(|name| meta.path.is_ident(name)) {
             let (field, nanos) = (&meta.path, nanos(&string("5s")?)?);
             let time = quote!(::core::time::Duration::from_nanos(#nanos));
             self.options.extend(quote!(options.#field = ::core::option::Option::Some(#time);));
-        } else if meta.path.is_ident("marks") {
-            let marks: ExprArray = meta.value()?.parse()?;
-            self.options.extend(quote!(options.marks = &#marks;));
+        } else if meta.path.is_ident("marks") || meta.path.is_ident("allow_unchecked") {
+            let (field, list) = (&meta.path, meta.value()?.parse::<ExprArray>()?);
+            self.options.extend(quote!(options.#field = &#list;));
         } else if SWITCHES.iter().any(|name| meta.path.is_ident(name)) {
             let (field, value) = (&meta.path, meta.value()?.parse::<LitBool>()?);
             self.options.extend(quote!(options.#field = #value;));
@@ -167,6 +181,24 @@ impl Arguments {
         self.options.extend(quote!(options.disk = ::tribunal::service::DiskModel::#model;));
         Ok(())
     }
+}
+
+/// Parses `(signature = "…", message = "…")`.
+fn known_failure(meta: &ParseNestedMeta<'_>) -> Result<proc_macro2::TokenStream, Error> {
+    let (mut signature, mut message) = (String::new(), String::new());
+    meta.parse_nested_meta(|key| {
+        let text = match key.path.get_ident().map(ToString::to_string).as_deref() {
+            Some("signature") => &mut signature,
+            Some("message") => &mut message,
+            _ => return Err(key.error("expected `signature` or `message`")),
+        };
+        *text = key.value()?.parse::<LitStr>()?.value();
+        Ok(())
+    })?;
+    if !signature.contains(" / ") {
+        return Err(meta.error("expected a `signature`, as a failure's report prints it"));
+    }
+    Ok(quote!((#signature, #message)))
 }
 
 /// Parses a time such as `"1m 30s"`.
@@ -207,7 +239,7 @@ fn expand(asked: &Arguments, function: &ItemFn) -> Result<proc_macro2::TokenStre
         asked;
     let (name, attributes) = (&signature.ident, &function.attrs);
     let text = name.to_string();
-    let (block, visibility) = (&function.block, &function.vis);
+    let (block, visibility, ignore) = (&function.block, &function.vis, &asked.ignore);
     Ok(quote! {
         #(#attributes)*
         #[::core::prelude::v1::test]
@@ -234,6 +266,7 @@ fn expand(asked: &Arguments, function: &ItemFn) -> Result<proc_macro2::TokenStre
                 shrink: #shrink,
             };
             let options = &mut ::tribunal::service::Options::default();
+            options.ignore = &[#(#ignore),*];
             #options
             ::tribunal::service::test_with(&test, options, __body);
         }

@@ -5,11 +5,13 @@ use explorer::{SeedToken, invocation};
 use std::path::{Path, PathBuf};
 
 #[cfg_attr(not(feature = "processes"), expect(dead_code, reason = "only scenarios run"))]
+#[derive(Clone)]
 pub(crate) enum Caller {
     /// A `#[test]` that explores a scenario. This is its nth campaign, counted from 1.
     Scenario(u32),
-    /// A `#[tribunal::test]`, by libtest's name for it.
-    Test(String),
+    /// A `#[tribunal::test]`, by libtest's name for it. `rerun` is the command that has started it,
+    /// if `cargo test` would run other cases.
+    Test { name: String, rerun: Option<String> },
     /// `tribunal test`, as the user has typed it.
     Command { program: String, arguments: String, directory: PathBuf },
 }
@@ -48,7 +50,7 @@ impl Caller {
                     invocation::build_flags().into_iter().map(|it| it + " ").collect();
                 &format!("cargo run {flags}--")
             }
-            Self::Test(_) => "tribunal",
+            Self::Test { .. } => "tribunal",
             Self::Command { program, .. } => program,
         };
         format!("{program} {verb} {}", shell_words::quote(path))
@@ -65,7 +67,7 @@ impl Caller {
         let is_temporary = path.starts_with(self.temporary_repros());
         let path = &self.shown(path);
         match self {
-            Self::Test(test) if !is_temporary => invocation::cargo_test(Some(test)),
+            Self::Test { name, .. } if !is_temporary => invocation::cargo_test(Some(name)),
             _ if self.has_commands() => self.command("replay", path),
             _ => format!("tribunal::replay(&scenario, {path:?})"),
         }
@@ -77,7 +79,10 @@ impl Caller {
             Self::Command { program, arguments, .. } => {
                 return format!("  rerun    {program} {arguments} --seed {seed}");
             }
-            Self::Test(test) => invocation::cargo_test(Some(test)),
+            Self::Test { rerun: Some(command), .. } => {
+                return format!("  rerun    {command} --seed {seed}");
+            }
+            Self::Test { name, .. } => invocation::cargo_test(Some(name)),
             Self::Scenario(call) => {
                 // libtest names each thread after its test.
                 let thread = std::thread::current();
@@ -95,7 +100,7 @@ mod tests {
 
     #[test]
     fn a_temporary_case_is_replayed_by_its_path() {
-        let caller = Caller::Test("lost_write".to_owned());
+        let caller = Caller::Test { name: "lost_write".to_owned(), rerun: None };
         let temporary = caller.replay(&caller.temporary_repros().join("a.toml"));
         assert!(temporary.starts_with("tribunal replay "), "{temporary}");
         let kept = caller.replay(&package().join("tests/repros/a.toml"));

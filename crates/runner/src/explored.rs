@@ -1,17 +1,18 @@
 //! The entry points for tests: search a scenario, then shrink, save and report a failure.
 
 use crate::caller::Caller;
-use crate::saved::{Owner, check_saved, check_unclaimed, repro_dir, saved, warn};
-use crate::watch::Watch;
+use crate::saved::{Owner, Replayed, check_unclaimed, repro_dir, saved, warn};
+use crate::watch::{Watch, print};
 use explorer::printable;
 use explorer::subject::{OnEngine, SavedCase, Subject};
 use explorer::{
-    Budget, Counterexample, Effort, Expected, Progress, Report, ReproError, Scenario, SeedToken,
-    Swept, Verdict, page, repro,
+    Budget, Counterexample, Drafts, Effort, Expected, Progress, Report, ReproError, Scenario,
+    SeedToken, Swept, Verdict, page, repro, signature,
 };
 use std::cell::Cell;
+use std::panic::AssertUnwindSafe;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 /// A finished campaign, with its first failure shrunk.
@@ -22,16 +23,31 @@ pub struct Explored {
     pub exhibit: Option<Counterexample>,
     /// Saved cases that contradict their status, each with its story.
     pub contradicted: Vec<String>,
-    /// A line for each open case that still fails.
-    pub(crate) open: Vec<String>,
-    /// The files of the scenario's own cases among `contradicted`.
-    stale: Vec<PathBuf>,
-    repros: PathBuf,
-    caller: Caller,
+    /// The replays of the subject's own saved cases.
+    pub(crate) replayed: Vec<Replayed>,
+    /// The problems in `contradicted` with cases that no test claims.
+    pub(crate) unclaimed: Vec<String>,
+    files: Files,
+    pub(crate) caller: Caller,
     /// The page's details beyond the trace.
     inside: page::Inside,
-    /// The seed and the unshrunk repro of each finding after the first.
-    later: Vec<(Option<SeedToken>, Result<String, String>)>,
+}
+
+/// The files of a campaign's failures.
+struct Files {
+    drafts: AssertUnwindSafe<Drafts>,
+    /// The drafts at the end of the search, by signature. The user has been told their paths.
+    announced: Vec<(String, PathBuf)>,
+    /// Whether the drafts stay. Those of a scenario do only if the test reports its failure.
+    are_kept: AtomicBool,
+}
+
+impl Drop for Files {
+    fn drop(&mut self) {
+        if !self.are_kept.load(Ordering::Relaxed) {
+            self.drafts.clear();
+        }
+    }
 }
 
 /// How a campaign runs, and what happens to its failure.
@@ -40,8 +56,10 @@ pub(crate) struct Plan {
     pub(crate) expects_pass: bool,
     /// The time limit for shrinking. `None` leaves a failure as it is.
     pub(crate) shrink_time: Option<Duration>,
-    /// The directory with the committed cases.
-    pub(crate) saved: PathBuf,
+    /// The directories with the cases to replay. The first has the committed ones.
+    pub(crate) saved: Vec<PathBuf>,
+    /// Whether a saved case that fails takes the place of the search.
+    pub(crate) stops_at_saved: bool,
     /// The directory for new cases.
     pub(crate) repros: PathBuf,
     /// If set, only this seed runs, once.
@@ -77,7 +95,8 @@ fn explore_scenario(
         budget: crate::overrides::apply(budget, expects_pass),
         expects_pass,
         shrink_time: Some(subject.shrink_time(expects_pass)),
-        saved,
+        saved: vec![saved],
+        stops_at_saved: false,
         repros,
         alone: alone(call),
         caller: Caller::Scenario(call),
@@ -95,70 +114,95 @@ pub(crate) fn run(
     stop: &AtomicBool,
     on_searched: fn(),
 ) -> Result<Explored, String> {
-    let Plan { budget, expects_pass, shrink_time, saved, mut repros, alone, caller } = plan;
     if let Err(why) = explorer::logs::filter() {
         eprintln!("{why}");
     }
-    // A single seed's case is not shrunk. In the source tree, it would keep a smaller one from
-    // being saved.
-    if alone.is_some() && repros == repro_dir() {
-        repros = caller.temporary_repros();
-    }
-    let (name, drafts) = (subject.name(), subject.drafts(&repros, &budget));
-    let owner = match caller {
-        Caller::Scenario(_) => Owner::Scenario(&name),
-        Caller::Test(_) => Owner::Test(&name),
-        Caller::Command { .. } => Owner::System(&name),
-    };
-    let owner_is_scenario = caller.is_scenario();
-    let new = |report, exhibit| {
-        let (contradicted, open, stale, inside, later) = Default::default();
-        Explored { report, exhibit, contradicted, open, stale, repros, caller, inside, later }
-    };
-    if let Some(seed) = alone {
-        let rerun = subject.rerun(seed, &budget)?;
+    let mut explored = replay_saved(subject, &plan);
+    let Plan { budget, expects_pass, shrink_time, .. } = &plan;
+    let is_ignored = |it| budget.except.iter().any(|known| signature::matches_pattern(it, known));
+    if let Some(seed) = plan.alone {
+        let rerun = subject.rerun(seed, budget)?;
         if rerun.exhibit.is_none() {
             println!("{}", printable(&rerun.story.join("\n")));
         }
-        return Ok(new(rerun.report, rerun.exhibit));
+        (explored.report, explored.exhibit) = (rerun.report, rerun.exhibit);
+        return Ok(explored);
     }
-    let (mut contradicted, mut open, mut stale) = (Vec::new(), Vec::new(), Vec::new());
-    // A planted bug would change the verdicts of the saved cases.
-    if budget.narrow.mutant.is_none() {
-        for path in self::saved(&name, &saved) {
-            match check_saved(subject.cases(), &path) {
-                Ok(failure) => open.extend(failure),
-                Err(why) => {
-                    contradicted.push(why);
-                    stale.push(path);
-                }
-            }
-        }
-        contradicted.extend(check_unclaimed(owner, &saved, subject.cases()));
+    let mut failures = explored.replayed.iter().filter_map(Replayed::failure);
+    if plan.stops_at_saved && failures.any(|it| !is_ignored(it)) {
+        return Ok(explored);
     }
+    let (name, drafts) = (subject.name(), &*explored.files.drafts);
     let effort = &Effort { time: shrink_time.unwrap_or_default(), ..Effort::default() };
-    let (progress, live_drafts) = (&Progress::default(), Some(&drafts).filter(|_| expects_pass));
+    let (progress, live_drafts) = (&Progress::default(), Some(drafts).filter(|_| *expects_pass));
     let watch = Watch { name: &name, drafts: live_drafts, progress, effort, stop };
-    let (report, exhibit) = watch.during(|| {
-        let mut report = subject.search(&budget, progress);
+    (explored.report, explored.exhibit) = watch.during(|| {
+        let mut report = subject.search(budget, progress);
         on_searched();
-        let first = report.findings.first().filter(|_| report.broken.is_none());
-        let exhibit = first.map(|it| subject.explain(&report, it, shrink_time.map(|_| effort)));
-        let exhibit = exhibit.transpose().unwrap_or_else(|broken| {
-            report.broken = Some(broken);
-            None
-        });
-        (report, exhibit.flatten())
+        let Some(first) = report.findings.first().filter(|_| report.broken.is_none()) else {
+            return (report, None);
+        };
+        let mut exhibit = subject.explain(&report, first, shrink_time.map(|_| effort));
+        // An ignored failure can have the same signature, so shrinking may end in one.
+        let is_known = |it: &Counterexample| {
+            budget.except.iter().any(|known| signature::matches_pattern(&it.anomaly, known))
+        };
+        if exhibit.iter().flatten().any(is_known) {
+            exhibit = subject.explain(&report, first, None);
+        }
+        report.broken = exhibit.as_ref().err().cloned();
+        (report, exhibit.ok().flatten())
     });
-    drafts.clear();
+    explored.files.announced = drafts.list();
+    let is_scenario = explored.caller.is_scenario();
+    if *expects_pass && !is_scenario {
+        // Explaining takes long, so the case goes to the disk first. The report shows any error.
+        let _saved = explored.save();
+    }
     // Explaining a large case of a service or a store would take as long as shrinking it.
-    let is_quick = |it: &&Counterexample| owner_is_scenario || it.runs > 0 && !it.cut_short;
-    let text =
-        exhibit.as_ref().filter(|_| expects_pass).filter(is_quick).map(|it| it.repro.clone());
-    let inside = text.map(|text| subject.cases().inside(&SavedCase { path: "case".into(), text }));
-    let later = report.findings.iter().skip(1).map(|it| (drafts.origin(it), drafts.text(it)));
-    let (inside, later) = (inside.unwrap_or_default(), later.collect());
-    Ok(Explored { contradicted, open, stale, inside, later, ..new(report, exhibit) })
+    let is_quick = |it: &&Counterexample| is_scenario || it.runs > 0 && !it.cut_short;
+    if let Some(exhibit) = explored.exhibit.as_ref().filter(is_quick).filter(|_| *expects_pass) {
+        let case = SavedCase { path: "case".into(), text: exhibit.repro.clone() };
+        explored.inside = subject.cases().inside(&case);
+    }
+    Ok(explored)
+}
+
+/// Replays a subject's saved cases, and returns a campaign that has not searched yet.
+fn replay_saved(subject: &dyn Subject, plan: &Plan) -> Explored {
+    let (name, caller) = (subject.name(), plan.caller.clone());
+    let (mut replayed, mut unclaimed) = (Vec::new(), Vec::new());
+    // A planted bug would change the verdicts of the saved cases.
+    if plan.alone.is_none() && plan.budget.narrow.mutant.is_none() {
+        for path in plan.saved.iter().flat_map(|root| saved(&name, root)) {
+            if let Caller::Command { .. } = caller {
+                print(&format!("{name}: replaying {}", caller.shown(&path)));
+            }
+            replayed.push(Replayed::new(subject.cases(), &path, caller.shown(&path)));
+        }
+        let owner = match caller {
+            Caller::Scenario(_) => Owner::Scenario(&name),
+            Caller::Test { .. } => Owner::Test(&name),
+            Caller::Command { .. } => Owner::System(&name),
+        };
+        unclaimed = check_unclaimed(owner, &plan.saved[0], subject.cases());
+    }
+    // A single seed's case is not shrunk. In the source tree, it would keep a smaller one from
+    // being saved.
+    let is_temporary = plan.alone.is_some() && plan.repros == repro_dir();
+    let repros = if is_temporary { caller.temporary_repros() } else { plan.repros.clone() };
+    // Only a case that is known to fail as saved can stand for a new failure.
+    let mut stale = saved(&name, &repros);
+    stale.retain(|path| match replayed.iter().find(|it| it.path == *path) {
+        Some(case) => case.problem().is_some() || !plan.budget.except.is_empty(),
+        None => !caller.is_scenario(),
+    });
+    let drafts = AssertUnwindSafe(subject.drafts(&repros, &plan.budget).despite(stale));
+    let files = Files { drafts, announced: Vec::new(), are_kept: (!caller.is_scenario()).into() };
+    let problems = replayed.iter().filter_map(Replayed::problem_with_story);
+    let contradicted = problems.chain(unclaimed.iter().cloned()).collect();
+    let (report, inside) = (Report::empty(&name), page::Inside::default());
+    Explored { report, exhibit: None, contradicted, replayed, unclaimed, files, caller, inside }
 }
 
 /// Reads `TRIBUNAL_SEED`, which selects a single case to run. If a test has several campaigns,
@@ -187,17 +231,12 @@ impl Explored {
     /// Otherwise. The message has the story of the shrunk case, and the file that it is saved in.
     #[track_caller]
     pub fn assert_holds(&self) {
+        self.files.are_kept.store(true, Ordering::Relaxed);
         if let Some(broken) = &self.report.broken {
             panic!("{}: {}", self.report.scenario, printable(&broken.to_string()));
         }
-        // Report a saved case that fails again only once, and not also as a new failure.
-        let is_reported = |exhibit: &&Counterexample| {
-            let id = repro::id(&exhibit.repro);
-            self.stale.iter().any(|path| path.file_stem().is_some_and(|stem| *stem == *id))
-        };
-        let new = self.exhibit.as_ref().filter(|exhibit| !is_reported(exhibit));
-        let mut problems: Vec<String> =
-            self.contradicted.iter().cloned().chain(new.map(|new| self.tell(new))).collect();
+        let mut problems = self.contradicted.clone();
+        problems.extend(self.new_failure().map(|new| self.tell(new)));
         let verdict = self.verdict();
         // A violation is already reported by its case, but an unknown verdict never is.
         let explained = verdict.holds() || verdict.is_violated() && !problems.is_empty();
@@ -205,9 +244,7 @@ impl Explored {
             problems.push(format!("{}: {verdict}", self.report.scenario));
         }
         // In a nightly search, a common failure must not hide the rarer ones.
-        if crate::overrides::has_time_budget() {
-            problems.extend(self.save_later_findings());
-        }
+        problems.extend(self.save_later_findings(crate::overrides::has_time_budget()));
         assert!(problems.is_empty(), "{}", printable(&problems.join("\n\n")));
         self.warn_of_open_cases();
         if let Some(bound) = self.report.shown_by_sweep() {
@@ -215,28 +252,56 @@ impl Explored {
         }
     }
 
-    /// Names the failures of the open cases, which a test that passes would hide.
-    pub(crate) fn warn_of_open_cases(&self) {
-        self.open.iter().for_each(|line| warn(&format!("{}: {line}", self.report.scenario)));
+    /// Returns the first failure, unless it is a saved case that fails again.
+    pub(crate) fn new_failure(&self) -> Option<&Counterexample> {
+        let mut again =
+            self.replayed.iter().filter(|it| it.problem().is_some() && it.failure().is_some());
+        self.exhibit.as_ref().filter(|exhibit| !again.any(|it| exhibit.is_saved_as(&it.path)))
     }
 
-    /// Saves a case of each signature after the first, without shrinking it. Returns their reports.
-    pub(crate) fn save_later_findings(&self) -> Vec<String> {
-        let Report { scenario, mutant, findings, .. } = &self.report;
-        let folder = repro::folder(&self.repros, scenario, mutant.as_deref());
-        let reports =
-            findings.iter().skip(1).zip(self.later.clone()).map(|(finding, (seed, text))| {
-                let saved = match text
-                    .and_then(|it| repro::keep(&folder, &it).map_err(|e| e.to_string()))
-                {
-                    Ok(path) => format!("saved    {}, not shrunk", self.caller.shown(&path)),
-                    Err(error) => format!("unsaved  {error}"),
-                };
-                let rerun = seed.map(|seed| self.caller.rerun_line(seed) + "\n");
-                let rerun = rerun.unwrap_or_default();
-                format!("{scenario}   VIOLATED   {}\n{rerun}  {saved}", finding.anomaly)
+    /// Returns a line for each open case that still fails.
+    pub(crate) fn open_cases(&self) -> Vec<String> {
+        let open = self.replayed.iter().filter(|case| case.problem().is_none());
+        let describe = |case: &Replayed| {
+            Some(format!("the open case {} still fails: {}", case.shown, case.failure()?))
+        };
+        open.filter_map(describe).collect()
+    }
+
+    /// Names the failures of the open cases, which a test that passes would hide.
+    pub(crate) fn warn_of_open_cases(&self) {
+        for line in self.open_cases() {
+            warn(&format!("{}: {line}", self.report.scenario));
+        }
+    }
+
+    /// Reports the unshrunk failures besides the first: those that are saved already, and with
+    /// `all` a case of every other signature, which this saves.
+    pub(crate) fn save_later_findings(&self, all: bool) -> Vec<String> {
+        let (Report { scenario, findings, .. }, drafts) = (&self.report, &self.files.drafts);
+        let mut reports = Vec::new();
+        let mut unreported = drafts.list();
+        for finding in findings.iter().skip(self.exhibit.is_some().into()) {
+            let signature = finding.anomaly.signature();
+            if unreported.extract_if(.., |it| it.0 == signature).count() == 0 && !all {
+                continue;
+            }
+            let mut lines = vec![format!("{scenario}   VIOLATED   {}", finding.anomaly)];
+            lines.extend(drafts.origin(finding).map(|seed| self.caller.rerun_line(seed)));
+            lines.push(match drafts.save(finding) {
+                Ok(path) => format!("  saved    {}, not shrunk", self.caller.shown(&path)),
+                Err(error) => format!("  unsaved  {error}"),
             });
-        reports.collect()
+            reports.push(lines.join("\n"));
+        }
+        // Another thread has found these in cases that come after the campaign's end.
+        for (signature, path) in unreported {
+            let path = self.caller.shown(&path);
+            reports.push(format!(
+                "{scenario}   VIOLATED   {signature}\n  saved    {path}, not shrunk"
+            ));
+        }
+        reports
     }
 
     /// Asserts that a failure was found, as expected of an exhibit or a planted bug. Nothing is
@@ -267,8 +332,8 @@ impl Explored {
     /// If the file cannot be written.
     pub fn save(&self) -> Option<Result<PathBuf, ReproError>> {
         let exhibit = self.exhibit.as_ref()?;
-        let folder = repro::folder(&self.repros, &exhibit.scenario, exhibit.mutant.as_deref());
-        Some(repro::keep(&folder, &exhibit.repro))
+        self.files.are_kept.store(true, Ordering::Relaxed);
+        Some(self.files.drafts.replace(exhibit))
     }
 
     /// Formats the verdict and the story of a shrunk case.
@@ -284,15 +349,23 @@ impl Explored {
         if let Some(seed) = exhibit.token() {
             lines.insert(1, self.caller.rerun_line(seed));
         }
+        if !self.caller.is_scenario() {
+            lines.push(format!("  signature  {}", exhibit.anomaly.signature()));
+        }
         let mut again = String::new();
         match self.save() {
             Some(Ok(path)) => {
                 // An earlier case with the same signature is kept instead.
                 let same = exhibit.is_saved_as(&path);
                 again = self.caller.replay(&path);
+                let signature = exhibit.anomaly.signature();
+                let draft =
+                    self.files.announced.iter().find(|it| it.0 == signature && it.1 != path);
+                let draft =
+                    draft.map(|(_, draft)| format!(", in place of {}", self.caller.shown(draft)));
                 let path = self.caller.shown(&path);
                 lines.push(match same {
-                    true => format!("  saved    {path}"),
+                    true => format!("  saved    {path}{}", draft.unwrap_or_default()),
                     false => format!("  known    {path}, another case of this signature"),
                 });
                 lines.push(format!("  replay   {again}"));

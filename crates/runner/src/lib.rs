@@ -2,6 +2,8 @@
 //! shrinks and saves a failure.
 
 mod caller;
+#[cfg(feature = "processes")]
+mod conclusion;
 mod explored;
 pub mod overrides;
 mod saved;

@@ -1,9 +1,9 @@
 //! Replays saved cases in tests, and notices those that no test runs.
 
 use explorer::printable;
-use explorer::subject::{Cases, OnEngine, SavedCase};
+use explorer::subject::{Cases, Error, OnEngine, SavedCase};
 use explorer::unclaimed::{self, Sources};
-use explorer::{Anomaly, AnyScenario, CaseOptions, Replay, Replayed, Scenario, Status, repro};
+use explorer::{Anomaly, AnyScenario, CaseOptions, Replay, Scenario, Status, repro};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -33,18 +33,51 @@ pub(crate) fn saved(name: &str, root: &Path) -> Vec<PathBuf> {
     paths
 }
 
-/// Replays a saved case, and checks the result against its status. If it is open, returns a line
-/// that names its failure.
-pub(crate) fn check_saved(cases: &dyn Cases, path: &Path) -> Result<Option<String>, String> {
-    let replay = replay_file(cases, path, false)?;
-    let stands = replay.stands(shown(path).as_ref());
-    stands.map_err(|why| match replay.replayed {
-        // The story of a run that passes would only bury the advice.
-        Replayed::Passes => why,
-        _ => format!("{why}\n{}", replay.story.join("\n")),
-    })?;
-    let describe = |anomaly| format!("the open case {} still fails: {anomaly}", shown(path));
-    Ok(replay.outcome.verdict.anomaly().map(describe))
+/// A saved case that has been replayed.
+pub(crate) struct Replayed {
+    pub(crate) path: PathBuf,
+    /// The path as the user should see it.
+    pub(crate) shown: String,
+    /// The replay, or why the file cannot be read.
+    pub(crate) replay: Result<Replay, Error>,
+}
+
+impl Replayed {
+    pub(crate) fn new(cases: &dyn Cases, path: &Path, shown: String) -> Self {
+        let replay = SavedCase::read(path).map_err(Error::from);
+        let replay = replay.and_then(|case| cases.replay(&case, false));
+        let replay = replay.map(|replay| Replay { events: Vec::new(), ..replay });
+        Self { path: path.to_owned(), shown, replay }
+    }
+
+    /// Returns how the case fails now, if it does.
+    pub(crate) fn failure(&self) -> Option<&Anomaly> {
+        self.replay.as_ref().ok()?.outcome.verdict.anomaly()
+    }
+
+    /// Returns how the case contradicts its status, if it does.
+    pub(crate) fn problem(&self) -> Option<String> {
+        match &self.replay {
+            Ok(replay) => replay.stands(self.shown.as_ref()).err(),
+            Err(error) => Some(error.to_string()),
+        }
+    }
+
+    /// Like [`Self::problem`], with the story of a run that does not pass.
+    pub(crate) fn problem_with_story(&self) -> Option<String> {
+        let problem = self.problem()?;
+        Some(match &self.replay {
+            Ok(replay) if replay.replayed != explorer::Replayed::Passes => {
+                format!("{problem}\n{}", replay.story.join("\n"))
+            }
+            _ => problem,
+        })
+    }
+}
+
+/// Replays a saved case, and checks the result against its status.
+fn check_saved(cases: &dyn Cases, path: &Path) -> Result<(), String> {
+    Replayed::new(cases, path, shown(path)).problem_with_story().map_or(Ok(()), Err)
 }
 
 fn replay_file(cases: &dyn Cases, path: &Path, once: bool) -> Result<Replay, String> {
@@ -192,7 +225,7 @@ pub fn replay_saved(scenarios: &[Box<dyn AnyScenario>]) -> usize {
         let header = header.map_err(|error| error.to_string())?;
         let name = &header.case.scenario;
         match scenarios.iter().find(|scenario| scenario.name() == *name) {
-            Some(scenario) => check_saved(&on_heap(&**scenario), path).map(|_| 1),
+            Some(scenario) => check_saved(&on_heap(&**scenario), path).map(|()| 1),
             None if matches!(header.engine.as_deref(), Some("service" | "store")) => Ok(0),
             None => Err(unclaimed::describe(shown(path).as_ref(), name)),
         }

@@ -5,11 +5,12 @@
 //! [`worker::test_program`] defines the roles and the requests.
 
 use crate::caller::Caller;
-use crate::explored::{self, Explored, Plan};
+use crate::conclusion::Conclusion;
+use crate::explored::{self, Plan};
 use crate::overrides::UNLIMITED;
 use crate::watch::{TICK, print};
 use explorer::subject::{Error, SavedCase, Subject, ticking};
-use explorer::{Broken, Budget, Effort, Verdict, repro};
+use explorer::{Budget, Effort, Verdict, repro};
 use std::io::{self, Write as _};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
@@ -71,6 +72,8 @@ pub struct Settings {
     pub budget: Budget,
     /// Whether it should hold.
     pub expects_pass: bool,
+    /// The start of the signature of the failure that it expects, if that is given.
+    pub expected: Option<String>,
     /// Whether a failure is shrunk.
     pub shrinks: bool,
     /// The seed of the only case to run.
@@ -194,6 +197,7 @@ impl Settings {
         budget.campaign = flags.campaign.or(budget.campaign);
         budget.jobs = flags.jobs.or(budget.jobs);
         budget.narrow.faults = flags.faults.as_deref().map(Faults::of);
+        budget.except.extend(flags.except.iter().cloned());
         // In a long search, a common failure must not hide the rarer ones.
         budget.first = flags.first || !self.expects_pass || budget.time.is_none();
         self.shrinks &= !flags.no_shrink;
@@ -213,115 +217,35 @@ fn search(
         Some(Typed { program, arguments, directory }) => {
             Caller::Command { program, arguments, directory }
         }
-        None => Caller::Test(libtest_name(&subject.name()).to_owned()),
+        None => Caller::Test {
+            name: libtest_name(&subject.name()).to_owned(),
+            rerun: flags.rerun.clone(),
+        },
     };
-    // A long search is for new failures.
-    if flags.typed.is_some() && seed.is_none() && budget.time.is_none() && *expects_pass {
-        let roots = [saved].into_iter().chain(&flags.repros);
-        for path in roots.flat_map(|root| crate::saved::saved(&subject.name(), root)) {
-            if let Some(failure) = replay_failure(subject, &path, &caller)? {
-                return Ok(failure);
-            }
-        }
-    }
     let default_repros = || if repro::in_ci() { caller.temporary_repros() } else { saved.clone() };
-    let finds_all = !budget.first;
+    let is_command = flags.typed.is_some();
+    let also_saved = flags.repros.iter().filter(|it| is_command && *it != saved);
     let plan = Plan {
-        budget,
+        budget: budget.clone(),
         expects_pass: *expects_pass,
         shrink_time: shrinks.then(|| subject.shrink_time(*expects_pass)),
-        saved: saved.clone(),
+        saved: [saved].into_iter().chain(also_saved).cloned().collect(),
+        // A long search is for new failures.
+        stops_at_saved: is_command && budget.time.is_none() && *expects_pass,
         repros: flags.repros.clone().unwrap_or_else(default_repros),
         alone: alone.map_err(|why| Error::Unsupported(format!("TRIBUNAL_SEED: {why}")))?,
         caller,
     };
     let on_searched = || REPORTING.store(true, Ordering::Relaxed);
     let explored = explored::run(subject, plan, &STOP, on_searched).map_err(Error::Unsupported)?;
-    let Explored { report, exhibit, .. } = &explored;
-    let (passes, mut lines) = describe(&explored, *expects_pass, finds_all);
-    if let Some((exhibit, to)) = exhibit.as_ref().zip(std::env::var_os("TRIBUNAL_EXPORT")) {
-        let case = SavedCase { path: "the failure".into(), text: exhibit.repro.clone() };
+    let summary = subject.summary(&explored.report, explored.exhibit.as_ref());
+    let mut searched =
+        Conclusion { explored: &explored, settings, budget: &budget, summary }.report()?;
+    if let Some((exhibit, to)) = explored.exhibit.zip(std::env::var_os("TRIBUNAL_EXPORT")) {
+        let case = SavedCase { path: "the failure".into(), text: exhibit.repro };
         let exported = subject.cases().export(&case, None, to.as_ref());
-        lines.push(format!("  export   {}", exported.unwrap_or_else(|it| format!("failed: {it}"))));
+        let exported = exported.unwrap_or_else(|it| format!("failed: {it}"));
+        searched.text += &format!("\n  export   {exported}");
     }
-    let summary = subject.summary(report, exhibit.as_ref());
-    lines.extend(summary.lines);
-    for warning in summary.warnings.iter().filter(|_| passes) {
-        crate::saved::warn(&format!("{}: {warning}", report.scenario));
-    }
-    let saved = expects_pass.then(|| explored.save()?.ok()).flatten();
-    // The bound counts on a share of random cases that only scenarios have.
-    let mut json = explorer::json::report(report, passes);
-    json["bound"].take();
-    Ok(Searched {
-        passes,
-        verdict: report.verdict(),
-        is_nondeterministic: matches!(report.broken, Some(Broken::Nondeterminism { .. })),
-        text: lines.join("\n"),
-        json,
-        failure: explored
-            .exhibit
-            .map(|it| (explorer::Counterexample { events: Vec::new(), ..it }, saved)),
-    })
-}
-
-/// Replays a saved case, and reports it in place of a search if it fails.
-fn replay_failure(
-    subject: &dyn Subject,
-    path: &Path,
-    caller: &Caller,
-) -> Result<Option<Searched>, Error> {
-    let (name, shown) = (subject.name(), caller.shown(path));
-    print(&format!("{name}: replaying {shown}"));
-    let replay = subject.cases().replay(&SavedCase::read(path)?, false)?;
-    let Some(anomaly) = replay.outcome.verdict.anomaly() else { return Ok(None) };
-    let mut lines = vec![format!("{name}   {}", replay.outcome.verdict)];
-    lines.extend(replay.story.iter().cloned());
-    lines.push(format!("  saved    {shown} still fails; --budget TIME searches nevertheless"));
-    lines.push(format!("  why      {}", caller.command("why", &shown)));
-    Ok(Some(Searched {
-        passes: false,
-        is_nondeterministic: replay.is_nondeterministic(),
-        text: lines.join("\n"),
-        json: serde_json::json!({
-            "version": explorer::json::VERSION, "kind": "report", "scenario": name, "cases": 0,
-            "verdict": "violated", "signature": anomaly.signature(), "saved": shown,
-        }),
-        verdict: replay.outcome.verdict,
-        failure: None,
-    }))
-}
-
-/// Decides whether a test passes, and formats its verdict. Saves a failure that was not expected,
-/// and with `finds_all` the later ones too.
-fn describe(explored: &Explored, expects_pass: bool, finds_all: bool) -> (bool, Vec<String>) {
-    let (report, name) = (&explored.report, &explored.report.scenario);
-    if let Some(first) = explored.contradicted.first() {
-        return (false, vec![first.clone()]);
-    }
-    let lines = match (&report.broken, &explored.exhibit) {
-        (Some(Broken::Nondeterminism { seed, event }), _) => vec![format!(
-            "{name}   NONDETERMINISM   two runs of seed {seed} differ at {event}: \
-             `tribunal doctor` looks for the cause"
-        )],
-        (Some(Broken::File { seed, reason }), _) => vec![format!(
-            "{name}   an operation of seed {seed} cannot be saved and read back unchanged: {reason}"
-        )],
-        (None, Some(exhibit)) if expects_pass => {
-            let first = explored.tell(exhibit);
-            let later = finds_all.then(|| explored.save_later_findings());
-            [first].into_iter().chain(later.into_iter().flatten()).collect()
-        }
-        (None, Some(exhibit)) => Explored::show(exhibit),
-        (None, None) if explored.open.is_empty() => vec![format!("{name}   {}", report.verdict())],
-        (None, None) => {
-            explored.warn_of_open_cases();
-            let open = explored.open.iter().map(|line| format!("  open     {line}"));
-            [format!("{name}   {} in new cases", report.verdict())]
-                .into_iter()
-                .chain(open)
-                .collect()
-        }
-    };
-    (report.broken.is_none() && report.is_expected(), lines)
+    Ok(searched)
 }

@@ -1,15 +1,16 @@
 //! The engine for services. It generates cases from what the test's body declares, and runs each in
 //! a new process, forked from a fork server that runs the same test binary.
 
-use crate::report::PROGRAM;
+use crate::evidence::{Evidence, Fact, Ledger};
 use crate::scenario::event::EventData;
 use crate::scenario::{AnyService, ServiceCase};
 use crate::trial::Body;
 use crate::{AIMED_KINDS, KINDS, NAME, options, stage};
 use checkers::Verdict;
-use explorer::engine::{Brief, Scheduled};
+use explorer::engine::{Brief, Counted, Scheduled};
 use explorer::{AnyScenario, Engine, Outcome, Record};
 use serde::{Deserialize, Serialize};
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
@@ -17,7 +18,7 @@ use std::process::Stdio;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
-use worker::test_program::{Role, TestProgram};
+use worker::test_program::{Role, TestProgram, outputs};
 use worker::{Exit, Pool};
 use world::{Faults, Place, TraceEvent};
 
@@ -40,6 +41,13 @@ const MAX_HALTS: u32 = 3;
 const MIN_SCHEDULED_CALLS: u16 = 4;
 /// The most decisions of the scheduler to recover after a case's process has died.
 const MAX_DECISIONS: u32 = 1000;
+/// The reason why a run that [`Course::Scheduled`] limits has no verdict.
+pub(crate) const CUT_SHORT: &str = "the run was cut short";
+
+thread_local! {
+    /// The evidence of the run that this thread has asked for last.
+    static EVIDENCE: Cell<Evidence> = Cell::default();
+}
 
 /// The settings for a case's process.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -92,6 +100,7 @@ pub(crate) enum Course {
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Ran {
     pub(crate) outcome: Outcome,
+    pub(crate) evidence: Evidence,
     pub(crate) record: Record,
     /// The scheduler's decisions, unless the run's process has died.
     pub(crate) scheduled: Option<Scheduled>,
@@ -99,7 +108,7 @@ pub(crate) struct Ran {
 
 impl From<Outcome> for Ran {
     fn from(outcome: Outcome) -> Self {
-        Self { outcome, record: Record::default(), scheduled: None }
+        Self { outcome, evidence: Evidence::default(), record: Record::default(), scheduled: None }
     }
 }
 
@@ -141,6 +150,7 @@ struct Processes {
     has_programs: AtomicBool,
     /// Whether a case has been sent to a fork server.
     has_run: AtomicBool,
+    ledger: Arc<Ledger>,
 }
 
 /// Returns the service that a test's body declares, and the engine for its cases.
@@ -154,6 +164,7 @@ pub fn campaign(
 ) -> Result<(Service, Arc<dyn Engine>), String> {
     // A released command line changes the directory later.
     let test = TestProgram { package: std::env::current_dir().ok(), ..TestProgram::own(name) };
+    stage::hide_outputs(outputs());
     let service = declare(name, body, &limits).map_err(|why| format!("{name}: {why}"))?;
     let disks = Arc::new(stage::export_disks());
     let [quiet, loud] = [Stdio::null, Stdio::inherit].map(|stderr| {
@@ -166,7 +177,9 @@ pub fn campaign(
         })
     });
     let (halts, has_failed, has_programs, has_run) = Default::default();
-    let engine = Processes { limits, quiet, loud, halts, has_failed, has_programs, has_run };
+    let ledger = service.ledger.clone();
+    let engine =
+        Processes { limits, quiet, loud, halts, has_failed, has_programs, has_run, ledger };
     Ok((service, Arc::new(engine)))
 }
 
@@ -188,6 +201,7 @@ fn declare(name: &str, body: Body<'_>, limits: &Limits) -> Result<Service, Strin
 /// If a process cannot be forked, or a result cannot be sent.
 pub fn answer(body: Body<'_>) -> io::Result<()> {
     let host = Role::ForkServer.connect()?;
+    stage::hide_outputs(outputs());
     match host.receive()? {
         None => return Ok(()),
         Some((Opening::Serve(names), images)) => stage::import_disks(names, &images),
@@ -258,6 +272,7 @@ pub fn run_in_process(name: &str, body: Body<'_>, path: &Path) -> Result<Verdict
     };
     let (names, images) = prepare().map_err(|exit| format!("the setup's process {exit}"))?;
     stage::import_disks(names?, &images);
+    stage::hide_outputs(outputs());
     let shown = Shown { echo: true, strace: None };
     Ok(stage::run(body, saved.case, Course::Planned, Detail::Outcome, None, shown).outcome.verdict)
 }
@@ -283,15 +298,16 @@ impl Processes {
         let request = Request { case: case.to_owned(), course, deadline, detail, logs, shown };
         let servers = if is_loud { &self.loud } else { &self.quiet };
         let timeout = deadline.saturating_mul(MAX_DEADLINES).saturating_add(REPORT_TIME);
-        let ran: Ran = match servers.ask(&request, &[], timeout) {
+        let mut ran: Ran = match servers.ask(&request, &[], timeout) {
             Ok((ran, _)) => ran,
             Err(exit) => unknown(format!("the fork server {exit}")),
         };
+        let ran_program = ran.evidence.facts.contains(&Fact::Program);
+        EVIDENCE.set(std::mem::take(&mut ran.evidence));
         if course != Course::Planned && !ran.outcome.verdict.holds() {
             return ran;
         }
         let outcome = &ran.outcome;
-        let ran_program = outcome.marks.iter().any(|(mark, _)| mark == PROGRAM);
         self.has_programs.fetch_or(ran_program, Ordering::Relaxed);
         let failed = outcome.verdict.is_violated();
         let has_failed = self.has_failed.fetch_or(failed, Ordering::Relaxed);
@@ -340,10 +356,30 @@ impl Engine for Processes {
         }
         let run = |steps| self.run(case, Course::Scheduled(brief, steps), Detail::Outcome, false);
         let Ran { outcome, scheduled, .. } = run(u32::MAX);
-        // A process that has died took the decisions with it. So find the longest run that ends in
-        // time: its decisions lead to the same death.
-        let longest = || (0..MAX_DECISIONS).map_while(|steps| run(steps).scheduled).last();
-        Some((scheduled.or_else(longest)?, outcome))
+        if let Some(scheduled) = scheduled {
+            return Some((scheduled, outcome));
+        }
+        // A process that has died took the decisions with it. So bisect for the longest run that
+        // ends in time: its decisions lead to the same death.
+        let (mut untried, mut longest) = (0..MAX_DECISIONS, None);
+        // A process that was killed from outside will probably get through a second time.
+        let mut steps = if outcome.verdict.is_violated() { MAX_DECISIONS / 2 } else { u32::MAX };
+        while !untried.is_empty() {
+            let ran = run(steps);
+            match ran.scheduled {
+                None => untried.end = untried.end.min(steps),
+                Some(whole) if ran.outcome.verdict != Verdict::Unknown(CUT_SHORT.into()) => {
+                    return Some((whole, ran.outcome));
+                }
+                part => (untried.start, longest) = (steps + 1, part),
+            }
+            steps = untried.start.midpoint(untried.end);
+        }
+        Some((longest?, outcome))
+    }
+
+    fn count(&self, case: Counted<'_>) {
+        self.ledger.add(case, EVIDENCE.take());
     }
 
     fn branch(&self, case: &str, at: u64, seed: u64) -> Outcome {

@@ -18,6 +18,7 @@
 mod commands;
 mod connections;
 mod engine;
+mod evidence;
 mod options;
 mod report;
 mod request;

@@ -23,6 +23,8 @@ pub use std::process::exit;
 
 pub(crate) fn capture_logs() {}
 
+pub(crate) fn hide_outputs(_: Vec<PathBuf>) {}
+
 pub(crate) async fn sleep(_: Duration) {}
 
 pub(crate) fn export_disks() -> (Vec<String>, Vec<u8>) {
@@ -125,7 +127,7 @@ impl SharedRun {
         match *self.nothing {}
     }
 
-    pub(crate) fn record_unanswered(&self) {
+    pub(crate) fn add_fact(&self, _: crate::evidence::Fact) {
         match *self.nothing {}
     }
 

@@ -33,6 +33,14 @@ pub struct Options {
     pub io_errors: bool,
     /// The marks that must each be reached by at least one case. Otherwise the verdict is unknown.
     pub marks: &'static [&'static str],
+    /// What may go unchecked without making the verdict unknown: kinds of faults that no result
+    /// follows, kinds of operations that never succeed, or `"cases"` that check nothing.
+    pub allow_unchecked: &'static [&'static str],
+    /// The known failures, each as its signature and a text that its message contains. A case with
+    /// such a failure counts as unchecked.
+    pub ignore: &'static [(&'static str, &'static str)],
+    /// The start of the signature of the failure that the test expects.
+    pub expected: Option<&'static str>,
     /// The kind of workload, if the trial comes from a `tribunal.toml`. Its machines then start
     /// without faults.
     #[doc(hidden)]

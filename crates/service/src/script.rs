@@ -1,5 +1,6 @@
 //! The API for scripted scenarios: faults and calls that a test's body makes itself.
 
+use crate::evidence::Fact;
 use crate::request::Request;
 use crate::stage::{self, SharedRun};
 use crate::trial::{Answered, Client, Failure, Machine, Trial, Workload, to_data, typed};
@@ -79,7 +80,7 @@ where
                 result = self.stage.call(machine.id, op.clone(), Self::result).await;
             }
             if let Err(Failure::Info(_)) = result {
-                self.stage.record_unanswered();
+                self.stage.add_fact(Fact::Unanswered);
             }
             results.push(result);
         }

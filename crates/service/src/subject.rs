@@ -1,14 +1,18 @@
 //! A service as the subject of a test: its search, with the evidence that a pass needs.
 
-use crate::report;
+use crate::evidence::rules::{Campaign, Reason};
+use crate::evidence::{Count, Fact, Totals};
 use crate::scenario::Service;
-use explorer::subject::{Cases, OnEngine, Subject, Summary};
+use crate::{options, report};
+use explorer::page::Inside;
+use explorer::subject::{Cases, Error, OnEngine, SavedCase, Subject, Summary};
 use explorer::{
     Broken, Budget, CaseOptions, Counterexample, Drafts, Effort, Expected, Finding, Progress,
-    Report, Rerun, SeedToken,
+    Replay, Replayed, Report, Rerun, SeedToken, Why,
 };
 use std::path::Path;
 use std::time::Duration;
+use world::Seed;
 
 /// A search with fewer cases runs more, until a fault takes effect or it has run this many.
 const MIN_CASES_WITHOUT_EFFECT: u64 = 32;
@@ -16,13 +20,42 @@ const MIN_CASES_WITHOUT_EFFECT: u64 = 32;
 /// A service on its engine.
 pub struct Trials<'a> {
     on: OnEngine<'a>,
-    runs_programs: bool,
+    service: &'a Service,
 }
 
 impl<'a> Trials<'a> {
     /// Creates the subject. `narrow` has the engine from [`campaign`](crate::campaign).
     pub fn new(service: &'a Service, narrow: CaseOptions) -> Self {
-        Self { on: OnEngine { scenario: service, narrow }, runs_programs: service.runs_programs }
+        Self { on: OnEngine { scenario: service, narrow }, service }
+    }
+
+    /// Returns the evidence of the latest campaign, and the assertions that the first run declared.
+    fn totals(&self) -> Totals {
+        let mut totals = self.service.ledger.totals();
+        let facts = self.service.first_run.facts.iter();
+        for required in facts.filter(|fact| matches!(fact, Fact::Required(_))) {
+            totals.facts.entry(required.clone()).or_insert(Count { cases: 0, seed: Seed(0) });
+        }
+        totals
+    }
+
+    /// Makes a campaign without a failure unknown, for the reasons that `rules` returns.
+    fn judge(&self, report: &mut Report, rules: fn(&Campaign<'_>) -> Vec<Reason>) {
+        if report.unknown > 0 {
+            // Runs that were cut short explain any lack of evidence.
+            report.vacuous.clear();
+        } else if report.findings.is_empty() && !report.interrupted && report.cases > 0 {
+            let campaign = Campaign { report, totals: &self.totals(), options: options::current() };
+            let reasons = rules(&campaign).into_iter().map(|reason| reason.text);
+            // If every operation has failed, the reason with their most common error comes first.
+            let at = if matches!(report.operations, (1.., 0)) { report.vacuous.len() } else { 0 };
+            report.vacuous.splice(at..at, reasons);
+        }
+        report::advise(report);
+    }
+
+    fn fitted(&self, case: &SavedCase) -> SavedCase {
+        self.service.fit(case).map_or_else(|| case.clone(), |(fitted, _)| fitted)
     }
 }
 
@@ -32,7 +65,7 @@ impl Subject for Trials<'_> {
     }
 
     fn cases(&self) -> &dyn Cases {
-        &self.on
+        self
     }
 
     fn drafts(&self, root: &Path, budget: &Budget) -> Drafts {
@@ -40,23 +73,28 @@ impl Subject for Trials<'_> {
     }
 
     fn search(&self, budget: &Budget, progress: &Progress) -> Report {
-        let mut report = self.on.search(budget, progress);
+        let search = |seeds| {
+            self.service.ledger.clear();
+            self.on.search(&Budget { seeds, ..budget.clone() }, progress)
+        };
+        let mut report = search(budget.seeds);
         while budget.time.is_none() && needs_more_cases(&report) {
-            report =
-                self.on.search(&Budget { seeds: 2 * report.cases, ..budget.clone() }, progress);
+            report = search(2 * report.cases);
         }
-        // A campaign in which no operation succeeded already has the more basic reason.
-        if report.operations.1 > 0 {
-            let reasons = report::vacuous(&report);
-            report.vacuous.splice(..0, reasons);
+        // No case runs a machine's setup, so only the first run can satisfy its assertions.
+        if options::current().system.is_some() {
+            for mark in &self.service.first_run.marks {
+                report.marks.entry(mark.clone()).or_insert(1);
+            }
         }
-        report::advise(&mut report);
+        self.judge(&mut report, |campaign| campaign.reasons());
         report
     }
 
     fn rerun(&self, seed: SeedToken, budget: &Budget) -> Result<Rerun, String> {
+        self.service.ledger.clear();
         let mut rerun = self.on.rerun(seed, budget)?;
-        report::advise(&mut rerun.report);
+        self.judge(&mut rerun.report, |campaign| Vec::from_iter(campaign.nothing_checked()));
         Ok(rerun)
     }
 
@@ -71,16 +109,67 @@ impl Subject for Trials<'_> {
 
     /// Cases with programs are so slow that an expected failure needs the usual time.
     fn shrink_time(&self, is_unexpected: bool) -> Duration {
-        self.on.shrink_time(is_unexpected || self.runs_programs)
+        self.on.shrink_time(is_unexpected || self.service.runs_programs)
     }
 
     fn summary(&self, report: &Report, failure: Option<&Counterexample>) -> Summary {
+        let totals = &self.totals();
+        let campaign = Campaign { report, totals, options: options::current() };
         let mut lines = Vec::from_iter(failure.and_then(report::note));
-        lines.push(report::tried(report));
-        lines.extend(report::coverage(report));
-        lines.extend(report::limits(report));
-        let stray = report::stray_writes(report).filter(|_| report.expected == Expected::Holds);
-        Summary { lines, warnings: stray.iter().map(|it| format!("nodes wrote {it}")).collect() }
+        lines.push(campaign.tried());
+        if report.findings.is_empty() {
+            lines.extend(campaign.checked());
+        }
+        lines.extend(campaign.coverage());
+        let mut warnings = campaign.warnings();
+        lines.extend(warnings.iter().map(|warning| format!("  warning  {warning}")));
+        warnings.retain(|_| report.expected == Expected::Holds);
+        if report.findings.is_empty() {
+            lines.extend(campaign.untested());
+        }
+        let is_shown = |reason: &Reason| report.vacuous.contains(&reason.text);
+        let unchecked = campaign.reasons().into_iter().filter(is_shown).find_map(|it| it.seed);
+        let seed = totals.facts.get(&Fact::Undecided).map(|count| count.seed).or(unchecked);
+        Summary {
+            lines,
+            limits: campaign.limits(),
+            warnings,
+            seed: seed.map(SeedToken::from),
+            first_run: self.service.first_run.failures.clone(),
+            evidence: Some(campaign.json()),
+        }
+    }
+}
+
+/// Each command first fits the case to the machines that the test has now.
+impl Cases for Trials<'_> {
+    fn replay(&self, case: &SavedCase, once: bool) -> Result<Replay, Error> {
+        let Some((fitted, has_lost)) = self.service.fit(case) else {
+            return self.on.replay(case, once);
+        };
+        const CHANGE: &str = "the test's machines have changed since the case was saved";
+        let mut replay = self.on.replay(&fitted, once)?;
+        replay.story.push(format!("  note     {CHANGE}"));
+        if has_lost && replay.replayed == Replayed::Passes {
+            replay.replayed = Replayed::Drifted(CHANGE.to_owned());
+        }
+        Ok(replay)
+    }
+
+    fn shrink(&self, case: &SavedCase, effort: &Effort) -> Result<Option<Counterexample>, Error> {
+        self.on.shrink(&self.fitted(case), effort)
+    }
+
+    fn refit(&self, case: &SavedCase) -> Result<String, Error> {
+        self.on.refit(&self.fitted(case))
+    }
+
+    fn why(&self, case: &SavedCase) -> Result<Option<Why>, Error> {
+        self.on.why(&self.fitted(case))
+    }
+
+    fn inside(&self, case: &SavedCase) -> Inside {
+        self.on.inside(&self.fitted(case))
     }
 }
 

@@ -1,13 +1,13 @@
 //! Reads the records that the Antithesis SDKs write when they run outside Antithesis.
 
-use crate::subject::Evidence;
 use explorer::Verdict;
 use node::NodeId;
 use serde::Deserialize;
 use serde_json::Value;
-use service::driver::Driver;
-use std::cell::RefCell;
-use std::collections::BTreeSet;
+use service::driver::{Check, Driver, Fact, Role, one_line};
+use std::cell::{Cell, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 pub(crate) const DIRECTORY: &str = "/dev/tribunal";
 pub(crate) const FILE: &str = "/dev/tribunal/sdk.jsonl";
@@ -28,7 +28,8 @@ struct Assertion {
     must_hit: bool,
     /// Whether it was evaluated. Otherwise the record only declares it.
     hit: bool,
-    condition: bool,
+    /// Python's SDK passes on whatever the program has given it.
+    condition: Value,
     #[serde(default)]
     location: Value,
     #[serde(default)]
@@ -48,6 +49,11 @@ enum Type {
 pub(crate) struct Assertions {
     /// The machines and incarnations that have called `setup_complete`.
     complete: RefCell<BTreeSet<(NodeId, u32)>>,
+    /// When the clients have started. An earlier assertion says nothing about the workload.
+    pub(crate) clients_began: Cell<Option<Duration>>,
+    /// The assertions that machines have evaluated before that, and the latest incarnation of each
+    /// machine to evaluate them.
+    at_start: RefCell<BTreeMap<(NodeId, String), u32>>,
 }
 
 impl Assertions {
@@ -67,7 +73,10 @@ impl Assertions {
             if let Err(why) = handled {
                 let (name, text) = (driver.name(written.node), written.text.trim());
                 driver
-                    .refuse(format!("{name} wrote an invalid assertion: {why}\n    │ {text:.300}"))
+                    .refuse(format!(
+                        "{name} wrote an invalid assertion: {why}\n    │ {}",
+                        one_line(text)
+                    ))
                     .await
             }
         }
@@ -80,19 +89,18 @@ impl Assertions {
         if record.antithesis_setup.is_some_and(|setup| setup["status"] == "complete") {
             self.complete.borrow_mut().insert((node, driver.incarnation(node)));
         }
-        record.antithesis_assert.into_iter().for_each(|it| it.judge(driver, node));
+        record.antithesis_assert.into_iter().for_each(|it| self.judge(driver, node, it));
         Ok(())
     }
-}
 
-impl Assertion {
-    fn judge(self, driver: &Driver, node: NodeId) {
-        let Self { id, assert_type, must_hit, hit, condition, location, details } = self;
+    fn judge(&self, driver: &Driver, node: NodeId, assertion: Assertion) {
+        let Assertion { id, assert_type, must_hit, hit, condition, location, details } = assertion;
+        let (id, condition) = (id.replace(char::is_control, " "), is_true(&condition));
         if must_hit {
-            driver.mark(Evidence::Required.mark() + &id);
+            driver.add_fact(Fact::Required(id.clone()));
         }
         if hit && assert_type == Type::Always {
-            driver.mark(Evidence::Asserted.mark());
+            self.count(driver, node, &id);
         }
         let failure = match assert_type {
             _ if !hit => return,
@@ -104,12 +112,49 @@ impl Assertion {
         driver.note(node, &format!("ASSERTION {id:?} {failure}"));
         let mut message = format!("this assertion {failure} on {}", driver.name(node));
         if let Some(file) = location["file"].as_str().filter(|file| !file.is_empty()) {
-            let file = file.trim_start_matches("/tribunal/.package/");
+            let file = one_line(file.trim_start_matches("/tribunal/.package/"));
             message += &format!(", at {file}:{}", location["begin_line"]);
         }
         if details.as_object().is_some_and(|details| !details.is_empty()) {
             message += &format!(", with {:.1000}", details.to_string());
         }
         driver.violate(Verdict::violated("assertion", id, message));
+    }
+
+    /// Counts an evaluated `always` as evidence, unless it only belongs to a program's start.
+    fn count(&self, driver: &Driver, node: NodeId, id: &str) {
+        let (key, incarnation) = ((node, id.to_owned()), driver.incarnation(node));
+        let at_start = &mut *self.at_start.borrow_mut();
+        let Some(began) = self.clients_began.get() else {
+            at_start.insert(key, incarnation);
+            return;
+        };
+        let role = match driver.client_on(node) {
+            Some(client) => {
+                let role = client.map_or(Role::Final, |_| Role::Client);
+                driver.last_reply(client, began).map(|_| role)
+            }
+            None => {
+                let previous = at_start.get_mut(&key).map(|it| std::mem::replace(it, incarnation));
+                // A restart has something to recover only if a machine has served a client.
+                if previous.is_some_and(|it| it != incarnation) && !driver.has_served(began) {
+                    return;
+                }
+                None
+            }
+        };
+        driver.checked(Check::Assertion(role), driver.now(), driver.now());
+    }
+}
+
+/// Returns whether Python would take a value as true.
+fn is_true(value: &Value) -> bool {
+    match value {
+        Value::Null => false,
+        Value::Bool(value) => *value,
+        Value::Number(number) => number.as_f64() != Some(0.0),
+        Value::String(text) => !text.is_empty(),
+        Value::Array(items) => !items.is_empty(),
+        Value::Object(fields) => !fields.is_empty(),
     }
 }

@@ -43,6 +43,10 @@ pub(crate) struct File {
     #[serde(default)]
     pub(crate) marks: Vec<String>,
     #[serde(default)]
+    pub(crate) allow_unchecked: Vec<String>,
+    #[serde(default)]
+    pub(crate) ignore: Vec<Known>,
+    #[serde(default)]
     pub(crate) expected: Expected,
     pub(crate) shrink: Option<bool>,
     #[serde(default)]
@@ -56,11 +60,35 @@ pub(crate) struct File {
 }
 
 #[derive(Deserialize, Default, PartialEq)]
-#[serde(rename_all = "lowercase")]
+#[serde(try_from = "String")]
 pub(crate) enum Expected {
     #[default]
     Holds,
-    Violated,
+    /// A failure, whose signature may be given.
+    Violated(Option<String>),
+}
+
+impl TryFrom<String> for Expected {
+    type Error = &'static str;
+
+    fn try_from(text: String) -> Result<Self, Self::Error> {
+        match &*text {
+            "holds" => Ok(Self::Holds),
+            "violated" => Ok(Self::Violated(None)),
+            _ if text.contains(" / ") => Ok(Self::Violated(Some(text))),
+            _ => Err("expected \"holds\", \"violated\" or a signature such as \"delivery / lost\""),
+        }
+    }
+}
+
+/// A failure that the test ignores.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields, expecting = "{ signature = \"…\", message = \"…\" }")]
+pub(crate) struct Known {
+    pub(crate) signature: Spanned<String>,
+    /// A text that its message contains.
+    #[serde(default)]
+    pub(crate) message: String,
 }
 
 /// Machines that run the same program.
@@ -71,7 +99,7 @@ pub(crate) struct Group {
     pub(crate) files: Option<Spanned<String>>,
     pub(crate) setup: Option<Script>,
     pub(crate) run: Script,
-    pub(crate) ready: Option<Ready>,
+    pub(crate) ready: Option<Spanned<Ready>>,
     #[serde(default)]
     pub(crate) after: Vec<Spanned<String>>,
     #[serde(default)]
@@ -122,9 +150,16 @@ pub(crate) struct Maelstrom {
 }
 
 #[derive(Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum Availability {
-    Total,
+#[serde(try_from = "toml::Value")]
+pub(crate) struct Availability;
+
+impl TryFrom<toml::Value> for Availability {
+    type Error = &'static str;
+
+    fn try_from(value: toml::Value) -> Result<Self, Self::Error> {
+        let error = "expected \"total\": a lower availability cannot be required";
+        if value.as_str() == Some("total") { Ok(Self) } else { Err(error) }
+    }
 }
 
 /// A number from 1 to `MAX`.
@@ -133,7 +168,8 @@ pub(crate) struct Count<const MAX: u16>(pub(crate) u16);
 
 impl<'de, const MAX: u16> Deserialize<'de> for Count<MAX> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let number = u16::deserialize(deserializer).ok().filter(|it| (1..=MAX).contains(it));
+        let number = toml::Value::deserialize(deserializer)?.try_into().ok();
+        let number = number.filter(|it| (1..=MAX).contains(it));
         let error = || D::Error::custom(format!("expected a number from 1 to {MAX}"));
         number.map(Self).ok_or_else(error)
     }
@@ -162,18 +198,29 @@ fn faults<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Faults>, 
         List::Joined(list) => list,
         List::Names(names) => names.join(","),
     };
-    if list.trim().is_empty() {
+    if list.trim_matches([',', ' ']).is_empty() {
         return Err(D::Error::custom("expected kinds of faults, or \"none\""));
     }
-    service::kinds(&list).and_then(supported).map(Some).map_err(D::Error::custom)
+    let names = || list.split(',').map(str::trim).filter(|name| !name.is_empty());
+    if let Some(name) = names().find(|it| it.parse::<FaultKind>().is_err() && list.trim() != "none")
+    {
+        return Err(D::Error::custom(format!("no fault kind {name:?}: {}", choices())));
+    }
+    let kinds: Vec<FaultKind> = names().flat_map(str::parse).collect();
+    supported(Faults::of(&kinds)).map(Some).map_err(D::Error::custom)
 }
 
 /// Refuses the kinds of faults that cannot hit a system.
 pub(crate) fn supported(kinds: Faults) -> Result<Faults, String> {
-    let all = service::KINDS.without(CLIENT_FAULTS);
-    let Some(kind) = kinds.without(all).iter().next() else { return Ok(kinds) };
-    let names: Vec<_> = all.iter().map(FaultKind::name).collect();
-    Err(format!("the fault {kind} is not available here: choose from {}", names.join(", ")))
+    match kinds.without(service::KINDS.without(CLIENT_FAULTS)).iter().next() {
+        Some(kind) => Err(format!("the fault {kind} is not available here: {}", choices())),
+        None => Ok(kinds),
+    }
+}
+
+fn choices() -> String {
+    let names: Vec<_> = service::KINDS.without(CLIENT_FAULTS).iter().map(FaultKind::name).collect();
+    format!("choose from {}", names.join(", "))
 }
 
 fn check<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Check>, D::Error> {

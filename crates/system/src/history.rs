@@ -1,12 +1,12 @@
 //! The history of a run, as JSON lines for the checkers.
 
 use crate::json;
-use crate::subject::Evidence;
-use check::Check;
+use check::{Check, Judgement};
 use explorer::Verdict;
 use serde_json::Value;
-use service::driver::Driver;
-use std::collections::{BTreeMap, BTreeSet};
+use service::driver::{self, Driver, Fact, one_line};
+use std::collections::BTreeMap;
+use std::time::Duration;
 
 /// The invocations and completions so far, in the order in which they happened.
 #[derive(Clone, Default)]
@@ -20,6 +20,7 @@ pub(crate) struct History {
 pub(crate) struct Entry {
     /// An object with Jepsen's fields.
     pub(crate) fields: Value,
+    pub(crate) at: Duration,
     /// Where it comes from, for an error.
     pub(crate) source: String,
 }
@@ -32,34 +33,41 @@ impl History {
         100 * (*count - 1) + u32::from(client)
     }
 
-    /// Returns the checker's verdict. A history with nothing to check holds, but is no evidence.
+    /// Returns the checker's verdict, and adds what it has checked to the case's evidence.
     pub(crate) async fn judge(&self, driver: &Driver, check: &Check) -> Verdict {
-        let text: String = self.entries.iter().map(|it| json::text(&it.fields) + "\n").collect();
-        match check.judge(&text) {
-            Ok(Some(verdict)) if !self.has_only_new_keys() => {
-                driver.mark(Evidence::Judged.mark());
-                verdict
+        let Judgement { verdict, checked, operations, unjudged, assumptions, .. } =
+            self.check(driver, check).await;
+        match checked {
+            Ok(line) => {
+                let mut rest = self.entries.iter().skip(line.saturating_sub(1));
+                if let Some(Entry { fields, at, .. }) = rest.next() {
+                    let end = rest.find(|it| it.fields["process"] == fields["process"]);
+                    driver.checked(driver::Check::History, *at, end.map_or(*at, |it| it.at));
+                }
             }
-            Ok(_) => Verdict::Holds,
-            Err(misread) => {
-                let why = match self.entries.get(misread.line.wrapping_sub(1)) {
-                    Some(Entry { fields, source }) => {
-                        format!("{source}: {}\n    │ {:.300}", misread.problem, fields.to_string())
-                    }
-                    None => format!("the history: {misread}"),
-                };
-                driver.refuse(why).await
-            }
+            Err(why) => driver.add_fact(Fact::Unchecked(one_line(&why))),
         }
+        driver.count_operations(operations);
+        unjudged.into_iter().for_each(|f| driver.add_fact(Fact::Unjudged(f)));
+        assumptions.iter().for_each(|what| driver.add_fact(Fact::Assumed(one_line(what))));
+        verdict
     }
 
-    /// Returns whether several operations have a key, and no two the same. The checker would take
-    /// those for request ids on one object, and so shrinking could invent a violation.
-    fn has_only_new_keys(&self) -> bool {
-        let invocations = self.entries.iter().filter(|it| it.fields["type"] == "invoke");
-        let mut keys = invocations.filter_map(|it| it.fields.get("key").or(it.fields.get("k")));
-        let mut seen = BTreeSet::new();
-        keys.all(|key| seen.insert(key.to_string())) && seen.len() > 1
+    /// Runs the checker. A line that it cannot read ends the run.
+    pub(crate) async fn check(&self, driver: &Driver, check: &Check) -> Judgement {
+        let text: String = self.entries.iter().map(|it| json::text(&it.fields) + "\n").collect();
+        let misread = match check.judge(&text) {
+            Ok(judgement) => return judgement,
+            Err(misread) => misread,
+        };
+        let why = match self.entries.get(misread.line.wrapping_sub(1)) {
+            Some(Entry { fields, source, .. }) => {
+                let problem = one_line(&misread.problem.to_string());
+                format!("{source}: {problem}\n    │ {}", one_line(&json::text(fields)))
+            }
+            None => format!("the history: {misread}"),
+        };
+        driver.refuse(why).await
     }
 }
 

@@ -10,7 +10,6 @@
 //! - `history`, `assertions`: what programs report
 //! - `json`: JSON that keeps every number exact
 //! - `maelstrom`: nodes that speak Maelstrom's protocol
-//! - `subject`: the evidence that a pass needs
 //! - `test`: the trial, as the runner sees it
 
 #![cfg(all(target_os = "linux", target_env = "gnu", target_arch = "x86_64", not(madsim)))]
@@ -22,7 +21,6 @@ mod json;
 mod machines;
 mod maelstrom;
 mod shell;
-mod subject;
 mod test;
 mod validate;
 mod workload;

@@ -11,6 +11,7 @@ use std::cell::Cell;
 use std::process::Command;
 use std::time::Duration;
 use tokio::time::sleep;
+use toml::Spanned;
 
 /// The time between two looks at a machine that is starting.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
@@ -47,7 +48,11 @@ impl<'a> Machines<'a> {
         for (name, group) in &file.machines {
             let (group_name, count) = (name.get_ref(), group.count());
             for (number, machine) in (1..).zip(trial.nodes(group_name, count..=count)) {
-                let id = NodeId(members.len() as u16);
+                let id = driver.id(&machine);
+                // A group of one has the plain name, as if it had no `count`.
+                if group.count.is_some() && count == 1 {
+                    driver.add_alias(id, &format!("{group_name}-1"));
+                }
                 members.push(Member {
                     group_name,
                     group,
@@ -107,8 +112,11 @@ impl<'a> Machines<'a> {
     async fn await_ready(&self, member: &Member<'_>) {
         let Member { id, machine, ready, .. } = member;
         let incarnation = || self.driver.incarnation(*id);
-        match &member.group.ready {
+        match member.group.ready.as_ref().map(Spanned::get_ref) {
             Some(Ready::Port(port)) => machine.wait_for_port(port.get()).await,
+            Some(Ready::Command(text)) if text.trim().parse::<u16>().is_ok() => {
+                machine.wait_for_port(text.trim().parse().unwrap_or_default()).await;
+            }
             Some(Ready::Command(word)) if word == "setup_complete" => {
                 let is_set_up = until(|| self.assertions.is_set_up(*id, incarnation()));
                 self.driver.await_ready(*id, is_set_up, "it has not called `setup_complete`").await;
@@ -121,6 +129,10 @@ impl<'a> Machines<'a> {
                 sleep(self.file.startup_time.map_or(STARTUP_TIME, |it| it.0)).await
             }
             Some(Ready::Output { .. }) | None => {}
+        }
+        if self.driver.keeps_exiting(*id) {
+            let works = until(|| !self.driver.keeps_exiting(*id));
+            self.driver.await_ready(*id, works, "it fails soon after each start").await;
         }
         ready.set(incarnation());
     }

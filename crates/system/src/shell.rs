@@ -10,6 +10,12 @@ use std::sync::LazyLock;
 /// The variable with the directory of the file.
 pub(crate) const PROJECT: &str = "TRIBUNAL_PROJECT";
 
+/// The variables that `env` cannot replace, because a false assertion would then be lost.
+pub(crate) const RESERVED: [(&str, &str); 2] = [
+    ("ANTITHESIS_SDK_LOCAL_OUTPUT", assertions::FILE),
+    ("ANTITHESIS_OUTPUT_DIR", assertions::DIRECTORY),
+];
+
 /// Returns the directory of the file. Call this first outside a simulation.
 pub(crate) fn project() -> &'static Path {
     static DIRECTORY: LazyLock<PathBuf> =
@@ -23,9 +29,13 @@ fn expand(value: &str) -> String {
     value.replace(&format!("${{{PROJECT}}}"), &project).replace(&format!("${PROJECT}"), &project)
 }
 
-/// Resolves a path that is relative to the file.
+/// Resolves a path that is relative to the file, or starts with `~`.
 pub(crate) fn in_project(path: &str) -> PathBuf {
-    project().join(expand(path)).components().collect()
+    let path = PathBuf::from(expand(path));
+    match (path.strip_prefix("~"), std::env::var_os("HOME")) {
+        (Ok(rest), Some(home)) => Path::new(&home).join(rest),
+        _ => project().join(path).components().collect(),
+    }
 }
 
 /// Returns a command that runs a script. `own` overrides the file's variables.
@@ -45,8 +55,7 @@ pub(crate) fn program(file: &File, own: &Variables, executable: &Path) -> Comman
     command.env("TZ", "UTC");
     // A crash would lose buffered output, and no cache outlives its case.
     command.env("PYTHONUNBUFFERED", "1").env("PYTHONDONTWRITEBYTECODE", "1");
-    command.env("ANTITHESIS_SDK_LOCAL_OUTPUT", assertions::FILE);
-    command.env("ANTITHESIS_OUTPUT_DIR", assertions::DIRECTORY);
     command.envs(file.env.iter().chain(own).map(|(name, value)| (name.get_ref(), expand(value))));
+    command.envs(RESERVED);
     command
 }

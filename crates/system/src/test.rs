@@ -2,11 +2,11 @@
 
 use crate::assertions::{self, Assertions};
 use crate::file::{self, CLIENT_FAULTS, Expected, File};
-use crate::{maelstrom, shell, subject, validate, workload};
+use crate::{maelstrom, shell, validate, workload};
 use explorer::subject::{Error, Subject};
-use explorer::{Budget, CaseOptions, Verdict};
+use explorer::{Budget, CaseOptions, Verdict, signature};
 use runner::Settings;
-use service::driver::Driver;
+use service::driver::{Driver, Fact};
 use service::{Limits, Options, System, Trial, Trials};
 use std::io;
 use std::path::Path;
@@ -38,6 +38,9 @@ fn options(file: &File) -> Options {
     options.call_timeout =
         Some(file.call_timeout.as_ref().map_or(maelstrom::TIMEOUT, |it| it.get_ref().0));
     (options.disk, options.posix, options.io_errors) = (file.disk, file.posix, file.io_errors);
+    // The options last as long as the process.
+    let leak = |text: &String| &*text.clone().leak();
+    options.allow_unchecked = file.allow_unchecked.iter().map(leak).collect::<Vec<_>>().leak();
     options.system =
         Some(file.workload.as_ref().map_or(System::Maelstrom, |it| System::Programs {
             operations: it.operations(file),
@@ -50,6 +53,7 @@ fn options(file: &File) -> Options {
 async fn body(file: &File, trial: Trial) -> Verdict {
     let driver = &Driver::new(&trial, &[assertions::FILE, workload::HISTORY]);
     let assertions = &Assertions::default();
+    file.marks.iter().for_each(|id| driver.add_fact(Fact::Required(id.clone())));
     let run = async {
         match (&file.workload, &file.maelstrom) {
             (Some(it), _) => workload::run(file, it, &trial, driver, assertions).await,
@@ -71,9 +75,14 @@ impl runner::Test for Test {
 
     fn settings(&self) -> Settings {
         let file = self.file.as_ref().ok();
+        let seeds = file.and_then(|it| it.seeds).map_or(100, u64::from);
+        let known = file.iter().flat_map(|it| &it.ignore);
+        let except = known.map(|it| signature::pattern(it.signature.get_ref(), &it.message));
+        let expected = file.map_or(&Expected::Holds, |it| &it.expected);
         Settings {
-            budget: Budget::seeds(file.and_then(|it| it.seeds).map_or(100, u64::from)),
-            expects_pass: file.is_none_or(|it| it.expected == Expected::Holds),
+            budget: Budget { except: except.collect(), ..Budget::seeds(seeds) },
+            expects_pass: *expected == Expected::Holds,
+            expected: if let Expected::Violated(it) = expected { it.clone() } else { None },
             shrinks: file.and_then(|it| it.shrink).unwrap_or(true),
             seed: None,
             saved: shell::project().join("tests/repros"),
@@ -88,6 +97,9 @@ impl runner::Test for Test {
         work: &mut dyn FnMut(&dyn Subject, Budget),
     ) -> Result<(), Error> {
         let file = self.file.as_ref().map_err(Error::clone)?;
+        for warning in validate::warnings(file) {
+            runner::print(&format!("warning: {}: {warning}", self.name));
+        }
         let chosen = budget.narrow.faults.map(file::supported).transpose();
         let chosen = chosen.map_err(Error::Unsupported)?.or(file.faults);
         let deadline = Duration::from_secs(file.deadline_s.map_or(60, |it| it.get().into()));
@@ -101,12 +113,11 @@ impl runner::Test for Test {
             None => (Faults::NONE, file.calls.map_or(40, |calls| calls.0)),
         };
         service.faults = chosen.unwrap_or(service.faults);
-        if file.expected == Expected::Violated {
+        if file.expected != Expected::Holds {
             service.expected = explorer::Expected::Violated;
         }
-        let narrow = CaseOptions { engine: Some(engine), ..CaseOptions::default() };
-        let trials = Trials::new(&service, narrow.clone());
-        work(&subject::System { trials, file }, Budget { narrow, ..budget });
+        let narrow = CaseOptions { engine: Some(engine), ..budget.narrow };
+        work(&Trials::new(&service, narrow.clone()), Budget { narrow, ..budget });
         Ok(())
     }
 

@@ -1,9 +1,11 @@
 //! Reads a `tribunal.toml`, and finds the mistakes that show without running anything.
 
-use crate::file::{File, Maelstrom, Script};
+use crate::file::{File, Maelstrom, Ready, Script, Variables};
+use crate::maelstrom::Kind;
 use crate::shell::{self, PROJECT};
 use explorer::subject::Error;
 use std::collections::BTreeSet;
+use std::num::NonZero;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use toml::Spanned;
@@ -34,10 +36,32 @@ pub(crate) fn read(name: &str) -> Result<File, Error> {
     })
 }
 
+/// Returns what is probably a mistake, although the test can run.
+pub(crate) fn warnings(file: &File) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for path in file.path.iter().filter(|path| !shell::in_project(path).is_dir()) {
+        warnings.push(format!(
+            "`path` has {path:?}, which is not a directory: the system's programs run instead"
+        ));
+    }
+    for name in variables(file).flat_map(Variables::keys).map(Spanned::get_ref) {
+        if shell::RESERVED.iter().any(|(reserved, _)| reserved == name) {
+            warnings.push(format!("`env` cannot set {name}: assertions would not be seen"));
+        }
+    }
+    warnings
+}
+
+fn variables(file: &File) -> impl Iterator<Item = &Variables> {
+    let machines = file.machines.values().map(|it| &it.env);
+    machines.chain(file.workload.iter().map(|it| &it.env)).chain([&file.env])
+}
+
 fn check(file: &File) -> Result<(), Mistake> {
-    let own =
-        file.machines.values().map(|it| &it.env).chain(file.workload.iter().map(|it| &it.env));
-    for (name, value) in own.chain([&file.env]).flatten() {
+    if let Some(known) = file.ignore.iter().find(|it| !it.signature.get_ref().contains(" / ")) {
+        return mistake(&known.signature, "expected a signature, as a failure's report prints it");
+    }
+    for (name, value) in variables(file).flatten() {
         if name.get_ref().is_empty() || name.get_ref().contains(['=', '\0']) || value.contains('\0')
         {
             return mistake(name, "this is not a valid environment variable");
@@ -74,7 +98,8 @@ fn check_machines(file: &File) -> Result<(), Mistake> {
                 "expected a host name: an ASCII letter, then letters, digits or -",
             );
         }
-        if ["localhost", "test", "client"].contains(&&**name) || name.starts_with("client-") {
+        let lower = name.to_ascii_lowercase();
+        if ["localhost", "test", "client"].contains(&&*lower) || lower.starts_with("client-") {
             return mistake(key, format!("the host name {name:?} is reserved"));
         }
         for number in 1..=group.count() {
@@ -85,6 +110,7 @@ fn check_machines(file: &File) -> Result<(), Mistake> {
                 return mistake(key, format!("expected at most {MAX_NODES} machines in all"));
             }
         }
+        group.ready.iter().try_for_each(check_ready)?;
         if let Some(other) = group.after.iter().find(|it| !file.machines.contains_key(*it)) {
             return mistake(other, format!("there is no [machines.{}]", other.get_ref()));
         }
@@ -106,7 +132,36 @@ fn check_machines(file: &File) -> Result<(), Mistake> {
     Ok(())
 }
 
+/// Refuses an address or a URL, which would run as a command that never succeeds.
+fn check_ready(ready: &Spanned<Ready>) -> Result<(), Mistake> {
+    let (Ready::Command(text) | Ready::Output { output: text }) = ready.get_ref() else {
+        return Ok(());
+    };
+    if text.trim().is_empty() {
+        return mistake(ready, "expected a port, a command or a text that the machine prints");
+    }
+    let is_number = |text: &str| !text.is_empty() && text.chars().all(|c| c.is_ascii_digit());
+    let word = Some(text.trim()).filter(|it| !it.contains(char::is_whitespace));
+    let word = word.filter(|_| matches!(ready.get_ref(), Ready::Command(_))).unwrap_or_default();
+    if word.contains("://") || word.rsplit_once(':').is_some_and(|(_, port)| is_number(port)) {
+        let advice =
+            "write the port alone, as in `ready = 8000`, or a command such as `curl -f URL`";
+        return mistake(ready, format!("this is an address: {advice}"));
+    }
+    if is_number(word) && word.parse::<NonZero<u16>>().is_err() {
+        return mistake(ready, "expected a port from 1 to 65535");
+    }
+    Ok(())
+}
+
 fn check_maelstrom(maelstrom: &Maelstrom) -> Result<(), Mistake> {
+    let is_txn = matches!(maelstrom.workload.get_ref(), Kind::TxnListAppend | Kind::TxnRwRegister);
+    if let Some(level) = maelstrom.isolation.as_ref().filter(|_| !is_txn) {
+        return mistake(
+            level,
+            "only the workloads txn-list-append and txn-rw-register have a level",
+        );
+    }
     if let Some((level, why)) = maelstrom.isolation.as_ref().zip(maelstrom.check().err()) {
         return mistake(level, why);
     }

@@ -54,7 +54,7 @@ pub use service::{Client, Ending, Failure, Judgement, KINDS, Machine, NOT_EXERCI
 pub use service::{DiskModel, Options, Request, Script, keep_connection, sequence};
 
 use explorer::subject::{Error, Subject};
-use explorer::{Budget, CaseOptions, Engine, Expected, Verdict};
+use explorer::{Budget, CaseOptions, Engine, Expected, Verdict, signature};
 use runner::Settings;
 use service::{Body, Limits, Service, Trials};
 use std::future::Future;
@@ -181,24 +181,25 @@ where
     run(test, options, &erased)
 }
 
-fn run<'a>(test: &'a Test, options: &Options, body: Body<'a>) -> Result<String, String> {
+fn run<'a>(test: &'a Test, options: &'a Options, body: Body<'a>) -> Result<String, String> {
     if Role::current().is_some() {
         service::configure(*options);
     }
     let checked = service::supported().and_then(|()| service::kinds(test.faults));
     checked.map_err(|why| format!("{}: {why}", test.name))?;
-    runner::run(&ServiceTest { test, body })
+    runner::run(&ServiceTest { test, options, body })
 }
 
 struct ServiceTest<'a> {
     test: &'a Test,
+    options: &'a Options,
     body: Body<'a>,
 }
 
 impl ServiceTest<'_> {
     /// Returns the service that the test declares, and the engine for its cases.
     fn declare(&self, loud: bool) -> Result<(Service, Arc<dyn Engine>), String> {
-        let Self { test, body } = *self;
+        let Self { test, body, .. } = *self;
         let strace = runner::overrides::strace();
         let limits = Limits { deadline: Duration::from_secs(test.deadline_s), loud, strace };
         let (mut service, engine) = service::campaign(test.name, body, limits)?;
@@ -219,9 +220,12 @@ impl runner::Test for ServiceTest<'_> {
     #[expect(clippy::disallowed_methods, reason = "a test entry point may read the environment")]
     fn settings(&self) -> Settings {
         let Test { seeds, violated, shrink, manifest, repros, .. } = *self.test;
+        let except = self.options.ignore.iter().map(|(it, text)| signature::pattern(it, text));
+        let budget = Budget { except: except.collect(), ..Budget::seeds(seeds) };
         Settings {
-            budget: runner::overrides::apply(Budget::seeds(seeds), !violated),
+            budget: runner::overrides::apply(budget, !violated),
             expects_pass: !violated,
+            expected: self.options.expected.map(str::to_owned),
             shrinks: shrink,
             seed: std::env::var("TRIBUNAL_SEED").ok(),
             saved: Path::new(manifest).join(repros),
@@ -235,8 +239,14 @@ impl runner::Test for ServiceTest<'_> {
         loud: bool,
         work: &mut dyn FnMut(&dyn Subject, Budget),
     ) -> Result<(), Error> {
-        let (service, engine) = self.declare(loud).map_err(Error::Internal)?;
-        let narrow = CaseOptions { engine: Some(engine), ..CaseOptions::default() };
+        if let Some(kind) = budget.narrow.faults.and_then(|it| it.without(KINDS).iter().next()) {
+            return Err(Error::Unsupported(format!(
+                "the fault {kind} is not available for a service"
+            )));
+        }
+        let (mut service, engine) = self.declare(loud).map_err(Error::NotStarted)?;
+        service.faults = budget.narrow.faults.unwrap_or(service.faults);
+        let narrow = CaseOptions { engine: Some(engine), ..budget.narrow };
         work(&Trials::new(&service, narrow.clone()), Budget { narrow, ..budget });
         Ok(())
     }

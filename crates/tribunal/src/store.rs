@@ -91,7 +91,8 @@ impl runner::Test for StoreTest<'_> {
         let budget = overrides::apply(Budget::seeds(0), expects_pass);
         let seeds = if budget.time.is_some() { UNLIMITED } else { workloads.into() };
         let (budget, saved) = (Budget { seeds, ..budget }, self.manifest.join("tests/repros"));
-        Settings { budget, expects_pass, shrinks: true, seed: None, saved, package: None }
+        let (expected, seed, package) = (None, None, None);
+        Settings { budget, expects_pass, expected, shrinks: true, seed, saved, package }
     }
 
     fn with_subject(
@@ -100,6 +101,10 @@ impl runner::Test for StoreTest<'_> {
         _: bool,
         work: &mut dyn FnMut(&dyn Subject, Budget),
     ) -> StdResult<(), Error> {
+        if budget.narrow.faults.is_some() || !budget.except.is_empty() {
+            let why = "--faults and --except are not available for a store: see `Sweep::ignore`";
+            return Err(Error::Unsupported(why.to_owned()));
+        }
         store::with_subject(self.name, self.sweep, &budget, &mut |it| work(it, budget.clone()))
             .map_err(Error::Internal)
     }

@@ -1,6 +1,6 @@
 //! The worker's end of the protocol. Workers run only on Unix; elsewhere these calls fail.
 
-use crate::protocol::{Frame, Hello};
+use crate::protocol::{Frame, HOST_VERSION, Hello};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::fs::File;
@@ -18,7 +18,12 @@ impl Host {
     /// If standard output cannot be duplicated or written.
     pub fn connect(worker: &str) -> io::Result<Self> {
         let host = Self(os::take_stdout()?);
-        host.send(&Hello::ours(worker), &[])?;
+        let mut hello = Hello::ours(worker);
+        // Every request of version 1 still means the same.
+        if std::env::var_os(HOST_VERSION).is_none() {
+            hello.protocol = 1;
+        }
+        host.send(&hello, &[])?;
         Ok(host)
     }
 

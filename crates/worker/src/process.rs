@@ -1,6 +1,6 @@
 //! The host's end of the protocol: a worker process that gets one request at a time.
 
-use crate::protocol::{Frame, Hello};
+use crate::protocol::{Frame, HOST_VERSION, Hello};
 use explorer::Outcome;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -78,6 +78,7 @@ impl Worker {
         // Ctrl-C is for the host. In the host's process group it would kill the worker mid-case.
         #[cfg(unix)]
         std::os::unix::process::CommandExt::process_group(command, 0);
+        command.env(HOST_VERSION, expected.protocol.to_string());
         let failed = |error: std::io::Error| Exit::NotStarted(error.to_string());
         let mut child =
             command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().map_err(failed)?;

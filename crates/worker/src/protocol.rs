@@ -9,8 +9,12 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::io::{self, BufRead, Read as _};
 
-/// The protocol's version.
-pub const VERSION: u32 = 1;
+/// The protocol's version. Raise it when a worker of the previous release would misread a request,
+/// or ignore a part of it. The package's version does not tell releases apart.
+pub const VERSION: u32 = 2;
+
+/// The environment variable in which a host names its version. Those of version 1 did not.
+pub(crate) const HOST_VERSION: &str = "TRIBUNAL_PROTOCOL";
 
 /// The size limit of a message's line, in bytes.
 const MAX_LINE: u64 = 256 << 20;
@@ -92,7 +96,10 @@ impl Hello {
         }
         if self.protocol != expected.protocol {
             let (theirs, ours) = (self.protocol, expected.protocol);
-            return Err(format!("it speaks version {theirs} of the protocol, expected {ours}"));
+            return Err(format!(
+                "it speaks version {theirs} of the protocol, expected {ours}: build it and this \
+                 command from the same commit of Tribunal"
+            ));
         }
         if self.tribunal != expected.tribunal {
             let (theirs, ours) = (&self.tribunal, &expected.tribunal);

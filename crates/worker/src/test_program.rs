@@ -25,6 +25,8 @@ const ROLE: &str = "TRIBUNAL_ROLE";
 pub const ARGUMENT: &str = "TRIBUNAL_ARGUMENTS";
 /// The environment variable that selects a store's process for [`Role::Debug`].
 pub const CRASH: &str = "TRIBUNAL_CRASH";
+/// The environment variable that lists [`TestProgram::outputs`], like `PATH`.
+const OUTPUTS: &str = "TRIBUNAL_OUTPUTS";
 
 /// How often a waiting host checks whether it was asked to stop.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -108,6 +110,12 @@ pub struct Search {
     pub repros: Option<PathBuf>,
     /// The kinds of faults.
     pub faults: Option<Vec<FaultKind>>,
+    /// The known failures to ignore, as in [`explorer::Budget::except`].
+    #[serde(default)]
+    pub except: Vec<String>,
+    /// The command that selects the same cases, if `cargo test` would not.
+    #[serde(default)]
+    pub rerun: Option<String>,
     /// The command, if it is `tribunal test`.
     pub typed: Option<Typed>,
 }
@@ -168,6 +176,13 @@ pub struct TestProgram {
     pub name: String,
     /// The package's directory, unless this process already runs as one of its tests.
     pub package: Option<PathBuf>,
+    /// The absolute paths to which the command writes. The code under test must not see them.
+    pub outputs: Vec<PathBuf>,
+}
+
+/// Returns the [`TestProgram::outputs`] with which this process, or its parent, was started.
+pub fn outputs() -> Vec<PathBuf> {
+    std::env::var_os(OUTPUTS).iter().flat_map(std::env::split_paths).collect()
 }
 
 /// Returns libtest's name for a test, which is the test's path without the crate's name.
@@ -179,7 +194,7 @@ impl TestProgram {
     /// Returns a test of the running program.
     pub fn own(name: &str) -> Self {
         let program = std::env::current_exe().unwrap_or_default();
-        Self { program, name: name.to_owned(), package: None }
+        Self { program, name: name.to_owned(), package: None, outputs: Vec::new() }
     }
 
     /// Returns the command that runs the test in a role.
@@ -189,8 +204,18 @@ impl TestProgram {
         if let Some(package) = &self.package {
             command.current_dir(package).env("CARGO_MANIFEST_DIR", package);
         }
+        if !self.outputs.is_empty() {
+            command.envs(std::env::join_paths(&self.outputs).map(|list| (OUTPUTS, list)));
+        }
         command.env(ROLE, role.name());
         command
+    }
+
+    /// Returns whether libtest lists this test.
+    pub fn exists(&self) -> bool {
+        let mut list = Command::new(&self.program);
+        list.args([libtest_name(&self.name), "--exact", "--list", "--format", "terse"]);
+        list.output().is_ok_and(|output| output.status.success() && !output.stdout.is_empty())
     }
 
     /// Starts the test in a role, after `configure` has adjusted the command. libtest exits with 0

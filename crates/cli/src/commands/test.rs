@@ -1,6 +1,6 @@
 //! `tribunal test`: searches the system that a `tribunal.toml` describes.
 
-use super::values::{duration, faults};
+use super::values::{duration, fault_list, faults};
 use crate::exit::{self, Failure};
 use crate::report::results::Results;
 use crate::report::searched;
@@ -13,7 +13,7 @@ use std::num::NonZero;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use worker::test_program::{Search, Typed};
-use world::{FaultKind, Faults, Seed};
+use world::{Faults, Seed};
 
 /// Test a system of programs in any language, which a tribunal.toml describes
 #[derive(Args)]
@@ -37,6 +37,10 @@ pub(crate) struct Arguments {
     /// The kinds of faults instead of the file's, separated by commas, or `none`
     #[arg(long, value_name = "KINDS", value_parser = faults)]
     faults: Option<Faults>,
+    /// Ignore failures with this signature, like the file's `ignore`; with `SIGNATURE ~ TEXT`, only
+    /// those whose message contains the text; can be repeated
+    #[arg(long, value_name = "SIGNATURE")]
+    except: Vec<String>,
     /// Try a different set of cases: any number, decimal or 0x…
     #[arg(long, value_name = "C")]
     campaign: Option<Seed>,
@@ -64,8 +68,9 @@ pub(crate) struct Arguments {
 pub(crate) fn run(arguments: &Arguments) -> Result<u8, Failure> {
     let Arguments { file, json, out, .. } = arguments;
     let file = if file.is_dir() { &file.join(systems::FILE) } else { file };
-    let (test, search) = (systems::open(file)?, arguments.search(file)?);
+    let (mut test, search) = (systems::open(file)?, arguments.search(file)?);
     let mut results = Results::open(*json, out.as_deref())?;
+    test.outputs = results.outputs(search.repros.as_deref());
     let code = match test.search(search, &*progress::stop_on_interrupt()?) {
         Ok(searched) => {
             let code = searched::report(&searched, &mut results, *json)?;
@@ -90,9 +95,8 @@ impl Arguments {
         if file != Path::new(systems::FILE) {
             arguments += &format!(" {}", paste::quote(&file.to_string_lossy()));
         }
-        if let Some(kinds) = &faults {
-            let list = kinds.iter().copied().map(FaultKind::name).collect::<Vec<_>>().join(",");
-            arguments += &format!(" --faults {}", if kinds.is_empty() { "none" } else { &list });
+        if let Some(kinds) = self.faults {
+            arguments += &format!(" --faults {}", fault_list(kinds));
         }
         let directory = file.parent().unwrap_or(file).to_owned();
         Ok(Search {
@@ -105,6 +109,8 @@ impl Arguments {
             no_shrink: self.no_shrink,
             repros: self.repros.as_deref().map(repros::for_test).transpose()?,
             faults,
+            except: self.except.clone(),
+            rerun: None,
             typed: Some(Typed { program: paste::line(&[]), arguments, directory }),
         })
     }

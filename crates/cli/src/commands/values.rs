@@ -35,3 +35,9 @@ pub(crate) fn faults(text: &str) -> Result<Faults, String> {
     }
     Ok(kinds)
 }
+
+/// Formats kinds of faults as `--faults` takes them.
+pub(crate) fn fault_list(kinds: Faults) -> String {
+    let names: Vec<_> = kinds.iter().map(|kind| kind.name()).collect();
+    if names.is_empty() { "none".to_owned() } else { names.join(",") }
+}

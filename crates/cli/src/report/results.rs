@@ -31,6 +31,18 @@ impl Results {
         Ok(Self { printing, file: path.map(OutputFile::create).transpose()?, error: None })
     }
 
+    /// Returns the files that this command writes while it runs, besides the default directories.
+    /// Its standard streams may be redirected to files too.
+    pub(crate) fn outputs(&self, repros: Option<&Path>) -> Vec<PathBuf> {
+        let mut paths: Vec<&Path> = vec!["/dev/stdout".as_ref(), "/dev/stderr".as_ref()];
+        paths.extend(repros);
+        if let Some(OutputFile { path, temporary, .. }) = &self.file {
+            paths.extend(temporary.iter().flat_map(|temporary| [&**path, temporary]));
+        }
+        let is_file = |path: &PathBuf| !path.starts_with("/dev") && !path.starts_with("/proc");
+        paths.into_iter().filter_map(resolve).filter(is_file).collect()
+    }
+
     pub(crate) fn write_line(&mut self, line: &Value) -> Result<(), Failure> {
         if let Some(out) = &mut self.file
             && let Err(error) = writeln!(out.file, "{line}")
@@ -111,4 +123,14 @@ fn follow_link(path: &Path) -> PathBuf {
     path.canonicalize()
         .or_else(|_| fs::read_link(path).map(beside))
         .unwrap_or_else(|_| path.to_owned())
+}
+
+/// Makes a path absolute, without links or `..` in the part that exists.
+fn resolve(path: &Path) -> Option<PathBuf> {
+    let path = std::path::absolute(path).ok()?;
+    let resolve = |start: &Path| {
+        let rest = path.strip_prefix(start).ok()?;
+        Some(start.canonicalize().ok()?.join(rest).components().collect())
+    };
+    path.ancestors().find_map(resolve)
 }

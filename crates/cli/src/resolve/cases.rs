@@ -32,7 +32,11 @@ pub(crate) fn open<'a>(registry: &'a Registry, name: &str) -> Result<Opened<'a>,
     let (saved, header) = read(name)?;
     let scenario = &header.case.scenario;
     if unclaimed::is_of_system(&header) && find(registry, scenario).is_err() {
-        let test = systems::of_case(&saved.path, scenario)?;
+        let mut test = systems::of_case(&saved.path, scenario)?;
+        // The search that saved the case did not see its directory.
+        let folder = saved.path.canonicalize().ok().and_then(|it| Some(it.parent()?.to_owned()));
+        test.outputs
+            .extend(folder.filter(|it| it.ends_with(repro::folder("".as_ref(), scenario, None))));
         let target = paste::relative(&test.package.clone().unwrap_or_default().join("target"));
         return Ok(Opened { saved, header, cases: Box::new(test), target });
     }

@@ -18,8 +18,8 @@ pub(crate) fn package_of(path: &Path) -> Option<PathBuf> {
     absolute.ancestors().find(|it| it.join("Cargo.toml").is_file()).map(Path::to_owned)
 }
 
-/// Builds a package's tests with these cargo flags, and returns the one with this path, if it
-/// answers as a test of Tribunal.
+/// Builds a package's tests with these cargo flags, and returns the one with this path, if there
+/// is one.
 pub(crate) fn build(
     package: &Path,
     name: &str,
@@ -39,8 +39,23 @@ pub(crate) fn build(
     // A library and a binary can have the same name.
     let target = name.split("::").next().unwrap_or(name);
     let named = built.into_iter().filter(|it| it.target.name.replace('-', "_") == target);
-    let mut tests = named.filter(|it| it.profile.test).filter_map(|it| it.executable).map(|it| {
-        TestProgram { program: it.into(), name: name.to_owned(), package: Some(package.to_owned()) }
-    });
-    Ok(tests.find(|test| test.start(Role::Subject, |it| _ = it.stderr(Stdio::null())).is_ok()))
+    let tests =
+        named.filter(|it| it.profile.test).filter_map(|it| it.executable).map(|it| TestProgram {
+            program: it.into(),
+            package: Some(package.to_owned()),
+            ..TestProgram::own(name)
+        });
+    let mut found = Ok(None);
+    for test in tests.filter(TestProgram::exists) {
+        match test.start(Role::Subject, |it| _ = it.stderr(Stdio::null())) {
+            Ok(_) => return Ok(Some(test)),
+            Err(exit) => {
+                found = Err(Failure::usage(format!(
+                    "{name} is no #[tribunal::test], or its package uses another version of \
+                     Tribunal: the test {exit}"
+                )));
+            }
+        }
+    }
+    found
 }

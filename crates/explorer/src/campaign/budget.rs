@@ -39,7 +39,8 @@ pub struct Budget {
     /// How cases are proposed.
     pub strategy: Strategy,
     /// Signatures of known failures to ignore. Such a failure neither changes the verdict nor stops
-    /// the campaign. It is listed in [`Report::known`](crate::Report::known).
+    /// the campaign. It is listed in [`Report::known`](crate::Report::known). An entry of the form
+    /// `SIGNATURE ~ TEXT` matches only the failures whose message contains the text.
     pub except: Vec<String>,
 }
 
@@ -89,7 +90,7 @@ impl Budget {
 
     /// Returns whether `except` lists this anomaly.
     pub(super) fn excepts(&self, anomaly: &Anomaly) -> bool {
-        self.except.iter().any(|known| signature::matches(anomaly, known))
+        self.except.iter().any(|known| signature::matches_pattern(anomaly, known))
     }
 }
 

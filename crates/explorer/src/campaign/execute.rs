@@ -7,6 +7,7 @@ use crate::case::erased::{AnyCase, Erased};
 use crate::case::runner::{RERUN_EVERY, Runner, runs_twice};
 use crate::case::{repeat, text};
 use crate::generate::seeds::POOL_CASES;
+use crate::run::engine::Counted;
 use crate::run::outcome::Outcome;
 use crate::run::scenario::Scenario;
 use crate::search::{Search, Strategy, Sweep};
@@ -220,12 +221,17 @@ impl Workers<'_> {
                     Err(broken) => text = Err(broken),
                 }
             }
+            let is_last = text.is_err() || violated && self.budget.first;
+            if let Some(engine) = self.runner.engine() {
+                let (seed, verdict) = (case.seed, &outcome.verdict);
+                engine.count(Counted { index, seed, verdict, is_ignored: known, is_last });
+            }
             stats.add(index, &case, outcome, known, text);
             if is_new && !known && stats.broken.is_none() {
                 self.progress.add_finding(stats.latest(index));
             }
             let ended = is_large && index > self.last.load(Ordering::Relaxed);
-            if stats.broken.is_some() || violated && self.budget.first || ended {
+            if is_last || ended {
                 self.last.fetch_min(index, Ordering::Relaxed);
                 stats.last = true;
                 break;

@@ -54,10 +54,11 @@ pub(super) struct Stats {
 /// panic. Signatures do not suit panics, because panics on two lines can share a signature, and one
 /// line can produce several signatures.
 fn group(anomaly: &Anomaly, known: bool) -> String {
-    match panic_location(anomaly) {
-        Some(line) => format!("panic / panic / {line}{}", if known { " (known)" } else { "" }),
+    let key = match panic_location(anomaly) {
+        Some(line) => format!("panic / panic / {line}"),
         None => anomaly.signature(),
-    }
+    };
+    if known { key + " (known)" } else { key }
 }
 
 /// Returns a reason if a campaign that would otherwise hold has tested nothing. It could inject

@@ -7,6 +7,7 @@ use crate::case::erased::{AnyCase, Erased};
 use crate::case::runner::Runner;
 use crate::generate::CaseOptions;
 use crate::generate::seeds::campaign_of;
+use crate::run::engine::Counted;
 use crate::run::outcome::Outcome;
 use crate::search::{Search, Strategy, Sweep, case_of};
 use std::fmt;
@@ -98,6 +99,10 @@ impl SeedToken {
         };
         let budget = Budget { only: Some(case.seed), campaign, ..budget.clone() };
         let (mut stats, known) = (Stats::default(), budget.is_known(&outcome.verdict));
+        if let Some(engine) = &budget.narrow.engine {
+            let (seed, verdict) = (case.seed, &outcome.verdict);
+            engine.count(Counted { index, seed, verdict, is_ignored: known, is_last: true });
+        }
         stats.add(index, case, outcome, known, super::execute::round_trip(scenario, case));
         Report { strategy, ..stats.report(scenario, &budget, Duration::ZERO, false) }
     }

@@ -149,7 +149,10 @@ pub fn hex(digest: u64) -> String {
 impl<C> Repro<C> {
     /// Returns whether an anomaly is the failure that this repro was saved for.
     pub fn matches(&self, anomaly: &Anomaly) -> bool {
+        // Earlier releases gave some of a service's failures no place.
+        let is_service = self.engine.as_deref() == Some("service");
         signature::matches(anomaly, &self.signature)
+            || is_service && self.signature == format!("{} / {}", anomaly.checker, anomaly.class)
             || anomaly.signature() == signature::current(&self.signature, &self.message)
     }
 
@@ -293,6 +296,15 @@ pub fn write(path: &Path, text: &str) -> Result<PathBuf, ReproError> {
 /// # Errors
 /// See [`save`].
 pub fn keep(folder: &Path, text: &str) -> Result<PathBuf, ReproError> {
+    keep_unless(folder, text, &[])
+}
+
+/// Like [`keep`], but the `stale` repros, which no longer fail as saved, are no duplicates.
+pub(crate) fn keep_unless(
+    folder: &Path,
+    text: &str,
+    stale: &[PathBuf],
+) -> Result<PathBuf, ReproError> {
     #[derive(Deserialize)]
     struct Identity {
         status: Status,
@@ -306,11 +318,11 @@ pub fn keep(folder: &Path, text: &str) -> Result<PathBuf, ReproError> {
         Some((status, signature::current(&signature, &message), engine))
     };
     let this = identity(text);
-    let known =
-        below(folder).into_iter().filter(|path| path.parent() == Some(folder)).find(|path| {
-            let known = read(path).ok().and_then(|text| identity(&text));
-            known.is_some() && known == this
-        });
+    let is_candidate = |path: &PathBuf| path.parent() == Some(folder) && !stale.contains(path);
+    let known = below(folder).into_iter().filter(is_candidate).find(|path| {
+        let known = read(path).ok().and_then(|text| identity(&text));
+        known.is_some() && known == this
+    });
     let same = folder.join(format!("{}.toml", id(text)));
     let is_repro = |path: &PathBuf| read(path).is_ok_and(|text| identity(&text).is_some());
     known.or_else(|| Some(same).filter(is_repro)).map_or_else(|| save(folder, text), Ok)

@@ -24,6 +24,8 @@ pub struct Drafts {
     campaign: Option<(String, u64, Strategy)>,
     /// The path of each draft, by signature.
     saved: Mutex<Map<String, PathBuf>>,
+    /// The saved cases that no longer fail as saved, and so cannot stand for a new failure.
+    stale: Vec<PathBuf>,
 }
 
 impl Drafts {
@@ -37,6 +39,7 @@ impl Drafts {
             engine: narrow.engine.as_deref().map(Engine::name),
             campaign: None,
             saved: Mutex::default(),
+            stale: Vec::new(),
         }
     }
 
@@ -51,6 +54,17 @@ impl Drafts {
     #[must_use]
     pub fn on(self, engine: &'static str) -> Self {
         Self { engine: Some(engine), ..self }
+    }
+
+    /// Names the saved cases that no longer fail as saved.
+    #[must_use]
+    pub fn despite(self, stale: Vec<PathBuf>) -> Self {
+        Self { stale, ..self }
+    }
+
+    /// Returns the signature and the path of each draft that no shrunk case has replaced.
+    pub fn list(&self) -> Vec<(String, PathBuf)> {
+        self.saved().iter().map(|(signature, path)| (signature.clone(), path.clone())).collect()
     }
 
     /// Returns the seed that runs a finding of the campaign again.
@@ -91,7 +105,7 @@ impl Drafts {
         let text = text.map_err(|reason| ReproError::Text { path: self.folder.clone(), reason })?;
         let path = self.folder.join(format!("{}.toml", repro::id(&text)));
         let was_there = path.exists();
-        let kept = repro::keep(&self.folder, &text)?;
+        let kept = repro::keep_unless(&self.folder, &text, &self.stale)?;
         if kept == path && !was_there {
             self.saved().insert(finding.anomaly.signature(), path);
         }
@@ -114,10 +128,12 @@ impl Drafts {
     /// # Errors
     /// If the file cannot be written. The draft is then kept.
     pub fn replace(&self, exhibit: &Counterexample) -> Result<PathBuf, ReproError> {
-        let Some(draft) = self.saved().remove(&exhibit.anomaly.signature()) else {
-            return repro::keep(&self.folder, &exhibit.repro);
+        let signature = exhibit.anomaly.signature();
+        let Some(draft) = self.saved().get(&signature).cloned() else {
+            return repro::keep_unless(&self.folder, &exhibit.repro, &self.stale);
         };
         let saved = repro::save(&self.folder, &exhibit.repro)?;
+        self.saved().remove(&signature);
         if saved != draft {
             self.remove(&draft);
         }

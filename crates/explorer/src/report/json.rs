@@ -9,20 +9,24 @@ use serde_json::{Value, json};
 /// The version of the JSON lines.
 pub const VERSION: u32 = 1;
 
-/// Converts a report. `is_expected` says whether its verdict is the one that the caller wanted.
-pub fn report(report: &Report, is_expected: bool) -> Value {
-    let verdict = match report.verdict() {
+/// Returns the name of a verdict.
+pub fn verdict(verdict: &Verdict) -> &'static str {
+    match verdict {
         Verdict::Holds => "holds",
         Verdict::Unknown(_) => "unknown",
         Verdict::Violated(_) => "violated",
-    };
+    }
+}
+
+/// Converts a report. `is_expected` says whether its verdict is the one that the caller wanted.
+pub fn report(report: &Report, is_expected: bool) -> Value {
     json!({
         "version": VERSION,
         "kind": "report",
         "scenario": report.scenario,
         "mutant": report.mutant,
         "campaign": format!("{:#x}", report.campaign),
-        "verdict": verdict,
+        "verdict": verdict(&report.verdict()),
         "expected": is_expected,
         "cases": report.cases,
         "digest": repro::hex(report.digest),

@@ -7,12 +7,13 @@
 use super::outcome::{Outcome, Record};
 use super::shape::Shape;
 use crate::any::AnyScenario;
+use checkers::Verdict;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::num::NonZero;
 use std::time::Duration;
-use world::{Call, Fault, FaultKind, Faults, Network, Place, TraceEvent};
+use world::{Call, Fault, FaultKind, Faults, Network, Place, Seed, TraceEvent};
 
 /// The name of the engine that runs nodes as processes. A build may not include it.
 #[doc(hidden)]
@@ -63,6 +64,22 @@ pub struct Scheduled {
     pub calls: Vec<Call<usize>>,
     /// The faults.
     pub faults: Vec<Fault>,
+}
+
+/// A case of a campaign, as [`Engine::count`] sees it.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+pub struct Counted<'a> {
+    /// Its index in the campaign.
+    pub index: u64,
+    /// Its seed.
+    pub seed: Seed,
+    /// Its verdict.
+    pub verdict: &'a Verdict,
+    /// Whether the campaign ignores its failure.
+    pub is_ignored: bool,
+    /// Whether the campaign ends with it, so that later cases do not count.
+    pub is_last: bool,
 }
 
 /// An alternative to the heap engine. Its inputs and outputs are plain data, because it may run in
@@ -129,6 +146,11 @@ pub trait Engine: Debug + Send + Sync {
     fn schedule(&self, _case: &str, _brief: Brief) -> Option<(Scheduled, Outcome)> {
         None
     }
+
+    /// Notes that the case which this thread ran last belongs to a campaign. [`Outcome`] is
+    /// exhaustive, so an engine that knows more about a run adds it up here.
+    #[doc(hidden)]
+    fn count(&self, _case: Counted<'_>) {}
 
     /// Runs a case up to the time `at`, in nanoseconds. From there it runs with another seed, and
     /// without further faults.

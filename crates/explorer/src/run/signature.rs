@@ -1,4 +1,4 @@
-//! The signatures of panics, and how saved signatures are matched.
+//! The signatures of panics, and how saved signatures and users' patterns are matched.
 //!
 //! A panic's signature is its file and its message with the values masked, so it stays the same
 //! when the panicking code moves to another line. Earlier releases used the file and the line
@@ -7,6 +7,10 @@
 use checkers::Anomaly;
 
 const PREFIX: &str = "panic / panic / ";
+/// The signature that earlier releases gave to every exit of a service's process.
+const ANY_EXIT: &str = "service / ended";
+/// Separates a pattern's signature from the text that the message must contain.
+const WITH_MESSAGE: &str = " ~ ";
 const MARKER: &str = "panics at ";
 /// The maximum number of characters of a message that go into a signature.
 const MAX_CHARS: usize = 100;
@@ -38,6 +42,27 @@ pub(crate) fn panic_location(anomaly: &Anomaly) -> Option<&str> {
 pub fn matches(anomaly: &Anomaly, signature: &str) -> bool {
     anomaly.signature() == signature
         || panic_location(anomaly).is_some_and(|at| signature.strip_prefix(PREFIX) == Some(at))
+        || signature == ANY_EXIT && starts_with(anomaly, ANY_EXIT)
+}
+
+/// Returns whether an anomaly's signature starts with these whole parts.
+pub fn starts_with(anomaly: &Anomaly, parts: &str) -> bool {
+    let signature = anomaly.signature();
+    signature.strip_prefix(parts).is_some_and(|rest| rest.is_empty() || rest.starts_with(" / "))
+}
+
+/// Returns the pattern for the failures with this signature whose message contains `text`.
+pub fn pattern(signature: &str, text: &str) -> String {
+    if text.is_empty() { signature.to_owned() } else { format!("{signature}{WITH_MESSAGE}{text}") }
+}
+
+/// Returns whether an anomaly matches a [`pattern`].
+pub fn matches_pattern(anomaly: &Anomaly, pattern: &str) -> bool {
+    let mut splits = pattern.match_indices(WITH_MESSAGE).map(|(at, _)| pattern.split_at(at));
+    matches(anomaly, pattern)
+        || splits.any(|(signature, text)| {
+            matches(anomaly, signature) && anomaly.message.contains(&text[WITH_MESSAGE.len()..])
+        })
 }
 
 /// Converts a repro's signature to the current form, using its message.
@@ -143,6 +168,22 @@ mod tests {
         assert_eq!(signature("a.rs:7", "no slot 3"), signature("a.rs:9", "no slot 41"));
         assert_ne!(signature("a.rs:7", "no slot 3"), signature("a.rs:7", "no term 3"));
         assert_ne!(signature("a.rs:7", "no slot 3"), signature("b.rs:7", "no slot 3"));
+    }
+
+    #[test]
+    fn a_pattern_needs_the_signature_and_the_text() {
+        let exit = Anomaly::new("service", "ended", "db exited: bad epoch");
+        let exit = Anomaly { place: "db, status 1".into(), ..exit };
+        for (signature, text, is_match) in [
+            ("service / ended", "", true),
+            ("service / ended", "epoch", true),
+            ("service / ended", "snapshot", false),
+            ("service / ended / db, status 1", "bad epoch", true),
+            ("service / ended / db", "", false),
+            ("service", "epoch", false),
+        ] {
+            assert_eq!(matches_pattern(&exit, &pattern(signature, text)), is_match, "{signature}");
+        }
     }
 
     #[test]

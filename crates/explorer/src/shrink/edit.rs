@@ -2,7 +2,7 @@
 
 use crate::case::erased::{AnyCase, Erased};
 use node::NodeId;
-use world::{Address, Fault, Kind, Origin, Place};
+use world::{Address, Case, Fault, Kind, Origin, Place};
 
 /// Returns a copy of the case with a node removed, along with that node's calls and faults. Returns
 /// `None` if the scenario does not allow the removal.
@@ -31,7 +31,7 @@ pub(crate) fn drop_call(case: &mut AnyCase, range: std::ops::Range<usize>) {
 }
 
 /// Returns whether a fault must be removed together with this machine.
-pub(super) fn depends_on(fault: &Fault, machine: NodeId) -> bool {
+pub fn depends_on(fault: &Fault, machine: NodeId) -> bool {
     let mut kind = fault.kind.clone();
     let nodes = kind.nodes_mut();
     let about = !nodes.is_empty() && nodes.iter().all(|node| **node == machine);
@@ -44,14 +44,14 @@ pub(super) fn depends_on(fault: &Fault, machine: NodeId) -> bool {
 }
 
 /// Removes a machine from a fault that affects several.
-pub(super) fn remove_from(fault: &mut Fault, machine: NodeId) {
+pub fn remove_from(fault: &mut Fault, machine: NodeId) {
     if let Kind::Cut { nodes, .. } | Kind::PowerLoss { nodes, .. } = &mut fault.kind {
         nodes.retain(|node| *node != machine);
     }
 }
 
 /// Maps every machine id in a case's calls and faults.
-pub(super) fn renumber(case: &mut AnyCase, to: impl Fn(NodeId) -> NodeId) {
+pub fn renumber<Op, Config>(case: &mut Case<Op, Config>, to: impl Fn(NodeId) -> NodeId) {
     for call in &mut case.calls {
         call.to = to(call.to);
     }

@@ -10,7 +10,8 @@
 //! longer fails with the signature. If a limit is reached first (40,000 runs, 100 million steps, or
 //! the time in [`Effort`]), the result is the best case so far.
 
-mod edit;
+#[doc(hidden)]
+pub mod edit;
 mod effort;
 mod moves;
 mod needs;

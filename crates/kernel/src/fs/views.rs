@@ -69,7 +69,10 @@ impl Kernel {
         let body = match &*path {
             path if HIDDEN.contains(&path) => return Some(None),
             "/etc/hosts" => {
-                let hosts = self.machines.iter().map(|it| format!("{} {}\n", it.ip, it.name));
+                let hosts = self.machines.iter().map(|it| {
+                    let aliases: String = it.aliases.iter().map(|it| format!(" {it}")).collect();
+                    format!("{} {}{aliases}\n", it.ip, it.name)
+                });
                 file(format!("127.0.0.1 localhost\n{}", hosts.collect::<String>()))
             }
             "/etc/hostname" | "/proc/sys/kernel/hostname" => file(format!("{name}\n")),

@@ -32,6 +32,8 @@ pub(crate) struct Net {
     held: BTreeMap<(Id, Id), Vec<Packet>>,
     /// The number of packets on each link, without bare acknowledgements.
     pub(crate) packets: BTreeMap<(Id, Id), u32>,
+    /// The first machine and port to refuse a peer because it listens on another address.
+    pub(crate) unreachable_listener: Option<(Id, u16)>,
     /// For some machines, the source of the random choices for all packets to and from them.
     keys: BTreeMap<Id, LinkKey>,
     /// Whether the random delay, loss and duplication of packets have ended.

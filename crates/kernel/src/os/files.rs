@@ -51,6 +51,9 @@ pub(crate) enum Entry {
 
 /// Returns what is at a path, with its permission bits.
 pub(crate) fn inspect(path: &Path) -> io::Result<Option<(Entry, u32)>> {
+    if super::hidden::is_hidden(path) {
+        return Ok(None);
+    }
     let metadata = match fs::symlink_metadata(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         metadata => metadata?,

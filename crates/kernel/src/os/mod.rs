@@ -4,6 +4,7 @@
 
 pub(crate) mod child;
 pub(crate) mod files;
+pub(crate) mod hidden;
 pub(crate) mod maps;
 pub(crate) mod memory;
 pub(crate) mod raw;

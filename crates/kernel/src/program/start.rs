@@ -71,6 +71,34 @@ impl Kernel {
         Ok(())
     }
 
+    /// Returns the processes that a request to stop is meant for, given a machine's first process.
+    /// `sh -c` would die of the signal without passing it on, so its commands get it instead,
+    /// except those that only filter another's output.
+    pub(crate) fn servers(&mut self, first: Pid) -> Vec<Pid> {
+        let processes = &self.programs.processes;
+        let is_wrapper = |it: &Process| {
+            matches!(&it.image.arguments[..], [shell, flag, _] if shell == b"sh" && flag == b"-c")
+                && it.action(libc::SIGTERM).handler == libc::SIG_DFL
+        };
+        let children = processes.iter().filter(|(_, it)| it.parent == first && it.status.is_none());
+        let children: Vec<Pid> = children.map(|(pid, _)| *pid).collect();
+        if children.is_empty() || !processes.get(&first).is_some_and(is_wrapper) {
+            return vec![first];
+        }
+        let mut servers = children.clone();
+        servers.retain(|pid| !self.reads_pipe(*pid));
+        if servers.is_empty() { children } else { servers }
+    }
+
+    /// Returns whether a process's standard input is a pipe.
+    fn reads_pipe(&mut self, pid: Pid) -> bool {
+        let caller = self.descriptors.current.replace(pid);
+        let input = self.descriptors.resolve(libc::STDIN_FILENO).ok();
+        self.descriptors.current = caller;
+        let input = input.and_then(|file| self.descriptors.file(file).ok());
+        input.is_some_and(|file| matches!(file.kind, Kind::Pipe(_)))
+    }
+
     /// Starts a process that has no parent.
     pub(super) fn start_process(&mut self, machine: Id, program: &Program) -> Result<Pid, String> {
         programs_are_supported()?;

@@ -2,6 +2,7 @@
 
 pub(crate) mod config;
 pub(crate) mod event;
+mod fit;
 pub(crate) mod places;
 mod programs;
 mod shrink;
@@ -10,14 +11,17 @@ pub(crate) mod timing;
 pub use config::{Config, Name};
 
 use crate::data::Data;
+use crate::evidence::{Fact, Ledger};
 use crate::trial::Workload;
 use crate::{KINDS, options, sequence};
-use checkers::Verdict;
+use checkers::{Anomaly, Verdict};
 use explorer::scenario::ConfigShrinker;
 use explorer::{Expected, Run, Scenario, Shape};
 use node::{Cx, Node, NodeId, RequestId};
 use proptest::strategy::{Just, Strategy};
+use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
+use std::sync::Arc;
 use std::time::Duration;
 use world::{Case, FaultKind, Faults};
 
@@ -71,6 +75,16 @@ pub struct Service {
     pub expected: Expected,
     /// Whether a node is started with `Machine::run`.
     pub runs_programs: bool,
+    pub(crate) first_run: FirstRun,
+    /// The evidence of the current campaign, which the engine adds to.
+    pub(crate) ledger: Arc<Ledger>,
+}
+
+/// The results of the run that precedes all cases. Only it runs the machines' setup commands.
+pub(crate) struct FirstRun {
+    pub(crate) failures: Vec<Anomaly>,
+    pub(crate) facts: BTreeSet<Fact>,
+    pub(crate) marks: Vec<String>,
 }
 
 impl Service {

@@ -5,6 +5,7 @@
 //! a call had started during that process's lifetime, or if the fault was placed at a system call.
 //! A disk fault is effective if it affected a system call.
 
+use super::evidence::STOPPING;
 use super::scheduler::Scheduling;
 use super::state::{Code, SharedRun, State};
 use crate::options::{self, System};
@@ -369,9 +370,10 @@ impl Cluster for State {
         if begins {
             self.injected_at.insert(fault, kernel::now());
             // The count of a node that this fault stops begins at its restart.
-            let stopped = Some(kind).filter(|kind| STOPPING.has(kind.kind()));
+            let stopped = Some(kind.clone()).filter(|kind| STOPPING.has(kind.kind()));
             let stopped = stopped.map(|mut kind| kind.nodes_mut().iter().map(|it| **it).collect());
             let stopped: Vec<NodeId> = stopped.unwrap_or_default();
+            self.note_injection(kind.kind(), &stopped, false);
             for node in (0..self.size() as u16).map(NodeId).filter(|it| !stopped.contains(it)) {
                 self.arm(Some(origin), Some(node));
             }
@@ -409,14 +411,4 @@ const LASTING: Faults = Faults::of(&[
     FaultKind::WallJump,
     FaultKind::WallDrift,
     FaultKind::Rate,
-]);
-
-/// The kinds of faults that end a process.
-const STOPPING: Faults = Faults::of(&[
-    FaultKind::Crash,
-    FaultKind::Restart,
-    FaultKind::CrashLoop,
-    FaultKind::PowerLoss,
-    FaultKind::Reboot,
-    FaultKind::FailedSync,
 ]);

@@ -181,6 +181,7 @@ impl SharedRun {
         }
         state.arm(Some(Origin::Call(call.id)), None);
         let text = (workload.show)(&call.op).unwrap_or_default();
+        state.collector.begin(&text);
         let node = state.client(call.client);
         let about = (call.id, text.clone());
         state.note(EventKind::Invoke, node, Some(Origin::Call(call.id)), &about, || text);
@@ -201,7 +202,7 @@ impl SharedRun {
         let mut next = process;
         if matches!(what, What::Ok(_)) {
             state.operations.1 += 1;
-            state.restarts.record_success(number);
+            state.collector.succeed(number);
         } else {
             *state.errors.entry(text.clone()).or_default() += 1;
         }

@@ -1,16 +1,17 @@
 //! The controls that a trial from a `tribunal.toml` needs besides [`Trial`]. With them, the body
 //! runs programs as its clients, and tells the run what they report.
 
-pub use super::jobs::describe_output;
+pub use super::output::{describe_output, gist, one_line};
+pub use crate::evidence::{Check, Fact, Role};
+pub use crate::report::LATENCY;
 pub use kernel::DEFAULT_PATH;
 
 use super::state::SharedRun;
 use crate::data::Data;
 use crate::options;
-use crate::report::INTERNAL;
 use crate::sequence;
 use crate::trial::{Failure, Machine, Trial, Workload};
-use checkers::Verdict;
+use checkers::{Anomaly, Verdict};
 use explorer::Sample;
 use kernel::{Program, control};
 use node::NodeId;
@@ -39,6 +40,8 @@ pub(super) struct Driven {
     pub(super) running: Vec<Option<u16>>,
     /// For each machine, when a packet to or from it was last lost or delayed.
     pub(super) packet_fault_at: BTreeMap<NodeId, u64>,
+    /// The failures of the first run, which goes on after them.
+    pub(super) failures: Vec<Anomaly>,
     pub(super) messages: Option<u64>,
     pub(super) samples: Vec<Sample>,
 }
@@ -77,11 +80,6 @@ pub struct Operation {
 fn workload() -> Workload {
     let unused = async |_, _: String| Ok(());
     Workload { show: Arc::new(|op| op.to::<String>()), ..Workload::new(unused) }
-}
-
-/// Returns the label of a mark that reports count, but do not list.
-pub fn internal_mark(label: &str) -> String {
-    format!("{INTERNAL}{label}")
 }
 
 impl Driver {
@@ -124,23 +122,6 @@ impl Driver {
         control::lift_udp_buffer_limit();
     }
 
-    /// Returns whether a machine is down or paused, or has a slow or full disk, or whether such a
-    /// fault has begun since this time.
-    pub fn is_impaired(&self, node: NodeId, since: Duration) -> bool {
-        let state = self.0.state();
-        let (up, host) = (state.machines[node.index()].up, &state.machines[node.index()].host);
-        let impairs = |kind: &Kind| match *kind {
-            Kind::Pause { node: it, .. } | Kind::SlowSync { node: it, .. } => it == node,
-            Kind::FullDisk { node: it, .. } | Kind::FailedSync { node: it, .. } => it == node,
-            _ => false,
-        };
-        let mut recent = state.injected_at.iter().filter(|(_, at)| **at >= nanos(since));
-        !up || host.paused.is_some()
-            || host.full.is_some()
-            || host.slow > 0
-            || recent.any(|(fault, _)| impairs(&state.plan.fault(*fault).kind))
-    }
-
     /// Returns whether a client's link with a machine is slow, or whether a fault has slowed, lost
     /// or delayed the client's packets since this time.
     pub fn is_link_impaired(&self, client: u16, node: NodeId, since: Duration) -> bool {
@@ -159,6 +140,21 @@ impl Driver {
             || recent.any(|(fault, _)| slows(&state.plan.fault(*fault).kind))
     }
 
+    /// Returns a machine's id.
+    pub fn id(&self, machine: &Machine) -> NodeId {
+        machine.id
+    }
+
+    /// Gives a machine another host name.
+    pub fn add_alias(&self, node: NodeId, name: &str) {
+        control::add_alias(self.0.state().kernel_id(node), name);
+    }
+
+    /// Returns whether a machine's program has failed soon after its start, and has not worked since.
+    pub fn keeps_exiting(&self, node: NodeId) -> bool {
+        self.0.state().keeps_exiting(node)
+    }
+
     /// Restarts a machine's program whenever it exits.
     pub fn supervise(&self, machine: &Machine) {
         self.0.state().driven.supervised.push(machine.id);
@@ -170,11 +166,28 @@ impl Driver {
         self.0.await_ready(node, ready, || lack.to_owned()).await;
     }
 
-    /// Ends the run with a violation. The first run leaves that to the cases, and goes on.
+    /// Ends the run with a violation. The first run only records it, and goes on.
     pub fn violate(&self, verdict: Verdict) {
-        if self.seed().is_some() {
-            self.0.state().found(verdict);
+        let mut state = self.0.state();
+        match state.case {
+            Some(_) => state.found(verdict),
+            None => state.driven.failures.extend(verdict.anomaly().cloned()),
         }
+    }
+
+    /// Adds to the case's evidence.
+    pub fn add_fact(&self, fact: Fact) {
+        self.0.add_fact(fact);
+    }
+
+    /// Records that a wrong result of something that ran between these times would fail the case.
+    pub fn checked(&self, check: Check, start: Duration, end: Duration) {
+        self.0.state().collector.check(check, nanos(start), nanos(end));
+    }
+
+    /// Records the attempts and the successes of each kind of operation that the checker uses.
+    pub fn count_operations(&self, operations: BTreeMap<String, (u32, u32)>) {
+        self.0.state().collector.evidence.operations = operations;
     }
 
     /// Ends the run without a verdict, because the test has a mistake.
@@ -191,7 +204,7 @@ impl Driver {
     pub fn note(&self, node: NodeId, text: &str) {
         let mut state = self.0.state();
         let cause = state.cause();
-        state.note(EventKind::Mark, node, cause, &text, || text.to_owned());
+        state.note(EventKind::Mark, node, cause, &text, || one_line(text));
     }
 
     /// Adds to the campaign's metrics.
@@ -204,14 +217,38 @@ impl Driver {
         *self.0.state().driven.messages.get_or_insert(0) += count;
     }
 
-    /// Returns whether a node has sent anything to a client or the body since this time.
-    pub fn has_reply_since(&self, time: Duration) -> bool {
+    /// Returns when a node last sent something to a client, unless that was before `since`.
+    pub fn last_reply(&self, client: Option<u16>, since: Duration) -> Option<Duration> {
         let mut state = self.0.state();
         state.catch_up();
+        let to = state.client(client.unwrap_or(state.clients.len() as u16));
+        let mut recent = state.transfers.iter().rev().take_while(|it| it.at >= nanos(since));
         let is_node = |id: NodeId| id.index() < state.machines.len();
-        let sends =
-            state.transfers.iter().filter(|it| it.is_send && Duration::from_nanos(it.at) >= time);
-        sends.map(|it| it.address).any(|it| is_node(it.from) && !is_node(it.to))
+        let reply = recent.find(|it| it.is_send && it.address.to == to && is_node(it.address.from));
+        reply.map(|reply| Duration::from_nanos(reply.at))
+    }
+
+    /// Returns whether a node has sent something to any client since this time.
+    pub fn has_served(&self, since: Duration) -> bool {
+        let clients = self.0.state().clients.len() as u16;
+        (0..clients).any(|client| self.last_reply(Some(client), since).is_some())
+    }
+
+    /// Returns whether a client has tried to reach a machine since the latest operation began.
+    pub fn has_sent(&self, client: Option<u16>) -> bool {
+        control::has_sent(self.machine(client))
+    }
+
+    /// Returns the client that runs on a machine, unless the machine is a node.
+    pub fn client_on(&self, machine: NodeId) -> Option<Option<u16>> {
+        let state = self.0.state();
+        let client = machine.0.checked_sub(state.machines.len() as u16)?;
+        Some(Some(client).filter(|it| usize::from(*it) < state.clients.len()))
+    }
+
+    /// Returns a warning if a machine has refused a connection because it listens on loopback.
+    pub fn unreachable_listener(&self) -> Option<String> {
+        self.0.state().unreachable_listener()
     }
 
     fn machine(&self, client: Option<u16>) -> kernel::Id {
@@ -286,6 +323,11 @@ impl Driver {
         quotas
     }
 
+    /// Returns whether anything has failed in the first run.
+    pub fn has_failures(&self) -> bool {
+        !self.0.state().driven.failures.is_empty()
+    }
+
     /// Waits until a machine has failed, such as by an exit.
     pub async fn failure(&self) {
         self.0.until(|state| state.wrong.is_some()).await;
@@ -326,6 +368,10 @@ impl Driver {
         if let Some(Turn(id)) = turn {
             self.0.state().queues.finish(id, result.is_ok());
         }
+        let result = result.map_err(|failure| match failure {
+            Failure::Fail(why) => Failure::Fail(one_line(&why)),
+            Failure::Info(why) => Failure::Info(one_line(&why)),
+        });
         self.0.end(&call, call.client.into(), number, result.map(|text| (Box::new(()) as _, text)));
     }
 }

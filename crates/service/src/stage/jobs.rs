@@ -1,6 +1,7 @@
 //! Commands that run to their end on a machine.
 
 use super::state::SharedRun;
+use crate::evidence::Fact;
 use checkers::Verdict;
 use kernel::{Job, Program, control};
 use node::NodeId;
@@ -11,8 +12,6 @@ use std::process::{Command, Output};
 use std::task::Poll;
 use world::EventKind;
 
-/// The number of lines of a command's output that a message shows.
-const LAST_LINES: usize = 20;
 /// The number of characters of a command that a message shows.
 const MAX_COMMAND: usize = 80;
 
@@ -36,7 +35,12 @@ impl SharedRun {
     pub(crate) async fn exec(&self, node: NodeId, command: &Command) -> io::Result<Output> {
         let text = format!("runs {}", show(command));
         self.state().note(EventKind::Mark, node, None, &(), || text);
-        self.exec_on(node, command, false).await
+        let start = kernel::now();
+        let output = self.exec_on(node, command, false).await?;
+        if output.status.success() {
+            self.state().collector.respond(start, kernel::now());
+        }
+        Ok(output)
     }
 
     pub(super) async fn exec_on(
@@ -61,7 +65,7 @@ impl SharedRun {
         program: &Program,
         is_quiet: bool,
     ) -> Output {
-        self.state().marks.entry(crate::report::PROGRAM.to_owned()).or_insert(1);
+        self.state().collector.add(Fact::Program);
         let job = match control::start_job(machine, program, is_quiet) {
             Ok(job) => job,
             Err(why) => return self.refuse(why).await,
@@ -98,18 +102,4 @@ pub(super) fn show(command: &Command) -> String {
         Some((end, _)) => format!("`{}…`", &line[..end]),
         None => format!("`{line}`"),
     }
-}
-
-/// Describes how a command has ended, with its last lines of output.
-pub fn describe_output(Output { status, stdout, stderr }: &Output) -> String {
-    let text = [stdout, stderr].map(|bytes| String::from_utf8_lossy(bytes)).join("\n");
-    let lines: Vec<_> = text.lines().filter(|line| !line.trim().is_empty()).collect();
-    format!("{status}{}", quote(&lines[lines.len().saturating_sub(LAST_LINES)..]))
-}
-
-/// Formats lines of output as the end of a message.
-pub(super) fn quote(lines: &[impl AsRef<str>]) -> String {
-    let line = |line: &str| format!("\n    │ {}", line.replace(char::is_control, " "));
-    let quoted: String = lines.iter().map(|it| line(it.as_ref())).collect();
-    if lines.is_empty() { quoted } else { format!(", after printing:{quoted}") }
 }

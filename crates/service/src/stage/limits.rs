@@ -1,7 +1,8 @@
 //! Detects runs that hit a limitation of the harness: shared statics, or writes outside the disks.
 
 use super::state::State;
-use crate::report::{CLOSURE, STRAY_WRITE, stray_warning};
+use crate::evidence::Fact;
+use crate::report::stray_warning;
 use checkers::Verdict;
 use kernel::control;
 use world::TraceEvent;
@@ -23,7 +24,7 @@ impl State {
     /// static, which real processes would not do.
     pub(super) fn discount_statics(&self, verdict: Verdict) -> Verdict {
         let Verdict::Violated(anomaly) = &verdict else { return verdict };
-        let processes = self.marks.get(CLOSURE).copied().unwrap_or(0);
+        let processes = self.collector.closures;
         let cause = if processes > 1 && SET_TWICE.iter().any(|it| anomaly.message.contains(it)) {
             "a second process set a global that the first had set: use `try_init`"
         } else if kernel::is_stuck_on_static() {
@@ -38,18 +39,21 @@ impl State {
         ))
     }
 
-    /// Records an internal mark for each path that a node has changed outside its folder.
-    pub(super) fn mark_stray_writes(&mut self) {
+    /// Records each path that a node has changed outside its folder.
+    pub(super) fn add_stray_writes(&mut self) {
         let is_node = |id: &kernel::Id| self.machines.iter().any(|machine| machine.id == *id);
         let stray = control::stray_writes().into_iter().filter(|(id, _)| is_node(id));
-        let labels = stray.map(|(_, path)| (format!("{STRAY_WRITE}{}", path.display()), 1));
-        self.marks.extend(labels.take(MAX_STRAY_PATHS));
+        let mut paths: Vec<_> = stray.map(|(_, path)| path).collect();
+        paths.sort_by_key(|path| path.starts_with("/tmp"));
+        for path in paths.iter().take(MAX_STRAY_PATHS) {
+            self.collector.add(Fact::StrayWrite(path.display().to_string()));
+        }
     }
 
     /// Appends a warning to `events` if nodes have changed paths outside their folders.
     pub(super) fn warn_of_stray_writes(&self, events: &mut Vec<TraceEvent>) {
-        let paths = self.marks.keys().filter_map(|label| label.strip_prefix(STRAY_WRITE));
-        if let (Some(warning), Some(last)) = (stray_warning(paths), events.last()) {
+        let warning = stray_warning(&self.collector.evidence.facts, false);
+        if let (Some(warning), Some(last)) = (warning, events.last()) {
             let mut event = TraceEvent { origin: None, peer: None, ..last.clone() };
             event.node = node::NodeId(0);
             event.set_log(format!("WARNING nodes wrote {warning}"));

@@ -7,6 +7,8 @@
 //! - `clients`: makes the calls, and records the history
 //! - `attempts`: retries and duplicates of a request
 //! - `programs`: unmodified executables as nodes
+//! - `exits`: the end of a node's process
+//! - `output`: the error in a program's output
 //! - `jobs`: commands that run to their end
 //! - `driver`: the controls for a trial from a `tribunal.toml`
 //! - `setup`: disks that are prepared once for all cases
@@ -15,7 +17,7 @@
 //! - `script`: the faults and calls that the test's body asks for
 //! - `preemptions`: of the nodes' and clients' threads
 //! - `limits`: shared statics, and writes outside the disks
-//! - `restarts`: whether the service responded around a restart
+//! - `evidence`: when faults were injected, and when results were checked
 //! - `panics`: the panic hook
 //! - `probes`: `mark` and `buggify`
 //! - `logs`: the service's own `tracing` events
@@ -30,15 +32,17 @@ mod causes;
 mod clients;
 mod disks;
 pub mod driver;
+mod evidence;
+mod exits;
 mod jobs;
 mod limits;
 mod logs;
+mod output;
 mod panics;
 mod preemptions;
 mod probes;
 mod programs;
 mod readiness;
-mod restarts;
 mod run;
 mod scheduler;
 mod script;
@@ -48,7 +52,7 @@ mod trace;
 
 pub(crate) use jobs::exec_here;
 pub use kernel::exit;
-pub(crate) use kernel::{disable_aslr, fork_each, gaps};
+pub(crate) use kernel::{disable_aslr, fork_each, gaps, hide_outputs};
 pub(crate) use logs::capture_logs;
 pub(crate) use run::{declare, run};
 pub(crate) use setup::{disk_hashes, export_disks, import_disks};

@@ -167,8 +167,14 @@ impl Panic {
     /// Returns whether the harness raised the panic, or a limit of the host caused it.
     fn is_internal(&self) -> bool {
         const NO_THREAD: [&str; 2] = ["failed to spawn thread", "OS can't spawn worker thread"];
-        let ours = file!().strip_suffix("stage/panics.rs");
-        ours.is_some_and(|ours| self.file.starts_with(ours))
+        const CRATES: [&str; 7] =
+            ["check", "checkers", "explorer", "history", "kernel", "service", "world"];
+        // The crate's directory is `service` in a checkout, and `tribunal-service-0.1.0` otherwise.
+        let own = file!().strip_suffix("stage/panics.rs").and_then(|it| it.rsplit_once("service"));
+        let is_in = |name| own.is_some_and(|(a, b)| self.file.starts_with(&[a, name, b].concat()));
+        // A system has no Rust code of the user's.
+        options::current().system.is_some()
+            || CRATES.into_iter().any(is_in)
             || NO_THREAD.iter().any(|start| self.message.starts_with(start))
     }
 

@@ -1,7 +1,7 @@
 //! Implements `mark` and `buggify` for the service's code.
 
 use super::state::{SharedRun, State};
-use crate::report::BUGGIFY;
+use crate::evidence::Fact;
 use crate::scenario::config::Firing;
 use crate::scenario::event::EventData;
 use node::NodeId;
@@ -57,7 +57,7 @@ impl State {
         // A failure's printed story shows every `Fault` event. To keep it short, use `Fault` only
         // if the case explicitly lists the calls that fire.
         let what = if choices.buggify_seed.is_some() { EventKind::Mark } else { EventKind::Fault };
-        *self.marks.entry(format!("{BUGGIFY}{site}")).or_default() += 1;
+        self.collector.add(Fact::Buggify(site.to_owned()));
         self.note(what, node, self.cause(), &(site, nth), || format!("buggify {site} #{nth}"));
         self.tag(EventData::Buggify(Firing { site: site.to_owned(), nth: Some(nth) }));
         true

@@ -1,6 +1,7 @@
 //! Waits until a machine is ready, and explains why it never is.
 
-use super::jobs::{describe_output, quote, show};
+use super::jobs::show;
+use super::output::{describe_output, quote};
 use super::state::{Code, SharedRun};
 use crate::options;
 use checkers::Verdict;
@@ -106,7 +107,7 @@ impl SharedRun {
             let (name, machine) = (state.name(node), state.machines[node.index()].id);
             let mut text = format!("{name} is not ready after {limit:?}: {}", explain());
             if let lines @ [_, ..] = &control::last_output(machine)[..] {
-                let is_up = state.machines[node.index()].up;
+                let is_up = state.machines[node.index()].up && !state.keeps_exiting(node);
                 let status = if is_up { "is still running" } else { "keeps exiting" };
                 text += &format!("\n  {name} {status}{}", quote(lines));
             }

@@ -5,9 +5,9 @@ use super::block_on;
 use super::state::{SharedRun, State};
 use super::{logs, panics, probes, programs, scheduler, setup};
 use crate::engine::{Course, Detail, Ran, Shown};
+use crate::evidence::Fact;
 use crate::options;
-use crate::report::{EFFECT, FALLBACK, PROGRAM};
-use crate::scenario::{Service, ServiceCase};
+use crate::scenario::{FirstRun, Service, ServiceCase};
 use crate::trial::{Body, Trial};
 use checkers::Verdict;
 use explorer::{Expected, Outcome, Record};
@@ -51,9 +51,14 @@ pub(crate) fn declare(
     });
     let (stage, verdict) = declared.map_err(|halt| halt.to_string())?;
     let mut state = stage.state();
-    if let Some(Verdict::Unknown(why)) = state.wrong.take() {
-        return Err(why);
+    if let Some(Verdict::Unknown(why)) = &state.wrong {
+        return Err(why.clone());
     }
+    let mut failures = std::mem::take(&mut state.driven.failures);
+    failures.extend(state.wrong.iter().chain([&verdict]).filter_map(Verdict::anomaly).cloned());
+    let facts = std::mem::take(&mut state.collector.evidence.facts);
+    let runs_programs = facts.contains(&Fact::Program);
+    let first_run = FirstRun { failures, facts, marks: state.marks.keys().cloned().collect() };
     setup::keep(&mut state);
     let groups = std::mem::take(&mut state.groups);
     let last_call =
@@ -75,7 +80,9 @@ pub(crate) fn declare(
             faults: Faults::NONE,
             calls: 0,
             expected: Expected::Holds,
-            runs_programs: state.marks.contains_key(PROGRAM),
+            runs_programs,
+            first_run,
+            ledger: Default::default(),
         }),
         (None, Verdict::Violated(anomaly)) => Err(anomaly.to_string()),
         (None, Verdict::Unknown(why)) => Err(why),
@@ -116,9 +123,10 @@ pub(crate) fn run(
         let (calls, inputs) = (control::program_calls(), control::program_inputs());
         calls.iter().for_each(|call| call.hash(&mut stage.state().trace.digest));
         let outcome = conclude(&mut stage.state(), verdict, sources);
-        (stage, outcome, calls, inputs)
+        let evidence = stage.state().take_evidence();
+        (stage, outcome, evidence, calls, inputs)
     });
-    let (stage, outcome, calls, inputs) = match ran {
+    let (stage, outcome, evidence, calls, inputs) = match ran {
         Ok(ran) => ran,
         Err(halt) => {
             let run = draft.zip(SharedRun::current());
@@ -149,24 +157,19 @@ pub(crate) fn run(
             state.merge_calls(&calls, &mut record.events);
         }
     }
-    Ran { outcome, record, scheduled }
+    Ran { outcome, evidence, record, scheduled }
 }
 
 /// Returns the outcome of a run whose body has ended with `verdict`.
 fn conclude(state: &mut State, verdict: Verdict, stacks: bool) -> Outcome {
     state.catch_up();
-    state.mark_stray_writes();
-    state.marks.extend(state.restarts.marks(state.operations.0));
-    state.marks.extend(control::fallbacks().iter().map(|call| (format!("{FALLBACK}{call}"), 1)));
+    state.add_stray_writes();
     state.preemptions = control::preemptions();
     for machine in &state.machines {
         state.plan.count(control::disk_effects(machine.id));
         if control::has_failed(machine.id) {
             state.plan.count(Faults::of(&[FaultKind::FailedSync]));
         }
-    }
-    if !state.plan.effects().without(Faults::of(&[FaultKind::ClientCrash])).is_empty() {
-        state.marks.insert(EFFECT.to_owned(), 1);
     }
     let verdict = state.wrong.take().unwrap_or(verdict);
     let mut verdict = state.discount_statics(verdict);

@@ -5,8 +5,8 @@ use super::attempts::Attempts;
 use super::clients::NO_ANSWER;
 use super::state::{SharedRun, State};
 use crate::data::Data;
+use crate::evidence::Fact;
 use crate::options;
-use crate::report::{SCRIPTED_FAULT, UNANSWERED};
 use crate::scenario::ServiceCase;
 use crate::scenario::timing::CALL_TIMEOUT;
 use crate::script::{LinkAction, MachineAction};
@@ -17,7 +17,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::timeout;
 use world::parts::{Cluster as _, OriginId};
-use world::{Call, EventKind, Origin};
+use world::{Call, EventKind, FaultKind, Origin};
 
 /// The ids of scripted calls and faults start at a multiple of this, above those of the case.
 const ID_BLOCK: u32 = 1000;
@@ -110,10 +110,6 @@ impl SharedRun {
         read(open.result.insert(result.unwrap_or_else(|_| Err(Failure::Info(NO_ANSWER.into())))))
     }
 
-    pub(crate) fn record_unanswered(&self) {
-        self.state().marks.insert(UNANSWERED.to_owned(), 1);
-    }
-
     pub(crate) fn act_on_machine(&self, node: NodeId, action: MachineAction) {
         self.state().act_on_machine(node, action);
         self.perform_deferred();
@@ -184,7 +180,7 @@ impl SharedRun {
 impl State {
     fn note_scripted(&mut self, what: EventKind, node: NodeId, text: String) -> OriginId {
         if what == EventKind::Fault {
-            self.marks.insert(SCRIPTED_FAULT.to_owned(), 1);
+            self.collector.add(Fact::ScriptedFault);
         }
         let origin = Origin::Fault(self.script.take_id());
         self.note(what, node, Some(origin), &text, || text.clone());
@@ -213,7 +209,9 @@ impl State {
         machine.host.token += 1;
         machine.power = (action == MachineAction::CutPower).then_some(Loss::Part);
         if is_up || machine.power.is_some() {
-            self.restarts.record_scripted_crash();
+            let kind =
+                if machine.power.is_some() { FaultKind::PowerLoss } else { FaultKind::Crash };
+            self.note_injection(kind, &[node], true);
             self.kill(node, origin);
         }
     }

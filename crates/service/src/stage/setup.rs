@@ -3,7 +3,8 @@
 //! Each step, a setup command or a host directory, gives an image of the whole disk. A fork server
 //! gets the images before it forks, so its cases share their pages until they change one.
 
-use super::jobs::{describe_output, show};
+use super::jobs::show;
+use super::output::describe_output;
 use super::state::{SharedRun, State};
 use checkers::Verdict;
 use kernel::{Image, control};

@@ -6,12 +6,13 @@ use super::causes::Transfer;
 use super::clients::Queues;
 use super::disks::LostEvent;
 use super::driver::Driven;
-use super::programs::{Stopping, describe_exit};
-use super::restarts::Restarts;
+use super::evidence::Collector;
+use super::exits::Exit;
+use super::programs::Stopping;
 use super::script::{Script, Scripted};
 use super::setup::Setups;
+use crate::evidence::Fact;
 use crate::options;
-use crate::report::{CLOSURE, PROGRAM};
 use crate::scenario::event::EventData;
 use crate::scenario::timing::{FINISH_TIMEOUT, recovery_time};
 use crate::scenario::{Group, Name, ServiceCase, names, role};
@@ -34,8 +35,6 @@ use world::{Drawn, EventKind, Origin};
 
 /// The port that every node listens on.
 const PORT: u16 = 7000;
-/// The delay before an exited process is restarted, in nanoseconds.
-const RESTART_DELAY: u64 = 100_000_000;
 
 /// How long [`SharedRun::healed`] waits by default for a process to recover from a fault and listen
 /// again.
@@ -61,6 +60,10 @@ pub(super) struct Machine {
     pub(super) stopping: Option<Stopping>,
     pub(super) up: bool,
     pub(super) incarnation: u32,
+    /// When its latest process has started.
+    pub(super) started_at: u64,
+    /// Whether its program, which may exit, last did so with an error soon after its start.
+    pub(super) has_failed: bool,
     /// When its process should have recovered from its last restart, pause or disk fault.
     pub(super) ready_at: u64,
     /// The extra time that its syncs take.
@@ -99,7 +102,7 @@ pub(super) struct State {
     /// When a call last started or ended. Before the first call, when the clients started.
     pub(super) last_call: u64,
     pub(super) next_process: u32,
-    pub(super) restarts: Restarts,
+    pub(super) collector: Collector,
     /// How often each mark was reached.
     pub(super) marks: BTreeMap<String, u32>,
     /// How many times the test's body has woken up since it exceeded the default time limit. `None`
@@ -199,7 +202,7 @@ impl SharedRun {
             errors: BTreeMap::new(),
             open: 0,
             last_call: 0,
-            restarts: Restarts::default(),
+            collector: Collector::default(),
             marks: BTreeMap::new(),
             overtime: None,
             next_process: case.map_or(0, |case| case.clients.count.into()),
@@ -279,6 +282,10 @@ impl SharedRun {
         self.state().machines[id.index()].folder.clone()
     }
 
+    pub(crate) fn add_fact(&self, fact: Fact) {
+        self.state().collector.add(fact);
+    }
+
     pub(crate) fn serve(&self, id: NodeId, life: Life) {
         self.state().machines[id.index()].code = Some(Code::Closure(life));
         self.boot(id);
@@ -301,6 +308,7 @@ impl SharedRun {
             machine.host.start();
             machine.host.busy = busy;
             machine.incarnation += 1;
+            machine.started_at = kernel::now();
             if machine.incarnation > 1 || options::current().startup_time.is_some() {
                 machine.allow_startup();
             }
@@ -313,17 +321,14 @@ impl SharedRun {
             }
             let is_program =
                 matches!(code, Code::Program(_)) || options::current().system.is_some();
-            let (kind, suffix) = if is_program { (PROGRAM, " (program)") } else { (CLOSURE, "") };
+            let suffix = if is_program { " (program)" } else { "" };
             let text = format!("incarnation {incarnation}{suffix}");
             state.note(EventKind::Boot, id, Some(origin), &incarnation, || text);
             if let Some(event) = state.last_event().filter(|_| is_program) {
                 event.set_tag(Tag::Program);
             }
-            *state.marks.entry(kind.to_owned()).or_default() += 1;
-            if incarnation > 1 {
-                let begun = state.operations.0;
-                state.restarts.record_restart(begun);
-            }
+            state.collector.add(if is_program { Fact::Program } else { Fact::Closure });
+            state.collector.closures += u32::from(!is_program);
             (machine, code)
         };
         match (code, self.clone()) {
@@ -339,76 +344,7 @@ impl SharedRun {
             false => Builder::new_current_thread(),
         };
         if let Some(why) = block_on(runtime.worker_threads(2), async { life().await }) {
-            kernel::uninterrupted(|| self.ended(id, &why));
-        }
-    }
-
-    /// Ends a node's process once the calling thread blocks. A panic hook cannot end it at once,
-    /// because the thread would never release std's hook lock.
-    pub(super) fn exit_soon(&self, machine: kernel::Id, why: String) {
-        let Some(id) = self.state().column(machine) else { return };
-        let process = move |stage: &Self| {
-            let machine = &stage.state().machines[id.index()];
-            machine.up.then_some(machine.incarnation)
-        };
-        let (stage, before) = (self.clone(), process(self));
-        kernel::start(kernel::Id(0), move || {
-            if before.is_some() && process(&stage) == before {
-                stage.ended(id, &why);
-            }
-        });
-    }
-
-    /// Handles a node's exit. An exit fails the test, unless the node's disk had returned an error.
-    /// In that case the node is restarted, as a supervisor would restart it.
-    fn ended(&self, id: NodeId, why: &str) {
-        let mut state = self.state();
-        let machine = state.machines[id.index()].id;
-        let name = role(&state.names, id);
-        let may_exit = state.driven.supervised.contains(&id);
-        if !may_exit && !control::was_refused(machine) {
-            let text = format!("{name} exited unexpectedly: {why}");
-            let is_program = matches!(state.machines[id.index()].code, Some(Code::Program(_)));
-            let is_awaited = match options::current().system {
-                None => is_program || state.awaits_readiness > 0,
-                Some(_) => state.is_starting,
-            };
-            return match state.case {
-                // The body might wait for it forever, and never start its clients.
-                None if is_awaited => state.found(Verdict::Unknown(text)),
-                _ => state.found(Verdict::violated("service", "ended", text)),
-            };
-        }
-        let text = format!("exits: {why}");
-        state.note(EventKind::Mark, id, None, &text, || text.clone());
-        state.set_down(id);
-        state.machines[id.index()].host.token += 1;
-        let token = state.machines[id.index()].host.token;
-        // Each start costs real time, so a program that keeps exiting is restarted less often.
-        let starts = if may_exit { state.machines[id.index()].incarnation } else { 0 };
-        let delay = RESTART_DELAY << (starts / 2).min(6);
-        drop(state);
-        let stage = self.clone();
-        kernel::start(kernel::Id(0), move || {
-            kernel::sleep_until(kernel::now() + delay);
-            if stage.state().machines[id.index()].host.token == token {
-                stage.boot(id);
-                stage.state().notify();
-            }
-        });
-        // On one of the node's own threads, this does not return.
-        control::crash(machine);
-    }
-
-    /// Handles each call of `exit` by a node's process.
-    pub(super) fn supervise(&self) {
-        while let Some((machine, status)) = kernel::exited(None) {
-            let node = self.state().machines.iter().position(|there| there.id == machine);
-            let Some(node) = node.map(|node| NodeId(node as u16)) else { continue };
-            if !self.exits_on_request(node, status) {
-                let why = describe_exit(&self.state().machines[node.index()], status);
-                self.ended(node, &why);
-            }
+            kernel::uninterrupted(|| self.ended(id, Exit::of_closure(why)));
         }
     }
 
@@ -512,6 +448,8 @@ impl State {
             stopping: None,
             up: false,
             incarnation: 0,
+            started_at: 0,
+            has_failed: false,
             ready_at: 0,
             sync_delay: 0,
             host: Host::new(OriginId(if self.case.is_some() { node as u32 } else { 0 })),

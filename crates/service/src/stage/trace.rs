@@ -7,7 +7,7 @@
 use super::brief::{Site, brief};
 use super::causes::{Transfer, attribute};
 use super::state::State;
-use crate::report::{DISK_WRITE, IO_ERROR, TRAFFIC};
+use crate::evidence::Fact;
 use crate::scenario::event::EventData;
 use kernel::{Activity, PacketFault, Record, control};
 use node::NodeId;
@@ -44,10 +44,10 @@ impl State {
     fn add_record(&mut self, record: Record) {
         let Record { at, machine, activity, peer, mut text, file, payload, number, .. } = record;
         if activity == Activity::Send && peer == Some(kernel::Id(0)) {
-            self.restarts.record_response_to_body();
+            self.collector.respond(at, at);
         }
-        if activity == Activity::Send && peer.is_some() && !self.marks.contains_key(TRAFFIC) {
-            self.marks.insert(TRAFFIC.to_owned(), 1);
+        if activity == Activity::Send && peer.is_some() {
+            self.collector.add(Fact::Traffic);
         }
         let column = |id| self.column(id);
         let (node, peer) = (column(machine), peer.and_then(column));
@@ -95,10 +95,8 @@ impl State {
         self.data.extend(syscall.map(|call| (index, EventData::Syscall(call))));
         match activity {
             Activity::Preempt => self.preempted.push(index),
-            Activity::Error => drop(self.marks.insert(IO_ERROR.to_owned(), 1)),
-            Activity::Write if !self.marks.contains_key(DISK_WRITE) => {
-                self.marks.insert(DISK_WRITE.to_owned(), 1);
-            }
+            Activity::Error => self.collector.add(Fact::IoError),
+            Activity::Write => self.collector.add(Fact::DiskWrite),
             _ => {}
         }
         let mut event = TraceEvent { peer, origin, ..TraceEvent::new(at, node, what, &text) };

@@ -220,6 +220,6 @@ impl Subject for Store<'_> {
             lines.push(format!("  files    TRIBUNAL_EXPORT=crashed {command}"));
         }
         lines.append(&mut self.coverage.lock().unwrap_or_else(PoisonError::into_inner));
-        Summary { lines, warnings: Vec::new() }
+        Summary { lines, ..Summary::default() }
     }
 }

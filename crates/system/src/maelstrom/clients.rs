@@ -7,10 +7,10 @@ use super::services::{KEY_DOES_NOT_EXIST, PRECONDITION_FAILED};
 use super::{Text, lock};
 use crate::history::{Entry, History, terse};
 use crate::json;
-use crate::subject::LATENCY;
 use explorer::{Sample, Verdict};
 use node::NodeId;
 use serde_json::{Value, json};
+use service::driver::LATENCY;
 use service::{Failure, Request};
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -35,16 +35,14 @@ pub(super) struct Clients {
     altered: OnceLock<String>,
 }
 
-/// Excuses an operation from total availability if a fault hits its node, or if it times out after
-/// a fault on its client's link. A timeout drops the operation's future, so this acts on drop.
+/// Excuses an operation from total availability if it times out after a fault on its client's
+/// link. A timeout drops the operation's future, so this acts on drop.
 struct Excuse<'a> {
     clients: &'a Clients,
     id: u32,
     client: u16,
     node: NodeId,
     began: Duration,
-    /// The node's incarnation at the start, if it was ready and no fault impaired it.
-    healthy: Option<u32>,
     had_slow_link: bool,
     has_reply: bool,
 }
@@ -52,21 +50,16 @@ struct Excuse<'a> {
 impl<'a> Excuse<'a> {
     fn new(clients: &'a Clients, id: u32, client: u16, node: NodeId) -> Self {
         let (driver, began) = (&clients.network.driver, clients.network.driver.now());
-        let is_healthy = clients.network.is_ready(node) && !driver.is_impaired(node, began);
-        let healthy = is_healthy.then(|| driver.incarnation(node));
         let had_slow_link = driver.is_link_impaired(client, node, began);
-        Self { clients, id, client, node, began, healthy, had_slow_link, has_reply: false }
+        Self { clients, id, client, node, began, had_slow_link, has_reply: false }
     }
 }
 
 impl Drop for Excuse<'_> {
     fn drop(&mut self) {
-        let Self { clients, id, client, node, began, healthy, had_slow_link, has_reply } = *self;
+        let Self { clients, id, client, node, began, had_slow_link, has_reply } = *self;
         let driver = &clients.network.driver;
-        if healthy != Some(driver.incarnation(node))
-            || driver.is_impaired(node, began)
-            || !has_reply && (had_slow_link || driver.is_link_impaired(client, node, began))
-        {
+        if !has_reply && (had_slow_link || driver.is_link_impaired(client, node, began)) {
             lock(&clients.unanswered).remove(&id);
         }
     }
@@ -197,8 +190,9 @@ impl Session<'_> {
     pub(super) fn record(&self, mut fields: Value) -> usize {
         fields["process"] = self.process.into();
         let source = format!("a reply of {}", self.node);
+        let at = self.clients.network.driver.now();
         let entries = &mut lock(&self.clients.history).entries;
-        entries.push(Entry { fields, source });
+        entries.push(Entry { fields, at, source });
         entries.len() - 1
     }
 

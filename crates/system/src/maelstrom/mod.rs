@@ -17,7 +17,6 @@ pub(crate) use ops::Kind;
 pub(crate) use relay::Topology;
 
 use crate::file::{File, Maelstrom, Variables};
-use crate::history::History;
 use crate::shell;
 use check::Check;
 use clients::Clients;
@@ -26,7 +25,7 @@ use network::Network;
 use node::NodeId;
 use ops::Op;
 use relay::Relay;
-use service::driver::Driver;
+use service::driver::{Driver, Fact, one_line};
 use service::{Failure, Machine, Script, Trial};
 use std::fmt;
 use std::process::Command;
@@ -123,7 +122,7 @@ async fn conclude(
     clients: &Clients,
     check: &Check,
 ) -> Verdict {
-    let judge = async |history: History| history.judge(&clients.network.driver, check).await;
+    let driver = &clients.network.driver;
     for (index, machine) in machines.iter().enumerate() {
         if let Some(op) = kind.final_op() {
             if !kind.converges() {
@@ -132,20 +131,23 @@ async fn conclude(
             } else if let [Err(Failure::Fail(why) | Failure::Info(why))] =
                 &script.call_each([machine], op).await[..]
             {
-                return match judge(clients.history()).await {
-                    verdict if verdict.is_violated() => verdict,
-                    _ => Verdict::Unknown(format!("the final read of n{index} failed: {why}")),
-                };
+                // An earlier read would stand in for it, and may lack what was still on its way.
+                let verdict = clients.history().judge(driver, check).await;
+                let why = format!("the final read of n{index} failed: {why}");
+                driver.add_fact(Fact::Unchecked(one_line(&why)));
+                let is_certain = verdict.anomaly().is_some_and(|it| it.class != "lost");
+                return if is_certain { verdict } else { Verdict::Holds };
             }
         }
         // The checker of sets looks for losses in the last read, and each node must have all.
         if matches!(kind, Kind::Broadcast | Kind::GSet)
-            && let verdict @ Verdict::Violated(_) = judge(clients.history()).await
+            && let verdict @ Verdict::Violated(_) =
+                clients.history().check(driver, check).await.verdict
         {
             return verdict;
         }
     }
-    match judge(clients.history()).await {
+    match clients.history().judge(driver, check).await {
         verdict if verdict.is_violated() => verdict,
         verdict => clients.altered().or_else(|| clients.unpolled()).unwrap_or(verdict),
     }

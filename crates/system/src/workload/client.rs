@@ -5,9 +5,10 @@
 
 use super::{HISTORY, Role, Run};
 use crate::history::{Entry, terse};
+use crate::json;
 use serde_json::Value;
 use service::Failure;
-use service::driver::{Operation, Turn};
+use service::driver::{Operation, Turn, one_line};
 use std::collections::BTreeMap;
 use std::pin::pin;
 use std::process::{Command, Output};
@@ -99,9 +100,16 @@ impl<'a> Client<'a> {
             }
             let source = format!("{}, line {} of $TRIBUNAL_HISTORY", self.role.name(), self.lines);
             match self.record(line, first).await {
-                Ok(fields) => self.run.history.borrow_mut().entries.push(Entry { fields, source }),
+                Ok(fields) => self.run.history.borrow_mut().entries.push(Entry {
+                    fields,
+                    at: self.run.driver.now(),
+                    source,
+                }),
                 Err(why) => {
-                    self.run.driver.refuse(format!("{source}: {why}\n    │ {line:.300}")).await
+                    self.run
+                        .driver
+                        .refuse(format!("{source}: {why}\n    │ {}", one_line(line)))
+                        .await
                 }
             }
         }
@@ -110,7 +118,7 @@ impl<'a> Client<'a> {
     /// Starts or ends an operation, and returns its entry. `first` is the first line of this write.
     async fn record(&mut self, line: &str, first: u32) -> Result<Value, String> {
         const EXAMPLE: &str = r#"expected one JSON object, such as {"type":"invoke","f":"read"}"#;
-        let mut fields = serde_json::from_str(line).ok().filter(Value::is_object).ok_or(EXAMPLE)?;
+        let mut fields = json::parse(line).ok().filter(Value::is_object).ok_or(EXAMPLE)?;
         let own = fields["process"].to_string();
         let client = self.role.client().unwrap_or(self.run.workload.clients());
         let fresh = || self.run.history.borrow_mut().new_process(client);

@@ -7,12 +7,11 @@ use crate::file::{File, Script, Workload};
 use crate::history::History;
 use crate::machines::Machines;
 use crate::shell;
-use crate::subject::Evidence;
 use client::Client;
 use explorer::{Anomaly, Verdict};
 use futures_util::future::join_all;
 use service::Trial;
-use service::driver::{Driver, describe_output};
+use service::driver::{self, Check, Driver, Fact, describe_output, gist};
 use std::cell::RefCell;
 use std::process::Output;
 use std::time::Duration;
@@ -52,23 +51,34 @@ pub(crate) async fn run(
         run.within_limit("the workload's setup", run.exec(Role::Setup, setup, 0)).await;
     }
     let began = driver.now();
+    assertions.clients_began.set(Some(began));
     let quotas = driver.clients(workload.clients(), async |quotas| run.clients(quotas).await).await;
     trial.heal().await;
     machines.recover().await;
+    let is_idle = run.history.borrow().entries.is_empty();
     if let Some(last) = &workload.r#final {
+        let start = driver.now();
         run.exec(Role::Final, last, quotas.iter().sum()).await;
-    }
-    if driver.has_reply_since(began) {
-        driver.mark(Evidence::Served.mark());
+        // A command that needs no network checks the notes that others have left.
+        if workload.check.is_none() && !driver.has_sent(None) && driver.has_served(began) {
+            driver.checked(Check::Exit(driver::Role::Final), start, driver.now());
+        }
     }
     let history = run.history.take();
-    if !history.entries.is_empty() {
-        driver.mark(Evidence::Recorded.mark());
+    let Some(check) = &workload.check else {
+        if !history.entries.is_empty() {
+            driver.add_fact(Fact::UnjudgedHistory);
+        }
+        return Verdict::Holds;
+    };
+    let verdict = match history.entries.is_empty() {
+        true => Verdict::Holds,
+        false => history.judge(driver, check).await,
+    };
+    if is_idle {
+        driver.add_fact(Fact::Unchecked("no client wrote to $TRIBUNAL_HISTORY".to_owned()));
     }
-    match &workload.check {
-        Some(check) => history.judge(driver, check).await,
-        None => Verdict::Holds,
-    }
+    verdict
 }
 
 impl Run<'_> {
@@ -81,11 +91,17 @@ impl Run<'_> {
             all.await;
             return;
         }
-        // The first run only measures the clients. The cases will report a machine that fails.
+        let began = self.driver.now();
+        // The first run measures the clients, and ends if a machine fails.
         tokio::select! {
             biased;
             () = self.driver.failure() => {}
             () = self.within_limit("a client", all) => {}
+        }
+        if let Some(why) = self.driver.unreachable_listener()
+            && (self.driver.has_failures() || !self.driver.has_served(began))
+        {
+            self.driver.refuse(why).await
         }
     }
 
@@ -106,32 +122,61 @@ impl Run<'_> {
         let index = role.client().unwrap_or(self.workload.clients());
         command.env("TRIBUNAL_CLIENT", index.to_string());
 
+        let (driver, start) = (self.driver, self.driver.now());
         let mut client = Client::new(self, role, operations);
         let output = client.run(&command).await;
+        let reply = driver.last_reply(role.client(), start);
+        let (who, checker) = match role {
+            Role::Setup => ("setup", None),
+            Role::Client(_) => ("client", Some(driver::Role::Client)),
+            Role::Final => ("final", Some(driver::Role::Final)),
+        };
         if !output.status.success() {
             let message = format!("{} ends with {}", role.name(), describe_output(&output));
-            let who = match (role, output.status.code()) {
-                // With these statuses, the shell could not start the program.
-                (Role::Setup, _) | (_, Some(126 | 127)) => {
-                    self.driver.refuse(message.clone()).await
-                }
-                (Role::Client(_), _) => "client",
-                (Role::Final, _) => "final",
-            };
-            let place = format!("{who}, {} {}", output.status, gist(&output)).trim_end().to_owned();
-            let anomaly = Anomaly {
-                place: place.into(),
-                ..Anomaly::new("workload", "nonzero exit", message)
-            };
-            self.driver.violate(Verdict::Violated(anomaly));
+            // With these statuses, the shell could not start the program.
+            let is_missing = matches!(output.status.code(), Some(126 | 127));
+            if role == Role::Setup || is_missing || reply.is_none() && did_not_load(&output) {
+                let hint = driver.unreachable_listener().map(|why| format!("\n  {why}"));
+                return driver.refuse(message + &hint.unwrap_or_default()).await;
+            }
+            let place = format!("{who}, {} {}", output.status, gist(&error_line(&output)));
+            let anomaly = Anomaly::new("workload", "nonzero exit", message);
+            let place = place.trim_end().to_owned().into();
+            driver.violate(Verdict::Violated(Anomaly { place, ..anomaly }));
+        } else if let (Some(checker), Some(at), None) = (checker, reply, &self.workload.check) {
+            driver.checked(Check::Exit(checker), at, at);
         }
         client.skip_unused_turns().await;
     }
 }
 
-/// Returns the first words of a failed command's error, up to the first value. They are part of the
-/// signature, because shrinking must not turn "lost job 7" into "no such file".
-fn gist(Output { stdout, stderr, .. }: &Output) -> String {
+/// Returns whether a command has failed because its program could not be loaded.
+fn did_not_load(Output { stdout, stderr, .. }: &Output) -> bool {
+    const ERRORS: [&str; 17] = [
+        "SyntaxError",
+        "IndentationError",
+        "TabError",
+        "Syntax error",
+        "syntax error",
+        "Parse error",
+        "ImportError",
+        "No module named",
+        "can't open file",
+        "MODULE_NOT_FOUND",
+        "Cannot find module",
+        "LoadError",
+        "Can't locate",
+        "Could not open input file",
+        "Could not find or load main class",
+        "NoClassDefFoundError",
+        "Unable to access jarfile",
+    ];
+    let text = String::from_utf8_lossy(&[&stdout[..], stderr].concat()).into_owned();
+    ERRORS.iter().any(|error| text.contains(error))
+}
+
+/// Returns the line with a failed command's error. Saved signatures depend on this choice.
+fn error_line(Output { stdout, stderr, .. }: &Output) -> String {
     let text =
         String::from_utf8_lossy(if stderr.trim_ascii().is_empty() { stdout } else { stderr });
     let mut lines = text.lines().filter(|line| line.starts_with(char::is_alphabetic)).rev();
@@ -139,9 +184,7 @@ fn gist(Output { stdout, stderr, .. }: &Output) -> String {
     let is_trailer =
         |line: &str| ["Node.js v", "note: run with"].iter().any(|it| line.starts_with(it));
     let panic = lines.clone().find(|line| line.starts_with("panic: "));
-    let line = panic.or_else(|| lines.find(|line| !is_trailer(line))).unwrap_or_default();
-    let is_word = |word: &&str| word.chars().all(|c| c.is_alphabetic() || ".:_".contains(c));
-    line.split_whitespace().take_while(is_word).take(4).collect::<Vec<_>>().join(" ")
+    panic.or_else(|| lines.find(|line| !is_trailer(line))).unwrap_or_default().to_owned()
 }
 
 impl Role {

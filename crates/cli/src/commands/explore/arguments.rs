@@ -1,6 +1,6 @@
 //! The arguments of `tribunal explore`.
 
-use crate::commands::values::{duration, faults, strategy};
+use crate::commands::values::{duration, fault_list, faults, strategy};
 use crate::report::shards::ShardResults;
 use crate::resolve::repros;
 use clap::{Args, Parser};
@@ -9,7 +9,7 @@ use std::num::NonZero;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
-use world::{FaultKind, Faults, Mutant, Seed};
+use world::{Faults, Mutant, Seed};
 
 /// Search scenarios for failures; without a name, search all of them
 #[derive(Args, Clone, Default)]
@@ -59,7 +59,8 @@ pub(crate) struct Arguments {
     /// Stop each scenario at its first violation
     #[arg(long)]
     pub(super) first: bool,
-    /// Ignore failures with this signature, such as a known bug; can be repeated
+    /// Ignore failures with this signature, such as a known bug; with `SIGNATURE ~ TEXT`, only those
+    /// whose message contains the text; can be repeated
     #[arg(long, value_name = "SIGNATURE")]
     pub(super) except: Vec<String>,
     /// Run part I of N, such as 2/7, to divide a search among machines; `merge` combines their
@@ -120,14 +121,10 @@ impl Arguments {
         let mut push = |flag: &str, value: Option<String>| {
             words.extend(value.into_iter().flat_map(|value| [flag.to_owned(), value]));
         };
-        let kinds = |faults: Faults| match faults.iter().map(FaultKind::name).collect::<Vec<_>>() {
-            none if none.is_empty() => "none".to_owned(),
-            some => some.join(","),
-        };
         push("--seeds", self.seeds.map(|seeds| seeds.to_string()));
         push("--campaign", self.campaign.map(|campaign| campaign.to_string()));
         push("--strategy", self.strategy.map(|strategy| strategy.name().to_owned()));
-        push("--faults", self.faults.map(kinds));
+        push("--faults", self.faults.map(fault_list));
         push("--max-faults", self.max_faults.map(|most| most.to_string()));
         push("--max-calls", self.max_calls.map(|most| most.to_string()));
         push("--mutant", self.mutant.as_ref().map(ToString::to_string));

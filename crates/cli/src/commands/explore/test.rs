@@ -1,17 +1,18 @@
 //! `tribunal explore FILE::TEST`: searches a service or a store, in its package's test program.
 
 use super::{Arguments, worse};
+use crate::commands::values::fault_list;
 use crate::exit::{self, Failure};
 use crate::report::results::Results;
 use crate::report::searched;
 use crate::resolve::scenarios::{Registry, find};
 use crate::resolve::{repros, tests};
-use crate::terminal::progress;
+use crate::terminal::{paste, progress};
 use explorer::subject::Error;
 use explorer::unclaimed;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
-use worker::test_program::Search;
+use worker::test_program::{Search, TestProgram};
 
 /// Returns the current package, if every name is not a scenario and could be one of its tests.
 pub(super) fn package(registry: &Registry, arguments: &Arguments) -> Option<PathBuf> {
@@ -50,9 +51,14 @@ pub(super) fn run(package: &Path, arguments: &Arguments) -> Result<u8, Failure> 
     let mut results = Results::open(arguments.output.json, arguments.output.out.as_deref())?;
     let (stop, mut code) = (progress::stop_on_interrupt()?, exit::HOLDS);
     for (index, test) in tests.iter().enumerate() {
+        let rerun = arguments
+            .faults
+            .map(|it| paste::line(&["explore", &test.name, "--faults", &fault_list(it)]));
+        let test =
+            TestProgram { outputs: results.outputs(search.repros.as_deref()), ..test.clone() };
         let searched = match stop.load(Ordering::Relaxed) {
             true => Err(Error::Interrupted),
-            false => test.search(search.clone(), &stop),
+            false => test.search(Search { rerun, ..search.clone() }, &stop),
         };
         if let Err(Error::Interrupted) = searched {
             results.report_not_run(arguments.scenarios[index..].to_vec())?;
@@ -71,11 +77,9 @@ fn settings(arguments: &Arguments) -> Result<Search, Failure> {
         ("--shrink", arguments.shrink),
         ("--max-calls", arguments.max_calls.is_some()),
         ("--max-faults", arguments.max_faults.is_some()),
-        ("--faults", arguments.faults.is_some()),
         ("--engine", arguments.engine.is_some()),
         ("--mutant", arguments.mutant.is_some()),
         ("--strategy", arguments.strategy.is_some()),
-        ("--except", !arguments.except.is_empty()),
         ("--shard", arguments.shard.is_some()),
         ("--report", output.report.is_some()),
     ];
@@ -91,6 +95,8 @@ fn settings(arguments: &Arguments) -> Result<Search, Failure> {
         first: arguments.first,
         no_shrink: output.no_shrink,
         repros: output.repros.as_deref().map(repros::for_test).transpose()?,
+        faults: arguments.faults.map(|kinds| kinds.iter().collect()),
+        except: arguments.except.clone(),
         ..Search::default()
     })
 }

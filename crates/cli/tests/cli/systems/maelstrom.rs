@@ -81,7 +81,7 @@ fn a_restarted_node_is_initialized_again() {
     project.expect("test --seeds 2 --faults crash", 0, &["crash 2/2"]);
     project.edit("tribunal.toml", "nodes", "availability = 'total'\nnodes");
     project.expect("test --seeds 2", 0, &[]);
-    project.expect("test --seeds 4 --faults crash", 0, &[]);
+    project.expect("test --faults crash --no-shrink", 1, &["not totally available"]);
 }
 
 #[test]
@@ -251,7 +251,7 @@ fn lww_kv_converges_before_the_final_read() {
 }
 
 #[test]
-fn availability_is_required_only_of_a_healthy_node_that_clients_reach() {
+fn availability_is_required_only_of_a_node_that_clients_reach() {
     let total = |nodes, line| {
         let project = small("echo", nodes, &[SETUP, line, ECHO]);
         project.edit("tribunal.toml", "[m", "call_timeout = '300ms'\n[m");
@@ -259,12 +259,12 @@ fn availability_is_required_only_of_a_healthy_node_that_clients_reach() {
         project
     };
     let correct = total(1, "pass");
-    for faults in ["loss", "delay", "slow_link", "pause", "crash", "crash_loop", "power_loss"] {
+    for faults in ["loss", "delay", "slow_link"] {
         correct.expect(&format!("test --seeds 6 --faults {faults}"), 0, &[]);
     }
     for (nodes, line, faults) in [
         (1, "if body['msg_id'] == 2: return None", "loss"),
-        (1, "if body['msg_id'] == 2: return {'type': 'error', 'code': 11}", "crash"),
+        (1, "if body['msg_id'] == 2: return {'type': 'error', 'code': 11}", "delay"),
         (2, "if me == 'n1': call('n0', **body)", "partition"),
     ] {
         let command = format!("test --seeds 20 --faults {faults}");

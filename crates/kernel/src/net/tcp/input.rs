@@ -37,7 +37,15 @@ impl Kernel {
     }
 
     fn on_syn(&mut self, here: Id, flow: Flow, window_end: u64) {
-        let Some(listener) = self.find_listener(here, flow) else { return self.refuse(here, flow) };
+        let Some(listener) = self.find_listener(here, flow) else {
+            let port = (here, flow.local.port());
+            let listens =
+                self.net.connections.listeners.get(&port).is_some_and(|it| !it.is_empty());
+            if listens && flow.remote.ip() != flow.local.ip() && !flow.remote.ip().is_loopback() {
+                self.net.unreachable_listener.get_or_insert(port);
+            }
+            return self.refuse(here, flow);
+        };
         let parent = &self.net.tcp[listener];
         if parent.pending.len() > parent.backlog {
             return;

@@ -23,6 +23,7 @@ mod style;
 use super::adversary::{Due, is_wrong_clock};
 use super::state::{SharedRun, State};
 use crate::data::Data;
+use crate::engine::CUT_SHORT;
 use crate::options;
 use crate::scenario::ServiceCase;
 use checkers::Verdict;
@@ -208,7 +209,7 @@ impl Scheduler {
     /// Changes the run's case, unless the run is to end before that decision.
     async fn decide<T>(&mut self, change: impl FnOnce(&mut State) -> T) -> T {
         if self.draft.decisions == 0 {
-            self.stage.state().found(Verdict::Unknown("the run was cut short".into()));
+            self.stage.state().found(Verdict::Unknown(CUT_SHORT.into()));
             std::future::pending::<()>().await;
         }
         self.draft.decisions -= 1;

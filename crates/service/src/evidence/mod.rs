@@ -1,0 +1,230 @@
+//! What each case has shown besides its verdict, and the totals of a campaign.
+//!
+//! A case in which nothing fails may still have checked nothing. So every run returns its
+//! [`Evidence`], and `rules` decides from the totals whether the campaign holds.
+
+pub(crate) mod rules;
+
+use checkers::Verdict;
+use explorer::engine::Counted;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use world::{FaultKind, Seed};
+
+/// The record of one case.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Evidence {
+    pub(crate) facts: BTreeSet<Fact>,
+    /// For each kind of operation, the number of attempts and of successes.
+    pub(crate) operations: BTreeMap<String, (u32, u32)>,
+    /// Everything that could have failed the case.
+    pub(crate) checks: Checks,
+    /// The faults that took effect, each with the checks of results that came after it.
+    pub(crate) faults: Vec<(Hit, Checks)>,
+}
+
+/// A way in which a wrong result would have failed a case.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub enum Check {
+    /// The body of a Rust test has received a response.
+    Body,
+    /// The checker has seen a result that could have been wrong.
+    History,
+    /// An `always` assertion was evaluated: by a command of the workload after a machine had
+    /// answered it, or else by anything.
+    Assertion(Option<Role>),
+    /// A command of the workload has exited with 0, after a machine had answered.
+    Exit(Role),
+}
+
+pub(crate) type Checks = BTreeSet<Check>;
+
+/// A command of a workload.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub enum Role {
+    /// Any client.
+    Client,
+    /// The command that runs after the heal.
+    Final,
+}
+
+/// A kind of fault, on one group of machines or on any.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub(crate) struct Hit {
+    pub(crate) group: Option<String>,
+    pub(crate) kind: FaultKind,
+}
+
+/// Something that happened in a case.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub enum Fact {
+    /// The case checked nothing, for this reason.
+    Unchecked(String),
+    /// The checker made this assumption.
+    Assumed(String),
+    /// The checker skipped the results of this kind of operation.
+    Unjudged(String),
+    /// The clients wrote a history, but the test has no checker.
+    UnjudgedHistory,
+    /// Some case must satisfy this assertion.
+    Required(String),
+    /// A fault other than a client's crash took effect.
+    Effect,
+    /// The body injected a fault.
+    ScriptedFault,
+    /// `call_each` gave up on a machine.
+    Unanswered,
+    /// This `buggify` site fired.
+    Buggify(String),
+    /// A system call got an injected I/O error.
+    IoError,
+    /// This system call failed with `ENOSYS`.
+    Fallback(String),
+    /// A node wrote to its disk.
+    DiskWrite,
+    /// A node changed this path outside its disk.
+    StrayWrite(String),
+    /// One machine sent data to another.
+    Traffic,
+    /// A machine refused a connection, as this text says, because it listens on another address.
+    Unreachable(String),
+    /// A program ran.
+    Program,
+    /// A closure ran as a node.
+    Closure,
+    /// The case's failure is a known one.
+    Ignored,
+    /// The case has no verdict.
+    Undecided,
+}
+
+impl Fact {
+    /// Returns whether two facts differ at most in the counts and line numbers that they cite.
+    fn is_like(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Unchecked(a), Self::Unchecked(b)) | (Self::Assumed(a), Self::Assumed(b)) => {
+                a.split(char::is_numeric).next() == b.split(char::is_numeric).next()
+            }
+            _ => false,
+        }
+    }
+}
+
+/// A number of cases, and the seed of the first.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Count {
+    pub(crate) cases: u64,
+    pub(crate) seed: Seed,
+}
+
+/// The evidence of a campaign's cases.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Totals {
+    pub(crate) facts: BTreeMap<Fact, Count>,
+    /// For each kind of operation: its attempts, its successes, and the first case to attempt it.
+    pub(crate) operations: BTreeMap<String, (u64, u64, Seed)>,
+    /// The cases by what they checked: after each kind of fault, and under `None` at any time.
+    pub(crate) checks: BTreeMap<Option<Hit>, BTreeMap<Checks, Count>>,
+}
+
+impl Totals {
+    fn add(&mut self, seed: Seed, evidence: Evidence) {
+        let none = Count { cases: 0, seed };
+        let mut facts = BTreeSet::new();
+        for fact in evidence.facts {
+            let known = self.facts.keys().find(|known| known.is_like(&fact));
+            let fact = known.cloned().unwrap_or(fact);
+            if facts.insert(fact.clone()) {
+                self.facts.entry(fact).or_insert(none).cases += 1;
+            }
+        }
+        if facts.contains(&Fact::Undecided) {
+            return;
+        }
+        for (kind, (attempts, successes)) in evidence.operations {
+            let total = self.operations.entry(kind).or_insert((0, 0, seed));
+            total.0 += u64::from(attempts);
+            total.1 += u64::from(successes);
+        }
+        let faults = evidence.faults.into_iter().map(|(hit, checks)| (Some(hit), checks));
+        for (hit, checks) in faults.chain([(None, evidence.checks)]) {
+            self.checks.entry(hit).or_default().entry(checks).or_insert(none).cases += 1;
+        }
+    }
+
+    /// Returns the number of cases with this fact.
+    pub(crate) fn cases(&self, fact: &Fact) -> u64 {
+        self.facts.get(fact).map_or(0, |count| count.cases)
+    }
+
+    pub(crate) fn has(&self, fact: &Fact) -> bool {
+        self.facts.contains_key(fact)
+    }
+
+    /// Returns the number of cases with a check that `is_it` selects.
+    pub(crate) fn checked_by(&self, is_it: impl Fn(&Check) -> bool) -> u64 {
+        let all = self.checks.get(&None).into_iter().flatten();
+        all.filter(|(checks, _)| checks.iter().any(&is_it)).map(|(_, count)| count.cases).sum()
+    }
+
+    /// Returns the cases that checked nothing after a fault, if there are any, and the number of
+    /// all cases with that fault.
+    pub(crate) fn unchecked(&self, hit: &Option<Hit>) -> Option<(Count, u64)> {
+        // A command that judges its results by assertions exits with 0 if it has no result.
+        let asserts = |role| self.checked_by(|it| *it == Check::Assertion(Some(role))) > 0;
+        let counts = |check: &Check| !matches!(*check, Check::Exit(role) if asserts(role));
+        let all = self.checks.get(hit)?;
+        let unchecked = all.iter().filter(|(checks, _)| !checks.iter().any(counts));
+        let sum = |a: Count, b: Count| Count { cases: a.cases + b.cases, ..a };
+        let unchecked = unchecked.map(|(_, count)| *count).reduce(sum)?;
+        Some((unchecked, all.values().map(|count| count.cases).sum()))
+    }
+}
+
+/// Adds up a campaign's evidence in the order of its cases, whichever thread has run them.
+#[derive(Debug, Default)]
+pub(crate) struct Ledger(Mutex<Merging>);
+
+#[derive(Debug, Default)]
+struct Merging {
+    totals: Totals,
+    /// The index of the next case to add, unless the campaign has ended.
+    next: u64,
+    has_ended: bool,
+    waiting: BTreeMap<u64, (Seed, Evidence, bool)>,
+}
+
+impl Ledger {
+    fn lock(&self) -> MutexGuard<'_, Merging> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Starts a new campaign.
+    pub(crate) fn clear(&self) {
+        *self.lock() = Merging::default();
+    }
+
+    pub(crate) fn add(&self, case: Counted<'_>, mut evidence: Evidence) {
+        if case.is_ignored {
+            evidence.facts.insert(Fact::Ignored);
+            evidence.checks.clear();
+            evidence.faults.iter_mut().for_each(|(_, checks)| checks.clear());
+        } else if let Verdict::Unknown(_) = case.verdict {
+            evidence.facts.insert(Fact::Undecided);
+        }
+        let merging = &mut *self.lock();
+        merging.waiting.insert(case.index, (case.seed, evidence, case.is_last));
+        while !merging.has_ended
+            && let Some((seed, evidence, is_last)) = merging.waiting.remove(&merging.next)
+        {
+            merging.totals.add(seed, evidence);
+            merging.next += 1;
+            merging.has_ended = is_last;
+        }
+    }
+
+    pub(crate) fn totals(&self) -> Totals {
+        self.lock().totals.clone()
+    }
+}

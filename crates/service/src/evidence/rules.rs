@@ -1,0 +1,251 @@
+//! Decides whether a campaign in which no case failed has checked enough to hold.
+//!
+//! These rules judge only whole campaigns. A replay, a shrunk case and a saved case keep their own
+//! verdicts.
+
+use super::{Count, Fact, Hit, Totals};
+use crate::options::Options;
+use crate::report::stray_warning;
+use explorer::Report;
+use world::{FaultKind, Seed};
+
+/// The fewest cases with a fault, and attempts at an operation, that allow a conclusion.
+const MIN_CASES: u64 = 10;
+const MIN_ATTEMPTS: u64 = 20;
+/// With `io_errors`, one of this many cases must meet an injected error.
+const IO_ERROR_CASES: u64 = 100;
+
+/// The kinds of faults that can lose or refuse a write.
+const DISK_FAULTS: [FaultKind; 4] =
+    [FaultKind::PowerLoss, FaultKind::Reboot, FaultKind::FailedSync, FaultKind::FullDisk];
+
+/// The kinds of faults that affect only the traffic between machines.
+pub(crate) const NETWORK_FAULTS: [FaultKind; 4] =
+    [FaultKind::Cut, FaultKind::Delay, FaultKind::Loss, FaultKind::SlowLink];
+
+pub(crate) const NO_TRAFFIC: &str = "no machine sent data to another";
+
+/// The kinds of faults that must hit a call in one of so many cases that contain them.
+const MUST_HIT: [(FaultKind, u64); 7] = [
+    (FaultKind::Crash, 12),
+    (FaultKind::Restart, 12),
+    (FaultKind::CrashLoop, 12),
+    (FaultKind::PowerLoss, 12),
+    (FaultKind::Reboot, 12),
+    (FaultKind::Pause, 40),
+    (FaultKind::Cut, 40),
+];
+
+/// A reason why a campaign's verdict is unknown.
+pub(crate) struct Reason {
+    pub(crate) text: String,
+    /// A case that shows it.
+    pub(crate) seed: Option<Seed>,
+}
+
+impl From<String> for Reason {
+    fn from(text: String) -> Self {
+        Self { text, seed: None }
+    }
+}
+
+/// A campaign and its settings.
+pub(crate) struct Campaign<'a> {
+    pub(crate) report: &'a Report,
+    pub(crate) totals: &'a Totals,
+    pub(crate) options: Options,
+}
+
+impl Campaign<'_> {
+    /// Returns every reason why the campaign does not hold, the most basic first.
+    pub(crate) fn reasons(&self) -> Vec<Reason> {
+        let mut reasons = Vec::from_iter(self.unjudged());
+        reasons.extend(self.nothing_checked());
+        reasons.extend(self.failed_operations());
+        reasons.extend(self.unused_disks().map(Reason::from));
+        reasons.extend(self.unchecked_faults());
+        reasons.extend(self.missed_faults().into_iter().map(Reason::from));
+        reasons.extend(self.missed_marks().into_iter().map(Reason::from));
+        reasons
+    }
+
+    /// Returns whether the test says that this may go unchecked.
+    fn allows(&self, name: &str) -> bool {
+        self.options.allow_unchecked.contains(&name)
+    }
+
+    /// Returns a reason with its seed, and the setting with which a test accepts it.
+    fn unless_intended(&self, name: &str, seed: Seed, text: String) -> Option<Reason> {
+        let text = format!(
+            "{text}. See seed {seed}. If that is intended, set `allow_unchecked = [{name:?}]`"
+        );
+        (!self.allows(name)).then_some(Reason { text, seed: Some(seed) })
+    }
+
+    /// Returns a reason if a history, or some results in it, went to no checker.
+    fn unjudged(&self) -> Option<Reason> {
+        self.totals.facts.iter().find_map(|(fact, Count { cases, seed })| {
+            let of = format!("in {cases} of {} cases", self.report.cases);
+            let (name, text) = match fact {
+                Fact::UnjudgedHistory => {
+                    ("history", format!("[workload] has no `check` for the history written {of}"))
+                }
+                Fact::Unjudged(f) => {
+                    (&**f, format!("the checker does not know {f:?}, and skipped its results {of}"))
+                }
+                _ => return None,
+            };
+            self.unless_intended(name, *seed, text)
+        })
+    }
+
+    /// Returns a reason if no case checked anything.
+    pub(crate) fn nothing_checked(&self) -> Option<Reason> {
+        let (unchecked, all) = self.totals.unchecked(&None)?;
+        let text = format!("nothing was checked: {}", self.commonest_cause());
+        (unchecked.cases == all).then_some(Reason { text, seed: Some(unchecked.seed) })
+    }
+
+    /// Returns the most common reason why a case checked nothing.
+    pub(crate) fn commonest_cause(&self) -> &str {
+        let causes = self.totals.facts.iter().filter_map(|(fact, count)| match fact {
+            Fact::Unchecked(why) => Some((count.cases, &**why)),
+            Fact::Ignored => Some((count.cases, "the case ended in an ignored failure")),
+            _ => None,
+        });
+        causes.max().map_or("no assertion was evaluated", |(_, why)| why)
+    }
+
+    fn failed_operations(&self) -> Vec<Reason> {
+        let mut reasons = Vec::new();
+        for (kind, &(attempts, successes, seed)) in &self.totals.operations {
+            if successes == 0 && attempts >= MIN_ATTEMPTS {
+                let text =
+                    format!("the operation {kind:?} never succeeded, in {attempts} attempts");
+                reasons.extend(self.unless_intended(kind, seed, text));
+            }
+        }
+        reasons
+    }
+
+    /// Returns a reason for each fault after which most cases checked nothing, and one if most of
+    /// all cases checked nothing.
+    fn unchecked_faults(&self) -> Vec<Reason> {
+        let is_allowed =
+            |kind| self.options.allow_unchecked.iter().any(|it| it.parse() == Ok(kind));
+        let advice = match self.options.system {
+            Some(_) => "Read the state in `final`, and check that machines and clients recover",
+            None => {
+                "Read the state after `heal`. If a node is slow to start, set `startup_time`. \
+                 Check that clients reconnect, and that a restarted node does not wait for a \
+                 stale lock file or a lock in a static"
+            }
+        };
+        let mut reasons = Vec::new();
+        for hit in self.totals.checks.keys().flatten().filter(|hit| !is_allowed(hit.kind)) {
+            let Some((unchecked, all)) = self.mostly_unchecked(&Some(hit.clone())) else {
+                continue;
+            };
+            let Hit { kind, group } = hit;
+            let on = group.as_ref().map(|group| format!(" on {group}")).unwrap_or_default();
+            let text = format!(
+                "in {} of {all} cases with the fault {kind}{on}, no later result was checked. \
+                 {advice}",
+                unchecked.cases
+            );
+            reasons.extend(self.unless_intended(kind.name(), unchecked.seed, text));
+        }
+        // The cases with a fault that may go unchecked can be the majority.
+        if !FaultKind::ALL.iter().copied().any(is_allowed)
+            && let Some((unchecked, all)) = self.mostly_unchecked(&None)
+        {
+            let (cases, why) = (unchecked.cases, self.commonest_cause());
+            let text = format!("{cases} of {all} cases checked nothing: {why}");
+            reasons.extend(self.unless_intended("cases", unchecked.seed, text));
+        }
+        reasons
+    }
+
+    /// Returns the unchecked cases and the number of all, if the former are a clear majority: one
+    /// standard deviation above half.
+    fn mostly_unchecked(&self, hit: &Option<Hit>) -> Option<(Count, u64)> {
+        let (unchecked, all) = self.totals.unchecked(hit)?;
+        (all >= MIN_CASES && 2 * unchecked.cases > all + all.isqrt()).then_some((unchecked, all))
+    }
+
+    /// Returns a reason if disk faults could not hit any of the service's files.
+    fn unused_disks(&self) -> Option<String> {
+        let warning = stray_warning(self.totals.facts.keys(), true)?;
+        let has_faults = DISK_FAULTS.iter().any(|it| self.report.faults.contains_key(it.name()));
+        (has_faults && !self.totals.has(&Fact::DiskWrite)).then(|| {
+            format!(
+                "disk faults hit nothing, because nodes wrote only {warning}; keep the service's \
+                 data in that folder, or leave disk faults out of `faults`"
+            )
+        })
+    }
+
+    /// Returns the reasons why some faults had no effect.
+    fn missed_faults(&self) -> Vec<String> {
+        let Self { report, totals, options } = self;
+        let tally = |kind: FaultKind| report.faults.get(kind.name()).copied().unwrap_or_default();
+        let mut reasons = Vec::new();
+        let advice = match options.system {
+            Some(_) => "make the clients run longer",
+            None => "call `serve` before `clients`, set a longer `fault_period`",
+        };
+        for (kind, enough) in MUST_HIT {
+            if tally(kind).drawn >= enough && tally(kind).effective == 0 {
+                reasons.push(format!(
+                    "{kind} hit no call in {} cases, because no node was serving clients at the \
+                     time: {advice}, or leave {kind} out of `faults`",
+                    tally(kind).drawn
+                ));
+            }
+        }
+        // Tests from before `faults = "none"` name `delay` alone to ask for a calm run.
+        let mut effective = FaultKind::ALL.to_vec();
+        effective.retain(|kind| !matches!(kind, FaultKind::ClientCrash | FaultKind::Delay));
+        effective.retain(|kind| tally(*kind).effective > 0);
+        let needs_traffic = effective.iter().all(|kind| NETWORK_FAULTS.contains(kind));
+        if !effective.is_empty() && needs_traffic && !totals.has(&Fact::Traffic) {
+            reasons.push(format!("no fault took effect, because {NO_TRAFFIC}"));
+        }
+        if totals.cases(&Fact::Unanswered) >= report.cases {
+            reasons.push(
+                "in every case, a machine never answered `call_each`, so lost data would go \
+                 unnoticed. Call `trial.heal()` first, and check that the machine recovers"
+                    .to_owned(),
+            );
+        }
+        if options.io_errors && report.cases >= IO_ERROR_CASES && !totals.has(&Fact::IoError) {
+            reasons.push(format!(
+                "no I/O error hit a call in {} cases: keep the service's data on its machine's \
+                 disk, or leave out `io_errors`",
+                report.cases
+            ));
+        }
+        reasons
+    }
+
+    /// Returns a reason for each mark or assertion that some case had to reach, and none has.
+    fn missed_marks(&self) -> Vec<String> {
+        let is_reached = |mark: &str| self.report.marks.get(mark).is_some_and(|cases| *cases > 0);
+        let mut reasons = Vec::new();
+        for fact in self.totals.facts.keys() {
+            if let Fact::Required(id) = fact
+                && !is_reached(id)
+            {
+                reasons.push(format!("the assertion {id:?} was never reached, or never true"));
+            }
+        }
+        for mark in self.options.marks.iter().filter(|mark| !is_reached(mark)) {
+            reasons.push(format!(
+                "mark {mark:?} was not reached in {} cases: run more `seeds`, or add the faults \
+                 or operations that lead to it",
+                self.report.cases
+            ));
+        }
+        reasons
+    }
+}

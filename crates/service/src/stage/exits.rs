@@ -1,0 +1,146 @@
+//! Handles the end of a node's process: a failure, or else a restart.
+
+use super::output::{cause, gist, quote};
+use super::state::{Code, SharedRun, State};
+use crate::options;
+use checkers::{Anomaly, Verdict};
+use kernel::control;
+use node::NodeId;
+use world::EventKind;
+
+/// The delay before an exited process is restarted, in nanoseconds.
+const RESTART_DELAY: u64 = 100_000_000;
+/// How long before its exit a program may have printed the reason, in nanoseconds.
+const LAST_WORDS_TIME: u64 = 1_000_000_000;
+/// How long a program must run after a failed exit to count as working again, in nanoseconds.
+const STABLE_TIME: u64 = 1_000_000_000;
+
+/// How a process has ended.
+pub(super) struct Exit {
+    status: Option<i32>,
+    /// The description for the user.
+    text: String,
+    /// The status and the first words of the reason, for the signature.
+    kind: String,
+}
+
+impl Exit {
+    /// Describes a closure that has returned or panicked.
+    pub(super) fn of_closure(why: String) -> Self {
+        Self { status: None, kind: gist(&why), text: why }
+    }
+}
+
+impl SharedRun {
+    /// Ends a node's process once the calling thread blocks. A panic hook cannot end it at once,
+    /// because the thread would never release std's hook lock.
+    pub(super) fn exit_soon(&self, machine: kernel::Id, why: String) {
+        let Some(id) = self.state().column(machine) else { return };
+        let process = move |stage: &Self| {
+            let machine = &stage.state().machines[id.index()];
+            machine.up.then_some(machine.incarnation)
+        };
+        let (stage, before) = (self.clone(), process(self));
+        kernel::start(kernel::Id(0), move || {
+            if before.is_some() && process(&stage) == before {
+                stage.ended(id, Exit::of_closure(why));
+            }
+        });
+    }
+
+    /// Handles a node's exit. An exit fails the test, unless the node's disk had returned an error.
+    /// In that case the node is restarted, as a supervisor would restart it.
+    pub(super) fn ended(&self, id: NodeId, Exit { status, text: why, kind }: Exit) {
+        let mut state = self.state();
+        let machine = state.machines[id.index()].id;
+        let name = state.name(id);
+        let may_exit = state.driven.supervised.contains(&id);
+        if !may_exit && !control::was_refused(machine) {
+            let text = format!("{name} exited unexpectedly: {why}");
+            let is_program = matches!(state.machines[id.index()].code, Some(Code::Program(_)));
+            let is_awaited = match options::current().system {
+                None => is_program || state.awaits_readiness > 0,
+                Some(_) => state.is_starting,
+            };
+            let place = format!("{}, {kind}", state.names[id.index()].0);
+            let place = place.trim_end_matches([',', ' ']).to_owned().into();
+            return match state.case {
+                // The body might wait for it forever, and never start its clients.
+                None if is_awaited => state.found(Verdict::Unknown(text)),
+                _ => state.found(Verdict::Violated(Anomaly {
+                    place,
+                    ..Anomaly::new("service", "ended", text)
+                })),
+            };
+        }
+        let text = format!("exits: {why}");
+        state.note(EventKind::Mark, id, None, &text, || text.clone());
+        state.set_down(id);
+        let exited = &mut state.machines[id.index()];
+        let was_stable = kernel::now() >= exited.started_at + STABLE_TIME;
+        exited.has_failed = may_exit && status != Some(0) && !was_stable;
+        state.machines[id.index()].host.token += 1;
+        let token = state.machines[id.index()].host.token;
+        // Each start costs real time, so a program that keeps exiting is restarted less often.
+        let starts = if may_exit { state.machines[id.index()].incarnation } else { 0 };
+        let delay = RESTART_DELAY << (starts / 2).min(6);
+        drop(state);
+        let stage = self.clone();
+        kernel::start(kernel::Id(0), move || {
+            kernel::sleep_until(kernel::now() + delay);
+            if stage.state().machines[id.index()].host.token == token {
+                stage.boot(id);
+                stage.state().notify();
+            }
+        });
+        // On one of the node's own threads, this does not return.
+        control::crash(machine);
+    }
+
+    /// Handles each call of `exit` by a node's process.
+    pub(super) fn supervise(&self) {
+        while let Some((machine, status)) = kernel::exited(None) {
+            let node = self.state().machines.iter().position(|there| there.id == machine);
+            let Some(node) = node.map(|node| NodeId(node as u16)) else { continue };
+            if !self.exits_on_request(node, status) {
+                let exit = self.state().describe_exit(node, status);
+                self.ended(node, exit);
+            }
+        }
+    }
+}
+
+impl State {
+    /// Describes a call of `exit` or a fatal signal, with a program's last lines of output.
+    fn describe_exit(&mut self, node: NodeId, status: Option<i32>) -> Exit {
+        let how = status.map_or("by `exit`".into(), |code| format!("with status {code}"));
+        let hint = match (&self.machines[node.index()].code, status) {
+            (Some(Code::Program(_)), Some(0)) => " (a program must stay in the foreground)",
+            _ => "",
+        };
+        let (text, kind) = self.last_words(node);
+        let status_and_kind = format!("{} {kind}", how.trim_start_matches("with "));
+        Exit { status, text: format!("{how}{hint}{text}"), kind: status_and_kind.trim_end().into() }
+    }
+
+    /// Quotes the end of a node's output. Also returns the first words of the error in it.
+    pub(super) fn last_words(&mut self, node: NodeId) -> (String, String) {
+        self.catch_up();
+        let machine = &self.machines[node.index()];
+        let since = kernel::now().saturating_sub(LAST_WORDS_TIME);
+        let events = self.events().iter().rev().take_while(|event| event.at >= since);
+        let own = events.filter(|it| it.node == node && it.incarnation == machine.incarnation);
+        let mut lines: Vec<_> = own.filter(|it| it.is_log()).map(|it| it.text.clone()).collect();
+        lines.reverse();
+        match cause(&lines) {
+            Some((_, error)) => (quote(&lines), gist(error)),
+            None => (quote(&control::last_output(machine.id)), String::new()),
+        }
+    }
+
+    /// Returns whether a machine's program has failed, and has not worked since.
+    pub(super) fn keeps_exiting(&self, node: NodeId) -> bool {
+        let machine = &self.machines[node.index()];
+        machine.has_failed && (!machine.up || kernel::now() < machine.started_at + STABLE_TIME)
+    }
+}
