@@ -87,6 +87,16 @@ check_postgres() {
     --test stack -- commits_survive --nocapture
 }
 
+# The directories of tests/saved-systems, with the program that `cargo test` has built.
+check_saved() {
+  [ "$(uname -m)" = x86_64 ] || skip 'needs x86-64'
+  need /usr/lib/postgresql /usr/bin/node /usr/bin/python3
+  cargo build --bin tribunal
+  for case in tests/saved-systems/*/tests/repros/*/*.toml; do
+    finds "$target/debug/tribunal" replay "$case"
+  done
+}
+
 check_workflows() { python3 -B tests/workflows.py; }
 
 # Uses the program that `cargo test` has built, which `cargo run` must reuse. `cargo test` itself has

@@ -12,6 +12,7 @@ use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 use tribunal::Trial;
 use tribunal::explorer::repro;
+use tribunal::prelude::{Just, Verdict, prop_oneof};
 use tribunal::service::{Options, Test};
 
 reports!(faults_without_effect_prove_nothing, {seeds: 2, faults: "full_disk,failed_sync"}, {},
@@ -37,6 +38,56 @@ reports!(a_short_trial_runs_until_a_fault_takes_effect, {seeds: 1, faults: "cras
 reports!(a_trial_can_ask_for_no_faults, {seeds: 1, faults: "none"}, {},
     |trial| once(trial, async || ()),
     ["HOLDS", "1 case", "no fault"]);
+
+#[derive(Clone, Debug, tribunal::serde::Serialize, tribunal::serde::Deserialize)]
+#[serde(crate = "tribunal::serde")]
+enum Op {
+    Get,
+    Put,
+}
+
+async fn puts_fail(trial: Trial) -> Verdict {
+    trial.node("server").serve(count);
+    let ask = async |_, op| if let Op::Get = op { Ok(()) } else { Err("refused".into()) };
+    trial.clients(1, || prop_oneof![Just(Op::Get), Just(Op::Put)], ask).await;
+    Verdict::Holds
+}
+
+reports!(an_operation_that_never_succeeds_proves_nothing, {seeds: 20, faults: "none"}, {}, puts_fail,
+    ["UNKNOWN   the operation \"Put\" never succeeded", "TRIBUNAL_SEED=0x"]);
+
+#[tribunal::test(seeds = 20, faults = "none", allow_unchecked = ["Put"])]
+async fn an_operation_may_be_meant_to_fail(trial: Trial) -> Verdict {
+    puts_fail(trial).await
+}
+
+reports!(a_body_can_say_that_it_has_checked_nothing, {seeds: 3, faults: "none"}, {},
+    async |trial: Trial| {
+        _ = once(trial.clone(), async || ()).await;
+        trial.unchecked("no read")
+    },
+    ["UNKNOWN   nothing was checked: no read"]);
+
+#[tribunal::test(
+    seeds = 20,
+    faults = "crash,pause",
+    ignore(signature = "tickets / other"),
+    ignore(signature = "service / ended", message = "restarted"),
+    allow_unchecked = ["crash", "pause"]
+)]
+async fn a_known_failure_can_be_ignored(trial: Trial) {
+    let machine = trial.node("server");
+    let lock = machine.folder().join("lock");
+    machine.serve(move |address| {
+        let created = fs::File::create_new(&lock).map_err(|_| std::io::Error::other("restarted"));
+        async move { created.and(Ok(count(address)))?.await }
+    });
+    trial.clients(1, asks, counted).await;
+}
+
+reports!(only_the_expected_failure_passes, {faults: "crash", violated: true},
+    {expected: Some("tickets / other")}, no_number_twice,
+    ["VIOLATED   given twice", "expected another failure: tickets / other"]);
 
 /// After the heal, requests are prompt: on new connections, and on one that was busy throughout.
 #[tribunal::test(seeds = 150, faults = "delay,loss,cut,slow_link,pause", finish_timeout = "10s")]

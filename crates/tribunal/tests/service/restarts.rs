@@ -12,7 +12,7 @@ use tokio::time::sleep;
 use tribunal::prelude::Verdict;
 use tribunal::{Client, Failure, Machine, Trial};
 
-const UNTESTED: &str = "UNKNOWN   vacuous: the service responded both before and after a restart";
+const UNTESTED: &str = "cases with the fault crash, no later result was checked";
 
 /// Checks that no number is returned twice. `count` breaks that whenever it restarts.
 async fn numbers_are_unique(trial: Trial) -> Verdict {

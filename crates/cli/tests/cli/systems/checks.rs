@@ -78,7 +78,6 @@ fn a_campaign_that_checks_nothing_is_unknown() {
         ("true", REGISTER, "no client wrote"),
         ("entry invoke write 1; entry ok write 1", REGISTER, "could have been wrong"),
         (new_keys, REGISTER, "keys that repeat"),
-        ("entry invoke read; entry ok read 1", "", "has no `check`"),
     ] {
         Project::of_client(script, keys).expect("test", 2, &["nothing was checked", reason]);
     }

@@ -64,3 +64,56 @@ fn a_system_that_does_not_start_has_no_verdict() {
     Project::of_client("sleep 1d", "").expect("test", 2, &["a client is still running"]);
     Project::of_client("true", "setup = 'false'").expect("test", 2, &["the workload's setup"]);
 }
+
+#[test]
+fn sigterm_reaches_the_server_and_not_its_children() {
+    let server = r#". "$TRIBUNAL_PROJECT/functions.sh"
+        trap 'sleep 0.1; kill $child && rm running; exit' TERM
+        [ -e running ] && assert always false true false clean
+        sleep 1d & child=$!
+        touch running; wait"#;
+    for run in ["sh $SERVER", "cd . && sh $SERVER; true", "sh $SERVER | cat", "exec sh $SERVER"] {
+        let machines = format!(
+            "[machines.db]\nrun = '{run}'\nready = 'test -e running'\nstop_grace = '5s'\n\
+             env.SERVER = '$TRIBUNAL_PROJECT/server.sh'"
+        );
+        let project = Project::of_machines(&machines, "sleep 2; checked", "");
+        project.with("server.sh", server).expect("test --faults crash --seeds 2", 0, &[]);
+    }
+}
+
+#[test]
+fn a_worker_that_only_fails_is_not_ready() {
+    let worker = |run| format!("[machines.worker]\nrestart = true\nrun = '{run}'");
+    for run in ["wroker", "sleep 0.2; exit 1"] {
+        Project::of_machines(&worker(run), "checked", "").expect(
+            "test",
+            2,
+            &["worker is not ready"],
+        );
+    }
+    let late = worker("echo >>tries; [ $(wc -l <tries) -gt 5 ] && sleep 1d");
+    Project::of_machines(&late, "checked", "").expect("test", 0, &[]);
+}
+
+#[test]
+fn a_server_on_loopback_is_named() {
+    for script in ["ask read", "ask read; checked"] {
+        let project = Project::of_server("'ok'", script, "");
+        project.edit("tribunal.toml", "ready", "env.HOST = '127.0.0.1'\nready");
+        project.expect("test", 2, &["db refused another machine on port 7000", "0.0.0.0"]);
+    }
+}
+
+#[test]
+fn doubtful_settings_work_or_get_a_warning() {
+    let project =
+        Project::of_server("'ok'", "getent hosts db && getent hosts db-1 && ask read", "");
+    project.edit("tribunal.toml", "ready = 7000", "ready = '7000'\ncount = 1");
+    project.set("path = ['build/bin']");
+    project.expect("test", 0, &["warning: tribunal.toml: `path` has \"build/bin\""]);
+
+    let machines = "[machines.db]\nrun = 'touch /tmp/note /var/tmp/data; sleep 1d'";
+    let warning = "all machines share the files: \"/var/tmp/data\"\n";
+    Project::of_machines(machines, "checked", "").expect("test", 0, &[warning]);
+}

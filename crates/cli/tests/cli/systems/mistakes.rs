@@ -15,11 +15,17 @@ fn each_mistake_has_its_line() {
         (1, "env = { 'A=B' = 'c' }", "environment variable"),
         (2, "[machines.'größe']", "host name"),
         (2, "[machines.localhost]", "reserved"),
+        (1, "expected = 'fails'", "or a signature"),
+        (1, "ignore = [{ signature = 'lost' }]", "expected a signature"),
+        (2, "[machines.TEST]", "reserved"),
         (2, "[machines.db]\nafter = ['db']", "cycle"),
         (3, "run = 'sh $TRIBUNAL_PROJECT/server.sh'", "there is no server.sh"),
         (3, "run = 'sh functions.sh'", "write $TRIBUNAL_PROJECT/functions.sh"),
         (4, "raedy = 80", "unknown key `raedy`"),
         (4, "ready = 70000", "expected a port"),
+        (4, "ready = ''", "expected a port"),
+        (4, "ready = 'localhost:80'", "this is an address"),
+        (4, "ready = 'http://db/health'", "this is an address"),
         (4, "after = ['cache']", "there is no [machines.cache]"),
         (4, "files = 'disk'", "not a directory"),
         (6, "run = ''", "expected a command"),
@@ -35,6 +41,14 @@ fn each_mistake_has_its_line() {
             65,
             &[&format!("tribunal.toml:{line}: "), message],
         );
+    }
+    for (keys, message) in [
+        ("", "missing key `nodes`"),
+        ("nodes = 1\navailability = 0.9", "expected \"total\""),
+        ("nodes = 1\nisolation = 'serializable'", "only the workloads txn-"),
+    ] {
+        let file = format!("[maelstrom]\nrun = 'true'\nworkload = 'echo'\n{keys}");
+        Project::new(&file).expect("test", 65, &[message]);
     }
     Project::new("").expect("test", 65, &["expected [machines.NAME] and [workload]"]);
     Project::empty().expect("test", 74, &["tribunal.toml", "init --programs"]);

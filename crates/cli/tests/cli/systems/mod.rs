@@ -2,9 +2,11 @@
 //! `/usr/bin/python3`.
 
 mod checks;
+mod evidence;
 mod machines;
 mod maelstrom;
 mod mistakes;
+mod saved;
 
 use crate::common::{Ran, copy, files, json, run, tribunal};
 use std::fs;
@@ -23,6 +25,32 @@ assert() {
     "$@" >"$ANTITHESIS_OUTPUT_DIR/sdk.jsonl"
 }
 checked() { assert always true true true checked; }
+"#;
+
+/// A server that answers a request such as `add 1` with the Python expression `$ANSWER`.
+const SERVER: &str = r#"
+import os, socket, sys
+items, is_restarted = [], os.path.exists("started")
+open("started", "w").close()
+listener = socket.create_server((os.environ.get("HOST", ""), 7000))
+while True:
+    with listener.accept()[0] as connection:
+        try:
+            connection.settimeout(1)
+            f, value = (connection.makefile().readline().split() + ["null"])[:2]
+            items += [value] * (f == "add")
+            connection.sendall(f"{eval(os.environ['ANSWER'])}\n".encode())
+        except (OSError, ValueError):
+            pass
+"#;
+
+/// Bash functions for that server's clients: `ask` sets `$type` and `$value`, and `call` also
+/// writes the history.
+const CALLS: &str = r#"
+. ./functions.sh
+trap '' PIPE
+ask() { { echo $1 $2 >&3 && read -t 2 type value <&3; } 3<>/dev/tcp/db/7000; }
+call() { entry invoke $1 $2; if ask $1 $2; then entry $type $1 $value; else entry info $1 $2; fi; }
 "#;
 
 struct Project(TempDir);
@@ -45,6 +73,23 @@ impl Project {
         let workload = format!("[workload]\nclients = 1\nrun = 'sh client.sh'\n{keys}");
         Self::new(&format!("faults = 'none'\nseeds = 3\nshrink = false\n{machines}\n{workload}"))
             .with("client.sh", format!(". ./functions.sh\n{script}"))
+    }
+
+    /// Creates a project with the machine `db`, which runs [`SERVER`], and a client in Bash.
+    fn of_server(answer: &str, script: &str, keys: &str) -> Self {
+        let machines = format!(
+            "[machines.db]\nrun = 'python3 -S $TRIBUNAL_PROJECT/server.py'\nready = 7000\n\
+             env.ANSWER = {answer:?}"
+        );
+        let project = Self::of_machines(&machines, "", &format!("operations = 4\n{keys}"));
+        project.edit("tribunal.toml", "'sh client.sh'", "'bash client.sh'");
+        project.with("server.py", SERVER).with("client.sh", format!("{CALLS}{script}"))
+    }
+
+    /// Adds keys to the top level of the file.
+    fn set(&self, keys: &str) {
+        let text = fs::read_to_string(self.path("tribunal.toml")).expect("a file");
+        fs::write(self.path("tribunal.toml"), format!("{keys}\n{text}")).expect("a file");
     }
 
     fn path(&self, name: &str) -> PathBuf {
