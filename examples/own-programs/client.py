@@ -20,17 +20,22 @@ def ask(request: str) -> int:
     return int(reply)
 
 
+def perform(f: str, value: int | None) -> None:
+    record(type="invoke", f=f, value=value)
+    try:
+        record(type="ok", f=f, value=ask(f"write {value}" if value else "read"))
+    except ConnectionRefusedError:
+        record(type="fail", f=f, error="refused")  # it has had no effect
+    except OSError as error:
+        record(type="info", f=f, error=str(error))  # it may have had one
+
+
 def main() -> None:
-    client = int(os.environ["TRIBUNAL_CLIENT"])
-    for number in range(int(os.environ["TRIBUNAL_OPERATIONS"])):
-        f, value = random.choice([("read", None), ("write", 100 * client + number + 1)])
-        record(type="invoke", f=f, value=value)
-        try:
-            record(type="ok", f=f, value=ask(f"write {value}" if value else "read"))
-        except ConnectionRefusedError:
-            record(type="fail", f=f, error="refused")  # it has had no effect
-        except OSError as error:
-            record(type="info", f=f, error=str(error))  # it may have had one
+    # Each line is one operation. Reading it waits until the operation is due.
+    with open(os.environ["TRIBUNAL_PLAN"]) as plan:
+        for line in plan:
+            number, seed = map(int, line.split())
+            perform(*random.Random(seed).choice([("read", None), ("write", number + 1)]))
 
 
 main()

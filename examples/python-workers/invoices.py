@@ -45,7 +45,7 @@ def record(**entry: object) -> None:
         history.write(json.dumps({"f": "generate", **entry}) + "\n")
 
 
-for _ in range(int(os.environ["TRIBUNAL_OPERATIONS"])):
+for _ in open(os.environ["TRIBUNAL_PLAN"]):
     record(type="invoke")
     try:
         number = number_invoice()

@@ -1,4 +1,4 @@
-"""A worker that charges orders. Every worker gets every order, as from a queue that redelivers."""
+"""A worker that charges orders. Each order arrives twice, as from a queue that redelivers."""
 
 import os
 import sys
@@ -34,7 +34,8 @@ def handle(key: str) -> None:
         always(count == 1, "an order is charged once", {"key": key, "charges": count})
 
 
-for order in range(int(os.environ["TRIBUNAL_OPERATIONS"])):
+for line in open(os.environ["TRIBUNAL_PLAN"]):
+    order = int(line.split()[0]) // 2
     while True:
         try:
             handle(f"order-{order}")

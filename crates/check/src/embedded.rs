@@ -35,6 +35,9 @@ pub struct Judgement {
 pub struct Check {
     #[command(flatten)]
     against: Against,
+    /// The flags that it was made from, quoted for a shell.
+    #[arg(skip)]
+    pub flags: String,
 }
 
 impl Check {
@@ -44,13 +47,14 @@ impl Check {
     /// If they are invalid, or name nothing to check.
     pub fn new(flags: &str) -> Result<Self, String> {
         let words = shell_words::split(flags).map_err(|error| error.to_string())?;
-        let mut check = Self::try_parse_from(words).map_err(|error| {
+        let mut check = Self::try_parse_from(&words).map_err(|error| {
             let text = error.to_string();
             text.lines().next().unwrap_or_default().trim_start_matches("error: ").to_owned()
         })?;
         if check.against.format.replace(Format::Json).is_some_and(|it| it != Format::Json) {
             return Err("--format: the history is always JSON".into());
         }
+        check.flags = shell_words::join(words);
         // Some flags are validated only when they are used.
         let _empty = check.run("", &Pass::default()).map_err(|refused| refused.message)?;
         Ok(check)
@@ -92,8 +96,8 @@ impl Check {
 
     /// Checks a history under one reading of its keys.
     fn judge_once(&self, text: &str, pass: &Pass) -> Result<Judgement, Misread> {
-        let (assumptions, finding) = match self.run(text, pass) {
-            Ok(judged) => judged.map(|(checked, finding)| (checked.assumptions, finding))?,
+        let (plan::Checked { assumptions, labels, .. }, finding) = match self.run(text, pass) {
+            Ok(judged) => judged?,
             Err(refused) => unreachable!("`new` accepted the flags: {}", refused.message),
         };
         let cited = cited(&finding);
@@ -110,7 +114,8 @@ impl Check {
                     anomaly.place = guess.into();
                 }
                 if let Some(evidence) = &evidence {
-                    anomaly.message += &format!("\n{}", page::details(evidence).trim_end());
+                    let details = labels.apply(&page::details(evidence));
+                    anomaly.message += &format!("\n{}", details.trim_end());
                 }
             }
             _ => {}

@@ -24,7 +24,7 @@ pub(super) fn page(checked: &Checked, finding: &Finding) -> String {
         (Verdict::Violated(anomaly), Some(evidence)) => {
             let is_order = matches!(evidence.shown, Shown::NoOrder(_));
             let what = if is_order { &*anomaly.class } else { &anomaly.message };
-            format!("{file}   VIOLATED   {what}\n{}", details(evidence))
+            format!("{file}   VIOLATED   {what}\n{}", checked.labels.apply(&details(evidence)))
         }
         _ => format!("{file}   {verdict}\n"),
     };

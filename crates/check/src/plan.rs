@@ -1,5 +1,6 @@
 //! Turns the flags and a history's text into a check, and runs it.
 
+use crate::labels::Labels;
 use crate::recorded::{self, EventOrder, Finding, Judge, Pass, Source, Terms};
 use crate::{Against, Refused};
 use checkers::conservation::Bank;
@@ -23,6 +24,7 @@ pub(crate) struct Checked {
     pub(crate) assumptions: Vec<String>,
     /// The flags that had no effect.
     pub(crate) ignored: Vec<&'static str>,
+    pub(crate) labels: Labels,
 }
 
 /// A check, and its result.
@@ -93,6 +95,7 @@ pub(crate) fn judge(
             _ => judge.run(&terms, source),
         }
     };
+    let labels = Labels::of(&text);
     let mut finding = match run(text, &assumptions, arguments.order) {
         Ok(finding) => finding,
         Err(misread) => return Ok(Err(misread)),
@@ -102,6 +105,9 @@ pub(crate) fn judge(
         && let Ok(other) = run(text.into(), &Assumptions::default(), Some(order))
     {
         finding = across_orders(finding, &other.verdict, order);
+    }
+    if let Verdict::Violated(anomaly) = &mut finding.verdict {
+        anomaly.message = labels.apply(&anomaly.message);
     }
     if arguments.order == Some(EventOrder::Time) && !pass.timed.get() {
         assumptions.note("in the order of the entries, because they have no times");
@@ -118,6 +124,7 @@ pub(crate) fn judge(
     }
     let checked = Checked {
         file,
+        labels,
         format,
         sniffed: arguments.format.is_none(),
         against: format!("{flag} {}{level}", judge.name),

@@ -9,7 +9,9 @@ use crate::generate::CaseOptions;
 use crate::page::Inside;
 use crate::report::drafts::Drafts;
 use crate::report::why::{self, Why};
-use crate::run::engine::Engine;
+use crate::case::text::to_toml;
+use crate::run::engine::{Disk, Engine};
+use node::NodeId;
 use crate::shrink::Effort;
 use checkers::Anomaly;
 use serde::{Deserialize, Serialize};
@@ -69,6 +71,33 @@ impl From<ReproError> for Error {
     }
 }
 
+/// Which files [`Cases::export`] writes, and where.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Export {
+    /// The machine, if the case has several.
+    pub machine: Option<String>,
+    /// The crash that has left the files, counted from 1. The default is a store's last crash, and
+    /// the end of any other run.
+    pub crash: Option<usize>,
+    /// The directory.
+    pub to: PathBuf,
+}
+
+impl Export {
+    /// Checks that nothing would be overwritten.
+    ///
+    /// # Errors
+    /// If the directory has an entry, or is a file.
+    pub fn check_empty(&self) -> Result<(), Error> {
+        let (to, shown) = (&self.to, self.to.display());
+        if to.read_dir().is_ok_and(|mut entries| entries.next().is_some()) || to.is_file() {
+            let message = format!("{shown} already exists: expected a new or empty directory");
+            return Err(Error::File(message));
+        }
+        Ok(())
+    }
+}
+
 /// The commands on a subject's saved cases. Each fails if the case is not one of this subject.
 pub trait Cases: Sync {
     /// Runs a case, and compares the result with its file. Unless `once` is set, a run that differs
@@ -81,12 +110,8 @@ pub trait Cases: Sync {
     /// Moves the faults whose events no longer happen, and returns the case's new text.
     fn refit(&self, case: &SavedCase) -> Result<String, Error>;
 
-    /// Writes the files that a crash leaves into a new directory, and describes them. Crashes are
-    /// counted from 1, and the default is the last one.
-    fn export(&self, case: &SavedCase, _crash: Option<usize>, _to: &Path) -> Result<String, Error> {
-        let path = case.path.display();
-        Err(Error::Unsupported(format!("{path}: expected the case of a store's sweep")))
-    }
+    /// Writes the files on a disk into a new directory, and describes them.
+    fn export(&self, case: &SavedCase, export: &Export) -> Result<String, Error>;
 
     /// Explains why a case fails. Returns `None` if it does not.
     fn why(&self, case: &SavedCase) -> Result<Option<Why>, Error>;
@@ -168,7 +193,8 @@ pub fn save_findings(progress: &Progress, drafts: &Drafts, saved: &mut usize) ->
     let found = progress.found.lock().unwrap_or_else(PoisonError::into_inner).clone();
     let save = |finding: &Finding| {
         let case = drafts.origin(finding).map_or("a case".into(), |it| format!("seed {it}"));
-        format!("{case} fails: {}\n  {}", finding.anomaly, drafts.save_and_describe(finding))
+        let signature = finding.anomaly.signature();
+        format!("{case} fails: {signature}\n  {}", drafts.save_and_describe(finding))
     };
     found.iter().skip(std::mem::replace(saved, found.len())).map(save).collect()
 }
@@ -201,6 +227,27 @@ impl Cases for OnEngine<'_> {
 
     fn refit(&self, case: &SavedCase) -> Result<String, Error> {
         Ok(self.scenario.refit(self.engine(), &case.path, &case.text)?)
+    }
+
+    fn export(&self, SavedCase { path, text }: &SavedCase, export: &Export) -> Result<String, Error> {
+        let refuse = |why: String| Error::Unsupported(format!("{}: {why}", path.display()));
+        let engine = self.engine().filter(|engine| engine.sees_syscalls());
+        let engine = engine
+            .ok_or_else(|| refuse("expected the case of a store, a service or a system".into()))?;
+        let scenario = self.scenario.erased();
+        let case = parse_any(scenario, path, text)?.case;
+        let names = &scenario.machine_names(&case)[..case.nodes.len()];
+        let node = match &export.machine {
+            None => (names.len() == 1).then_some(0),
+            Some(machine) => names.iter().position(|name| name == machine),
+        };
+        let expected = || refuse(format!("expected --machine with one of {}", names.join(", ")));
+        let node = node.ok_or_else(expected)?;
+        export.check_empty()?;
+        let disk = Disk { node: NodeId(node as u16), crash: export.crash, to: export.to.clone() };
+        engine.export(&to_toml(&case).map_err(refuse)?, &disk).map_err(refuse)?;
+        let when = export.crash.map_or("at the end".into(), |nth| format!("after crash {nth}"));
+        Ok(format!("wrote the files of {} {when} to {}", names[node], export.to.display()))
     }
 
     fn inside(&self, case: &SavedCase) -> Inside {

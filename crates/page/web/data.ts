@@ -39,6 +39,8 @@ export interface Run {
   /** Machines; the first `servers` of them are nodes, the others clients. */
   names: string[];
   servers: number;
+  /** Whether events have programs' own texts, which are not shortened like `Debug` texts. */
+  verbatim?: boolean;
   events: Event[];
   /** Texts that events have more than once: there stands the number of each. */
   texts?: string[];

@@ -77,7 +77,7 @@ export class Detail {
       const code = element("pre", "", line ?? "");
       parts.push(element("p", "from", `Source: ${source}`), ...(line ? [code] : []));
     }
-    if (said(what, text) !== text) parts.push(element("pre", "", text));
+    if (!run.verbatim && what !== "log" && said(what, text) !== text) parts.push(element("pre", "", text));
     this.place.replaceChildren(...parts, ...this.nodes(index, node));
   }
 

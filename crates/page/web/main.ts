@@ -41,12 +41,17 @@ function showRun(run: Run): void {
   by("verdict").textContent = run.verdict.toUpperCase();
   by("verdict").classList.add(run.verdict);
   const [filter, all] = [by<HTMLInputElement>("filter"), by<HTMLInputElement>("all")];
+  const logs = by<HTMLSelectElement>("logs");
+  const loggers = new Set(run.events.filter((event) => event[3] === "log").map((event) => event[1]));
+  for (const node of loggers) logs.add(new Option(run.names[node], String(node)));
+  logs.parentElement!.hidden = loggers.size === 0;
 
   let words: string[] = [];
   let everything = false;
   /** Whether a row is of interest to who filters. */
   const wanted = (row: Row) => {
     if (!everything && !matters(row)) return false;
+    if (row.event[3] === "log" && logs.value !== "all" && logs.value !== String(row.event[1])) return false;
     if (words.length === 0) return true;
     const [, node, , what, peer, , origin, text] = row.event;
     const names = [node, peer].map((machine) => run.names[machine] ?? "");
@@ -71,8 +76,8 @@ function showRun(run: Run): void {
   /** Leads to an event, also if it is one that is left out. */
   const go = (event: number) => {
     const row = timeline.shown.rows[timeline.at(event)];
-    if (row?.index !== event && (!all.checked || filter.value)) {
-      [all.checked, filter.value] = [true, ""];
+    if (row?.index !== event && (!all.checked || filter.value || logs.value !== "all")) {
+      [all.checked, filter.value, logs.value] = [true, "", "all"];
       update();
     }
     timeline.select(timeline.at(event));
@@ -115,7 +120,7 @@ function showRun(run: Run): void {
   if (run.why?.nearest) keys.b = beside;
   if (run.why?.turning) keys.r = () => go(run.why!.futures[run.why!.turning![0]][0]);
   addEventListener("keydown", (key) => {
-    if (key.target === filter || key.ctrlKey || key.metaKey || key.altKey) return;
+    if (key.target === filter || key.target === logs || key.ctrlKey || key.metaKey || key.altKey) return;
     const act = keys[key.key];
     if (!act) return;
     key.preventDefault();
@@ -123,6 +128,7 @@ function showRun(run: Run): void {
   });
   filter.addEventListener("input", update);
   all.addEventListener("change", update);
+  logs.addEventListener("change", update);
   by("previous").addEventListener("click", step(-1));
   by("next").addEventListener("click", step(1));
   by("end").addEventListener("click", last);

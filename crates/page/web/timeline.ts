@@ -243,7 +243,7 @@ export class Timeline {
       made.append(shape("text", place, this.run.kind === "history" ? `line ${when}` : time(when)));
     }
     const client = node >= this.run.servers;
-    const arrives = ["receive", "request"].includes(what) || (client && peer >= 0 && what !== "drop");
+    const arrives = ["receive", "request"].includes(what) || (client && peer >= 0 && !["drop", "send", "fault", "mark"].includes(what));
     const place = own ? this.gutter : this.x(node);
     if (!own) made.append(shape("circle", { cx: place, cy: this.y(at), r: arrives ? 2.5 : 4 }));
     const line = arrives ? "" : labelText(this.run, this.shown.rows[at]);

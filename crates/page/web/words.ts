@@ -36,12 +36,12 @@ function words(text: string): string[] {
   let quoted = false;
   let before = " ";
   for (const c of text) {
-    if (!quoted && (c === " " || c === "\n")) {
+    if (!quoted && " ,\n".includes(c)) {
       if (word) found.push(word);
       word = "";
     } else if (!quoted && c === "}" && before === "{") {
       word += "{}";
-    } else if (quoted || !"{},".includes(c)) {
+    } else if (quoted || !"{}".includes(c)) {
       if (c === '"' && before !== "\\") quoted = !quoted;
       word += c;
     }
@@ -95,7 +95,8 @@ export function named({ kind, names, servers }: Run, text: string): string {
 }
 
 /** What an event says. */
-export const saying = (run: Run, what: string, text: string) => named(run, said(what, text));
+export const saying = (run: Run, what: string, text: string) =>
+  run.verbatim || what === "log" ? text : named(run, said(what, text));
 
 /** An event in a line, as its machine would say it; a client's operation says which call it is. */
 export function telling(run: Run, [, node, , what, , , origin, text, , damage]: Event): string {
@@ -128,6 +129,6 @@ export function said(what: string, text: string): string {
 /** Virtual time for people. */
 export function time(nanos: number): string {
   const micros = Math.floor(nanos / 1000);
-  if (micros >= 10_000_000) return `${Math.floor(micros / 1_000_000)} s`;
+  if (micros >= 10_000_000) return `${(Math.floor(micros / 1000) / 1000).toFixed(micros % 1_000_000 === 0 ? 0 : 3)} s`;
   return micros % 1000 === 0 ? `${micros / 1000} ms` : `${(Math.floor(micros / 100) / 10).toFixed(1)} ms`;
 }

@@ -1,6 +1,7 @@
 //! What has started a campaign. That decides where its files go, and which commands it suggests.
 
 use crate::saved::{package, shown};
+use explorer::page::folder::Folder;
 use explorer::{SeedToken, invocation};
 use std::path::{Path, PathBuf};
 
@@ -44,16 +45,41 @@ impl Caller {
 
     /// Formats a command of the command line on a saved case.
     pub(crate) fn command(&self, verb: &str, path: &str) -> String {
-        let program = match self {
+        format!("{} {verb} {}", self.program(), shell_words::quote(path))
+    }
+
+    /// Returns the words that start the command line.
+    fn program(&self) -> String {
+        match self {
             Self::Scenario(_) => {
                 let flags: String =
                     invocation::build_flags().into_iter().map(|it| it + " ").collect();
-                &format!("cargo run {flags}--")
+                format!("cargo run {flags}--")
             }
-            Self::Test { .. } => "tribunal",
-            Self::Command { program, .. } => program,
-        };
-        format!("{program} {verb} {}", shell_words::quote(path))
+            Self::Test { .. } => "tribunal".to_owned(),
+            Self::Command { program, .. } => program.clone(),
+        }
+    }
+
+    /// Returns a test's name in a headline. Most systems' files have the same name.
+    pub(crate) fn title(&self, name: &str) -> String {
+        match self {
+            Self::Command { .. } => explorer::story::system_title(&package(), name),
+            _ => name.to_owned(),
+        }
+    }
+
+    /// Returns the directory for pages, and for the folders of failures.
+    pub(crate) fn pages(&self) -> PathBuf {
+        self.target().join("tribunal/view")
+    }
+
+    /// Returns a report's lines about a folder. Failing to write it is not a second failure.
+    pub(crate) fn folder_lines(&self, folder: std::io::Result<Folder>) -> Vec<String> {
+        match folder {
+            Ok(folder) => folder.describe(&self.shown(&folder.path), &self.program()),
+            Err(error) => vec![format!("  files    not written: {error}")],
+        }
     }
 
     /// Returns whether the user has a command line that can run the saved cases.

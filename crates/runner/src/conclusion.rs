@@ -5,6 +5,7 @@ use crate::caller::Caller;
 use crate::explored::Explored;
 use crate::saved::{Replayed, warn};
 use crate::test::Settings;
+use explorer::page::folder::Folder;
 use explorer::story::plural;
 use explorer::subject::{Error, Summary};
 use explorer::{Anomaly, Broken, Budget, Counterexample, Verdict, signature};
@@ -172,8 +173,8 @@ impl Conclusion<'_> {
 
     /// Returns the first lines of a report whose verdict is not a violation.
     fn headlines(&self, verdict: &Verdict) -> Vec<String> {
-        let Explored { report, .. } = self.explored;
-        let (name, open) = (&report.scenario, self.explored.open_cases());
+        let Explored { report, caller, .. } = self.explored;
+        let (name, open) = (caller.title(&report.scenario), self.explored.open_cases());
         match (self.nondeterminism(), &report.broken) {
             (Some(how), _) => vec![format!(
                 "{name}   NONDETERMINISM   {how}: `tribunal doctor` looks for the cause"
@@ -193,10 +194,10 @@ impl Conclusion<'_> {
     /// Returns the report of each failure.
     fn failures(&self) -> Vec<String> {
         let Explored { report, caller, .. } = self.explored;
-        let (name, mut lines) = (&report.scenario, Vec::new());
+        let (name, mut lines) = (caller.title(&report.scenario), Vec::new());
         match (self.explored.new_failure(), &self.settings.expected) {
             (Some(exhibit), _) if self.is_expected(&exhibit.anomaly) => {
-                lines.extend(Explored::show(exhibit));
+                lines.extend(self.explored.show(exhibit));
                 lines.push(format!("  expected {}", exhibit.anomaly.signature()));
             }
             (Some(exhibit), expected) => {
@@ -228,6 +229,9 @@ impl Conclusion<'_> {
                 }
             });
             lines.push(format!("  why      {}", caller.command("why", shown)));
+            let again = caller.command("replay", shown);
+            let folder = Folder::of_replay(replay, &case.path, &again, &caller.pages());
+            lines.extend(caller.folder_lines(folder));
         }
         lines
     }

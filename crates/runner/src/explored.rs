@@ -3,6 +3,7 @@
 use crate::caller::Caller;
 use crate::saved::{Owner, Replayed, check_unclaimed, repro_dir, saved, warn};
 use crate::watch::{Watch, print};
+use explorer::page::folder::Folder;
 use explorer::printable;
 use explorer::subject::{OnEngine, SavedCase, Subject};
 use explorer::{
@@ -132,7 +133,7 @@ pub(crate) fn run(
     if plan.stops_at_saved && failures.any(|it| !is_ignored(it)) {
         return Ok(explored);
     }
-    let (name, drafts) = (subject.name(), &*explored.files.drafts);
+    let (name, drafts) = (explored.caller.title(&subject.name()), &*explored.files.drafts);
     let effort = &Effort { time: shrink_time.unwrap_or_default(), ..Effort::default() };
     let (progress, live_drafts) = (&Progress::default(), Some(drafts).filter(|_| *expects_pass));
     let watch = Watch { name: &name, drafts: live_drafts, progress, effort, stop };
@@ -176,7 +177,7 @@ fn replay_saved(subject: &dyn Subject, plan: &Plan) -> Explored {
     if plan.alone.is_none() && plan.budget.narrow.mutant.is_none() {
         for path in plan.saved.iter().flat_map(|root| saved(&name, root)) {
             if let Caller::Command { .. } = caller {
-                print(&format!("{name}: replaying {}", caller.shown(&path)));
+                print(&format!("{}: replaying {}", caller.title(&name), caller.shown(&path)));
             }
             replayed.push(Replayed::new(subject.cases(), &path, caller.shown(&path)));
         }
@@ -279,7 +280,7 @@ impl Explored {
     /// `all` a case of every other signature, which this saves.
     pub(crate) fn save_later_findings(&self, all: bool) -> Vec<String> {
         let (Report { scenario, findings, .. }, drafts) = (&self.report, &self.files.drafts);
-        let mut reports = Vec::new();
+        let (scenario, mut reports) = (self.caller.title(scenario), Vec::new());
         let mut unreported = drafts.list();
         for finding in findings.iter().skip(self.exhibit.is_some().into()) {
             let signature = finding.anomaly.signature();
@@ -337,12 +338,13 @@ impl Explored {
     }
 
     /// Formats the verdict and the story of a shrunk case.
-    pub(crate) fn show(exhibit: &Counterexample) -> Vec<String> {
-        [exhibit.headline()].into_iter().chain(exhibit.story.iter().cloned()).collect()
+    pub(crate) fn show(&self, exhibit: &Counterexample) -> Vec<String> {
+        let title = explorer::story::title(&exhibit.scenario, exhibit.mutant.as_deref());
+        [exhibit.headline_as(&self.caller.title(&title))].into_iter().chain(exhibit.story.iter().cloned()).collect()
     }
 
     pub(crate) fn tell(&self, exhibit: &Counterexample) -> String {
-        let mut lines = Self::show(exhibit);
+        let mut lines = self.show(exhibit);
         if let Some(why) = self.inside.why().filter(|_| !self.caller.is_scenario()) {
             lines.splice(1..1, why.needs().into_iter().chain(why.certainty()));
         }
@@ -384,9 +386,11 @@ impl Explored {
             }
             None => {}
         }
-        // Failing to write the page is not a second failure.
-        let pages = self.caller.target().join("tribunal/view");
-        if let Ok(path) = page::save(exhibit, &self.inside, &again, &pages) {
+        let pages = &self.caller.pages();
+        if !self.caller.is_scenario() {
+            let folder = Folder::of_failure(exhibit, &self.inside, &again, pages);
+            lines.extend(self.caller.folder_lines(folder));
+        } else if let Ok(path) = page::save(exhibit, &self.inside, &again, pages) {
             lines.push(format!("  view     {}", path.display()));
         }
         // Files saved in CI are discarded, so print the repro too.

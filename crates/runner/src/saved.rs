@@ -46,7 +46,12 @@ impl Replayed {
     pub(crate) fn new(cases: &dyn Cases, path: &Path, shown: String) -> Self {
         let replay = SavedCase::read(path).map_err(Error::from);
         let replay = replay.and_then(|case| cases.replay(&case, false));
-        let replay = replay.map(|replay| Replay { events: Vec::new(), ..replay });
+        // Only a failure's folder needs the events.
+        let light = |it: Replay| match it.outcome.verdict.is_violated() {
+            true => it,
+            false => Replay { events: Vec::new(), ..it },
+        };
+        let replay = replay.map(light);
         Self { path: path.to_owned(), shown, replay }
     }
 

@@ -9,7 +9,7 @@ use crate::conclusion::Conclusion;
 use crate::explored::{self, Plan};
 use crate::overrides::UNLIMITED;
 use crate::watch::{TICK, print};
-use explorer::subject::{Error, SavedCase, Subject, ticking};
+use explorer::subject::{Error, Export, SavedCase, Subject, ticking};
 use explorer::{Budget, Effort, Verdict, repro};
 use std::io::{self, Write as _};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -182,7 +182,7 @@ fn respond(test: &dyn Test, request: &Request, host: &Host) -> Result<Response, 
                 ticking(EXPLAIN_INTERVAL, report, || cases.why(case))
                     .map(|why| Response::Explained(why.map(Box::new)))
             }
-            Request::Export(case, crash, to) => cases.export(case, *crash, to).map(Response::Text),
+            Request::Export(case, export) => cases.export(case, export).map(Response::Text),
         };
     });
     prepared.and(response)
@@ -243,7 +243,7 @@ fn search(
         Conclusion { explored: &explored, settings, budget: &budget, summary }.report()?;
     if let Some((exhibit, to)) = explored.exhibit.zip(std::env::var_os("TRIBUNAL_EXPORT")) {
         let case = SavedCase { path: "the failure".into(), text: exhibit.repro };
-        let exported = subject.cases().export(&case, None, to.as_ref());
+        let exported = subject.cases().export(&case, &Export { machine: None, crash: None, to: to.into() });
         let exported = exported.unwrap_or_else(|it| format!("failed: {it}"));
         searched.text += &format!("\n  export   {exported}");
     }

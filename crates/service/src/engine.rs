@@ -7,7 +7,7 @@ use crate::scenario::{AnyService, ServiceCase};
 use crate::trial::Body;
 use crate::{AIMED_KINDS, KINDS, NAME, options, stage};
 use checkers::Verdict;
-use explorer::engine::{Brief, Counted, Scheduled};
+use explorer::engine::{Brief, Counted, Disk, Scheduled};
 use explorer::{AnyScenario, Engine, Outcome, Record};
 use serde::{Deserialize, Serialize};
 use std::cell::Cell;
@@ -61,13 +61,15 @@ pub struct Limits {
     pub strace: Option<String>,
 }
 
-/// What a run prints as it goes.
+/// What a run prints or writes as it goes.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct Shown {
     /// Whether it prints the output of programs.
     pub(crate) echo: bool,
     /// The machine whose programs' system calls it prints.
     pub(crate) strace: Option<String>,
+    /// The disk that it exports.
+    pub(crate) disk: Option<Disk>,
 }
 
 /// How much detail a run returns, besides its outcome.
@@ -104,11 +106,14 @@ pub(crate) struct Ran {
     pub(crate) record: Record,
     /// The scheduler's decisions, unless the run's process has died.
     pub(crate) scheduled: Option<Scheduled>,
+    /// The result of writing [`Shown::disk`].
+    pub(crate) exported: Option<Result<(), String>>,
 }
 
 impl From<Outcome> for Ran {
     fn from(outcome: Outcome) -> Self {
-        Self { outcome, evidence: Evidence::default(), record: Record::default(), scheduled: None }
+        let (evidence, record) = Default::default();
+        Self { outcome, evidence, record, scheduled: None, exported: None }
     }
 }
 
@@ -273,8 +278,17 @@ pub fn run_in_process(name: &str, body: Body<'_>, path: &Path) -> Result<Verdict
     let (names, images) = prepare().map_err(|exit| format!("the setup's process {exit}"))?;
     stage::import_disks(names?, &images);
     stage::hide_outputs(outputs());
-    let shown = Shown { echo: true, strace: None };
+    let shown = Shown { echo: true, strace: None, disk: None };
     Ok(stage::run(body, saved.case, Course::Planned, Detail::Outcome, None, shown).outcome.verdict)
+}
+
+/// Runs a case on one of these fork servers.
+fn ask(servers: &Pool, request: &Request) -> Ran {
+    let timeout = request.deadline.saturating_mul(MAX_DEADLINES).saturating_add(REPORT_TIME);
+    match servers.ask(request, &[], timeout) {
+        Ok((ran, _)) => ran,
+        Err(exit) => unknown(format!("the fork server {exit}")),
+    }
 }
 
 impl Processes {
@@ -291,17 +305,13 @@ impl Processes {
         let (deadline, echo) =
             (self.limits.deadline, self.limits.loud && detail == Detail::Sources);
         let is_first = !self.has_run.swap(true, Ordering::Relaxed);
-        let shown = Shown { echo, strace: self.limits.strace.clone().filter(|_| is_first) };
+        let strace = self.limits.strace.clone().filter(|_| is_first);
+        let shown = Shown { echo, strace, disk: None };
         // A run that captures logs is a rerun, so its output has already been shown.
         let is_loud =
             self.limits.loud && !logs && course == Course::Planned || shown.strace.is_some();
         let request = Request { case: case.to_owned(), course, deadline, detail, logs, shown };
-        let servers = if is_loud { &self.loud } else { &self.quiet };
-        let timeout = deadline.saturating_mul(MAX_DEADLINES).saturating_add(REPORT_TIME);
-        let mut ran: Ran = match servers.ask(&request, &[], timeout) {
-            Ok((ran, _)) => ran,
-            Err(exit) => unknown(format!("the fork server {exit}")),
-        };
+        let mut ran = ask(if is_loud { &self.loud } else { &self.quiet }, &request);
         let ran_program = ran.evidence.facts.contains(&Fact::Program);
         EVIDENCE.set(std::mem::take(&mut ran.evidence));
         if course != Course::Planned && !ran.outcome.verdict.holds() {
@@ -413,6 +423,19 @@ impl Engine for Processes {
             }));
         }
         inputs.into_iter().map(|(name, hash)| (name, format!("{hash:016x}"))).collect()
+    }
+
+    fn export(&self, case: &str, disk: &Disk) -> Result<(), String> {
+        let request = Request {
+            case: case.to_owned(),
+            course: Course::Planned,
+            deadline: self.limits.deadline,
+            detail: Detail::Outcome,
+            logs: false,
+            shown: Shown { echo: false, strace: None, disk: Some(disk.clone()) },
+        };
+        let Ran { exported, outcome, .. } = ask(&self.quiet, &request);
+        exported.unwrap_or_else(|| Err(outcome.verdict.to_string()))
     }
 
     /// Captures the logs in a second run. Capturing hides events from the service's own subscriber,

@@ -12,6 +12,10 @@ use world::parts::Tag;
 /// The metric of the time from a request to its reply.
 pub const LATENCY: &str = "latency";
 
+/// The note on a failure whose clients learn only the number of their operations.
+pub(crate) const COUNTED_CALLS: &str = "  note     shrinking and `why` could remove only each \
+    client's last operations. To remove any, read $TRIBUNAL_PLAN instead of $TRIBUNAL_OPERATIONS";
+
 /// The maximum number of paths in a warning.
 const MAX_PATHS: usize = 5;
 

@@ -5,10 +5,10 @@ use crate::evidence::{Count, Fact, Totals};
 use crate::scenario::Service;
 use crate::{options, report};
 use explorer::page::Inside;
-use explorer::subject::{Cases, Error, OnEngine, SavedCase, Subject, Summary};
+use explorer::subject::{Cases, Error, Export, OnEngine, SavedCase, Subject, Summary};
 use explorer::{
     Broken, Budget, CaseOptions, Counterexample, Drafts, Effort, Expected, Finding, Progress,
-    Replay, Replayed, Report, Rerun, SeedToken, Why,
+    Replay, Replayed, Report, Rerun, Scenario as _, SeedToken, Why,
 };
 use std::path::Path;
 use std::time::Duration;
@@ -116,6 +116,9 @@ impl Subject for Trials<'_> {
         let totals = &self.totals();
         let campaign = Campaign { report, totals, options: options::current() };
         let mut lines = Vec::from_iter(failure.and_then(report::note));
+        if self.service.has_counted_calls() && failure.is_some_and(|it| it.runs > 0 && it.after.0 > 2) {
+            lines.push(report::COUNTED_CALLS.to_owned());
+        }
         lines.push(campaign.tried());
         if report.findings.is_empty() {
             lines.extend(campaign.checked());
@@ -166,6 +169,10 @@ impl Cases for Trials<'_> {
 
     fn why(&self, case: &SavedCase) -> Result<Option<Why>, Error> {
         self.on.why(&self.fitted(case))
+    }
+
+    fn export(&self, case: &SavedCase, export: &Export) -> Result<String, Error> {
+        self.on.export(&self.fitted(case), export)
     }
 
     fn inside(&self, case: &SavedCase) -> Inside {

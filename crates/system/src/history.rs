@@ -21,6 +21,7 @@ pub(crate) struct Entry {
     /// An object with Jepsen's fields.
     pub(crate) fields: Value,
     pub(crate) at: Duration,
+    pub(crate) client: u16,
     /// Where it comes from, for an error.
     pub(crate) source: String,
 }
@@ -53,11 +54,37 @@ impl History {
         verdict
     }
 
+    /// Attaches the history to the run, and returns its text.
+    pub(crate) fn attach(&self, driver: &Driver, check: Option<&Check>) -> String {
+        let line = |Entry { fields, client, .. }: &Entry| {
+            let mut fields = fields.clone();
+            fields["label"] = driver.client_name(*client).into();
+            json::text(&fields) + "\n"
+        };
+        let text: String = self.entries.iter().map(line).collect();
+        if !text.is_empty() {
+            driver.keep_history(check.map_or("", |check| &check.flags), &text);
+        }
+        text
+    }
+
+    /// Tells the run that the verdict cites the operation of this line.
+    fn cite(&self, driver: &Driver, line: usize) {
+        let Some(earlier @ [.., cited]) = self.entries.get(..line) else { return };
+        let is_invocation = |it: &&Entry| {
+            it.fields["process"] == cited.fields["process"] && it.fields["type"] == "invoke"
+        };
+        let Entry { client, at, .. } = earlier.iter().rfind(is_invocation).unwrap_or(cited);
+        driver.cite(*client, *at);
+    }
+
     /// Runs the checker. A line that it cannot read ends the run.
     pub(crate) async fn check(&self, driver: &Driver, check: &Check) -> Judgement {
-        let text: String = self.entries.iter().map(|it| json::text(&it.fields) + "\n").collect();
-        let misread = match check.judge(&text) {
-            Ok(judgement) => return judgement,
+        let misread = match check.judge(&self.attach(driver, Some(check))) {
+            Ok(judgement) => {
+                judgement.cited.iter().for_each(|line| self.cite(driver, *line));
+                return judgement;
+            }
             Err(misread) => misread,
         };
         let why = match self.entries.get(misread.line.wrapping_sub(1)) {
@@ -69,9 +96,4 @@ impl History {
         };
         driver.refuse(why).await
     }
-}
-
-/// Formats a value for a story, without quotes.
-pub(crate) fn terse(value: &Value) -> String {
-    json::text(value).replace('"', "")
 }

@@ -33,6 +33,30 @@ pub(crate) fn text(value: &Value) -> String {
     replace_tokens(&value.to_string(), decode)
 }
 
+/// Formats a value for a story: like [`text`], with a space after each comma and colon.
+pub(crate) fn show(value: &Value) -> String {
+    let list = |items: Vec<String>| items.join(", ");
+    match value {
+        Value::Array(items) => format!("[{}]", list(items.iter().map(show).collect())),
+        Value::Object(fields) => {
+            let field = |(name, value): (&String, _)| {
+                format!("{}: {}", text(&name.as_str().into()), show(value))
+            };
+            format!("{{{}}}", list(fields.iter().map(field).collect()))
+        }
+        _ => text(value),
+    }
+}
+
+/// Like [`show`], for a name or a message: a string gets no quotes.
+pub(crate) fn word(value: &Value) -> String {
+    let shown = show(value);
+    match (shown.starts_with('"'), value) {
+        (true, Value::String(word)) => word.clone(),
+        _ => shown,
+    }
+}
+
 /// Returns whether a `Value` keeps a number's value, and keeps an integer an integer.
 fn is_exact(token: &str) -> bool {
     let significant_digits = |number: &str| {
@@ -71,4 +95,34 @@ fn replace_tokens(mut json: &str, replace: impl Fn(&str) -> String) -> String {
         json = after;
     }
     result + json
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+    use proptest::strategy::ValueTree as _;
+    use proptest::test_runner::TestRunner;
+
+    /// Generates JSON in the layout of [`show`].
+    fn json() -> impl Strategy<Value = String> {
+        let string = "[ -~\n\0é]{0,8}".prop_map(|text| Value::from(text).to_string());
+        let leaf = prop_oneof!["null|true|-?[1-9][0-9]{0,40}(\\.[0-9]{0,3}[1-9])?", string.clone()];
+        leaf.prop_recursive(3, 20, 4, move |inner| {
+            let list = prop::collection::vec(inner.clone(), 0..4);
+            prop_oneof![
+                list.prop_map(|items| format!("[{}]", items.join(", "))),
+                (string.clone(), inner).prop_map(|(name, value)| format!("{{{name}: {value}}}")),
+            ]
+        })
+    }
+
+    #[test]
+    fn values_are_shown_as_they_were_recorded() {
+        let (runner, strategy) = (&mut TestRunner::deterministic(), json());
+        for _ in 0..2000 {
+            let recorded = strategy.new_tree(runner).expect("a value").current();
+            assert_eq!(show(&parse(&recorded).expect("it is JSON")), recorded);
+        }
+    }
 }

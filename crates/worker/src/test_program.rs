@@ -8,12 +8,12 @@
 use crate::child::Host;
 use crate::process::{Exit, Worker};
 use crate::protocol::Hello;
-use explorer::subject::{Cases, Error, SavedCase};
+use explorer::subject::{Cases, Error, Export, SavedCase};
 use explorer::{Counterexample, Effort, Replay, Verdict, Why};
 use serde::{Deserialize, Serialize};
 use std::io::{self, Write as _};
 use std::num::NonZero;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -86,7 +86,7 @@ pub enum Request {
     /// [`Cases::why`]
     Why(SavedCase),
     /// [`Cases::export`]
-    Export(SavedCase, Option<usize>, PathBuf),
+    Export(SavedCase, Export),
 }
 
 /// Settings that override those of the test and of the environment.
@@ -306,9 +306,9 @@ impl Cases for TestProgram {
         }
     }
 
-    fn export(&self, case: &SavedCase, crash: Option<usize>, to: &Path) -> Result<String, Error> {
+    fn export(&self, case: &SavedCase, export: &Export) -> Result<String, Error> {
         // The test runs in its package's directory.
-        let to = std::path::absolute(to).map_err(|error| Error::File(error.to_string()))?;
-        self.ask_for_text(&Request::Export(case.clone(), crash, to))
+        let to = std::path::absolute(&export.to).map_err(|error| Error::File(error.to_string()))?;
+        self.ask_for_text(&Request::Export(case.clone(), Export { to, ..export.clone() }))
     }
 }

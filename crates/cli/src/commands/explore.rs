@@ -418,7 +418,7 @@ fn report_failures(
             }
         };
         let saved = drafts.replace(&exhibit);
-        outputs.results.write_line(&json::failure_json(&exhibit, saved.as_deref().ok()))?;
+        outputs.results.write_line(&json::failure_json(&exhibit, saved.as_deref().ok(), None))?;
         // A page that cannot be written is reported at the end, and does not stop the run.
         if let Some(pages) = &mut outputs.pages
             && !brief
@@ -428,8 +428,10 @@ fn report_failures(
         }
         if !json && (named || !is_expected(report)) {
             print_line("")?;
-            let render = if brief { text::brief_failure } else { text::failure };
-            print_line(render(&exhibit, saved.as_deref().ok()))?;
+            print_line(match brief {
+                true => text::brief_failure(&exhibit, saved.as_deref().ok()),
+                false => text::failure(&exhibit, saved.as_deref().ok(), None),
+            })?;
         }
         // Print the repro's text if saving failed, or if the file will be lost with the CI machine.
         let lost = saved.is_err() || repro::in_ci() && !is_expected(report);

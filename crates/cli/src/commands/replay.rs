@@ -5,6 +5,7 @@ use crate::resolve::scenarios::Registry;
 use crate::resolve::{cases, repros};
 use crate::terminal::print::{note, print_line};
 use clap::Args;
+use explorer::page::folder::{self, Folder};
 use explorer::{Replay, Replayed, Verdict, repro, story};
 use std::io::IsTerminal as _;
 use std::path::Path;
@@ -14,7 +15,7 @@ use world::{EventKind, TraceEvent};
 
 /// Run a saved case again (exit code 1: reproduces, 0: passes, 2: drifted)
 #[derive(Args)]
-#[command(after_help = "Examples:\n  tribunal replay 4f1c\n  \
+#[command(after_help = "Examples:\n  tribunal replay 4f1c\n  tribunal replay 4f1c --log db\n  \
     RUST_LOG=tribunal=debug tribunal replay tests/repros/bank/4f1c2a90.toml --until 120")]
 pub(crate) struct Arguments {
     /// A saved case: its path, or a prefix of its file name
@@ -25,6 +26,9 @@ pub(crate) struct Arguments {
     /// Print every event up to the one with this number
     #[arg(long, allow_negative_numbers = true, value_name = "EVENT")]
     until: Option<usize>,
+    /// Print only this machine's output, with virtual times
+    #[arg(long, value_name = "MACHINE", conflicts_with_all = ["trace", "until", "diff"])]
+    log: Option<String>,
     /// Compare with another saved case, and print the first event that differs
     #[arg(long, value_name = "OTHER")]
     diff: Option<String>,
@@ -37,6 +41,9 @@ pub(crate) struct Arguments {
 pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
     let case = cases::open(registry, &arguments.repro)?;
     let (path, replay) = (&case.saved.path, case.replay(arguments.once)?);
+    if let Some(machine) = &arguments.log {
+        return print_log(&replay, machine);
+    }
     log(&replay, arguments.until);
     if let Some(other) = &arguments.diff {
         let other = cases::open(registry, other)?.replay(false)?;
@@ -45,7 +52,7 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     }
     if arguments.trace || arguments.until.is_some() && !is_logging() {
         let limit = arguments.until.map_or(usize::MAX, |event| event.saturating_add(1));
-        for (index, event) in replay.events.iter().enumerate().take(limit) {
+        for (index, event) in events(&replay).iter().enumerate().take(limit) {
             print_line(format!("{index:>5} {}", describe(event, &replay.names)))?;
         }
     } else {
@@ -57,22 +64,42 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
         true => format!("  digest   {digest}, as saved"),
         false => format!("  digest   {digest}, saved as {saved}: this is a different run"),
     })?;
-    let code = match &replay.replayed {
-        Replayed::Reproduces => {
-            print_line("  replay   reproduces")?;
-            exit::VIOLATED
-        }
-        Replayed::Passes => {
-            print_line("  replay   passes")?;
-            exit::HOLDS
-        }
+    if replay.outcome.verdict.is_violated() {
+        let again = repros::command(&["replay"], path);
+        case.print_folder(|root| Folder::of_replay(&replay, path, &again, root))?;
+    }
+    match &replay.replayed {
+        Replayed::Reproduces => print_line("  replay   reproduces")?,
+        Replayed::Passes => print_line("  replay   passes")?,
         Replayed::Drifted(why) => {
             print_line(format!("  replay   drifted: {why}"))?;
             print_line(format!("  refit    {}", repros::command(&["shrink", "--refit"], path)))?;
-            exit::UNKNOWN
         }
+    }
+    Ok(exit_code(&replay.replayed))
+}
+
+fn events(replay: &Replay) -> &[TraceEvent] {
+    world::parts::split_history(&replay.events).0
+}
+
+/// Prints one machine's log, and returns the exit code.
+fn print_log(replay: &Replay, machine: &str) -> Result<u8, Failure> {
+    let is_it = |name: &String| name.replace(' ', "-") == machine.replace(' ', "-");
+    let Some(node) = replay.names.iter().position(is_it) else {
+        let names = replay.names.join(", ");
+        return Err(Failure::usage(format!("--log {machine}: expected one of {names}")));
     };
-    Ok(code)
+    print_line(folder::log(&replay.events, node).trim_end())?;
+    Ok(exit_code(&replay.replayed))
+}
+
+fn exit_code(replayed: &Replayed) -> u8 {
+    match replayed {
+        Replayed::Reproduces => exit::VIOLATED,
+        Replayed::Passes => exit::HOLDS,
+        Replayed::Drifted(_) => exit::UNKNOWN,
+    }
 }
 
 /// Reports that a command has no failure to work on, and returns the exit code.
@@ -109,7 +136,7 @@ pub(crate) fn describe(event: &TraceEvent, names: &[String]) -> String {
 }
 
 fn first_difference(one: &Replay, other: &Replay) -> String {
-    let pairs = one.events.iter().zip(&other.events).enumerate();
+    let pairs = events(one).iter().zip(events(other)).enumerate();
     for (index, (a, b)) in pairs {
         if (a.at, a.node, a.what, &a.text) != (b.at, b.node, b.what, &b.text) {
             let (a, b) = (describe(a, &one.names), describe(b, &other.names));
@@ -133,7 +160,7 @@ fn log(replay: &Replay, until: Option<usize>) {
     tracing::subscriber::with_default(subscriber, || {
         let limit = until.map_or(usize::MAX, |event| event.saturating_add(1));
         // Skip the log lines of the code under test: the story already shows them.
-        for event in replay.events.iter().take(limit).filter(|event| !event.is_log()) {
+        for event in events(replay).iter().take(limit).filter(|event| !event.is_log()) {
             let at = story::time(event.at);
             let node = replay.names.get(event.node.index()).map_or("", String::as_str);
             let (incarnation, what) = (event.incarnation, event.kind_name());

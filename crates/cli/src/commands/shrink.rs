@@ -9,6 +9,8 @@ use crate::resolve::{cases, repros, tests};
 use crate::terminal::print::print_line;
 use crate::terminal::progress;
 use clap::Args;
+use explorer::page::Inside;
+use explorer::page::folder::Folder;
 use explorer::{Effort, Replayed, repro};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -68,11 +70,13 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
         root => repro::folder(&repros::root(root), &exhibit.scenario, exhibit.mutant.as_deref()),
     };
     let saved = repro::save(&directory, &exhibit.repro);
-    print_line(text::failure(&exhibit, saved.as_deref().ok()))?;
+    print_line(text::failure(&exhibit, saved.as_deref().ok(), case.system.as_deref()))?;
     if saved.is_err() {
         print_line(&exhibit.repro)?;
     }
     let saved = saved?;
+    let again = repros::command(&["replay"], &saved);
+    case.print_folder(|root| Folder::of_failure(&exhibit, &Inside::default(), &again, root))?;
     if arguments.emit_test && tests::is_test_engine(case.header.engine.as_deref()) {
         let name = &exhibit.scenario;
         print_line(format!("  test     none is needed: {name} replays its cases in tests/repros"))?;

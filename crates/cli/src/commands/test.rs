@@ -73,7 +73,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<u8, Failure> {
     test.outputs = results.outputs(search.repros.as_deref());
     let code = match test.search(search, &*progress::stop_on_interrupt()?) {
         Ok(searched) => {
-            let code = searched::report(&searched, &mut results, *json)?;
+            let code = searched::report(&searched, &mut results, *json, Some(file))?;
             Ok(if searched.passes { exit::HOLDS } else { code })
         }
         Err(error @ (Error::NotStarted(_) | Error::Interrupted)) => {

@@ -20,9 +20,6 @@ use explorer::page::{Inside, Run, origin_facts};
 use explorer::{Replay, repro, story};
 use std::path::{Path, PathBuf};
 
-/// The default output directory, relative to cargo's target directory.
-const DIRECTORY: &str = "tribunal/view";
-
 /// Write a page that shows what happens in a saved case, or in a recorded history
 #[derive(Args)]
 #[command(after_help = "Examples:\n  tribunal view 4f1c --as mermaid\n  \
@@ -97,7 +94,7 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     };
     let name = path.file_stem().unwrap_or_default().to_string_lossy();
     let name = format!("{name}.{}", arguments.output_format.extension());
-    let out = arguments.out.clone().unwrap_or_else(|| target.join(DIRECTORY).join(name));
+    let out = arguments.out.clone().unwrap_or_else(|| target.join(cases::PAGES).join(name));
     page::write(&out, &text).map_err(|error| Failure::file(error.to_string()))?;
     print_line(out.display().to_string())?;
     Ok(exit::HOLDS)
@@ -138,7 +135,7 @@ fn render_case(case: &Opened<'_>, format: Format) -> Result<String, Failure> {
             .chain([("digest", repro::hex(replay.outcome.digest))])
             .collect(),
         names: &replay.names,
-        events: &replay.events,
+        events: world::parts::split_history(&replay.events).0,
         inside: &inside,
     };
     Ok(format.render(&run, &replay))

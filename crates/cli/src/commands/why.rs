@@ -50,7 +50,7 @@ fn differences(why: &Why) -> Vec<String> {
             Without::Passes => continue,
             Without::Same => "the run fails the same way".to_owned(),
             Without::Otherwise(how) => format!("the run ends differently: {how}"),
-            Without::Impossible => "there is nothing left to run".to_owned(),
+            Without::Impossible => "not tried, because it cannot be removed on its own".to_owned(),
         };
         lines.push(format!("  without  {}: {without}", part.what));
     }

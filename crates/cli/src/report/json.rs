@@ -13,7 +13,7 @@ pub(crate) fn report_json(report: &Report) -> Value {
 }
 
 /// Returns the JSON line for a saved failure.
-pub(crate) fn failure_json(exhibit: &Counterexample, saved: Option<&Path>) -> Value {
+pub(crate) fn failure_json(exhibit: &Counterexample, saved: Option<&Path>, system: Option<&Path>) -> Value {
     let case = json!({
         "seed": exhibit.small_seed.to_string(),
         "digest": repro::hex(exhibit.small_digest),
@@ -24,7 +24,7 @@ pub(crate) fn failure_json(exhibit: &Counterexample, saved: Option<&Path>) -> Va
         "scenario": exhibit.scenario,
         "mutant": exhibit.mutant,
         "seed": exhibit.token().map(|token| token.to_string()),
-        "rerun": rerun_command(exhibit),
+        "rerun": rerun_command(exhibit, system),
         "digest": repro::hex(exhibit.digest),
         "case": case,
         "signature": exhibit.anomaly.signature(),

@@ -12,10 +12,11 @@ pub(crate) fn report(
     searched: &Searched,
     results: &mut Results,
     is_json: bool,
+    system: Option<&std::path::Path>,
 ) -> Result<u8, Failure> {
     results.write_line(&searched.json)?;
     if let Some((exhibit, saved)) = &searched.failure {
-        results.write_line(&json::failure_json(exhibit, saved.as_deref()))?;
+        results.write_line(&json::failure_json(exhibit, saved.as_deref(), system))?;
     }
     if !is_json {
         print_line(&searched.text)?;

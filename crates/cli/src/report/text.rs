@@ -3,7 +3,7 @@
 use crate::resolve::repros;
 use crate::terminal::paste;
 use crate::terminal::width::{truncate, width};
-use explorer::story::{size, title};
+use explorer::story::{size, system_title, title};
 use explorer::{Counterexample, Finding, Report, Swept, repro};
 use node::MutationKind;
 use std::path::Path;
@@ -209,20 +209,29 @@ fn format_list(head: &str, items: &[String]) -> String {
     text
 }
 
-/// Returns the command that reproduces a failure from its seed, if it has one.
-pub(crate) fn rerun_command(exhibit: &Counterexample) -> Option<String> {
+/// Returns the command that reproduces a failure from its seed, if it has one. `system` is its
+/// `tribunal.toml`.
+pub(crate) fn rerun_command(exhibit: &Counterexample, system: Option<&Path>) -> Option<String> {
     let flags = repro::origin(&exhibit.repro)?;
-    let mut words = vec!["explore", &exhibit.scenario];
+    let file = system.map(|file| paste::relative(file).display().to_string());
+    let mut words = file.as_ref().map_or(vec!["explore", &exhibit.scenario], |it| vec!["test", it]);
     words.extend(flags.iter().map(String::as_str));
     // A test's name implies its engine.
     Some(paste::line(words.strip_suffix(&["--engine", "service"]).unwrap_or(&words)))
 }
 
 /// Formats a failure: the verdict, the story, and the commands to run next.
-pub(crate) fn failure(exhibit: &Counterexample, saved: Option<&Path>) -> String {
-    let Counterexample { before, after, runs, story, .. } = exhibit;
-    let mut text = exhibit.headline() + "\n";
-    text.extend(rerun_command(exhibit).map(|command| format!("  rerun    {command}\n")));
+pub(crate) fn failure(
+    exhibit: &Counterexample,
+    saved: Option<&Path>,
+    system: Option<&Path>,
+) -> String {
+    let Counterexample { scenario, before, after, runs, story, .. } = exhibit;
+    let mut text = match system.and_then(Path::parent) {
+        Some(folder) => exhibit.headline_as(&system_title(folder, scenario)) + "\n",
+        None => exhibit.headline() + "\n",
+    };
+    text.extend(rerun_command(exhibit, system).map(|command| format!("  rerun    {command}\n")));
     for line in story {
         text.push_str(line);
         text.push('\n');
@@ -259,7 +268,7 @@ pub(crate) fn failure(exhibit: &Counterexample, saved: Option<&Path>) -> String 
 pub(crate) fn brief_failure(exhibit: &Counterexample, saved: Option<&Path>) -> String {
     let Counterexample { scenario, mutant, anomaly, .. } = exhibit;
     let mut text = format!("{}   VIOLATED   {anomaly}\n", title(scenario, mutant.as_deref()));
-    text.extend(rerun_command(exhibit).map(|command| format!("  rerun    {command}\n")));
+    text.extend(rerun_command(exhibit, None).map(|command| format!("  rerun    {command}\n")));
     if let Some(saved) = saved {
         text.push_str(&format!("  replay   {}\n", repros::command(&["replay"], saved)));
         text.push_str(&format!("  shrink   {}\n", repros::command(&["shrink"], saved)));

@@ -5,11 +5,16 @@ use crate::exit::{self, Failure};
 use crate::resolve::scenarios::{Registry, find};
 use crate::resolve::{engines, repros, systems, tests};
 use crate::terminal::paste;
+use crate::terminal::print::print_line;
+use explorer::page::folder::Folder;
 use explorer::repro::{self, Header};
 use explorer::subject::{Cases, OnEngine, SavedCase};
 use explorer::{CaseOptions, Replay, unclaimed};
 use std::path::{Path, PathBuf};
 use worker::test_program::TestProgram;
+
+/// The directory for pages, relative to the target directory.
+pub(crate) const PAGES: &str = "tribunal/view";
 
 /// A saved case that is ready to run.
 pub(crate) struct Opened<'a> {
@@ -18,6 +23,8 @@ pub(crate) struct Opened<'a> {
     pub(crate) cases: Box<dyn Cases + 'a>,
     /// The target directory of the package that runs it.
     pub(crate) target: PathBuf,
+    /// Its `tribunal.toml`, if it is the case of a system.
+    pub(crate) system: Option<PathBuf>,
 }
 
 /// Reads the saved case that a path or an id names.
@@ -37,20 +44,21 @@ pub(crate) fn open<'a>(registry: &'a Registry, name: &str) -> Result<Opened<'a>,
         let folder = saved.path.canonicalize().ok().and_then(|it| Some(it.parent()?.to_owned()));
         test.outputs
             .extend(folder.filter(|it| it.ends_with(repro::folder("".as_ref(), scenario, None))));
-        let target = paste::relative(&test.package.clone().unwrap_or_default().join("target"));
-        return Ok(Opened { saved, header, cases: Box::new(test), target });
+        let package = test.package.clone().unwrap_or_default();
+        let (target, system) = (paste::relative(&package.join("target")), Some(package.join(scenario)));
+        return Ok(Opened { saved, header, cases: Box::new(test), target, system });
     }
     if tests::is_test_engine(header.engine.as_deref()) && find(registry, scenario).is_err() {
         let test = test_of(&saved.path, scenario, |_| Ok(Vec::new()))?;
         let target = test.program.ancestors().find(|it| it.join("CACHEDIR.TAG").is_file());
         let target = paste::relative(target.unwrap_or(Path::new("target")));
-        return Ok(Opened { saved, header, cases: Box::new(test), target });
+        return Ok(Opened { saved, header, cases: Box::new(test), target, system: None });
     }
     let scenario = repros::scenario(registry, scenario, &saved.path)?;
     let engine = engines::for_case(scenario, &header, &saved.text)?;
     let cases =
         Box::new(OnEngine { scenario, narrow: CaseOptions { engine, ..CaseOptions::default() } });
-    Ok(Opened { saved, header, cases, target: paste::target() })
+    Ok(Opened { saved, header, cases, target: paste::target(), system: None })
 }
 
 /// Builds the test `name`, which saved the case at `path`. `flags` returns cargo's flags for its
@@ -69,6 +77,21 @@ pub(crate) fn test_of(
 }
 
 impl Opened<'_> {
+    /// Writes a failure's folder with `write`, which gets the parent directory, and prints its
+    /// files. Only the case of a test has a folder.
+    pub(crate) fn print_folder(
+        &self,
+        write: impl FnOnce(&Path) -> std::io::Result<Folder>,
+    ) -> Result<(), Failure> {
+        if !tests::is_test_engine(self.header.engine.as_deref()) {
+            return Ok(());
+        }
+        print_line(match write(&self.target.join(PAGES)) {
+            Ok(it) => it.describe(&it.path.to_string_lossy(), &paste::line(&[])).join("\n"),
+            Err(error) => format!("  files    not written: {error}"),
+        })
+    }
+
     /// Replays the case. Unless `once` is set, fails if repeated runs differ.
     pub(crate) fn replay(&self, once: bool) -> Result<Replay, Failure> {
         let replay = self.cases.replay(&self.saved, once)?;

@@ -266,6 +266,10 @@ pub trait Erased: Send + Sync {
     fn vary_case(&self, case: &mut AnyCase);
     /// [`Scenario::has_script`]
     fn has_script(&self) -> bool;
+    /// [`Scenario::script_names`]
+    fn script_names(&self) -> &'static [&'static str];
+    /// [`Scenario::has_counted_calls`]
+    fn has_counted_calls(&self) -> bool;
     /// [`Scenario::has_sequence`]
     fn has_sequence(&self) -> bool;
     /// [`Scenario::op_text`]
@@ -323,8 +327,8 @@ impl dyn Erased + '_ {
     pub(crate) fn machine_names(&self, case: &AnyCase) -> Vec<String> {
         let servers = (0..case.nodes.len() as u16).map(|node| self.role(&case.nodes, NodeId(node)));
         let clients = (0..case.clients.count).map(|client| format!("client {client}"));
-        let script = self.has_script().then(|| "client (script)".to_owned());
-        servers.chain(clients).chain(script).collect()
+        let script = self.script_names().iter().filter(|_| self.has_script());
+        servers.chain(clients).chain(script.map(|name| (*name).to_owned())).collect()
     }
 
     /// Returns whether a case, such as one with a part removed, is valid and makes a call.
@@ -406,6 +410,14 @@ impl<S: Scenario> Erased for S {
 
     fn has_script(&self) -> bool {
         Scenario::has_script(self)
+    }
+
+    fn script_names(&self) -> &'static [&'static str] {
+        Scenario::script_names(self)
+    }
+
+    fn has_counted_calls(&self) -> bool {
+        Scenario::has_counted_calls(self)
     }
 
     fn has_sequence(&self) -> bool {

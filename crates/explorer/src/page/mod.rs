@@ -1,6 +1,8 @@
 //! Collects the data for the HTML page of a run.
 
 mod cut;
+#[doc(hidden)]
+pub mod folder;
 mod sources;
 mod witness;
 
@@ -16,7 +18,7 @@ use cut::Cut;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 use witness::Proof;
-use world::parts::Tag;
+use world::parts::{Tag, split_history};
 use world::{EventKind, TraceEvent};
 
 /// A run to show as a page.
@@ -98,7 +100,8 @@ impl Run<'_> {
             "command": self.command,
             "facts": facts,
             "names": self.names,
-            "servers": self.names.iter().filter(|name| !name.starts_with("client ")).count(),
+            "servers": story::servers(self.names),
+            "verbatim": story::has_programs(self.events),
             "events": cut.of(self.events).map(event).collect::<Vec<_>>(),
             "states": self.inside.states.iter().map(|of| seen(of, &cut)).collect::<Vec<_>>(),
             "sources": sources::lines(self.events),
@@ -154,7 +157,7 @@ fn damage(event: &TraceEvent) -> Option<Value> {
             let label = [event.text[..path.start].trim_end(), &event.text[path.end..]].concat();
             Some(json!({ "write": { "kept": kept, "file": file, "label": label } }))
         }
-        Tag::Log | Tag::Panic | Tag::Program => None,
+        Tag::Log | Tag::Panic | Tag::Program | Tag::Reread { .. } | Tag::Cited | Tag::History => None,
     }
 }
 
@@ -214,22 +217,33 @@ pub fn save(
     command: &str,
     folder: &Path,
 ) -> std::io::Result<PathBuf> {
-    let run = Run {
-        title: story::title(&exhibit.scenario, exhibit.mutant.as_deref()),
-        verdict: &Verdict::Violated(exhibit.anomaly.clone()),
-        command: command.to_owned(),
-        facts: [("checker", exhibit.anomaly.checker.to_string())]
-            .into_iter()
-            .chain(origin_facts(&exhibit.repro))
-            .chain([("digest", repro::hex(exhibit.small_digest))])
-            .collect(),
-        names: &exhibit.names,
-        events: &exhibit.events,
-        inside,
-    };
     let path = folder.join(format!("{}.html", repro::id(&exhibit.repro)));
-    write(&path, &run.html())?;
+    let verdict = Verdict::Violated(exhibit.anomaly.clone());
+    write(&path, &Run::of_failure(exhibit, &verdict, inside, command).html())?;
     Ok(path)
+}
+
+impl<'a> Run<'a> {
+    fn of_failure(
+        exhibit: &'a Counterexample,
+        verdict: &'a Verdict,
+        inside: &'a Inside,
+        command: &str,
+    ) -> Self {
+        Self {
+            title: story::title(&exhibit.scenario, exhibit.mutant.as_deref()),
+            verdict,
+            command: command.to_owned(),
+            facts: [("checker", exhibit.anomaly.checker.to_string())]
+                .into_iter()
+                .chain(origin_facts(&exhibit.repro))
+                .chain([("digest", repro::hex(exhibit.small_digest))])
+                .collect(),
+            names: &exhibit.names,
+            events: split_history(&exhibit.events).0,
+            inside,
+        }
+    }
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@
 //! Such runs are too expensive for the statistics of [`why`](super::why), so this bisects instead.
 //! A failure counts as certain if every continuation without further faults has it.
 
-use super::story::{terse, time};
+use super::story::{operation, time};
 use super::why::{Futures, Turning, Why, Without};
 use crate::case::erased::AnyCase;
 use crate::case::runner::Runner;
@@ -136,7 +136,8 @@ impl Why {
             let has_ended =
                 past.iter().any(|it| it.origin == call.origin && ends.contains(&it.what));
             let relation = if has_ended { "after the call " } else { "during the call" };
-            lines.push(format!("             {relation}  {}", describe(call, &terse(&call.text))));
+            let call = describe(call, &operation(&self.events, &call.text));
+            lines.push(format!("             {relation}  {call}"));
         }
         lines
     }

@@ -76,7 +76,12 @@ impl Counterexample {
 
     /// Returns the two lines that start the report of this failure.
     pub fn headline(&self) -> String {
-        let title = story::title(&self.scenario, self.mutant.as_deref());
+        self.headline_as(&story::title(&self.scenario, self.mutant.as_deref()))
+    }
+
+    /// Like [`Counterexample::headline`], with another name for the test.
+    #[doc(hidden)]
+    pub fn headline_as(&self, title: &str) -> String {
         let seed = self.token().map(|token| format!("seed {token} · ")).unwrap_or_default();
         let shrunk = if self.runs == 0 { "not shrunk:" } else { "shrunk to" };
         let (nodes, size) = (story::plural(self.nodes, "node"), story::size(self.after));

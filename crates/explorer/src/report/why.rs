@@ -3,11 +3,13 @@
 
 use super::certainty;
 use super::replay::place;
-use super::story::{terse, time};
+use super::story::{operation, terse, time};
 use crate::case::erased::AnyCase;
 use crate::case::runner::Runner;
 use crate::generate::alternative_faults;
+use crate::run::outcome::{Outcome, Record};
 use crate::run::watch::Turn;
+use world::parts::split_history;
 use crate::shrink::{drop_call, simpler};
 use checkers::{Anomaly, Verdict};
 use node::{Map, NodeId, mix};
@@ -63,7 +65,7 @@ pub enum Without {
     Same,
     /// The run fails with another signature, or is undecided.
     Otherwise(String),
-    /// The case is invalid without the part.
+    /// The part cannot be removed on its own, so that was not tried.
     Impossible,
 }
 
@@ -109,7 +111,7 @@ impl Futures {
 
 /// Explains a failing case. Returns `None` if it does not fail.
 pub(crate) fn explain(runner: Runner<'_>, case: &AnyCase) -> Option<Why> {
-    let (outcome, record) = runner.record(case);
+    let (outcome, record) = record(runner, case);
     let anomaly = outcome.verdict.anomaly()?.clone();
     let names = runner.scenario().machine_names(case);
     let probe = Probe { runner, case, signature: anomaly.signature(), names: &names };
@@ -132,6 +134,13 @@ pub(crate) fn explain(runner: Runner<'_>, case: &AnyCase) -> Option<Why> {
     let turning = steepest.filter(|pair| rise(pair) >= 0.2);
     let turning = turning.map(|pair| Turning { before: pair[0], after: pair[1] });
     Some(Why { anomaly, parts, nearest, futures, turning, events: record.events, names })
+}
+
+/// Records a run, without its attached history.
+fn record(runner: Runner<'_>, case: &AnyCase) -> (Outcome, Record) {
+    let (outcome, mut record) = runner.record(case);
+    record.events.truncate(split_history(&record.events).0.len());
+    (outcome, record)
 }
 
 struct Probe<'a> {
@@ -162,8 +171,12 @@ impl Probe<'_> {
             // A client that is a program chooses its operation during the run.
             let invoked = start(origin).filter(|_| is_expensive).map(|at| events[at].text.clone());
             let op = invoked.unwrap_or_else(|| self.runner.scenario().op_text(&call.op));
-            let what = format!("{client}: {}", terse(&op));
-            let without = note(format!("without {what}"), fewer, origin);
+            let what = format!("{client}: {}", operation(events, &op));
+            let is_last = self.case.calls[index + 1..].iter().all(|it| it.client != call.client);
+            let without = match is_last || !self.runner.scenario().has_counted_calls() {
+                true => note(format!("without {what}"), fewer, origin),
+                false => Without::Impossible,
+            };
             parts.push((start(origin), Part { what, without }));
         }
         for (index, fault) in self.case.faults.iter().enumerate() {
@@ -254,7 +267,7 @@ impl Probe<'_> {
     }
 
     fn compare(&self, change: String, events: &[TraceEvent], case: &AnyCase) -> Nearest {
-        let passing = self.runner.record(case).1.events;
+        let passing = record(self.runner, case).1.events;
         let same = |(a, b): &(&TraceEvent, &TraceEvent)| {
             (a.at, a.node, a.what, &a.text) == (b.at, b.node, b.what, &b.text)
         };

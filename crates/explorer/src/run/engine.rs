@@ -216,9 +216,28 @@ pub trait Engine: Debug + Send + Sync {
         BTreeMap::new()
     }
 
+    /// Runs a case, and writes the files on a machine's disk into a directory: those after its nth
+    /// crash, or else those at the end.
+    #[doc(hidden)]
+    fn export(&self, _case: &str, _disk: &Disk) -> Result<(), String> {
+        Err("expected the case of a store, a service or a system".to_owned())
+    }
+
     /// Runs and records a case when `RUST_LOG` is set. The record may include log lines, but the
     /// outcome must be the same as without them.
     fn record_with_logs(&self, scenario: &dyn AnyScenario, case: &str) -> (Outcome, Record) {
         self.judge_scenario(scenario, case, true)
     }
+}
+
+/// The files that [`Engine::export`] writes.
+#[doc(hidden)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Disk {
+    /// The machine.
+    pub node: node::NodeId,
+    /// The crash, counted from 1.
+    pub crash: Option<usize>,
+    /// The directory.
+    pub to: std::path::PathBuf,
 }

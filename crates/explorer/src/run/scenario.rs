@@ -152,6 +152,19 @@ pub trait Scenario: Send + Sync + 'static {
         false
     }
 
+    /// Returns the names of the script's columns.
+    #[doc(hidden)]
+    fn script_names(&self) -> &'static [&'static str] {
+        &["client (script)"]
+    }
+
+    /// Returns whether a client learns only the number of its calls. Removing any of them then
+    /// removes its last operation.
+    #[doc(hidden)]
+    fn has_counted_calls(&self) -> bool {
+        false
+    }
+
     /// Returns whether an operation depends on how many the strategy has generated before it. The
     /// search then keeps the operations in order, and the shrinker only removes them.
     #[doc(hidden)]

@@ -108,7 +108,7 @@ impl Role {
             "isfinal" => Self::Final,
             "date" | "day" => Self::Date,
             "ok" | "success" | "succeeded" | "applied" | "swapped" => Self::Success,
-            "" | "exception" | "opindex" | "unnamed0" => Self::Metadata,
+            "" | "exception" | "label" | "opindex" | "unnamed0" => Self::Metadata,
             "node" => Self::Node,
             _ if timed(&|name| is_in("latency duration", name)) => Self::Metadata,
             _ if timed(&|name| is_in(TIMES, name)) => Self::Time,

@@ -7,6 +7,7 @@
 mod data;
 mod inode;
 mod locks;
+pub(crate) mod lookups;
 mod maps;
 mod names;
 mod overlay;
@@ -60,6 +61,7 @@ pub(crate) struct FileSystem {
     /// `/proc/self/fd`.
     descriptor_links: Ino,
     pub(crate) locks: locks::Locks,
+    pub(crate) lookups: lookups::Lookups,
     pub(crate) maps: maps::Maps,
     stray_writes: BTreeSet<(Id, PathBuf)>,
 }
@@ -113,6 +115,7 @@ impl FileSystem {
             mount_points: ROOT,
             descriptor_links: ROOT,
             locks: locks::Locks::default(),
+            lookups: lookups::Lookups::default(),
             maps: maps::Maps::default(),
             stray_writes: BTreeSet::new(),
         };

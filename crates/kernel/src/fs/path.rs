@@ -160,6 +160,7 @@ impl Kernel {
             return Ok(entry);
         }
         let entry = self.child(here, slot)?;
+        self.note_lookup(here, slot, entry);
         if entry.is_none() && self.fs.is_unmodelled(slot) {
             return unsupported(format!("`{}` in /proc", String::from_utf8_lossy(&slot.name)));
         }

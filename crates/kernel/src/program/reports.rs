@@ -1,7 +1,8 @@
 //! Files through which programs report to the harness, line by line.
 //!
 //! Such a file stays empty, so neither a truncation nor a fault loses a line. A write that
-//! completes a line waits until the harness has handled it.
+//! completes a line waits until the harness has handled it. A *feed* works the other way: a read
+//! is an empty report, which the harness answers.
 
 use crate::id::{Id, Ino, Pid, ThreadId};
 use crate::scheduler::Channel;
@@ -21,6 +22,9 @@ pub struct Report {
 #[derive(Default)]
 pub(crate) struct Reports {
     pub(crate) files: BTreeMap<Ino, &'static str>,
+    pub(crate) feeds: BTreeMap<Ino, &'static str>,
+    /// The answers that each machine has yet to read.
+    pub(crate) answers: BTreeMap<Id, Vec<u8>>,
     /// What each process has written to each file since its last newline.
     unfinished: BTreeMap<Pid, BTreeMap<&'static str, Vec<u8>>>,
     unread: Vec<Report>,
@@ -48,6 +52,13 @@ impl Kernel {
             reports.waiting.insert(thread);
             self.add_report(Report { machine, bytes, file, writer: Some(thread) });
         }
+    }
+
+    /// Asks the harness for more of a feed.
+    pub(crate) fn request_feed(&mut self, thread: ThreadId, file: &'static str) {
+        let machine = self.scheduler.threads[thread].machine;
+        self.programs.reports.waiting.insert(thread);
+        self.add_report(Report { machine, bytes: Vec::new(), file, writer: Some(thread) });
     }
 
     /// Reports the unfinished lines of a process that exits. One that is killed loses them.

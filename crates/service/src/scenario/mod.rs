@@ -67,6 +67,8 @@ pub struct Service {
     pub(crate) script_length: Option<Duration>,
     /// How long its clients run without faults, if they are programs.
     pub(crate) calm_length: Duration,
+    /// Whether those programs read their operations from the plan.
+    pub(crate) reads_plan: bool,
     /// The kinds of faults to inject.
     pub faults: Faults,
     /// The maximum number of calls in a case.
@@ -162,6 +164,14 @@ impl Scenario for Service {
         self.script_length.is_some()
     }
 
+    fn script_names(&self) -> &'static [&'static str] {
+        script_names()
+    }
+
+    fn has_counted_calls(&self) -> bool {
+        options::current().quota().is_some() && !self.reads_plan
+    }
+
     fn has_sequence(&self) -> bool {
         sequence::is_created_by(&*self.workload.ops)
     }
@@ -213,6 +223,11 @@ impl Scenario for AnyService {
     fn check(&self, _: &Run<Served>) -> Verdict {
         Verdict::Unknown("a service runs only on the service engine".into())
     }
+}
+
+/// Returns the names of the columns for the body's own machine.
+pub(crate) fn script_names() -> &'static [&'static str] {
+    if options::current().system.is_some() { &["final", "setup"] } else { &["client (script)"] }
 }
 
 /// Returns the group of each machine.

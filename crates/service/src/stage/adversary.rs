@@ -185,7 +185,7 @@ impl State {
         const ADVICE: &str = ": check that its requests have a timeout";
         let (who, advice) = match self.driven.running.first() {
             None => ("the test's body".to_owned(), ""),
-            Some(None) => ("the final command".to_owned(), ADVICE),
+            Some(None) => ("final".to_owned(), ADVICE),
             Some(Some(client)) => (format!("client {client}"), ADVICE),
         };
         let what = format!(

@@ -28,68 +28,105 @@ pub(super) struct Transfer {
 
 /// Gives each event of a node an origin, numbers the receives, and turns sends to clients into
 /// replies. `delay` is how much longer than usual a reaction may take.
+///
+/// With `shows_clients`, this returns events for the clients' own sends and receives, each with the
+/// index of the event that follows it.
 pub(super) fn attribute(
     events: &mut [TraceEvent],
     transfers: &[Transfer],
     nodes: usize,
     delay: u64,
-) {
-    let mut transfers = transfers.iter().peekable();
+    shows_clients: bool,
+) -> Vec<(usize, TraceEvent)> {
+    let (mut transfers, mut added) = (transfers.iter().peekable(), Vec::new());
     // For each machine, the cause and the time of its latest event.
     let mut causes: BTreeMap<NodeId, (Origin, u64)> = BTreeMap::new();
-    // For each stream and end offset, the origin, the number and any text of the send.
-    let mut sent: BTreeMap<(u64, u64), (Origin, u32, &str)> = BTreeMap::new();
-    let mut counts: BTreeMap<(NodeId, NodeId, Origin), u32> = BTreeMap::new();
+    let mut sent = Sent::default();
     for (index, event) in events.iter_mut().enumerate() {
         let mut own = None;
         while let Some(transfer) = transfers.next_if(|transfer| transfer.index <= index) {
+            let Transfer { at, message, text, address: Address { from, to, .. }, .. } = transfer;
+            let cause = causes.get(from).map(|(call, _)| *call);
             if transfer.is_traced {
-                own = Some(&transfer.message);
-            } else if let (true, Some((call, _))) =
-                (transfer.is_send, causes.get(&transfer.address.from))
-            {
-                sent.insert(
-                    (transfer.message.stream, transfer.message.bytes.end),
-                    (*call, 1, &transfer.text),
-                );
+                own = Some(message);
+            } else if shows_clients {
+                let origin = cause.unwrap_or(Origin::Boot(from.0));
+                let mut event = TraceEvent::new(*at, *from, EventKind::Send, text);
+                (event.peer, event.origin) = (Some(*to), Some(origin));
+                if transfer.is_send {
+                    sent.send(message, (*from, *to, origin), text);
+                } else {
+                    event.what = EventKind::Receive;
+                    sent.receive(message, &mut event);
+                }
+                added.push((index, event));
+            } else if let Some(call) = cause.filter(|_| transfer.is_send) {
+                sent.ends.insert((message.stream, message.bytes.end), (call, 1, text));
             }
         }
         match (event.what, event.origin) {
             (EventKind::Invoke | EventKind::Boot, Some(origin)) => {
                 causes.insert(event.node, (origin, event.at));
+                continue;
             }
             (_, None) if event.node.index() < nodes && event.what != EventKind::Fault => {}
             _ => continue,
         }
-        if event.origin.is_some() {
-            continue;
-        }
         let is_recent =
             |at: u64| event.what == EventKind::Force || event.at <= at + REACTION_TIME + delay;
         let inherited = causes.get(&event.node).filter(|(_, at)| is_recent(*at));
-        let mut origin = inherited.map_or(Origin::Boot(event.node.0), |(origin, _)| *origin);
+        let origin = inherited.map_or(Origin::Boot(event.node.0), |(origin, _)| *origin);
+        event.origin = Some(origin);
         match (own, event.peer) {
-            (Some(Message { stream, bytes }), Some(peer)) if event.what == EventKind::Send => {
-                let nth = counts.entry((event.node, peer, origin)).or_default();
-                *nth += 1;
-                sent.insert((*stream, bytes.end), (origin, *nth, ""));
+            (Some(message), Some(peer)) if event.what == EventKind::Send => {
+                sent.send(message, (event.node, peer, origin), "");
                 if peer.index() >= nodes {
                     event.what = EventKind::Reply;
                 }
             }
-            (Some(Message { stream, bytes }), _) => {
-                let mut sends = sent.range((*stream, bytes.end)..=(*stream, u64::MAX));
-                if let Some(((_, end), (cause, nth, whole))) = sends.next() {
-                    // A message arrives with its last byte.
-                    (origin, event.nth) = (*cause, if *end == bytes.end { *nth } else { 0 });
-                    if event.nth > 0 && !whole.is_empty() {
-                        event.text = (*whole).to_owned();
-                    }
-                }
-            }
+            (Some(message), _) => sent.receive(message, event),
             _ => {}
         }
-        event.origin = Some(origin);
-        causes.insert(event.node, (origin, event.at));
+        causes.insert(event.node, (event.origin.unwrap_or(origin), event.at));
+    }
+    added
+}
+
+/// The sends so far.
+#[derive(Default)]
+struct Sent<'a> {
+    /// For each stream and end offset, the origin, the number and any text of the send.
+    ends: BTreeMap<(u64, u64), (Origin, u32, &'a str)>,
+    counts: BTreeMap<(NodeId, NodeId, Origin), u32>,
+}
+
+impl<'a> Sent<'a> {
+    fn send(&mut self, message: &Message, link: (NodeId, NodeId, Origin), text: &'a str) {
+        let nth = self.counts.entry(link).or_default();
+        *nth += 1;
+        self.ends.insert((message.stream, message.bytes.end), (link.2, *nth, text));
+    }
+
+    /// Gives a receive the origin and the number of its send.
+    fn receive(&self, Message { stream, bytes }: &Message, event: &mut TraceEvent) {
+        let mut sends = self.ends.range((*stream, bytes.end)..=(*stream, u64::MAX));
+        let Some(((_, end), (cause, nth, whole))) = sends.next() else { return };
+        // A message arrives with its last byte.
+        (event.origin, event.nth) = (Some(*cause), if *end == bytes.end { *nth } else { 0 });
+        if event.nth > 0 && !whole.is_empty() {
+            event.text = (*whole).to_owned();
+        }
+    }
+}
+
+/// Marks the messages that their receiver never read, if they were sent before the time `until`.
+pub(super) fn mark_unread(events: &mut [TraceEvent], transfers: &mut [Transfer], until: u64) {
+    const NOTE: &str = " ✗ never read";
+    let receives = transfers.iter().filter(|transfer| !transfer.is_send);
+    let read: BTreeMap<_, _> = receives.map(|it| (it.message.stream, it.message.bytes.end)).collect();
+    for send in transfers.iter_mut().filter(|transfer| transfer.is_send && transfer.at < until) {
+        if read.get(&send.message.stream).is_none_or(|end| *end <= send.message.bytes.start) {
+            *if send.is_traced { &mut events[send.index].text } else { &mut send.text } += NOTE;
+        }
     }
 }

@@ -13,6 +13,8 @@ use world::{Address, EventKind, Kind, Origin, Place, TraceEvent};
 pub(super) struct LostEvent {
     /// Its index in the trace.
     index: usize,
+    node: NodeId,
+    at: u64,
     write: Unsynced,
     /// The indices of the events with the evidence for the rules that it is the first to use.
     evidence: Vec<usize>,
@@ -110,14 +112,20 @@ impl State {
                     self.note(EventKind::Mark, node, Some(cause), &text, || text.clone());
                 }
             }
-            self.lost.push(LostEvent { index, write, evidence });
+            self.lost.push(LostEvent { index, node, at: kernel::now(), write, evidence });
         }
+    }
+
+    /// Returns whether a node has lost a change to a file, or a rename to it, before this time.
+    pub(super) fn has_lost(&self, node: NodeId, path: &str, before: u64) -> bool {
+        let lost = self.lost.iter().filter(|it| it.node == node && it.at <= before);
+        lost.map(|it| &it.write).any(|it| it.path == path || it.what.rsplit(' ').next() == Some(path))
     }
 
     /// Fills in the details of the trace events for lost writes. Call this after the run.
     pub(super) fn describe_losses(&self, events: &mut [TraceEvent], with_sources: bool) {
         let Some(case) = &self.case else { return };
-        for LostEvent { index, write, evidence } in &self.lost {
+        for LostEvent { index, write, evidence, .. } in &self.lost {
             for evidence in evidence {
                 events[*evidence].what = EventKind::Fault;
             }

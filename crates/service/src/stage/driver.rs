@@ -25,7 +25,10 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 use world::parts::nanos;
-use world::{Call, EventKind, Kind};
+use world::{Call, EventKind, Kind, Origin};
+
+/// The file from which a client reads its operations.
+pub const PLAN: &str = "/dev/tribunal/plan";
 
 /// What a [`Driver`] has told its run.
 #[derive(Default)]
@@ -42,6 +45,14 @@ pub(super) struct Driven {
     pub(super) packet_fault_at: BTreeMap<NodeId, u64>,
     /// The failures of the first run, which goes on after them.
     pub(super) failures: Vec<Anomaly>,
+    /// When the clients start, if they are programs.
+    pub(super) setup_end: Option<u64>,
+    /// Whether a client has read the plan.
+    pub(super) reads_plan: bool,
+    /// The text of [`Tag::History`](world::parts::Tag::History).
+    pub(super) history: Option<String>,
+    /// The client and the start of each operation that the verdict cites.
+    pub(super) cited: Vec<(u16, u64)>,
     pub(super) messages: Option<u64>,
     pub(super) samples: Vec<Sample>,
 }
@@ -60,6 +71,13 @@ pub struct Written {
     report: kernel::Report,
 }
 
+impl Written {
+    /// Sets the result, if this is a read of the plan.
+    pub fn answer(self, line: &str) {
+        control::answer(&self.report, line.as_bytes());
+    }
+}
+
 impl Drop for Written {
     fn drop(&mut self) {
         control::acknowledge(&self.report);
@@ -68,6 +86,13 @@ impl Drop for Written {
 
 /// One of the case's calls, whose time has come.
 pub struct Turn(u32);
+
+impl Turn {
+    /// Returns the call's id, which stays the same when others are removed.
+    pub fn id(&self) -> u32 {
+        self.0
+    }
+}
 
 /// An operation in progress.
 pub struct Operation {
@@ -88,6 +113,8 @@ impl Driver {
         files.iter().copied().for_each(control::add_report_file);
         if options::current().quota().is_some() {
             trial.stage.declare_script(workload());
+            trial.stage.state().driven.setup_end = Some(u64::MAX);
+            control::add_feed(PLAN);
         }
         Self(trial.stage.clone())
     }
@@ -110,6 +137,12 @@ impl Driver {
     /// Returns a machine's name.
     pub fn name(&self, node: NodeId) -> String {
         self.0.state().name(node)
+    }
+
+    /// Returns a client's name. The number after the last client's is that of the body.
+    pub fn client_name(&self, client: u16) -> String {
+        let state = self.0.state();
+        state.name(state.client(client.min(state.clients.len() as u16)))
     }
 
     /// Returns how often a machine has started.
@@ -190,6 +223,18 @@ impl Driver {
         self.0.state().collector.evidence.operations = operations;
     }
 
+    /// Attaches a history to the run, with the flags that check it.
+    pub fn keep_history(&self, flags: &str, lines: &str) {
+        self.0.state().driven.history = Some(format!("{flags}\n{lines}"));
+    }
+
+    /// Records that the verdict cites the operation that a client was running at this time.
+    pub fn cite(&self, client: u16, at: Duration) {
+        let mut state = self.0.state();
+        let client = client.min(state.clients.len() as u16);
+        state.driven.cited.push((client, nanos(at)));
+    }
+
     /// Ends the run without a verdict, because the test has a mistake.
     pub async fn refuse<T>(&self, why: String) -> T {
         self.0.refuse(why).await
@@ -265,6 +310,20 @@ impl Driver {
         self.read_report(file, Some(self.machine(client))).await
     }
 
+    /// Waits until a client reads the [`PLAN`].
+    pub async fn plan_request(&self, client: Option<u16>) -> Written {
+        let request = self.read_from(client, PLAN).await;
+        self.0.state().driven.reads_plan |= client.is_some();
+        request
+    }
+
+    /// Adds the line for a call of a client that has no history to the story.
+    pub fn note_turn(&self, client: u16, call: u32) {
+        let mut state = self.0.state();
+        let (node, origin) = (state.client(client), Some(Origin::Call(call)));
+        state.note(EventKind::Mark, node, origin, &call, || format!("operation {call}"));
+    }
+
     async fn read_report(&self, file: &str, from: Option<kernel::Id>) -> Written {
         let take = || control::take_report(file, from);
         let report = poll_fn(|cx| take().map_or_else(|| self.0.wait(cx), Poll::Ready)).await;
@@ -300,6 +359,7 @@ impl Driver {
         let workload =
             workload().generating(most, || sequence(|_| Just("another operation".to_owned())));
         let (quota, began) = (options::current().quota().unwrap_or(0), kernel::now());
+        self.0.state().driven.setup_end = Some(began);
         if self.seed().is_none() {
             self.0.state().build_clients(most);
             self.0.state().allow_faults();

@@ -26,6 +26,7 @@
 //! - `brief`: shortens the trace
 
 mod adversary;
+mod annotations;
 mod attempts;
 mod brief;
 mod causes;

@@ -77,6 +77,7 @@ pub(crate) fn declare(
             workload,
             script_length,
             calm_length: state.driven.calm_length,
+            reads_plan: state.driven.reads_plan,
             faults: Faults::NONE,
             calls: 0,
             expected: Expected::Holds,
@@ -100,7 +101,7 @@ pub(crate) fn run(
     course: Course,
     detail: Detail,
     deadline: Option<Duration>,
-    Shown { echo, strace }: Shown,
+    Shown { echo, strace, disk }: Shown,
 ) -> Ran {
     let sources = detail == Detail::Sources;
     let draft = match course {
@@ -119,14 +120,16 @@ pub(crate) fn run(
             stage.state().branch = Some((at, seed));
             stage.state().schedule(at, Due::Wake);
         }
+        stage.state().export = disk.clone().map(|disk| (disk, None));
         let verdict = play(&stage, body, draft.clone(), |stage| stage.state().wrong.is_some());
         let (calls, inputs) = (control::program_calls(), control::program_inputs());
         calls.iter().for_each(|call| call.hash(&mut stage.state().trace.digest));
         let outcome = conclude(&mut stage.state(), verdict, sources);
         let evidence = stage.state().take_evidence();
-        (stage, outcome, evidence, calls, inputs)
+        stage.state().keep_disk(None);
+        (stage, outcome, evidence, calls, inputs, control::lookups())
     });
-    let (stage, outcome, evidence, calls, inputs) = match ran {
+    let (stage, outcome, evidence, calls, inputs, lookups) = match ran {
         Ok(ran) => ran,
         Err(halt) => {
             let run = draft.zip(SharedRun::current());
@@ -155,9 +158,11 @@ pub(crate) fn run(
         state.warn_of_stray_writes(&mut record.events);
         if detail == Detail::Calls {
             state.merge_calls(&calls, &mut record.events);
+        } else {
+            state.annotate(&mut record.events, &outcome.verdict, &lookups);
         }
     }
-    Ran { outcome, evidence, record, scheduled }
+    Ran { outcome, evidence, record, scheduled, exported: state.export_disk() }
 }
 
 /// Returns the outcome of a run whose body has ended with `verdict`.

@@ -7,6 +7,7 @@ use super::jobs::show;
 use super::output::describe_output;
 use super::state::{SharedRun, State};
 use checkers::Verdict;
+use explorer::engine::Disk;
 use kernel::{Image, control};
 use node::NodeId;
 use std::collections::BTreeMap;
@@ -107,5 +108,31 @@ impl State {
             None => self.found(Verdict::Unknown(UNPREPARED.into())),
         }
         None
+    }
+
+    /// Keeps the disk that is to be exported, if its time has come. `boot` is the node that is about
+    /// to start, or `None` at the end of the run.
+    pub(super) fn keep_disk(&mut self, boot: Option<NodeId>) {
+        let Some((Disk { node, crash, .. }, image @ None)) = &mut self.export else { return };
+        let machine = &self.machines[node.index()];
+        let is_due = match crash {
+            None => boot.is_none(),
+            Some(nth) => {
+                *nth == machine.incarnation as usize && !machine.up && boot.is_none_or(|it| it == *node)
+            }
+        };
+        *image = is_due.then(|| control::image(machine.id));
+    }
+
+    /// Writes that disk to the host. Call this after the run.
+    pub(super) fn export_disk(&self) -> Option<Result<(), String>> {
+        let (Disk { node, to, .. }, image) = self.export.as_ref()?;
+        let Some(image) = image else {
+            let machine = &self.machines[node.index()];
+            let crashes = machine.incarnation - u32::from(machine.up);
+            return Some(Err(format!("--crash: {} has only {crashes}", self.name(*node))));
+        };
+        let written = std::fs::create_dir_all(to).and_then(|()| image.export(to));
+        Some(written.map_err(|error| format!("{}: {error}", to.display())))
     }
 }

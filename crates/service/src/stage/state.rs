@@ -15,10 +15,11 @@ use crate::evidence::Fact;
 use crate::options;
 use crate::scenario::event::EventData;
 use crate::scenario::timing::{FINISH_TIMEOUT, recovery_time};
-use crate::scenario::{Group, Name, ServiceCase, names, role};
+use crate::scenario::{Group, Name, ServiceCase, names, role, script_names};
 use crate::trial::{Life, Lines, Workload};
 use checkers::Verdict;
-use kernel::{Loss, Program, control};
+use explorer::engine::Disk;
+use kernel::{Image, Loss, Program, control};
 use node::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::poll_fn;
@@ -158,6 +159,8 @@ pub(super) struct State {
     /// Whether the run has ended because of a mistake in the test.
     pub(super) is_refused: bool,
     pub(super) driven: Driven,
+    /// The disk to export, and its files once they are known.
+    pub(super) export: Option<(Disk, Option<Image>)>,
     /// The tasks that wait for a change, each with its machine.
     waiting: Vec<(Option<kernel::Id>, Waker)>,
 }
@@ -237,6 +240,7 @@ impl SharedRun {
             is_starting: options::current().system.is_some(),
             is_refused: false,
             driven: Driven::default(),
+            export: None,
             waiting: Vec::new(),
         };
         for node in 0..state.names.len() {
@@ -304,6 +308,8 @@ impl SharedRun {
                 stopping.restart = true;
                 return;
             }
+            state.keep_disk(Some(id));
+            let machine = &mut state.machines[id.index()];
             machine.up = true;
             machine.host.start();
             machine.host.busy = busy;
@@ -498,7 +504,7 @@ impl State {
         match node.index().checked_sub(self.names.len()) {
             None => role(&self.names, node),
             Some(client) if client < self.clients.len() => format!("client {client}"),
-            Some(_) => "the script".to_owned(),
+            Some(_) => script_names()[0].to_owned(),
         }
     }
 

@@ -5,13 +5,14 @@
 //! behave differently in the two.
 
 use super::brief::{Site, brief};
-use super::causes::{Transfer, attribute};
-use super::state::State;
+use super::causes::{Transfer, attribute, mark_unread};
+use super::state::{Code, State};
 use crate::evidence::Fact;
 use crate::scenario::event::EventData;
 use kernel::{Activity, PacketFault, Record, control};
 use node::NodeId;
 use std::hash::Hash;
+use std::iter::from_fn;
 use std::path::Path;
 use std::time::Duration;
 use world::parts::{Syscall, Tag, nanos};
@@ -84,7 +85,7 @@ impl State {
         let (index, node) = (self.event_count(), node.filter(is_shown));
         if let Some((message, address)) = record.message.zip(address) {
             let (is_send, is_traced) = (activity == Activity::Send, node.is_some());
-            let text = if is_send && !is_traced { text.clone() } else { String::new() };
+            let text = if !is_traced { text.clone() } else { String::new() };
             self.transfers.push(Transfer { index, at, is_send, is_traced, message, text, address });
         }
         let Some(node) = node else {
@@ -160,14 +161,28 @@ impl State {
         let Some(lines) = package.map(kernel::source_lines) else { return events };
         // A reaction may have to connect first, which takes a round trip.
         let slowest = self.case.as_ref().map_or(0, |case| nanos(case.network.slowest));
-        attribute(&mut events, &self.transfers, self.machines.len(), 2 * slowest);
+        let has_programs = self.machines.iter().any(|it| matches!(it.code, Some(Code::Program(_))));
+        let is_disturbed = |it: &&TraceEvent| {
+            matches!(it.what, EventKind::Fault | EventKind::Lifted | EventKind::Boot)
+        };
+        if let Some(last) = events.iter().rfind(is_disturbed).filter(|_| has_programs) {
+            let until = last.at;
+            mark_unread(&mut events, &mut self.transfers, until);
+        }
+        let nodes = self.machines.len();
+        let added = attribute(&mut events, &self.transfers, nodes, 2 * slowest, has_programs);
         let mut sites = vec![None; events.len()];
         for (index, number, file) in &self.records {
             let line = lines.get(number).map(|line| format!(" · {line}")).unwrap_or_default();
             events[*index].text += &line;
             sites[*index] = file.as_deref().map(|file| Site { file, line });
         }
-        brief(events.into_iter().zip(sites).collect())
+        let (mut added, mut merged) = (added.into_iter().peekable(), Vec::new());
+        for (index, event) in events.into_iter().zip(sites).enumerate() {
+            merged.extend(from_fn(|| added.next_if(|it| it.0 == index)).map(|it| (it.1, None)));
+            merged.push(event);
+        }
+        brief(merged)
     }
 
     /// Takes the events, with their [`EventData`] in place of their text. Each send has the address

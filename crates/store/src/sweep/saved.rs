@@ -4,7 +4,7 @@ use super::Store;
 use super::replay::{Finding, Start, Stop};
 use super::story::{LANES, Story};
 use crate::run::case::Case;
-use explorer::subject::{Cases, Error, SavedCase};
+use explorer::subject::{Cases, Error, Export, SavedCase};
 use explorer::{
     Counterexample, Effort, Outcome, Replay, Replayed, Repro, Status, Verdict, Why, repro,
 };
@@ -104,7 +104,10 @@ impl Cases for Store<'_> {
         Ok(finding.filter(|it| !it.is_unknown).map(|finding| self.why_of(finding, &story)))
     }
 
-    fn export(&self, case: &SavedCase, crash: Option<usize>, to: &Path) -> Result<String, Error> {
+    fn export(&self, case: &SavedCase, export: &Export) -> Result<String, Error> {
+        let Export { machine: None, crash, to } = export else {
+            return Err(Error::Unsupported("--machine: a store has only one disk".into()));
+        };
         let (images, shown) = (self.run_saved(&parse(case)?).1.images, to.display());
         // Every process but the first starts on the files that the one before it has left.
         let crashes = images.len().saturating_sub(1);
@@ -115,10 +118,7 @@ impl Cases for Store<'_> {
         if image.is_empty() {
             return Err(Error::File("the store's directory is empty: nothing to export".into()));
         }
-        if to.read_dir().is_ok_and(|mut entries| entries.next().is_some()) || to.is_file() {
-            let message = format!("{shown} already exists: expected a new or empty directory");
-            return Err(Error::File(message));
-        }
+        export.check_empty()?;
         let written = fs::create_dir_all(to).and_then(|()| image.export(to));
         written.map_err(|error| Error::File(format!("{shown}: {error}")))?;
         Ok(format!("wrote the files after crash {nth} of {crashes} to {shown}"))

@@ -5,7 +5,7 @@ use super::network::{Message, Network};
 use super::ops::{Op, Step};
 use super::services::{KEY_DOES_NOT_EXIST, PRECONDITION_FAILED};
 use super::{Text, lock};
-use crate::history::{Entry, History, terse};
+use crate::history::{Entry, History};
 use crate::json;
 use explorer::{Sample, Verdict};
 use node::NodeId;
@@ -68,6 +68,7 @@ impl Drop for Excuse<'_> {
 /// A client during one operation.
 pub(super) struct Session<'a> {
     pub(super) clients: &'a Clients,
+    client: u16,
     pub(super) process: u32,
     name: String,
     pub(super) node: NodeId,
@@ -110,14 +111,15 @@ impl Clients {
             idle.unwrap_or_else(|| (lock(&self.history).new_process(client.id), 0));
         let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).await?;
         let name = format!("c{}", process + 1);
-        let mut session = Session { clients: &self, process, name, node, socket, last_id };
+        let client = client.id;
+        let mut session = Session { clients: &self, client, process, name, node, socket, last_id };
         let reply = session.perform(&op).await;
         excuse.has_reply = true;
         let reply = reply?;
-        lock(&self.idle).insert((client.id, node), (process, session.last_id));
+        lock(&self.idle).insert((client, node), (process, session.last_id));
         driver.sample(Sample::time(LATENCY, driver.now() - began));
         let text = match (reply, op) {
-            (Ok(value), _) => terse(&value),
+            (Ok(value), _) => crate::json::show(&value),
             (Err((KEY_DOES_NOT_EXIST | PRECONDITION_FAILED, text)), Op::Cas(..)) => text,
             (Err((_, text)), _) => return Err(Failure::Fail(text)),
         };
@@ -192,7 +194,7 @@ impl Session<'_> {
         let source = format!("a reply of {}", self.node);
         let at = self.clients.network.driver.now();
         let entries = &mut lock(&self.clients.history).entries;
-        entries.push(Entry { fields, at, source });
+        entries.push(Entry { fields, at, client: self.client, source });
         entries.len() - 1
     }
 

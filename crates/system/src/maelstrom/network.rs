@@ -1,7 +1,6 @@
 //! Carries Maelstrom's messages as datagrams, which a partition drops and latency reorders.
 
 use super::{lock, services};
-use crate::history::terse;
 use crate::json;
 use node::NodeId;
 use serde_json::Value;
@@ -133,7 +132,7 @@ impl Message {
         let fields =
             fields.filter(|(name, _)| !["type", "msg_id", "in_reply_to"].contains(&name.as_str()));
         let fields: String =
-            fields.map(|(name, value)| format!(" {name}={}", terse(value))).collect();
-        (service + &terse(&self.body["type"]) + &fields).replace(|c| !matches!(c, ' '..='~'), "?")
+            fields.map(|(name, value)| format!(" {name}={}", json::show(value))).collect();
+        (service + &json::word(&self.body["type"]) + &fields).replace(|c| !matches!(c, ' '..='~'), "?")
     }
 }

@@ -1,14 +1,12 @@
-//! Follows one client program, and matches its operations with the calls of the case.
-//!
-//! The client starts at the time of its first call. In a paced case, the write of each later
-//! invocation returns only at the time of the next call.
+//! Follows one client program, and records its operations.
 
+use super::turns::Turns;
 use super::{HISTORY, Role, Run};
-use crate::history::{Entry, terse};
+use crate::history::Entry;
 use crate::json;
 use serde_json::Value;
 use service::Failure;
-use service::driver::{Operation, Turn, one_line};
+use service::driver::{Operation, one_line};
 use std::collections::BTreeMap;
 use std::pin::pin;
 use std::process::{Command, Output};
@@ -16,9 +14,7 @@ use std::process::{Command, Output};
 pub(super) struct Client<'a> {
     run: &'a Run<'a>,
     role: Role,
-    /// The call at which it has started, until an operation takes that.
-    first_turn: Option<Turn>,
-    turns_left: u16,
+    turns: &'a Turns<'a>,
     /// The number of lines that it has written.
     lines: u32,
     /// The history's process for each of its own.
@@ -35,40 +31,45 @@ struct Open {
 }
 
 impl<'a> Client<'a> {
-    pub(super) fn new(run: &'a Run<'a>, role: Role, operations: u16) -> Self {
-        let turns_left = run.driver.seed().and(role.client()).map_or(0, |_| operations);
-        let processes = BTreeMap::new();
-        Self { run, role, first_turn: None, turns_left, lines: 0, processes, open: BTreeMap::new() }
+    pub(super) fn new(run: &'a Run<'a>, role: Role, turns: &'a Turns<'a>) -> Self {
+        Self { run, role, turns, lines: 0, processes: BTreeMap::new(), open: BTreeMap::new() }
     }
 
-    async fn turn(&mut self, waits: bool) -> Option<Turn> {
-        if self.first_turn.is_some() || self.turns_left == 0 {
-            return self.first_turn.take();
-        }
-        self.turns_left -= 1;
-        self.run.driver.turn(self.role.client()?, waits).await
+    /// Returns its number in the history. The setup and `final` come after the clients.
+    fn number(&self) -> u16 {
+        self.role.client().unwrap_or(self.run.workload.clients())
     }
 
     /// Runs the program, and records what it reports.
     pub(super) async fn run(&mut self, command: &Command) -> Output {
-        let (driver, client, operations) = (self.run.driver, self.role.client(), self.turns_left);
-        self.first_turn = self.turn(true).await;
+        let (driver, client, turns) = (self.run.driver, self.role.client(), self.turns);
+        turns.start().await;
         let whole = match self.role {
             _ if self.run.workload.check.is_some() => None,
             Role::Setup => None,
             Role::Client(_) => {
-                Some(format!("run {}", explorer::story::plural(operations.into(), "operation")))
+                Some(format!("run {}", explorer::story::plural(turns.count.into(), "operation")))
             }
             Role::Final => Some("final command".to_owned()),
         };
-        let whole = whole.map(|text| driver.begin(client, self.first_turn.take(), text));
+        let whole = match whole {
+            Some(text) => Some(driver.begin(client, turns.take(true).await, text)),
+            None => None,
+        };
         let mut program = pin!(driver.exec(client, command));
-        let output = loop {
-            tokio::select! {
-                biased;
-                written = driver.read_from(client, HISTORY) => self.read(&written.text).await,
-                output = &mut program => break output,
+        let follow = async {
+            loop {
+                tokio::select! {
+                    biased;
+                    written = driver.read_from(client, HISTORY) => self.read(&written.text).await,
+                    output = &mut program => break output,
+                }
             }
+        };
+        let output = tokio::select! {
+            biased;
+            output = follow => output,
+            never = turns.serve_plan() => never,
         };
         for open in std::mem::take(&mut self.open).into_values() {
             driver.end(open.operation, Err(Failure::Info("the client has exited".into())));
@@ -81,13 +82,6 @@ impl<'a> Client<'a> {
             );
         }
         output
-    }
-
-    /// Uses up the calls of a client that has made fewer operations than it was asked for.
-    pub(super) async fn skip_unused_turns(&mut self) {
-        while let Some(turn) = self.turn(self.run.driver.is_paced()).await {
-            self.run.driver.skip(turn);
-        }
     }
 
     /// Handles the lines of one write.
@@ -103,6 +97,7 @@ impl<'a> Client<'a> {
                 Ok(fields) => self.run.history.borrow_mut().entries.push(Entry {
                     fields,
                     at: self.run.driver.now(),
+                    client: self.number(),
                     source,
                 }),
                 Err(why) => {
@@ -120,7 +115,7 @@ impl<'a> Client<'a> {
         const EXAMPLE: &str = r#"expected one JSON object, such as {"type":"invoke","f":"read"}"#;
         let mut fields = json::parse(line).ok().filter(Value::is_object).ok_or(EXAMPLE)?;
         let own = fields["process"].to_string();
-        let client = self.role.client().unwrap_or(self.run.workload.clients());
+        let client = self.number();
         let fresh = || self.run.history.borrow_mut().new_process(client);
         let process = *self.processes.entry(own.clone()).or_insert_with(fresh);
         fields["process"] = process.into();
@@ -150,12 +145,8 @@ impl<'a> Client<'a> {
     }
 
     async fn invoke(&mut self, process: u32, fields: &Value) {
-        // A wait would also stall the client's other operations, if it has only one thread.
-        let turn = match self.run.driver.is_paced() {
-            true if !self.open.is_empty() => None,
-            is_paced => self.turn(is_paced).await,
-        };
-        let text = describe(fields, &["f", "key", "value"]);
+        let turn = self.turns.take(!self.open.is_empty()).await;
+        let text = describe(fields, &["key", "value"], json::show);
         let operation = self.run.driver.begin(self.role.client(), turn, text);
         self.open.insert(process, Open { operation, line: self.lines, fields: fields.clone() });
     }
@@ -167,16 +158,17 @@ impl<'a> Client<'a> {
             }
         }
         let result = match kind {
-            "ok" => Ok(fields.get("value").map(terse).unwrap_or_default()),
-            "fail" => Err(Failure::Fail(describe(fields, &["f", "error"]))),
-            _ => Err(Failure::Info(describe(fields, &["f", "error"]))),
+            "ok" => Ok(fields.get("value").map(json::show).unwrap_or_default()),
+            "fail" => Err(Failure::Fail(describe(fields, &["error"], json::word))),
+            _ => Err(Failure::Info(describe(fields, &["error"], json::word))),
         };
         self.run.driver.end(open.operation, result);
     }
 }
 
-/// Formats some fields of an entry for a story.
-fn describe(fields: &Value, names: &[&str]) -> String {
+/// Formats an entry's function and some of its other fields for a story.
+fn describe(fields: &Value, names: &[&str], show: fn(&Value) -> String) -> String {
     let values = names.iter().map(|name| &fields[name]).filter(|value| !value.is_null());
-    values.map(terse).collect::<Vec<_>>().join(" ")
+    let words: Vec<_> = fields.get("f").map(json::word).into_iter().chain(values.map(show)).collect();
+    words.join(" ").replace(char::is_control, " ")
 }

@@ -1,6 +1,7 @@
 //! The trial of machines and client programs.
 
 mod client;
+mod turns;
 
 use crate::assertions::Assertions;
 use crate::file::{File, Script, Workload};
@@ -11,11 +12,12 @@ use client::Client;
 use explorer::{Anomaly, Verdict};
 use futures_util::future::join_all;
 use service::Trial;
-use service::driver::{self, Check, Driver, Fact, describe_output, gist};
+use service::driver::{self, Check, Driver, Fact, PLAN, describe_output, gist};
 use std::cell::RefCell;
 use std::process::Output;
 use std::time::Duration;
 use tokio::time::timeout;
+use turns::Turns;
 
 pub(crate) const HISTORY: &str = "/dev/tribunal/history.jsonl";
 
@@ -64,7 +66,7 @@ pub(crate) async fn run(
             driver.checked(Check::Exit(driver::Role::Final), start, driver.now());
         }
     }
-    let history = run.history.take();
+    let history = run.history.borrow().clone();
     let Some(check) = &workload.check else {
         if !history.entries.is_empty() {
             driver.add_fact(Fact::UnjudgedHistory);
@@ -79,6 +81,13 @@ pub(crate) async fn run(
         driver.add_fact(Fact::Unchecked("no client wrote to $TRIBUNAL_HISTORY".to_owned()));
     }
     verdict
+}
+
+/// A failure can end the run before the history is checked.
+impl Drop for Run<'_> {
+    fn drop(&mut self) {
+        self.history.get_mut().attach(self.driver, self.workload.check.as_ref());
+    }
 }
 
 impl Run<'_> {
@@ -118,13 +127,13 @@ impl Run<'_> {
     async fn exec(&self, role: Role, script: &Script, operations: u16) {
         let mut command = shell::script(self.file, &self.workload.env, script.get_ref());
         command.current_dir(shell::project()).env("TRIBUNAL_HISTORY", HISTORY);
-        command.env("TRIBUNAL_OPERATIONS", operations.to_string());
+        command.env("TRIBUNAL_OPERATIONS", operations.to_string()).env("TRIBUNAL_PLAN", PLAN);
         let index = role.client().unwrap_or(self.workload.clients());
         command.env("TRIBUNAL_CLIENT", index.to_string());
 
         let (driver, start) = (self.driver, self.driver.now());
-        let mut client = Client::new(self, role, operations);
-        let output = client.run(&command).await;
+        let turns = Turns::new(self, role, operations);
+        let output = Client::new(self, role, &turns).run(&command).await;
         let reply = driver.last_reply(role.client(), start);
         let (who, checker) = match role {
             Role::Setup => ("setup", None),
@@ -146,7 +155,7 @@ impl Run<'_> {
         } else if let (Some(checker), Some(at), None) = (checker, reply, &self.workload.check) {
             driver.checked(Check::Exit(checker), at, at);
         }
-        client.skip_unused_turns().await;
+        turns.skip_unused().await;
     }
 }
 
@@ -196,7 +205,7 @@ impl Role {
         match self {
             Self::Setup => "the workload's setup".to_owned(),
             Self::Client(index) => format!("client {index}"),
-            Self::Final => "the final command".to_owned(),
+            Self::Final => "final".to_owned(),
         }
     }
 }

@@ -6,7 +6,7 @@
 use super::event::{EventKind, TraceEvent};
 use std::ops::Range;
 
-/// The meaning of a `Boot`, `Mark` or `Fault` event.
+/// The meaning of a `Boot`, `Invoke`, `Mark` or `Fault` event.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Tag {
     /// A line that the code under test has logged.
@@ -26,13 +26,32 @@ pub enum Tag {
         /// The position of the file's path in the event's text. It starts in the first 256 bytes.
         path: Range<usize>,
     },
+    /// The first access to a file after a power loss has damaged it.
+    Reread {
+        /// The position of the file's path in the event's text, as for `Unsynced`.
+        path: Range<usize>,
+    },
+    /// The invocation of an operation that the verdict cites.
+    Cited,
+    /// No event of the run, but an attachment after the last one: a line with the flags of
+    /// `tribunal check`, and then the history.
+    History,
+}
+
+/// Separates a run's events from its [`Tag::History`].
+pub fn split_history(events: &[TraceEvent]) -> (&[TraceEvent], Option<&str>) {
+    match events {
+        [events @ .., last] if last.tag() == Some(Tag::History) => (events, Some(&last.text)),
+        _ => (events, None),
+    }
 }
 
 impl TraceEvent {
     /// Returns the event's tag, if it has one.
     #[doc(hidden)]
     pub fn tag(&self) -> Option<Tag> {
-        if !matches!(self.what, EventKind::Boot | EventKind::Mark | EventKind::Fault) {
+        use EventKind::{Boot, Fault, Invoke, Mark};
+        if !matches!(self.what, Boot | Invoke | Mark | Fault) {
             return None;
         }
         let ([kind, start, ..], number) = (self.nth.to_be_bytes(), self.nth as u16);
@@ -43,6 +62,9 @@ impl TraceEvent {
             (2, _) => Tag::Prevented,
             (3, count) => Tag::LostRecords(count),
             (4 | 5, end) => Tag::Unsynced { kept: kind == 5, path: start.into()..end.into() },
+            (6, end) => Tag::Reread { path: start.into()..end.into() },
+            (7, _) => Tag::Cited,
+            (8, _) => Tag::History,
             _ => return None,
         })
     }
@@ -57,6 +79,9 @@ impl TraceEvent {
             Tag::Prevented => (2, 0, 0),
             Tag::LostRecords(count) => (3, 0, count),
             Tag::Unsynced { kept, path } => (4 + u8::from(kept), path.start as u8, path.end as u16),
+            Tag::Reread { path } => (6, path.start as u8, path.end as u16),
+            Tag::Cited => (7, 0, 0),
+            Tag::History => (8, 0, 0),
         };
         self.nth = u32::from_be_bytes([kind, start, 0, 0]) | u32::from(number);
     }
@@ -68,7 +93,8 @@ fn tags_round_trip_and_messages_have_none() {
     assert_eq!(event.tag(), None);
     let writes = [true, false].map(|kept| Tag::Unsynced { kept, path: 9..4100 });
     let others = [Tag::Log, Tag::Panic, Tag::Program, Tag::Prevented, Tag::LostRecords(300)];
-    for tag in others.into_iter().chain(writes) {
+    let notes = [Tag::Reread { path: 6..9 }, Tag::Cited, Tag::History];
+    for tag in others.into_iter().chain(writes).chain(notes) {
         event.set_tag(tag.clone());
         assert_eq!(event.tag(), Some(tag));
         assert_eq!(TraceEvent { what: EventKind::Receive, ..event.clone() }.tag(), None);

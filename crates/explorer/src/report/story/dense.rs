@@ -25,11 +25,11 @@ pub(super) fn dense(
     // Any write may decide the verdict, so the story grows to show them all, unless there are too
     // many.
     let essential = lines.iter().filter(|line| line.is_essential()).count();
-    let vital = lines.iter().filter(|line| line.rank == Rank::Vital).count();
+    let vital = lines.iter().filter(|line| line.rank <= Rank::Vital).count();
     let most = if vital < most && essential < 3 * most { most.max(essential + 1) } else { most };
     let mut by_rank: Vec<usize> = (0..lines.len()).collect();
     by_rank.sort_by_key(|index| (lines[*index].rank, usize::MAX - index));
-    by_rank.truncate(most - 1);
+    by_rank.truncate(super::decisive(&lines).max(most - 1));
     let mut rows = Vec::new();
     for (index, line) in lines.into_iter().enumerate() {
         if by_rank.contains(&index) { rows.push(Ok(line)) } else { hidden.push(line) }
@@ -64,7 +64,7 @@ fn join_nodes(lines: Vec<Line>, names: &[String]) -> Vec<Line> {
     let mut joined: Vec<(Line, Vec<usize>)> = Vec::new();
     for line in lines {
         let mut before = joined.iter_mut().rev().take_while(|(earlier, others)| {
-            earlier.rank != Rank::Vital && earlier.node != line.node && !others.contains(&line.node)
+            earlier.rank > Rank::Vital && earlier.node != line.node && !others.contains(&line.node)
         });
         let fits = |others: &[usize]| line.text.len() + 10 + 4 * others.len() < MAX_WIDTH;
         match before.find(|(earlier, others)| earlier.text == line.text && fits(others)) {

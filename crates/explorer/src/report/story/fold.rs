@@ -14,13 +14,15 @@ pub(super) fn fold(lines: Vec<Line>, most: usize) -> Vec<Result<Line, String>> {
     by_rank.sort_by_key(|index| (lines[*index].rank, usize::MAX - index));
     let mut kept = vec![false; lines.len()];
     let mut wanted = lines.iter().filter(|line| line.rank < Rank::Repeat).count().min(most);
+    let decisive = super::decisive(&lines);
+    wanted = wanted.max(decisive);
     loop {
         kept.fill(false);
         by_rank.iter().take(wanted).for_each(|index| kept[*index] = true);
         let mut gaps = gaps(&kept);
         let hidden: usize = gaps.iter().map(Range::len).sum();
         let rows = lines.len() - hidden + gaps.len();
-        if rows <= most || wanted == 0 {
+        if rows <= most || wanted <= decisive {
             // Show the shortest gaps in full while there is space.
             let mut room = most.saturating_sub(rows);
             gaps.retain(|gap| {

@@ -2,12 +2,12 @@
 
 use super::fates::Fates;
 use super::terse::{terse, terse_detail};
-use super::{Line, MOST_LINES, Rank, Style};
+use super::{Line, Rank, Style, has_programs};
 use crate::run::outcome::{Record, address};
 use node::{Map, NodeId};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::time::Duration;
-use world::parts::{CORRUPT, LOST, Tag, nanos};
+use world::parts::{CORRUPT, LOST, Tag, nanos, split_history};
 use world::{Address, Edge, EventKind, Fault, Kind, Origin, Place, TraceEvent, describe_with};
 
 /// Returns all lines of a run's story, before any are hidden.
@@ -17,13 +17,14 @@ pub(super) fn lines(
     names: &[String],
     Style { noise, has_syscalls }: Style<'_>,
 ) -> Vec<Line> {
-    let boots = record.events.iter().filter(|event| event.what == EventKind::Boot);
+    let (events, _) = split_history(&record.events);
     let mut narrator = Narrator {
         names,
         noise,
         has_syscalls,
         shapes: FxHashMap::default(),
-        is_program: boots.map(|it| (it.node, it.tag() == Some(Tag::Program))).collect(),
+        is_verbatim: has_programs(events),
+        cited: FxHashSet::default(),
         faults: faults.iter().map(|fault| (fault.id, fault)).collect(),
         fates: Fates::new(record, faults),
         first_targets: first_targets(&record.events, has_syscalls),
@@ -39,7 +40,7 @@ pub(super) fn lines(
         last: None,
         event: 0,
     };
-    for (index, event) in record.events.iter().enumerate().filter(|(_, event)| !event.is_log()) {
+    for (index, event) in events.iter().enumerate().filter(|(_, event)| !event.is_log()) {
         narrator.event = index;
         narrator.add_event(event);
     }
@@ -47,34 +48,9 @@ pub(super) fn lines(
     // matters.
     let last = narrator.lines.last_mut().filter(|line| !noise.contains(&&*line.about));
     if let (false, Some(last)) = (narrator.healed, last) {
-        last.rank = Rank::Vital;
+        last.rank = last.rank.min(Rank::Vital);
     }
-    demote_programs_writes(&mut narrator.lines, &record.events);
     narrator.lines
-}
-
-/// If a story is too long, lets it hide a program's writes, except the last two before each fault.
-/// A database makes dozens for its own purposes.
-fn demote_programs_writes(lines: &mut [Line], events: &[TraceEvent]) {
-    if lines.iter().filter(|line| line.is_essential()).count() < MOST_LINES {
-        return;
-    }
-    let programs = events.iter().filter(|event| event.tag() == Some(Tag::Program));
-    // For each program, the number of further writes to keep.
-    let mut kept: Map<usize, u8> = programs.map(|event| (event.node.index(), 0)).collect();
-    for line in lines.iter_mut().rev() {
-        let Some(kept) = kept.get_mut(&line.node) else { continue };
-        match events[line.event].what {
-            EventKind::Fault => *kept = 2,
-            EventKind::Persist | EventKind::Force | EventKind::Mark if line.rank != Rank::Vital => {
-                match kept {
-                    0 => line.rank = Rank::Repeat,
-                    _ => *kept -= 1,
-                }
-            }
-            _ => {}
-        }
-    }
 }
 
 /// Returns the node that first received each call.
@@ -96,8 +72,10 @@ struct Narrator<'a> {
     has_syscalls: bool,
     /// How often each node has sent a message of each shape since the last fault, by origin.
     shapes: FxHashMap<(NodeId, Option<Origin>, String), u32>,
-    /// For each node, whether it is a program. Clients are absent.
-    is_program: Map<NodeId, bool>,
+    /// Whether texts are shown as they are. Otherwise they are `Debug` texts, and are shortened.
+    is_verbatim: bool,
+    /// The calls that the verdict cites.
+    cited: FxHashSet<Option<Origin>>,
     faults: Map<u32, &'a Fault>,
     fates: Fates<'a>,
     first_targets: FxHashMap<Origin, NodeId>,
@@ -125,13 +103,13 @@ struct Narrator<'a> {
 impl<'a> Narrator<'a> {
     fn add_event(&mut self, event: &'a TraceEvent) {
         self.add_client_faults(event.at);
-        let about = terse(&event.text);
+        let about = if self.is_verbatim { event.text.clone() } else { terse(&event.text) };
         let peer = event.peer.map_or("", |peer| self.name(peer));
         match event.what {
             _ if event.is_panic() => {
                 let from = if peer.is_empty() { String::new() } else { format!(" (from {peer})") };
                 self.fired_timer = None;
-                self.vital(event, format!("PANIC while handling {about}{from}"));
+                self.decisive(event, format!("PANIC while handling {about}{from}"));
             }
             _ if self.is_broadcast(event) => {
                 if let Some(line) = self.lines.last_mut() {
@@ -148,11 +126,11 @@ impl<'a> Narrator<'a> {
             EventKind::Send => self.push_by_origin(event, format!("{about} ─▶ {peer}")),
             // Minor, because the client's result gets its own line.
             EventKind::Reply => self.push(event, Rank::Minor, format!("{about} ─▶ {peer}")),
+            EventKind::Receive if self.has_syscalls => {}
             // A client's `Receive` is traced only if a fault affected the answer.
             EventKind::Receive if event.incarnation == 0 => {
-                self.vital(event, format!("FAULT {} (from {peer})", terse_detail(&event.text)));
+                self.decisive(event, format!("FAULT {} (from {peer})", terse_detail(&event.text)));
             }
-            EventKind::Receive if self.has_syscalls => self.later_request(event, &about),
             EventKind::Receive | EventKind::Request => self.arrival(event, &about, peer),
             EventKind::Drop => self.lost(event, peer),
             EventKind::Persist | EventKind::Force | EventKind::Snapshot
@@ -166,6 +144,7 @@ impl<'a> Narrator<'a> {
             EventKind::Invoke => self.invoke(event, &about),
             EventKind::Ok => self.end(event, format!("ok {about}")),
             EventKind::Fail => self.end(event, format!("fail: {}", event.text)),
+            EventKind::Info if self.is_verbatim => self.end(event, format!("info: {about}")),
             EventKind::Info => self.end(event, event.text.clone()),
             EventKind::Fault => self.fault(event, peer),
             EventKind::Lifted => {
@@ -236,17 +215,17 @@ impl<'a> Narrator<'a> {
         self.push(event, rank, format!("{about} ─▶ {peer}"));
     }
 
-    /// Adds a line for a client's message to a program, such as a statement of a transaction. The
-    /// first message of a call is implied by its invocation.
-    fn later_request(&mut self, event: &TraceEvent, about: &str) {
-        let (Some(peer), Some(call)) = (event.peer, event.origin) else { return };
-        if event.nth > 0
-            && self.is_program.get(&event.node) == Some(&true)
-            && !self.is_program.contains_key(&peer)
-            && !self.requests.insert((call, event.node))
-        {
-            self.send(&TraceEvent { node: peer, ..event.clone() }, about, self.name(event.node));
+    fn decisive(&mut self, event: &TraceEvent, text: String) {
+        self.push(event, Rank::Decisive, text);
+    }
+
+    /// Adds the line for an operation's start or end.
+    fn operation(&mut self, event: &TraceEvent, text: String) {
+        if event.tag() == Some(Tag::Cited) {
+            self.cited.insert(event.origin);
         }
+        let is_cited = self.cited.contains(&event.origin);
+        self.push(event, if is_cited { Rank::Decisive } else { Rank::Vital }, text);
     }
 
     fn vital(&mut self, event: &TraceEvent, text: String) {
@@ -317,7 +296,7 @@ impl<'a> Narrator<'a> {
                 }
                 _ => "",
             };
-            return self.vital(event, format!("FAULT {text}{suffix}"));
+            return self.decisive(event, format!("FAULT {text}{suffix}"));
         }
         let mut text =
             if self.has_syscalls { event.text.clone() } else { terse_detail(&event.text) };
@@ -329,7 +308,7 @@ impl<'a> Narrator<'a> {
             // The fault is the result of that write, so they share a line.
             Some(line) if wrote => {
                 line.text = format!("{} ✗ {text}", line.text);
-                line.rank = Rank::Vital;
+                line.rank = line.rank.min(Rank::Vital);
             }
             _ => self.vital(event, text),
         }
@@ -355,7 +334,7 @@ impl<'a> Narrator<'a> {
             _ => false,
         };
         if let Some(fate) = self.fate(event) {
-            return self.vital(event, format!("{}: {text}", self.label(fate)));
+            return self.decisive(event, format!("{}: {text}", self.label(fate)));
         }
         if again {
             let fault = event.origin.is_some_and(|call| self.again.remove(&call));
@@ -381,9 +360,9 @@ impl<'a> Narrator<'a> {
         match self.fate(event) {
             // The drop reason already names the fault.
             Some(Kind::Loss | Kind::Corrupt) => {
-                self.vital(event, format!("FAULT {text}"));
+                self.decisive(event, format!("FAULT {text}"));
             }
-            Some(fate) => self.vital(event, format!("{}, ✗ {text}", self.label(fate))),
+            Some(fate) => self.decisive(event, format!("{}, ✗ {text}", self.label(fate))),
             None => self.push_by_origin(event, format!("✗ {text}")),
         }
     }
@@ -429,7 +408,7 @@ impl<'a> Narrator<'a> {
         let to = event.origin.filter(|_| event.incarnation == 0);
         let to = to.and_then(|origin| self.first_targets.get(&origin));
         let to = to.map_or(String::new(), |to| format!(" ─▶ {}", self.name(*to)));
-        self.vital(event, format!("invoke {about}{to}"));
+        self.operation(event, format!("invoke {about}{to}"));
         if let (Some(Origin::Call(call)), false) = (event.origin, self.healed) {
             let fates = self.fates.of_call(call);
             self.client_faults.extend(fates.map(|(after, kind)| (event.at + after, event, kind)));
@@ -439,7 +418,7 @@ impl<'a> Narrator<'a> {
 
     fn end(&mut self, event: &TraceEvent, text: String) {
         self.client_faults.retain(|(_, call, _)| call.origin != event.origin);
-        self.vital(event, text);
+        self.operation(event, text);
     }
 
     /// Adds the lines for the client faults that are due by `now`.
@@ -450,7 +429,7 @@ impl<'a> Narrator<'a> {
                 self.again.extend(call.origin);
             }
             if !self.healed || !matches!(kind, Kind::ClientCrash { .. }) {
-                self.vital(&TraceEvent { at, ..call.clone() }, self.label(kind));
+                self.decisive(&TraceEvent { at, ..call.clone() }, self.label(kind));
             }
         }
     }

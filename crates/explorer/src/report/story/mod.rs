@@ -6,7 +6,9 @@
 //! - `terse`: shortens `Debug` text
 //! - `fold`: hides lines when there are too many
 //! - `dense`: replaces `fold` if the run has heartbeats, or if `fold` would hide a disk write
+//! - `causal`: replaces both for programs, and chooses lines by their relation to the failure
 
+mod causal;
 mod dense;
 mod fates;
 mod fold;
@@ -15,6 +17,7 @@ mod terse;
 
 use crate::case::runner::Runner;
 use crate::run::outcome::Record;
+use world::parts::Tag;
 use world::{EventKind, TraceEvent};
 
 #[doc(hidden)]
@@ -32,11 +35,15 @@ const MAX_BANNER: usize = 3;
 
 const TIME_WIDTH: usize = 11;
 const LINE_WIDTH: usize = 116;
+/// The width of a program's log line, whose message often comes after a long prefix.
+const LOG_WIDTH: usize = 200;
 
 /// The importance of a line. Later variants are hidden first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum Rank {
-    /// Faults, their damage, and the clients' calls and results.
+    /// Faults, and the operations that the verdict cites. They are never hidden.
+    Decisive,
+    /// The damage of faults, and the clients' calls and results.
     Vital,
     /// Marks that nodes reach, and the end of each fault. This rank is used only if the scenario
     /// declares some messages, such as heartbeats, to be noise.
@@ -101,27 +108,20 @@ pub(crate) fn tell_in(
     faults: &[world::Fault],
     names: &[String],
 ) -> Vec<String> {
-    let (lines, most) = (lines::lines(record, faults, names, style), MOST_LINES - 1);
-    let noise = style.noise;
-    let vital = lines.iter().filter(|line| line.rank == Rank::Vital).count();
-    let essential = lines.iter().filter(|line| line.is_essential()).count();
-    let hides_no_write = |rows: &Vec<Result<Line, String>>| {
-        rows.iter().flatten().filter(|line| line.is_essential()).count() == essential
+    let (lines, is_causal) = (lines::lines(record, faults, names, style), has_programs(&record.events));
+    let rows = match is_causal {
+        true => causal::choose(lines, &record.events, faults),
+        false => shorten(lines, style.noise, names),
     };
-    let folded = (noise.is_empty() || lines.len() <= most).then(|| fold::fold(lines.clone(), most));
-    let folded = folded.filter(|rows| vital >= most || hides_no_write(rows));
-    // Merging writes into one line hides when each happened, so it is a last resort.
-    let join = !noise.is_empty() || essential >= 2 * most;
-    let rows = folded.unwrap_or_else(|| dense::dense(lines, names, most, join));
+    let is_log = |line: &Line| record.events[line.event].is_log();
     let shown: Vec<usize> = {
         let lines = rows.iter().filter_map(|rows| rows.as_ref().ok());
-        let mut nodes: Vec<usize> = lines.map(|line| line.node).collect();
+        let mut nodes: Vec<usize> = lines.filter(|it| !is_log(it)).map(|it| it.node).collect();
         nodes.sort_unstable();
         nodes.dedup();
         // Put the clients' columns first, although their ids come after the servers'.
-        let (clients, servers): (Vec<usize>, Vec<usize>) =
-            nodes.into_iter().partition(|n| names.get(*n).is_some_and(|n| n.starts_with("client")));
-        clients.into_iter().chain(servers).collect()
+        nodes.sort_by_key(|node| *node < servers(names));
+        nodes
     };
     let width = ((LINE_WIDTH - TIME_WIDTH) / shown.len().max(1)).clamp(8, 18);
     let name = |node: usize| names.get(node).map_or("", String::as_str);
@@ -135,7 +135,8 @@ pub(crate) fn tell_in(
         header.push_str(&format!("{title:<width$}"));
     }
     let mut story = vec![header.trim_end().to_owned()];
-    let logs: Vec<_> = record.events.iter().enumerate().filter(|(_, e)| e.is_log()).collect();
+    let logs = record.events.iter().enumerate().filter(|(_, it)| it.is_log() && !is_causal);
+    let logs: Vec<_> = logs.collect();
     // A server's banner says nothing about a failure that comes after the first call.
     let first_call = record.events.iter().position(|event| event.what == EventKind::Invoke);
     let banner = logs.partition_point(|(index, _)| Some(*index) < first_call);
@@ -147,24 +148,64 @@ pub(crate) fn tell_in(
     }
     let mut logs = logs.into_iter().skip(omitted).peekable();
     let log = |(_, event): (usize, &TraceEvent)| {
-        format!("{:>8} │ {}: {}", time(event.at), name(event.node.index()), event.text)
+        format!("{:>8} │ {}: {}", time(event.at), name(event.node.index()), clip(&event.text, 2 * LOG_WIDTH))
     };
     for row in rows {
         match row {
+            Ok(line) if is_log(&line) => {
+                let (time, name) = (time(line.at), name(line.node));
+                story.push(format!("{time:>8} │ {name}: {}", line.text));
+            }
             Ok(line) => {
                 while let Some(earlier) = logs.next_if(|(event, _)| *event < line.event) {
                     story.push(log(earlier));
                 }
                 let column = width * shown.iter().position(|node| *node == line.node).unwrap_or(0);
-                let time = format!("{:>8}   ", time(line.at));
+                let time = format!("{:<TIME_WIDTH$}", format!("{:>8} ", time(line.at)));
                 let text = indent(&line.text, column, LINE_WIDTH - time.len(), name(line.node));
-                story.push(clip(&format!("{time}{text}")));
+                story.push(clip(&format!("{time}{text}"), LINE_WIDTH));
             }
-            Err(hidden) => story.push(clip(&format!("{:>TIME_WIDTH$}{hidden}", "⋯ "))),
+            Err(hidden) => story.push(clip(&format!("{:>TIME_WIDTH$}{hidden}", "⋯ "), LINE_WIDTH)),
         }
     }
     story.extend(logs.map(log));
     story
+}
+
+/// Hides lines by their rank. An `Err` in the result stands for hidden lines.
+fn shorten(lines: Vec<Line>, noise: &[&str], names: &[String]) -> Vec<Result<Line, String>> {
+    let most = MOST_LINES - 1;
+    let vital = lines.iter().filter(|line| line.rank <= Rank::Vital).count();
+    let essential = lines.iter().filter(|line| line.is_essential()).count();
+    let hides_no_write = |rows: &Vec<Result<Line, String>>| {
+        rows.iter().flatten().filter(|line| line.is_essential()).count() == essential
+    };
+    let folded = (noise.is_empty() || lines.len() <= most).then(|| fold::fold(lines.clone(), most));
+    let folded = folded.filter(|rows| vital >= most || hides_no_write(rows));
+    // Merging writes into one line hides when each happened, so it is a last resort.
+    let join = !noise.is_empty() || essential >= 2 * most;
+    folded.unwrap_or_else(|| dense::dense(lines, names, most, join))
+}
+
+/// Returns the number of lines that must not be hidden.
+fn decisive(lines: &[Line]) -> usize {
+    lines.iter().filter(|line| line.rank == Rank::Decisive).count()
+}
+
+/// Returns whether a run has a node that is a program.
+pub(crate) fn has_programs(events: &[TraceEvent]) -> bool {
+    events.iter().any(|event| event.tag() == Some(Tag::Program))
+}
+
+/// Formats an operation of a run as its story does.
+pub(crate) fn operation(events: &[TraceEvent], text: &str) -> String {
+    if has_programs(events) { clip(text, LINE_WIDTH) } else { terse(text) }
+}
+
+/// Returns how many of a run's machines are servers. They come before the clients.
+#[doc(hidden)]
+pub fn servers(names: &[String]) -> usize {
+    names.iter().position(|name| name.starts_with("client ")).unwrap_or(names.len())
 }
 
 /// Returns whether `text` contains `word` as a whole word.
@@ -197,6 +238,12 @@ pub fn title(scenario: &str, mutant: Option<&str>) -> String {
     }
 }
 
+/// Returns the name of a system's file with that of its folder.
+#[doc(hidden)]
+pub fn system_title(folder: &std::path::Path, file: &str) -> String {
+    std::path::Path::new(folder.file_name().unwrap_or_default()).join(file).display().to_string()
+}
+
 /// Formats a case's numbers of operations and faults.
 #[doc(hidden)]
 pub fn size((calls, faults): (usize, usize)) -> String {
@@ -213,8 +260,11 @@ pub fn plural(n: usize, word: &str) -> String {
 #[doc(hidden)]
 pub fn time(nanos: u64) -> String {
     match nanos / 1000 {
-        micros if micros >= 100_000_000 || micros >= 10_000_000 && micros % 1_000_000 == 0 => {
+        micros if micros >= 10_000_000 && micros % 1_000_000 == 0 => {
             format!("{} s", micros / 1_000_000)
+        }
+        micros if micros >= 100_000_000 => {
+            format!("{}.{:03} s", micros / 1_000_000, micros / 1000 % 1000)
         }
         micros if micros >= 10_000_000 => format!("{} ms", micros / 1000),
         micros if micros % 1000 == 0 => format!("{} ms", micros / 1000),
@@ -222,11 +272,12 @@ pub fn time(nanos: u64) -> String {
     }
 }
 
-fn clip(text: &str) -> String {
-    if text.chars().count() <= LINE_WIDTH {
+/// Cuts a text to a width, visibly.
+fn clip(text: &str, width: usize) -> String {
+    if text.chars().count() <= width {
         return text.to_owned();
     }
-    let mut short: String = text.chars().take(LINE_WIDTH - 1).collect();
+    let mut short: String = text.chars().take(width - 1).collect();
     short.push('…');
     short
 }

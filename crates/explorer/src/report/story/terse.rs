@@ -38,13 +38,13 @@ fn words(text: &str) -> Vec<String> {
         let word = words.last_mut();
         match (c, word) {
             (_, None) => {}
-            (' ' | '\n', Some(word)) if !quoted => {
+            (' ' | '\n' | ',', Some(word)) if !quoted => {
                 if !word.is_empty() {
                     words.push(String::new());
                 }
             }
             ('}', Some(word)) if !quoted && before == '{' => word.push_str("{}"),
-            ('{' | '}' | ',', _) if !quoted => {}
+            ('{' | '}', _) if !quoted => {}
             (_, Some(word)) => {
                 quoted ^= c == '"' && before != '\\';
                 word.push(c);
@@ -103,6 +103,7 @@ mod tests {
             ("Held { until: 37.458495ms, by: {} }", "Held until=37.4ms by={}"),
             (r#"Say { what: "a: \"b\", {c}", to: 1 }"#, r#"Say "a: \"b\", {c}" to=1"#),
             ("Ratio(0.12345)", "Ratio(0.12345)"),
+            ("[1,7]", "[1 7]"),
             ("Written", "Written"),
         ] {
             assert_eq!(terse(debug), terse_text);

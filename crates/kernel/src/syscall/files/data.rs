@@ -136,6 +136,9 @@ fn read_at(call: &mut Call<'_>, opened: Opened, buffers: &Buffers, at: Option<u6
     }
     let (offset, len) = (at.unwrap_or(opened.offset), buffers.len());
     unsigned(offset.saturating_add(len as u64) as i64)?;
+    if let Some(&file) = call.kernel.programs.reports.feeds.get(&opened.inode) {
+        return read_feed(call, file, buffers);
+    }
     if let Body::Device(device) = call.kernel.fs[opened.inode].body {
         let bytes = read_device(call, device, len);
         return Ok(buffers.scatter(call.memory, 0, &bytes)?);
@@ -158,6 +161,22 @@ fn read_at(call: &mut Call<'_>, opened: Opened, buffers: &Buffers, at: Option<u6
     if at.is_none() {
         call.handle(opened.id)?.offset = offset + count as u64;
     }
+    Ok(count)
+}
+
+/// Reads the rest of the harness's last answer, or else waits for the next. An empty one is the end.
+fn read_feed(call: &mut Call<'_>, file: &'static str, buffers: &Buffers) -> SysResult {
+    let is_empty = call.kernel.programs.reports.answers.get(&call.here).is_none_or(Vec::is_empty);
+    if is_empty && buffers.len() > 0 && !call.progress.restarted {
+        call.kernel.request_feed(call.thread, file);
+    }
+    let reports = &mut call.kernel.programs.reports;
+    if reports.waiting.contains(&call.thread) {
+        return call.block_uninterruptibly(&[Channel::Report(call.thread)], None);
+    }
+    let answer = reports.answers.entry(call.here).or_default();
+    let count = buffers.scatter(call.memory, 0, &answer[..answer.len().min(buffers.len())])?;
+    answer.drain(..count);
     Ok(count)
 }
 

@@ -1,0 +1,123 @@
+//! Writes the folder of a failure: its history, each machine's log, and its page.
+
+use super::{Inside, Run};
+use crate::case::repro;
+use crate::report::counterexample::Counterexample;
+use crate::report::replay::Replay;
+use ::page::write;
+use checkers::Verdict;
+use std::io;
+use std::path::{Path, PathBuf};
+use world::parts::split_history;
+use world::{EventKind, TraceEvent};
+
+/// A failure's folder.
+pub struct Folder {
+    /// The directory.
+    pub path: PathBuf,
+    /// The flags of `tribunal check` for its history, if a checker reads that.
+    flags: Option<String>,
+}
+
+impl Folder {
+    /// Writes the folder of a new failure below `root`. `command` replays it.
+    ///
+    /// # Errors
+    /// If a file cannot be written.
+    pub fn of_failure(
+        exhibit: &Counterexample,
+        inside: &Inside,
+        command: &str,
+        root: &Path,
+    ) -> io::Result<Self> {
+        let verdict = Verdict::Violated(exhibit.anomaly.clone());
+        let run = Run::of_failure(exhibit, &verdict, inside, command);
+        Self::write(&run, &exhibit.events, root.join(repro::id(&exhibit.repro)))
+    }
+
+    /// Writes the folder of the replayed case in `file` below `root`.
+    ///
+    /// # Errors
+    /// If a file cannot be written.
+    pub fn of_replay(replay: &Replay, file: &Path, command: &str, root: &Path) -> io::Result<Self> {
+        let run = Run {
+            title: file.display().to_string(),
+            verdict: &replay.outcome.verdict,
+            command: command.to_owned(),
+            facts: vec![("digest", repro::hex(replay.outcome.digest))],
+            names: &replay.names,
+            events: split_history(&replay.events).0,
+            inside: &Inside::default(),
+        };
+        Self::write(&run, &replay.events, root.join(file.file_stem().unwrap_or_default()))
+    }
+
+    fn write(run: &Run<'_>, events: &[TraceEvent], path: PathBuf) -> io::Result<Self> {
+        let history = split_history(events).1.and_then(|text| text.split_once('\n'));
+        match history {
+            Some((_, lines)) => write(&path.join("history.jsonl"), lines)?,
+            None => write(&path.join("history.txt"), &operations(run))?,
+        }
+        for (node, name) in run.names.iter().enumerate() {
+            if run.events.iter().any(|event| event.node.index() == node) {
+                let name = name.replace(|c: char| !c.is_alphanumeric() && c != '_', "-");
+                write(&path.join(format!("{name}.log")), &log(run.events, node))?;
+            }
+        }
+        // A page of the same run may have an explanation, which takes long to compute.
+        let (page, digest) = (path.join("page.html"), run.facts.last());
+        let is_same = |old: String| digest.is_some_and(|(_, digest)| old.contains(digest));
+        if run.inside.why.is_some() || !std::fs::read_to_string(&page).is_ok_and(is_same) {
+            write(&page, &run.html())?;
+        }
+        let flags = history.map(|(flags, _)| flags.to_owned()).filter(|it| !it.is_empty());
+        Ok(Self { path, flags })
+    }
+
+    /// Returns the lines of a report that name its files. `shown` is its path for the user, and
+    /// `program` starts the command line.
+    pub fn describe(&self, shown: &str, program: &str) -> Vec<String> {
+        let history = shell_words::quote(&format!("{shown}/history.jsonl")).into_owned();
+        let check = self.flags.iter().map(|it| format!("  history  {program} check {history} {it}"));
+        let files = [
+            format!("  files    {shown}: the history, and each machine's log"),
+            format!("  view     {shown}/page.html"),
+        ];
+        check.chain(files).collect()
+    }
+}
+
+/// Formats a virtual time with a fixed width.
+fn seconds(nanos: u64) -> String {
+    format!("{:>4}.{:06}", nanos / 1_000_000_000, nanos / 1000 % 1_000_000)
+}
+
+fn is_operation(event: &TraceEvent) -> bool {
+    matches!(event.what, EventKind::Invoke | EventKind::Ok | EventKind::Fail | EventKind::Info)
+}
+
+/// Lists the starts and the ends of a run's operations.
+fn operations(run: &Run<'_>) -> String {
+    let line = |TraceEvent { at, node, what, origin, text, .. }: &TraceEvent| {
+        let name = run.names.get(node.index()).map_or("", String::as_str);
+        let call = origin.map(|call| call.to_string()).unwrap_or_default();
+        format!("{} {name} ({call}) {what} {text}\n", seconds(*at))
+    };
+    run.events.iter().filter(|event| is_operation(event)).map(line).collect()
+}
+
+/// Returns a machine's output with virtual times in seconds. Lines in brackets are its starts, its
+/// faults and its operations.
+pub fn log(events: &[TraceEvent], node: usize) -> String {
+    let line = |event: &TraceEvent| {
+        let TraceEvent { at, what, text, .. } = event;
+        let is_notable = matches!(what, EventKind::Boot | EventKind::Fault | EventKind::Lifted);
+        match event.is_log() {
+            true => Some(format!("{} {text}\n", seconds(*at))),
+            false => (is_notable || is_operation(event))
+                .then(|| format!("{} [{what}: {text}]\n", seconds(*at))),
+        }
+    };
+    let text: String = events.iter().filter(|it| it.node.index() == node).filter_map(line).collect();
+    ::page::printable(&text).into_owned()
+}

@@ -1,0 +1,329 @@
+//! Chooses the lines of a story with programs. Most of what a real stack does and prints is
+//! unrelated to its failure, so lines are chosen by their relation to the faults, to the operations
+//! that the verdict cites, and to the end of the run.
+
+use super::{LINE_WIDTH, LOG_WIDTH, Line, Rank, TIME_WIDTH, clip, plural};
+use rustc_hash::{FxHashMap, FxHashSet};
+use world::parts::Tag;
+use world::{EventKind, Fault, Origin, TraceEvent};
+
+/// The maximum number of lines for each of these: damaged files that were used again, other lost
+/// writes, log lines with an error, and other log lines.
+const MAX_REREADS: usize = 4;
+const MAX_LOSSES: usize = 4;
+const MAX_ERRORS: usize = 8;
+const MAX_LOGS: usize = 8;
+
+/// Why a line is shown. Later variants are hidden first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Reason {
+    /// It is a fault, or an operation that the verdict cites.
+    Decisive,
+    /// It is what a fault has hit or destroyed, or the end of a fault.
+    Context,
+    /// It is an error, or happened during a fault or a cited operation.
+    Related,
+    /// It is another operation.
+    Operation,
+    /// There is room for it.
+    Background,
+    /// It repeats or is implied by another line, or precedes the first call.
+    None,
+}
+
+impl Reason {
+    /// Returns the length up to which lines with this reason are added to a story.
+    fn room(self) -> usize {
+        match self {
+            Self::Decisive => usize::MAX,
+            Self::Context => 64,
+            Self::Related => 56,
+            Self::Operation => 48,
+            Self::Background => 36,
+            Self::None => 0,
+        }
+    }
+}
+
+struct Chooser<'a> {
+    lines: Vec<Line>,
+    events: &'a [TraceEvent],
+    reasons: Vec<Reason>,
+    /// For each line, the first line that it repeats, or itself.
+    groups: Vec<usize>,
+}
+
+/// Returns the chosen lines, including log lines, after a summary of the hidden ones.
+pub(super) fn choose(
+    mut lines: Vec<Line>,
+    events: &[TraceEvent],
+    faults: &[Fault],
+) -> Vec<Result<Line, String>> {
+    lines.extend(events.iter().enumerate().filter(|(_, it)| it.is_log()).map(|(event, it)| Line {
+        event,
+        at: it.at,
+        node: it.node.index(),
+        text: it.text.clone(),
+        about: String::new(),
+        rank: Rank::Minor,
+        verb: None,
+    }));
+    lines.sort_by_key(|line| line.event);
+    let mut chooser = Chooser { lines, events, reasons: Vec::new(), groups: Vec::new() };
+    chooser.classify();
+    chooser.add_logs();
+    chooser.add_losses();
+    let mut hit = FxHashSet::default();
+    for index in 0..chooser.lines.len() {
+        let event = chooser.event(index);
+        match (event.what, chooser.lines[index].rank) {
+            (EventKind::Invoke, Rank::Decisive) => chooser.add_exchanges(index),
+            (EventKind::Fault, Rank::Decisive) if hit.insert((event.origin, event.at)) => {
+                for node in victims(event, faults) {
+                    chooser.add_context(index, node);
+                }
+            }
+            _ => {}
+        }
+    }
+    // A failure that cites no operation, such as an exit, is at the end.
+    if !events.iter().any(|event| event.tag() == Some(Tag::Cited))
+        && let Some(last) = chooser.lines.len().checked_sub(1)
+    {
+        chooser.promote([last], Reason::Context);
+        chooser.add_context(last, chooser.lines[last].node);
+    }
+    chooser.finish()
+}
+
+/// Returns the machines that a fault has hit.
+fn victims(event: &TraceEvent, faults: &[Fault]) -> Vec<usize> {
+    let fault = faults.iter().find(|fault| event.origin == Some(Origin::Fault(fault.id)));
+    let mut kind = fault.map(|fault| fault.kind.clone());
+    let nodes = kind.iter_mut().flat_map(|kind| kind.nodes_mut()).map(|node| node.index());
+    let nodes: Vec<usize> = nodes.collect();
+    if nodes.is_empty() { vec![event.node.index()] } else { nodes }
+}
+
+fn is_message(event: &TraceEvent) -> bool {
+    matches!(event.what, EventKind::Send | EventKind::Reply)
+}
+
+fn is_operation(event: &TraceEvent) -> bool {
+    matches!(event.what, EventKind::Invoke | EventKind::Ok | EventKind::Fail | EventKind::Info)
+}
+
+/// Returns whether a log line reports a problem, and is no frame of a stack.
+fn is_error(line: &str) -> bool {
+    const WORDS: [&str; 8] =
+        ["error", "fatal", "panic", "exception", "warn", "corrupt", "fail", "lost"];
+    let line = line.to_lowercase();
+    !line.starts_with(char::is_whitespace) && WORDS.iter().any(|word| line.contains(word))
+}
+
+impl<'a> Chooser<'a> {
+    fn event(&self, line: usize) -> &'a TraceEvent {
+        &self.events[self.lines[line].event]
+    }
+
+    fn promote(&mut self, lines: impl IntoIterator<Item = usize>, reason: Reason) {
+        lines.into_iter().for_each(|line| self.reasons[line] = self.reasons[line].min(reason));
+    }
+
+    /// Finds the repetitions, and gives each line the reason that it has by itself.
+    fn classify(&mut self) {
+        let (mut firsts, mut requests) = (FxHashMap::default(), FxHashSet::default());
+        let is_start = |it: &TraceEvent| matches!(it.what, EventKind::Invoke | EventKind::Fault);
+        let start = self.events.iter().position(is_start).unwrap_or(0);
+        for (index, line) in self.lines.iter().enumerate() {
+            let event = &self.events[line.event];
+            if line.rank == Rank::Decisive && event.what == EventKind::Fault {
+                firsts.clear();
+            }
+            let call = event.origin.filter(|it| matches!(it, Origin::Call(_)) && !event.is_log());
+            let shape = line.text.replace(|c: char| c.is_ascii_digit(), "");
+            let group = match is_operation(event) || event.what == EventKind::Fault {
+                true => index,
+                false => *firsts.entry((line.node, call, shape)).or_insert(index),
+            };
+            let is_first_request = event.what == EventKind::Send
+                && event.incarnation == 0
+                && requests.insert(event.origin);
+            self.groups.push(group);
+            self.reasons.push(match (event.what, event.tag()) {
+                _ if line.rank == Rank::Decisive => Reason::Decisive,
+                _ if is_operation(event) => Reason::Operation,
+                (_, Some(Tag::Log | Tag::Unsynced { .. } | Tag::Reread { .. })) => Reason::None,
+                _ if group != index || line.event < start || is_first_request => Reason::None,
+                (EventKind::Boot | EventKind::Heal | EventKind::Lifted, _) => Reason::Context,
+                (EventKind::Fault, _) => Reason::Related,
+                _ => Reason::Background,
+            });
+        }
+    }
+
+    /// Adds the errors that follow the first fault, and the last other log lines.
+    fn add_logs(&mut self) {
+        let first = |what| (0..self.lines.len()).find(|line| self.event(*line).what == what);
+        let start = first(EventKind::Fault).into_iter().chain(first(EventKind::Invoke)).min();
+        let logs = (start.unwrap_or(0)..self.lines.len())
+            .filter(|line| self.event(*line).is_log() && self.groups[*line] == *line);
+        let (errors, others): (Vec<_>, Vec<_>) = logs.partition(|it| is_error(&self.lines[*it].text));
+        // The first errors are closest to the cause, and the last ones to the symptom.
+        let (early, late) = errors.split_at(errors.len().min(MAX_ERRORS / 2));
+        let late = late.iter().rev().take(MAX_ERRORS / 2);
+        self.promote(early.iter().chain(late).copied(), Reason::Related);
+        self.promote(others.into_iter().rev().take(MAX_LOGS), Reason::Background);
+    }
+
+    /// Adds the lost writes, starting with those in files that the restarted program has used.
+    fn add_losses(&mut self) {
+        let (mut losses, mut rereads) = (Vec::new(), Vec::new());
+        for line in 0..self.lines.len() {
+            let event = self.event(line);
+            match event.tag() {
+                Some(Tag::Unsynced { kept: false, .. }) => losses.push(line),
+                Some(Tag::Reread { path }) => rereads.extend(event.text.get(path).map(|it| (line, it))),
+                _ => {}
+            }
+        }
+        // A file that an error names matters most, and next one that was used late.
+        let errors = self.events.iter().filter(|it| it.is_log() && is_error(&it.text));
+        let errors: Vec<&str> = errors.map(|event| &*event.text).collect();
+        rereads.sort_by_key(|(line, path)| (errors.iter().any(|it| it.contains(path)), *line));
+        let mut shown = 0;
+        for (reread, path) in rereads.into_iter().rev().take(MAX_REREADS) {
+            let is_it = |line: &&usize| {
+                let event = self.event(**line);
+                **line < reread
+                    && event.node == self.event(reread).node
+                    && event.text.split([' ', ',']).any(|word| word == path)
+            };
+            let own: Vec<usize> = losses.iter().rev().filter(is_it).take(2).copied().collect();
+            shown += own.len();
+            self.promote(own.into_iter().chain([reread]), Reason::Context);
+        }
+        losses.retain(|line| self.reasons[*line] == Reason::None);
+        let count = if losses.len() <= MAX_LOSSES { MAX_LOSSES } else { MAX_LOSSES.saturating_sub(shown) };
+        self.promote(losses.into_iter().rev().take(count), Reason::Context);
+    }
+
+    /// Adds the first and the last messages of an operation, and the faults on any of them.
+    fn add_exchanges(&mut self, invoke: usize) {
+        let TraceEvent { node, origin, .. } = *self.event(invoke);
+        let is_open = |line: &usize| {
+            let event = self.event(*line);
+            !is_operation(event) || event.origin != origin
+        };
+        let is_own = |line: &usize| {
+            let event = self.event(*line);
+            event.peer.is_some_and(|peer| peer == node || event.node == node)
+        };
+        let own = (invoke + 1..self.lines.len()).take_while(is_open).filter(is_own);
+        let (messages, faults): (Vec<_>, Vec<_>) = own.partition(|it| is_message(self.event(*it)));
+        self.promote(faults.into_iter().take(2), Reason::Context);
+        if messages.len() > 2 {
+            self.promote(messages.into_iter().rev().take(4), Reason::Related);
+        }
+    }
+
+    /// Adds what a machine did last before this line, what it missed, and the open operations.
+    fn add_context(&mut self, at: usize, node: usize) {
+        let is_own = |event: &TraceEvent| event.node.index() == node;
+        let is_for = |it: &TraceEvent| is_message(it) && it.peer.is_some_and(|to| to.index() == node);
+        let is_write = |it: &TraceEvent| matches!(it.what, EventKind::Persist | EventKind::Force);
+        let is_note = |it: &TraceEvent| it.what == EventKind::Mark && it.tag().is_none();
+        let kinds: [(usize, &dyn Fn(&TraceEvent) -> bool); 5] = [
+            (2, &is_for),
+            (2, &|it| is_own(it) && is_message(it)),
+            (2, &|it| is_own(it) && is_write(it)),
+            (2, &|it| is_own(it) && is_note(it) && it.peer.is_none()),
+            (1, &|it| is_own(it) && it.is_log() && !it.text.starts_with(char::is_whitespace)),
+        ];
+        let is_boot = |line: &usize| self.event(*line).what == EventKind::Boot && is_own(self.event(*line));
+        let boot = (0..at).rfind(is_boot).unwrap_or(0);
+        let is_active = |line: &usize| matches!(self.event(*line).what, EventKind::Invoke);
+        let first_call = (0..at).find(is_active).unwrap_or(0);
+        for (count, is_kind) in kinds {
+            let before = (boot.max(first_call)..at).rev().filter(|line| is_kind(self.event(*line)));
+            let before: Vec<usize> = before.take(count).collect();
+            self.promote(before.first().copied(), Reason::Context);
+            self.promote(before, Reason::Related);
+        }
+        let after = (at + 1..self.lines.len()).filter(|line| is_for(self.event(*line))).take(1);
+        self.promote(after.collect::<Vec<_>>(), Reason::Related);
+        // Each client's latest operation may be the one that the fault has hit.
+        let mut clients = FxHashSet::default();
+        let latest = (0..at).rev().filter(|line| self.event(*line).what == EventKind::Invoke);
+        let latest: Vec<_> = latest.filter(|line| clients.insert(self.lines[*line].node)).collect();
+        self.promote(latest, Reason::Related);
+    }
+
+    /// Returns which lines fit. Of those with one reason, the ones near a decisive line come first.
+    fn select(&self) -> Vec<bool> {
+        let all = 0..self.lines.len();
+        let anchors = all.clone().filter(|line| self.reasons[*line] == Reason::Decisive);
+        let anchors: Vec<usize> = anchors.chain([self.lines.len()]).collect();
+        let distance = |line: usize| {
+            let next = anchors.partition_point(|anchor| *anchor < line);
+            anchors[next.saturating_sub(1)..=next].iter().map(|it| it.abs_diff(line)).min()
+        };
+        // An operation's start and end are shown together.
+        let mut units: FxHashMap<_, Vec<usize>> = FxHashMap::default();
+        for line in all.clone() {
+            let event = self.event(line);
+            let key = if is_operation(event) { Err((event.node, event.origin)) } else { Ok(line) };
+            units.entry(key).or_default().push(line);
+        }
+        let rank = |unit: Vec<usize>| {
+            (unit.iter().map(|line| (self.reasons[*line], distance(*line))).min(), unit)
+        };
+        let mut units: Vec<_> = units.into_values().map(rank).collect();
+        units.sort_unstable();
+        let (mut is_shown, mut count) = (vec![false; all.len()], 0);
+        for (rank, unit) in units {
+            if rank.is_some_and(|(reason, _)| count + unit.len() <= reason.room()) {
+                count += unit.len();
+                unit.into_iter().for_each(|line| is_shown[line] = true);
+            }
+        }
+        is_shown
+    }
+
+    fn finish(self) -> Vec<Result<Line, String>> {
+        let is_shown = self.select();
+        // For each group, the hidden lines. The first shown line of the group counts them.
+        let mut hidden: FxHashMap<usize, Vec<usize>> = FxHashMap::default();
+        let mut counts = [0; 4];
+        for line in (0..self.lines.len()).filter(|line| !is_shown[*line]) {
+            hidden.entry(self.groups[line]).or_default().push(line);
+            counts[match (self.event(line).what, self.event(line).tag()) {
+                (EventKind::Invoke, _) => 0,
+                (EventKind::Ok | EventKind::Fail | EventKind::Info, _) => continue,
+                (_, Some(Tag::Unsynced { kept: false, .. })) => 1,
+                (_, Some(Tag::Log)) => 2,
+                _ => 3,
+            }] += 1;
+        }
+        let kinds = counts.into_iter().zip(["operation", "lost write", "log line", "other event"]);
+        let kinds: Vec<_> = kinds.filter(|it| it.0 > 0).map(|(n, kind)| plural(n, kind)).collect();
+        let summary = (!kinds.is_empty()).then(|| Err(format!("not shown: {}", kinds.join(", "))));
+        let row = |index: usize| {
+            let line = &self.lines[index];
+            let repeats = hidden.remove(&self.groups[index]).unwrap_or_default();
+            let count = match repeats.len() {
+                0 => String::new(),
+                n if repeats.iter().all(|it| self.lines[*it].text == line.text) => format!(" (×{})", n + 1),
+                n => format!(" (and {n} similar)"),
+            };
+            let width = match self.event(index).is_log() {
+                true => LOG_WIDTH,
+                // The line may get its machine's name as a prefix.
+                false if !count.is_empty() => LINE_WIDTH - 2 * TIME_WIDTH - count.len(),
+                false => LINE_WIDTH,
+            };
+            Ok(Line { text: clip(&line.text, width) + &count, ..line.clone() })
+        };
+        summary.into_iter().chain((0..self.lines.len()).filter(|it| is_shown[*it]).map(row)).collect()
+    }
+}

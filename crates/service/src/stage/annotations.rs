@@ -1,0 +1,72 @@
+//! Adds to a finished run's events what only its report needs.
+
+use super::state::State;
+use checkers::Verdict;
+use kernel::Lookup;
+use node::NodeId;
+use world::parts::Tag;
+use world::{EventKind, Origin, TraceEvent};
+
+impl State {
+    /// Annotates the events of a run that has ended with `verdict`.
+    pub(super) fn annotate(
+        &mut self,
+        events: &mut Vec<TraceEvent>,
+        verdict: &Verdict,
+        lookups: &[Lookup],
+    ) {
+        self.add_rereads(events, lookups);
+        self.mark_cited(events, verdict);
+        // A system's setup runs on the machine of its final command, but has its own column.
+        if let Some(end) = self.driven.setup_end {
+            let script = self.client(self.clients.len() as u16);
+            for event in events.iter_mut().take_while(|event| event.at <= end) {
+                let ends = [&mut event.node].into_iter().chain(&mut event.peer);
+                ends.filter(|node| **node == script).for_each(|node| node.0 += 1);
+            }
+        }
+        if let Some(history) = self.driven.history.take() {
+            let at = events.last().map_or(0, |event| event.at);
+            let mut event = TraceEvent::new(at, NodeId(0), EventKind::Mark, history);
+            event.set_tag(Tag::History);
+            events.push(event);
+        }
+    }
+
+    /// Adds an event for the first use of each file that a power loss has damaged.
+    fn add_rereads(&self, events: &mut Vec<TraceEvent>, lookups: &[Lookup]) {
+        for Lookup { at, machine, path, is_found } in lookups {
+            let node = self.column(*machine);
+            let Some(node) = node.filter(|node| self.has_lost(*node, path, *at)) else { continue };
+            let (verb, end) = match is_found {
+                true => ("opens ", ", which has lost a change"),
+                false => ("misses ", ", which the power loss has removed"),
+            };
+            let index = events.partition_point(|event| event.at < *at);
+            let own = events[..index].iter().rfind(|event| event.node == node);
+            let mut event = TraceEvent::new(*at, node, EventKind::Mark, [verb, path, end].concat());
+            if let Some(own) = own {
+                (event.incarnation, event.origin) = (own.incarnation, own.origin);
+            }
+            event.set_tag(Tag::Reread { path: verb.len()..verb.len() + path.len() });
+            events.insert(index, event);
+        }
+    }
+
+    /// Tags the operations that a history's checker has cited, or that the verdict names.
+    fn mark_cited(&self, events: &mut [TraceEvent], verdict: &Verdict) {
+        let Some(anomaly) = verdict.anomaly() else { return };
+        let number = |text: &str| text.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok();
+        let calls: Vec<_> = anomaly.message.split("call ").skip(1).filter_map(number).collect();
+        let mut cited = self.driven.cited.clone();
+        for event in events.iter_mut().rev().filter(|event| event.what == EventKind::Invoke) {
+            let is_it = |(client, at): &mut (u16, u64)| {
+                self.client(*client) == event.node && event.at <= *at
+            };
+            let is_named = matches!(event.origin, Some(Origin::Call(id)) if calls.contains(&id));
+            if cited.extract_if(.., is_it).count() > 0 || is_named && self.driven.history.is_none() {
+                event.set_tag(Tag::Cited);
+            }
+        }
+    }
+}
