@@ -1,6 +1,6 @@
 //! Checks a history that a simulation holds in memory, as `tribunal test` does.
 
-use crate::recorded::{Finding, Pass, Shown};
+use crate::recorded::{Finding, NEVER_DRAINED, Pass, Shown};
 use crate::{Against, Refused, html, page, plan};
 use checkers::Verdict;
 use clap::Parser;
@@ -108,6 +108,11 @@ impl Check {
         });
         match &mut verdict {
             Verdict::Unknown(_) if vacuous => verdict = Verdict::Holds,
+            Verdict::Violated(_)
+                if pass.guess.get() == Some(NEVER_DRAINED) && drain_failed(text) =>
+            {
+                (verdict, checked) = (Verdict::Holds, Err("the last drain failed".to_owned()));
+            }
             Verdict::Violated(anomaly) => {
                 checked = checked.or(Ok(cited.first().copied().unwrap_or(1)));
                 if let Some(guess) = pass.guess.get() {
@@ -123,6 +128,12 @@ impl Check {
         let (operations, unjudged) = functions(text, pass)?;
         Ok(Judgement { verdict, checked, operations, unjudged, assumptions, cited })
     }
+}
+
+/// Returns whether a history's last drain did not complete.
+fn drain_failed(text: &str) -> bool {
+    let drains = read(Format::Json, text).flatten().filter(|line| line.f == "drain");
+    drains.last().is_some_and(|line| line.kind != Kind::Ok)
 }
 
 /// Combines the judgements under the two readings of keys that never repeat.
@@ -184,9 +195,21 @@ fn functions(text: &str, pass: &Pass) -> Result<(Operations, BTreeSet<String>), 
         let (f, invoked) = (line.f.to_ascii_lowercase(), line.kind == Kind::Invoke);
         has_invocations |= invoked;
         if !skipped.contains(&f) {
+            // Reads alone do not show that a transaction can commit.
+            let is_read = |step: &Value<'_>| match step {
+                Value::List(step) => step
+                    .first()
+                    .and_then(Value::name)
+                    .is_some_and(|it| it.trim_start_matches(':').starts_with('r')),
+                _ => false,
+            };
+            let only_reads = matches!(&line.value, Value::List(steps) if steps.iter().all(is_read));
+            let f = if f == "txn" && only_reads { "read-only txn".to_owned() } else { f };
+            // A refused `cas` is an observation, but does not show that one can succeed.
+            let is_result = results.contains(&line.line) && (f != "cas" || line.kind == Kind::Ok);
             let counts = operations.entry(f).or_default();
             counts.0 += u32::from(invoked || !has_invocations);
-            counts.1 += u32::from(results.contains(&line.line));
+            counts.1 += u32::from(is_result);
         } else if invoked {
             arguments.insert(line.process, line.value.canonical());
         } else if line.kind == Kind::Ok

@@ -232,6 +232,9 @@ pub struct Evidence {
     pub events: Vec<(u32, Option<u32>)>,
 }
 
+/// The guess that a missing element is lost, although the queue was never seen empty.
+pub(crate) const NEVER_DRAINED: &str = "never drained";
+
 /// The evidence of a violation, in the form that the kind of check produces.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Shown {

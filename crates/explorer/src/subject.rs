@@ -5,15 +5,15 @@ use crate::any::{AnyScenario, Counterexample, Replay, Rerun};
 use crate::campaign::{Broken, Budget, Finding, Progress, Report, SeedToken};
 use crate::case::repro::{ReproError, parse_any};
 use crate::case::runner::Runner;
+use crate::case::text::to_toml;
 use crate::generate::CaseOptions;
 use crate::page::Inside;
 use crate::report::drafts::Drafts;
 use crate::report::why::{self, Why};
-use crate::case::text::to_toml;
 use crate::run::engine::{Disk, Engine};
-use node::NodeId;
 use crate::shrink::Effort;
 use checkers::Anomaly;
+use node::NodeId;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{RecvTimeoutError, channel};
@@ -229,7 +229,11 @@ impl Cases for OnEngine<'_> {
         Ok(self.scenario.refit(self.engine(), &case.path, &case.text)?)
     }
 
-    fn export(&self, SavedCase { path, text }: &SavedCase, export: &Export) -> Result<String, Error> {
+    fn export(
+        &self,
+        SavedCase { path, text }: &SavedCase,
+        export: &Export,
+    ) -> Result<String, Error> {
         let refuse = |why: String| Error::Unsupported(format!("{}: {why}", path.display()));
         let engine = self.engine().filter(|engine| engine.sees_syscalls());
         let engine = engine

@@ -181,6 +181,14 @@ fn replay_saved(subject: &dyn Subject, plan: &Plan) -> Explored {
             }
             replayed.push(Replayed::new(subject.cases(), &path, caller.shown(&path)));
         }
+        // A fixed case may now end in a known failure.
+        let is_ignored =
+            |it: &_| plan.budget.except.iter().any(|known| signature::matches_pattern(it, known));
+        replayed.retain(|case| {
+            caller.is_scenario()
+                || case.problem().is_none()
+                || !case.failure().is_some_and(is_ignored)
+        });
         let owner = match caller {
             Caller::Scenario(_) => Owner::Scenario(&name),
             Caller::Test { .. } => Owner::Test(&name),
@@ -340,7 +348,10 @@ impl Explored {
     /// Formats the verdict and the story of a shrunk case.
     pub(crate) fn show(&self, exhibit: &Counterexample) -> Vec<String> {
         let title = explorer::story::title(&exhibit.scenario, exhibit.mutant.as_deref());
-        [exhibit.headline_as(&self.caller.title(&title))].into_iter().chain(exhibit.story.iter().cloned()).collect()
+        [exhibit.headline_as(&self.caller.title(&title))]
+            .into_iter()
+            .chain(exhibit.story.iter().cloned())
+            .collect()
     }
 
     pub(crate) fn tell(&self, exhibit: &Counterexample) -> String {

@@ -243,7 +243,8 @@ fn search(
         Conclusion { explored: &explored, settings, budget: &budget, summary }.report()?;
     if let Some((exhibit, to)) = explored.exhibit.zip(std::env::var_os("TRIBUNAL_EXPORT")) {
         let case = SavedCase { path: "the failure".into(), text: exhibit.repro };
-        let exported = subject.cases().export(&case, &Export { machine: None, crash: None, to: to.into() });
+        let exported =
+            subject.cases().export(&case, &Export { machine: None, crash: None, to: to.into() });
         let exported = exported.unwrap_or_else(|it| format!("failed: {it}"));
         searched.text += &format!("\n  export   {exported}");
     }

@@ -54,8 +54,17 @@ impl<'a> Trials<'a> {
         report::advise(report);
     }
 
+    /// Fits a case to the test's machines. Of several ways, this prefers one that fails.
+    fn fit(&self, case: &SavedCase) -> Option<(SavedCase, bool)> {
+        let mut others = (1..).map_while(|skip| self.service.fit(case, skip));
+        let fails = |it: &Replay| it.outcome.verdict.is_violated();
+        let failing =
+            others.find(|(case, _)| self.on.replay(case, true).is_ok_and(|it| fails(&it)));
+        failing.or_else(|| self.service.fit(case, 0))
+    }
+
     fn fitted(&self, case: &SavedCase) -> SavedCase {
-        self.service.fit(case).map_or_else(|| case.clone(), |(fitted, _)| fitted)
+        self.fit(case).map_or_else(|| case.clone(), |(fitted, _)| fitted)
     }
 }
 
@@ -116,7 +125,9 @@ impl Subject for Trials<'_> {
         let totals = &self.totals();
         let campaign = Campaign { report, totals, options: options::current() };
         let mut lines = Vec::from_iter(failure.and_then(report::note));
-        if self.service.has_counted_calls() && failure.is_some_and(|it| it.runs > 0 && it.after.0 > 2) {
+        if self.service.has_counted_calls()
+            && failure.is_some_and(|it| it.runs > 0 && it.after.0 > 2)
+        {
             lines.push(report::COUNTED_CALLS.to_owned());
         }
         lines.push(campaign.tried());
@@ -147,7 +158,7 @@ impl Subject for Trials<'_> {
 /// Each command first fits the case to the machines that the test has now.
 impl Cases for Trials<'_> {
     fn replay(&self, case: &SavedCase, once: bool) -> Result<Replay, Error> {
-        let Some((fitted, has_lost)) = self.service.fit(case) else {
+        let Some((fitted, has_lost)) = self.fit(case) else {
             return self.on.replay(case, once);
         };
         const CHANGE: &str = "the test's machines have changed since the case was saved";
@@ -184,6 +195,7 @@ impl Cases for Trials<'_> {
 fn needs_more_cases(report: &Report) -> bool {
     (1..MIN_CASES_WITHOUT_EFFECT).contains(&report.cases)
         && report.findings.is_empty()
+        && report.known.is_empty()
         && !report.vacuous.is_empty()
         && report.operations.1 > 0
         && report.unknown == 0

@@ -95,7 +95,7 @@ impl Assertions {
 
     fn judge(&self, driver: &Driver, node: NodeId, assertion: Assertion) {
         let Assertion { id, assert_type, must_hit, hit, condition, location, details } = assertion;
-        let (id, condition) = (id.replace(char::is_control, " "), is_true(&condition));
+        let (id, condition) = (one_line(&id), is_true(&condition));
         if must_hit {
             driver.add_fact(Fact::Required(id.clone()));
         }
@@ -129,21 +129,25 @@ impl Assertions {
             at_start.insert(key, incarnation);
             return;
         };
-        let role = match driver.client_on(node) {
-            Some(client) => {
-                let role = client.map_or(Role::Final, |_| Role::Client);
-                driver.last_reply(client, began).map(|_| role)
-            }
+        let (role, at) = match driver.client_on(node) {
+            Some(client) => match driver.last_reply(client, began) {
+                Some(at) => (Some(client.map_or(Role::Final, |_| Role::Client)), at),
+                // It has asserted something about a reply that never came.
+                None if driver.has_sent(client) => return,
+                None => (None, driver.now()),
+            },
             None => {
                 let previous = at_start.get_mut(&key).map(|it| std::mem::replace(it, incarnation));
                 // A restart has something to recover only if a machine has served a client.
-                if previous.is_some_and(|it| it != incarnation) && !driver.has_served(began) {
+                if previous.is_some_and(|it| it != incarnation) && !driver.has_served(began)
+                    || driver.are_clients_lost()
+                {
                     return;
                 }
-                None
+                (None, driver.now())
             }
         };
-        driver.checked(Check::Assertion(role), driver.now(), driver.now());
+        driver.checked(Check::Assertion(role), at, at);
     }
 }
 

@@ -36,7 +36,7 @@ impl History {
 
     /// Returns the checker's verdict, and adds what it has checked to the case's evidence.
     pub(crate) async fn judge(&self, driver: &Driver, check: &Check) -> Verdict {
-        let Judgement { verdict, checked, operations, unjudged, assumptions, .. } =
+        let Judgement { verdict, checked, mut operations, unjudged, assumptions, .. } =
             self.check(driver, check).await;
         match checked {
             Ok(line) => {
@@ -47,6 +47,16 @@ impl History {
                 }
             }
             Err(why) => driver.add_fact(Fact::Unchecked(one_line(&why))),
+        }
+        // A success of the setup or of `final` does not stand for the clients' own.
+        for (f, (_, successes)) in &mut operations {
+            let is_it =
+                |it: &&Entry| it.fields["f"].as_str().is_some_and(|it| it.eq_ignore_ascii_case(f));
+            let (clients, others): (Vec<_>, Vec<_>) =
+                self.entries.iter().filter(is_it).partition(|it| it.client < driver.client_count());
+            let others =
+                others.iter().filter(|it| it.fields["type"] == "ok" && !clients.is_empty());
+            *successes = successes.saturating_sub(others.count() as u32);
         }
         driver.count_operations(operations);
         unjudged.into_iter().for_each(|f| driver.add_fact(Fact::Unjudged(f)));
@@ -81,7 +91,11 @@ impl History {
     /// Runs the checker. A line that it cannot read ends the run.
     pub(crate) async fn check(&self, driver: &Driver, check: &Check) -> Judgement {
         let misread = match check.judge(&self.attach(driver, Some(check))) {
-            Ok(judgement) => {
+            Ok(mut judgement) => {
+                if let Verdict::Violated(anomaly) = &mut judgement.verdict {
+                    anomaly.message =
+                        anomaly.message.lines().map(one_line).collect::<Vec<_>>().join("\n");
+                }
                 judgement.cited.iter().for_each(|line| self.cite(driver, *line));
                 return judgement;
             }

@@ -35,7 +35,7 @@ pub(super) fn total(terms: &Terms, source: Source<'_>) -> Result<Finding, Misrea
                 event.call > *enqueued && matches!(event.what, What::Ok(QueueRet::Empty))
             })
         {
-            pass.guess.set(Some("never drained"));
+            pass.guess.set(Some(super::NEVER_DRAINED));
         }
         // With other histories, an unknown verdict means that elements are missing.
         Finding { vacuous: idle || finding.constrained == 0, ..finding }

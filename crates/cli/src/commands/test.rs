@@ -71,6 +71,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<u8, Failure> {
     let (mut test, search) = (systems::open(file)?, arguments.search(file)?);
     let mut results = Results::open(*json, out.as_deref())?;
     test.outputs = results.outputs(search.repros.as_deref());
+    // The directory for cases may be the project itself, which stays visible.
+    test.outputs
+        .extend(search.repros.iter().map(|it| explorer::repro::folder(it, &test.name, None)));
     let code = match test.search(search, &*progress::stop_on_interrupt()?) {
         Ok(searched) => {
             let code = searched::report(&searched, &mut results, *json, Some(file))?;

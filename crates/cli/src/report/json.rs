@@ -13,7 +13,11 @@ pub(crate) fn report_json(report: &Report) -> Value {
 }
 
 /// Returns the JSON line for a saved failure.
-pub(crate) fn failure_json(exhibit: &Counterexample, saved: Option<&Path>, system: Option<&Path>) -> Value {
+pub(crate) fn failure_json(
+    exhibit: &Counterexample,
+    saved: Option<&Path>,
+    system: Option<&Path>,
+) -> Value {
     let case = json!({
         "seed": exhibit.small_seed.to_string(),
         "digest": repro::hex(exhibit.small_digest),

@@ -45,7 +45,8 @@ pub(crate) fn open<'a>(registry: &'a Registry, name: &str) -> Result<Opened<'a>,
         test.outputs
             .extend(folder.filter(|it| it.ends_with(repro::folder("".as_ref(), scenario, None))));
         let package = test.package.clone().unwrap_or_default();
-        let (target, system) = (paste::relative(&package.join("target")), Some(package.join(scenario)));
+        let (target, system) =
+            (paste::relative(&package.join("target")), Some(package.join(scenario)));
         return Ok(Opened { saved, header, cases: Box::new(test), target, system });
     }
     if tests::is_test_engine(header.engine.as_deref()) && find(registry, scenario).is_err() {

@@ -78,7 +78,8 @@ impl Folder {
     /// `program` starts the command line.
     pub fn describe(&self, shown: &str, program: &str) -> Vec<String> {
         let history = shell_words::quote(&format!("{shown}/history.jsonl")).into_owned();
-        let check = self.flags.iter().map(|it| format!("  history  {program} check {history} {it}"));
+        let check =
+            self.flags.iter().map(|it| format!("  history  {program} check {history} {it}"));
         let files = [
             format!("  files    {shown}: the history, and each machine's log"),
             format!("  view     {shown}/page.html"),
@@ -118,6 +119,7 @@ pub fn log(events: &[TraceEvent], node: usize) -> String {
                 .then(|| format!("{} [{what}: {text}]\n", seconds(*at))),
         }
     };
-    let text: String = events.iter().filter(|it| it.node.index() == node).filter_map(line).collect();
+    let text: String =
+        events.iter().filter(|it| it.node.index() == node).filter_map(line).collect();
     ::page::printable(&text).into_owned()
 }

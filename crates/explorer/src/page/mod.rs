@@ -157,7 +157,9 @@ fn damage(event: &TraceEvent) -> Option<Value> {
             let label = [event.text[..path.start].trim_end(), &event.text[path.end..]].concat();
             Some(json!({ "write": { "kept": kept, "file": file, "label": label } }))
         }
-        Tag::Log | Tag::Panic | Tag::Program | Tag::Reread { .. } | Tag::Cited | Tag::History => None,
+        Tag::Log | Tag::Panic | Tag::Program | Tag::Reread { .. } | Tag::Cited | Tag::History => {
+            None
+        }
     }
 }
 

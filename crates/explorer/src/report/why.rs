@@ -9,11 +9,11 @@ use crate::case::runner::Runner;
 use crate::generate::alternative_faults;
 use crate::run::outcome::{Outcome, Record};
 use crate::run::watch::Turn;
-use world::parts::split_history;
 use crate::shrink::{drop_call, simpler};
 use checkers::{Anomaly, Verdict};
 use node::{Map, NodeId, mix};
 use serde::{Deserialize, Serialize};
+use world::parts::split_history;
 use world::{EventKind, Fault, Kind, Origin, Place, TraceEvent, describe_with};
 
 /// The number of random continuations to try from each branch point. A continuation replays the

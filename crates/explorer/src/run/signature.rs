@@ -61,7 +61,8 @@ pub fn matches_pattern(anomaly: &Anomaly, pattern: &str) -> bool {
     let mut splits = pattern.match_indices(WITH_MESSAGE).map(|(at, _)| pattern.split_at(at));
     matches(anomaly, pattern)
         || splits.any(|(signature, text)| {
-            matches(anomaly, signature) && anomaly.message.contains(&text[WITH_MESSAGE.len()..])
+            (matches(anomaly, signature) || starts_with(anomaly, signature))
+                && anomaly.message.contains(&text[WITH_MESSAGE.len()..])
         })
 }
 

@@ -72,22 +72,33 @@ impl Kernel {
     }
 
     /// Returns the processes that a request to stop is meant for, given a machine's first process.
-    /// `sh -c` would die of the signal without passing it on, so its commands get it instead,
-    /// except those that only filter another's output.
+    /// `sh -c` would die of the signal without passing it on, so its commands get it instead. Those
+    /// that handle it are preferred, and then those that do not filter another's output.
     pub(crate) fn servers(&mut self, first: Pid) -> Vec<Pid> {
+        let commands = self.commands(first);
+        let rank = |pid: Pid| {
+            let handler = self.programs.process(pid).action(libc::SIGTERM).handler;
+            (([libc::SIG_DFL, libc::SIG_IGN].contains(&handler), self.reads_pipe(pid)), pid)
+        };
+        let ranked: Vec<_> = commands.into_iter().map(rank).collect();
+        let best = ranked.iter().map(|(rank, _)| *rank).min();
+        ranked.into_iter().filter(|(rank, _)| Some(*rank) == best).map(|(_, pid)| pid).collect()
+    }
+
+    /// Returns the commands that a process runs if it is `sh -c`, and otherwise the process.
+    fn commands(&self, pid: Pid) -> Vec<Pid> {
         let processes = &self.programs.processes;
+        let is_shell = |path: &[u8]| {
+            matches!(path.rsplit(|byte| *byte == b'/').next(), Some(b"sh" | b"bash" | b"dash"))
+        };
         let is_wrapper = |it: &Process| {
-            matches!(&it.image.arguments[..], [shell, flag, _] if shell == b"sh" && flag == b"-c")
+            matches!(&it.image.arguments[..], [shell, flag, _] if is_shell(shell) && flag == b"-c")
                 && it.action(libc::SIGTERM).handler == libc::SIG_DFL
         };
-        let children = processes.iter().filter(|(_, it)| it.parent == first && it.status.is_none());
-        let children: Vec<Pid> = children.map(|(pid, _)| *pid).collect();
-        if children.is_empty() || !processes.get(&first).is_some_and(is_wrapper) {
-            return vec![first];
-        }
-        let mut servers = children.clone();
-        servers.retain(|pid| !self.reads_pipe(*pid));
-        if servers.is_empty() { children } else { servers }
+        let children = processes.iter().filter(|(_, it)| it.parent == pid && it.status.is_none());
+        let children = children.filter(|_| processes.get(&pid).is_some_and(is_wrapper));
+        let commands: Vec<Pid> = children.flat_map(|(child, _)| self.commands(*child)).collect();
+        if commands.is_empty() { vec![pid] } else { commands }
     }
 
     /// Returns whether a process's standard input is a pipe.

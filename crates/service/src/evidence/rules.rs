@@ -156,7 +156,7 @@ impl Campaign<'_> {
             reasons.extend(self.unless_intended(kind.name(), unchecked.seed, text));
         }
         // The cases with a fault that may go unchecked can be the majority.
-        if !FaultKind::ALL.iter().copied().any(is_allowed)
+        if !self.totals.checks.keys().flatten().any(|hit| is_allowed(hit.kind))
             && let Some((unchecked, all)) = self.mostly_unchecked(&None)
         {
             let (cases, why) = (unchecked.cases, self.commonest_cause());

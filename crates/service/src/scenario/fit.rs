@@ -8,8 +8,9 @@ use node::NodeId;
 
 impl Service {
     /// Returns a saved case with the machines that the test has now, and whether any of its own
-    /// was renamed or removed. Returns `None` if it needs no change, or cannot be read.
-    pub(crate) fn fit(&self, saved: &SavedCase) -> Option<(SavedCase, bool)> {
+    /// was renamed or removed. Returns `None` if it needs no change, or cannot be read. The first
+    /// `skip` new machines do not stand for an old one.
+    pub(crate) fn fit(&self, saved: &SavedCase, skip: usize) -> Option<(SavedCase, bool)> {
         let mut repro = repro::parse(&AnyService, &saved.path, &saved.text).ok()?;
         let old = repro.case.nodes.clone();
         let mut names = Vec::new();
@@ -29,7 +30,10 @@ impl Service {
         if !has_lost && names.len() == old.len() {
             return None;
         }
-        for source in sources.iter_mut().filter(|source| source.is_none()) {
+        if skip > 0 && (!has_lost || skip >= sources.iter().filter(|it| it.is_none()).count()) {
+            return None;
+        }
+        for source in sources.iter_mut().filter(|source| source.is_none()).skip(skip) {
             *source = (!unused.is_empty()).then(|| unused.remove(0));
         }
         rearrange(&mut repro.case, &sources, &names);

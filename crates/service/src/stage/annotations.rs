@@ -64,7 +64,8 @@ impl State {
                 self.client(*client) == event.node && event.at <= *at
             };
             let is_named = matches!(event.origin, Some(Origin::Call(id)) if calls.contains(&id));
-            if cited.extract_if(.., is_it).count() > 0 || is_named && self.driven.history.is_none() {
+            if cited.extract_if(.., is_it).count() > 0 || is_named && self.driven.history.is_none()
+            {
                 event.set_tag(Tag::Cited);
             }
         }

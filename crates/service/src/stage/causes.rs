@@ -123,7 +123,8 @@ impl<'a> Sent<'a> {
 pub(super) fn mark_unread(events: &mut [TraceEvent], transfers: &mut [Transfer], until: u64) {
     const NOTE: &str = " ✗ never read";
     let receives = transfers.iter().filter(|transfer| !transfer.is_send);
-    let read: BTreeMap<_, _> = receives.map(|it| (it.message.stream, it.message.bytes.end)).collect();
+    let read: BTreeMap<_, _> =
+        receives.map(|it| (it.message.stream, it.message.bytes.end)).collect();
     for send in transfers.iter_mut().filter(|transfer| transfer.is_send && transfer.at < until) {
         if read.get(&send.message.stream).is_none_or(|end| *end <= send.message.bytes.start) {
             *if send.is_traced { &mut events[send.index].text } else { &mut send.text } += NOTE;

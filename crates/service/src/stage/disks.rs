@@ -119,7 +119,8 @@ impl State {
     /// Returns whether a node has lost a change to a file, or a rename to it, before this time.
     pub(super) fn has_lost(&self, node: NodeId, path: &str, before: u64) -> bool {
         let lost = self.lost.iter().filter(|it| it.node == node && it.at <= before);
-        lost.map(|it| &it.write).any(|it| it.path == path || it.what.rsplit(' ').next() == Some(path))
+        lost.map(|it| &it.write)
+            .any(|it| it.path == path || it.what.rsplit(' ').next() == Some(path))
     }
 
     /// Fills in the details of the trace events for lost writes. Call this after the run.

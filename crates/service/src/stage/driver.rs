@@ -6,6 +6,7 @@ pub use crate::evidence::{Check, Fact, Role};
 pub use crate::report::LATENCY;
 pub use kernel::DEFAULT_PATH;
 
+use super::causes::Transfer;
 use super::state::SharedRun;
 use crate::data::Data;
 use crate::options;
@@ -137,6 +138,11 @@ impl Driver {
     /// Returns a machine's name.
     pub fn name(&self, node: NodeId) -> String {
         self.0.state().name(node)
+    }
+
+    /// Returns the number of clients.
+    pub fn client_count(&self) -> u16 {
+        self.0.state().clients.len() as u16
     }
 
     /// Returns a client's name. The number after the last client's is that of the body.
@@ -277,6 +283,22 @@ impl Driver {
     pub fn has_served(&self, since: Duration) -> bool {
         let clients = self.0.state().clients.len() as u16;
         (0..clients).any(|client| self.last_reply(Some(client), since).is_some())
+    }
+
+    /// Returns when a node last sent anything.
+    pub fn last_send(&self) -> Duration {
+        let state = self.0.state();
+        let is_it = |it: &&Transfer| it.is_send && it.is_traced;
+        Duration::from_nanos(state.transfers.iter().rfind(is_it).map_or(0, |send| send.at))
+    }
+
+    /// Returns whether the clients have tried to reach a machine, and no node has heard from one.
+    pub fn are_clients_lost(&self) -> bool {
+        let state = self.0.state();
+        let clients = state.client(0)..state.client(state.clients.len() as u16);
+        let is_heard = |it: &Transfer| !it.is_send && clients.contains(&it.address.to);
+        state.clients.iter().any(|it| control::has_sent(*it))
+            && !state.transfers.iter().any(is_heard)
     }
 
     /// Returns whether a client has tried to reach a machine since the latest operation began.

@@ -1,7 +1,7 @@
 //! Collects a run's evidence: when faults were injected, and when results were checked.
 
 use super::state::State;
-use crate::evidence::{Check, Checks, Evidence, Fact, Hit};
+use crate::evidence::{Check, Checks, Evidence, Fact, Hit, Role};
 use crate::options;
 use kernel::control;
 use node::NodeId;
@@ -17,6 +17,8 @@ pub(super) const STOPPING: Faults = Faults::of(&[
     FaultKind::Reboot,
     FaultKind::FailedSync,
 ]);
+
+const FINAL_ASSERTION: Check = Check::Assertion(Some(Role::Final));
 
 #[derive(Default)]
 pub(super) struct Collector {
@@ -79,9 +81,9 @@ impl Collector {
             |&(start, end): &(u64, u64)| at <= if STOPPING.has(kind) { start } else { end };
         let later = self.results.iter().filter(|(_, times)| is_later(times));
         let mut checks: Checks = later.map(|(check, _)| *check).collect();
-        // An assertion that holds does not make up for a history that ends too soon.
+        // An earlier assertion that holds does not make up for a history that ends too soon.
         if self.results.contains_key(&Check::History) {
-            checks.retain(|check| *check == Check::History);
+            checks.retain(|check| [Check::History, FINAL_ASSERTION].contains(check));
         }
         checks
     }
@@ -118,7 +120,7 @@ impl State {
         facts.extend(control::fallbacks().into_iter().map(|call| Fact::Fallback(call.to_owned())));
         facts.extend((!effects.is_empty()).then_some(Fact::Effect));
         if facts.iter().any(|fact| matches!(fact, Fact::Unchecked(_))) {
-            collector.results.clear();
+            collector.results.retain(|check, _| *check == FINAL_ASSERTION);
         } else if collector.results.is_empty() {
             let why = match options::current().system {
                 None => "no operation succeeded",

@@ -55,6 +55,10 @@ impl SharedRun {
         let machine = state.machines[id.index()].id;
         let name = state.name(id);
         let may_exit = state.driven.supervised.contains(&id);
+        // With these statuses, the shell could not start the program. No restart will help.
+        if may_exit && matches!(status, Some(126 | 127)) {
+            return state.found(Verdict::Unknown(format!("{name} cannot start: it exits {why}")));
+        }
         if !may_exit && !control::was_refused(machine) {
             let text = format!("{name} exited unexpectedly: {why}");
             let is_program = matches!(state.machines[id.index()].code, Some(Code::Program(_)));
@@ -118,13 +122,14 @@ impl State {
             (Some(Code::Program(_)), Some(0)) => " (a program must stay in the foreground)",
             _ => "",
         };
-        let (text, kind) = self.last_words(node);
+        let (text, kind) = self.last_words(node, status.is_some_and(|status| status > 128));
         let status_and_kind = format!("{} {kind}", how.trim_start_matches("with "));
         Exit { status, text: format!("{how}{hint}{text}"), kind: status_and_kind.trim_end().into() }
     }
 
-    /// Quotes the end of a node's output. Also returns the first words of the error in it.
-    pub(super) fn last_words(&mut self, node: NodeId) -> (String, String) {
+    /// Quotes the end of a node's output. Also returns the first words of the error in it. Old lines
+    /// do not explain a signal.
+    fn last_words(&mut self, node: NodeId, is_signal: bool) -> (String, String) {
         self.catch_up();
         let machine = &self.machines[node.index()];
         let since = kernel::now().saturating_sub(LAST_WORDS_TIME);
@@ -134,6 +139,7 @@ impl State {
         lines.reverse();
         match cause(&lines) {
             Some((_, error)) => (quote(&lines), gist(error)),
+            None if is_signal => (quote(&lines), String::new()),
             None => (quote(&control::last_output(machine.id)), String::new()),
         }
     }

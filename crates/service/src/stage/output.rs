@@ -7,7 +7,7 @@ const LAST_LINES: usize = 12;
 /// The number of lines that it shows before and after an error, and at the end.
 const CONTEXT: usize = 3;
 /// The number of characters of a line that a message shows.
-const MAX_LINE: usize = 300;
+const MAX_LINE: usize = 400;
 
 /// Returns the index of the line that says why a program has failed, and the error in that line.
 pub(super) fn cause(lines: &[impl AsRef<str>]) -> Option<(usize, &str)> {
@@ -38,7 +38,7 @@ pub(super) fn cause(lines: &[impl AsRef<str>]) -> Option<(usize, &str)> {
 /// because shrinking must not turn "lost job 7" into "no such file".
 pub fn gist(error: &str) -> String {
     let is_word = |word: &&str| word.chars().all(|c| c.is_alphabetic() || ".:_".contains(c));
-    error.split_whitespace().take_while(is_word).take(4).collect::<Vec<_>>().join(" ")
+    one_line(&error.split_whitespace().take_while(is_word).take(4).collect::<Vec<_>>().join(" "))
 }
 
 /// Describes how a command has ended, with the lines of its output that say why.

@@ -9,7 +9,7 @@ use crate::evidence::Fact;
 use crate::options;
 use crate::scenario::{FirstRun, Service, ServiceCase};
 use crate::trial::{Body, Trial};
-use checkers::Verdict;
+use checkers::{Anomaly, Verdict};
 use explorer::{Expected, Outcome, Record};
 use kernel::{Config, control};
 use std::future::poll_fn;
@@ -51,10 +51,15 @@ pub(crate) fn declare(
     });
     let (stage, verdict) = declared.map_err(|halt| halt.to_string())?;
     let mut state = stage.state();
-    if let Some(Verdict::Unknown(why)) = &state.wrong {
-        return Err(why.clone());
-    }
     let mut failures = std::mem::take(&mut state.driven.failures);
+    if let Some(Verdict::Unknown(why)) = state.wrong.clone() {
+        // A false assertion stands, although the run could not go on.
+        let is_assertion = |failure: &&mut Anomaly| failure.checker == "assertion";
+        let Some(failure) = failures.iter_mut().find(is_assertion) else { return Err(why) };
+        failure.message += &format!("\n  Then the run ended: {why}");
+        let workload = state.workload.take().or(state.script.workload.clone());
+        state.workload = Some(workload.ok_or_else(|| failure.to_string())?);
+    }
     failures.extend(state.wrong.iter().chain([&verdict]).filter_map(Verdict::anomaly).cloned());
     let facts = std::mem::take(&mut state.collector.evidence.facts);
     let runs_programs = facts.contains(&Fact::Program);

@@ -118,7 +118,9 @@ impl State {
         let is_due = match crash {
             None => boot.is_none(),
             Some(nth) => {
-                *nth == machine.incarnation as usize && !machine.up && boot.is_none_or(|it| it == *node)
+                *nth == machine.incarnation as usize
+                    && !machine.up
+                    && boot.is_none_or(|it| it == *node)
             }
         };
         *image = is_due.then(|| control::image(machine.id));

@@ -133,6 +133,7 @@ impl Message {
             fields.filter(|(name, _)| !["type", "msg_id", "in_reply_to"].contains(&name.as_str()));
         let fields: String =
             fields.map(|(name, value)| format!(" {name}={}", json::show(value))).collect();
-        (service + &json::word(&self.body["type"]) + &fields).replace(|c| !matches!(c, ' '..='~'), "?")
+        (service + &json::word(&self.body["type"]) + &fields)
+            .replace(|c| !matches!(c, ' '..='~'), "?")
     }
 }

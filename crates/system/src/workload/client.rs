@@ -169,6 +169,7 @@ impl<'a> Client<'a> {
 /// Formats an entry's function and some of its other fields for a story.
 fn describe(fields: &Value, names: &[&str], show: fn(&Value) -> String) -> String {
     let values = names.iter().map(|name| &fields[name]).filter(|value| !value.is_null());
-    let words: Vec<_> = fields.get("f").map(json::word).into_iter().chain(values.map(show)).collect();
+    let words: Vec<_> =
+        fields.get("f").map(json::word).into_iter().chain(values.map(show)).collect();
     words.join(" ").replace(char::is_control, " ")
 }

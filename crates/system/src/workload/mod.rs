@@ -52,18 +52,22 @@ pub(crate) async fn run(
     if let Some(setup) = &workload.setup {
         run.within_limit("the workload's setup", run.exec(Role::Setup, setup, 0)).await;
     }
-    let began = driver.now();
+    let (began, setup_entries) = (driver.now(), run.history.borrow().entries.len());
     assertions.clients_began.set(Some(began));
     let quotas = driver.clients(workload.clients(), async |quotas| run.clients(quotas).await).await;
     trial.heal().await;
     machines.recover().await;
-    let is_idle = run.history.borrow().entries.is_empty();
+    let is_idle = run.history.borrow().entries.len() == setup_entries;
     if let Some(last) = &workload.r#final {
-        let start = driver.now();
         run.exec(Role::Final, last, quotas.iter().sum()).await;
-        // A command that needs no network checks the notes that others have left.
+        // A command that needs no network checks the notes that others have left. Those are no
+        // newer than the machines' last sign of life.
         if workload.check.is_none() && !driver.has_sent(None) && driver.has_served(began) {
-            driver.checked(Check::Exit(driver::Role::Final), start, driver.now());
+            driver.checked(
+                Check::Exit(driver::Role::Final),
+                driver.last_send(),
+                driver.last_send(),
+            );
         }
     }
     let history = run.history.borrow().clone();
@@ -144,7 +148,7 @@ impl Run<'_> {
             let message = format!("{} ends with {}", role.name(), describe_output(&output));
             // With these statuses, the shell could not start the program.
             let is_missing = matches!(output.status.code(), Some(126 | 127));
-            if role == Role::Setup || is_missing || reply.is_none() && did_not_load(&output) {
+            if role == Role::Setup || is_missing || did_not_load(&output, reply.is_some()) {
                 let hint = driver.unreachable_listener().map(|why| format!("\n  {why}"));
                 return driver.refuse(message + &hint.unwrap_or_default()).await;
             }
@@ -160,28 +164,34 @@ impl Run<'_> {
 }
 
 /// Returns whether a command has failed because its program could not be loaded.
-fn did_not_load(Output { stdout, stderr, .. }: &Output) -> bool {
-    const ERRORS: [&str; 17] = [
-        "SyntaxError",
+fn did_not_load(Output { stdout, stderr, .. }: &Output, has_reply: bool) -> bool {
+    const ERRORS: [&str; 11] = [
         "IndentationError",
         "TabError",
-        "Syntax error",
-        "syntax error",
-        "Parse error",
-        "ImportError",
+        "syntax error near",
         "No module named",
         "can't open file",
         "MODULE_NOT_FOUND",
         "Cannot find module",
-        "LoadError",
         "Can't locate",
         "Could not open input file",
         "Could not find or load main class",
-        "NoClassDefFoundError",
         "Unable to access jarfile",
     ];
+    /// A machine's reply can cause these too.
+    const AMBIGUOUS: [&str; 9] = [
+        "SyntaxError",
+        "Syntax error",
+        "syntax error at",
+        "syntax error, unexpected",
+        "syntax error: unexpected",
+        "Parse error",
+        "ImportError",
+        "LoadError",
+        "NoClassDefFoundError",
+    ];
     let text = String::from_utf8_lossy(&[&stdout[..], stderr].concat()).into_owned();
-    ERRORS.iter().any(|error| text.contains(error))
+    ERRORS.iter().chain(AMBIGUOUS.iter().filter(|_| !has_reply)).any(|error| text.contains(error))
 }
 
 /// Returns the line with a failed command's error. Saved signatures depend on this choice.

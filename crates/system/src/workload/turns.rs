@@ -24,7 +24,15 @@ pub(super) struct Turns<'a> {
 impl<'a> Turns<'a> {
     pub(super) fn new(run: &'a Run<'a>, role: Role, operations: u16) -> Self {
         let (client, (taken, ready, first, reads_plan)) = (role.client(), Default::default());
-        Self { run, client, count: client.map_or(0, |_| operations), taken, ready, first, reads_plan }
+        Self {
+            run,
+            client,
+            count: client.map_or(0, |_| operations),
+            taken,
+            ready,
+            first,
+            reads_plan,
+        }
     }
 
     /// Takes the next call, and returns its id. With `waits`, first waits for its time.
@@ -34,7 +42,9 @@ impl<'a> Turns<'a> {
         let client = self.client.filter(|_| nth < self.count)?;
         let id = match driver.seed() {
             // The first run has no case.
-            None => Some(u32::from(nth) * u32::from(self.run.workload.clients()) + u32::from(client)),
+            None => {
+                Some(u32::from(nth) * u32::from(self.run.workload.clients()) + u32::from(client))
+            }
             Some(_) => {
                 self.ready.replace(driver.turn(client, waits).await);
                 self.ready.borrow().as_ref().map(Turn::id)

@@ -65,7 +65,8 @@ pub(super) fn run(package: &Path, arguments: &Arguments) -> Result<u8, Failure> 
             code = worse(code, exit::UNKNOWN);
             break;
         }
-        code = worse(code, searched::report(&searched?, &mut results, arguments.output.json, None)?);
+        code =
+            worse(code, searched::report(&searched?, &mut results, arguments.output.json, None)?);
     }
     results.close().map(|()| code)
 }

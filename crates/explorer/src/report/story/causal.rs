@@ -168,7 +168,8 @@ impl<'a> Chooser<'a> {
         let start = first(EventKind::Fault).into_iter().chain(first(EventKind::Invoke)).min();
         let logs = (start.unwrap_or(0)..self.lines.len())
             .filter(|line| self.event(*line).is_log() && self.groups[*line] == *line);
-        let (errors, others): (Vec<_>, Vec<_>) = logs.partition(|it| is_error(&self.lines[*it].text));
+        let (errors, others): (Vec<_>, Vec<_>) =
+            logs.partition(|it| is_error(&self.lines[*it].text));
         // The first errors are closest to the cause, and the last ones to the symptom.
         let (early, late) = errors.split_at(errors.len().min(MAX_ERRORS / 2));
         let late = late.iter().rev().take(MAX_ERRORS / 2);
@@ -183,7 +184,9 @@ impl<'a> Chooser<'a> {
             let event = self.event(line);
             match event.tag() {
                 Some(Tag::Unsynced { kept: false, .. }) => losses.push(line),
-                Some(Tag::Reread { path }) => rereads.extend(event.text.get(path).map(|it| (line, it))),
+                Some(Tag::Reread { path }) => {
+                    rereads.extend(event.text.get(path).map(|it| (line, it)))
+                }
                 _ => {}
             }
         }
@@ -204,7 +207,8 @@ impl<'a> Chooser<'a> {
             self.promote(own.into_iter().chain([reread]), Reason::Context);
         }
         losses.retain(|line| self.reasons[*line] == Reason::None);
-        let count = if losses.len() <= MAX_LOSSES { MAX_LOSSES } else { MAX_LOSSES.saturating_sub(shown) };
+        let count =
+            if losses.len() <= MAX_LOSSES { MAX_LOSSES } else { MAX_LOSSES.saturating_sub(shown) };
         self.promote(losses.into_iter().rev().take(count), Reason::Context);
     }
 
@@ -230,7 +234,8 @@ impl<'a> Chooser<'a> {
     /// Adds what a machine did last before this line, what it missed, and the open operations.
     fn add_context(&mut self, at: usize, node: usize) {
         let is_own = |event: &TraceEvent| event.node.index() == node;
-        let is_for = |it: &TraceEvent| is_message(it) && it.peer.is_some_and(|to| to.index() == node);
+        let is_for =
+            |it: &TraceEvent| is_message(it) && it.peer.is_some_and(|to| to.index() == node);
         let is_write = |it: &TraceEvent| matches!(it.what, EventKind::Persist | EventKind::Force);
         let is_note = |it: &TraceEvent| it.what == EventKind::Mark && it.tag().is_none();
         let kinds: [(usize, &dyn Fn(&TraceEvent) -> bool); 5] = [
@@ -240,7 +245,8 @@ impl<'a> Chooser<'a> {
             (2, &|it| is_own(it) && is_note(it) && it.peer.is_none()),
             (1, &|it| is_own(it) && it.is_log() && !it.text.starts_with(char::is_whitespace)),
         ];
-        let is_boot = |line: &usize| self.event(*line).what == EventKind::Boot && is_own(self.event(*line));
+        let is_boot =
+            |line: &usize| self.event(*line).what == EventKind::Boot && is_own(self.event(*line));
         let boot = (0..at).rfind(is_boot).unwrap_or(0);
         let is_active = |line: &usize| matches!(self.event(*line).what, EventKind::Invoke);
         let first_call = (0..at).find(is_active).unwrap_or(0);
@@ -313,7 +319,9 @@ impl<'a> Chooser<'a> {
             let repeats = hidden.remove(&self.groups[index]).unwrap_or_default();
             let count = match repeats.len() {
                 0 => String::new(),
-                n if repeats.iter().all(|it| self.lines[*it].text == line.text) => format!(" (×{})", n + 1),
+                n if repeats.iter().all(|it| self.lines[*it].text == line.text) => {
+                    format!(" (×{})", n + 1)
+                }
                 n => format!(" (and {n} similar)"),
             };
             let width = match self.event(index).is_log() {
@@ -324,6 +332,9 @@ impl<'a> Chooser<'a> {
             };
             Ok(Line { text: clip(&line.text, width) + &count, ..line.clone() })
         };
-        summary.into_iter().chain((0..self.lines.len()).filter(|it| is_shown[*it]).map(row)).collect()
+        summary
+            .into_iter()
+            .chain((0..self.lines.len()).filter(|it| is_shown[*it]).map(row))
+            .collect()
     }
 }

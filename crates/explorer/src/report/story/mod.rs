@@ -108,7 +108,8 @@ pub(crate) fn tell_in(
     faults: &[world::Fault],
     names: &[String],
 ) -> Vec<String> {
-    let (lines, is_causal) = (lines::lines(record, faults, names, style), has_programs(&record.events));
+    let (lines, is_causal) =
+        (lines::lines(record, faults, names, style), has_programs(&record.events));
     let rows = match is_causal {
         true => causal::choose(lines, &record.events, faults),
         false => shorten(lines, style.noise, names),
@@ -148,7 +149,12 @@ pub(crate) fn tell_in(
     }
     let mut logs = logs.into_iter().skip(omitted).peekable();
     let log = |(_, event): (usize, &TraceEvent)| {
-        format!("{:>8} │ {}: {}", time(event.at), name(event.node.index()), clip(&event.text, 2 * LOG_WIDTH))
+        format!(
+            "{:>8} │ {}: {}",
+            time(event.at),
+            name(event.node.index()),
+            clip(&event.text, 2 * LOG_WIDTH)
+        )
     };
     for row in rows {
         match row {
