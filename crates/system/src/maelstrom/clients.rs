@@ -119,7 +119,7 @@ impl Clients {
         lock(&self.idle).insert((client, node), (process, session.last_id));
         driver.sample(Sample::time(LATENCY, driver.now() - began));
         let text = match (reply, op) {
-            (Ok(value), _) => crate::json::show(&value),
+            (Ok(value), _) => json::show(&value),
             (Err((KEY_DOES_NOT_EXIST | PRECONDITION_FAILED, text)), Op::Cas(..)) => text,
             (Err((_, text)), _) => return Err(Failure::Fail(text)),
         };

@@ -182,3 +182,52 @@ fn an_expected_failure_can_be_named() {
     std::fs::remove_dir_all(project.path("tests")).expect("the saved case");
     project.expect("test", 2, &["UNKNOWN   expected a violation"]);
 }
+
+#[test]
+fn a_final_command_without_a_reply_checks_nothing() {
+    let mute = r#"connection.close() if is_restarted else "ok 1""#;
+    let script = "[ $1 ] && { ask read; checked; exit; }; ask add 1; sleep 1";
+    for last in ["final = 'rm -f /tmp/notes'", "final = 'bash client.sh final'"] {
+        let project = Project::of_server(mute, script, last);
+        project.expect("test --faults crash --seeds 20", 2, &["checked"]);
+    }
+}
+
+#[test]
+fn the_setup_does_not_stand_for_the_clients() {
+    let write = ". ./functions.sh; entry invoke write 1; entry ok write 1";
+    let keys = format!("{REGISTER}\nsetup = '{write}'");
+    Project::of_client("true", &keys).expect("test", 2, &["no client wrote"]);
+    let script = "for n in 1 2 3 4 5 6 7; do entry invoke write 2; entry fail write 2; done
+        entry invoke read; entry ok read 1";
+    Project::of_client(script, &keys).expect("test", 2, &["\"write\" never succeeded"]);
+}
+
+#[test]
+fn reads_do_not_stand_for_transactions_that_write() {
+    let script = r#"for n in 1 2 3 4 5 6 7; do
+        entry invoke txn "[[\"append\",1,$n]]"; entry fail txn "[[\"append\",1,$n]]"
+        entry invoke txn '[["r",1,null]]'; entry ok txn '[["r",1,[]]]'; done"#;
+    let keys = "check = '--txn list-append --isolation serializable'";
+    Project::of_client(script, keys).expect("test", 2, &["UNKNOWN"]);
+}
+
+#[test]
+fn a_false_assertion_stands_although_the_setup_then_exits() {
+    let setup = "setup = '. ./functions.sh; assert always true true false migrated; exit 1'";
+    Project::of_client("checked", setup).expect("test", 1, &["migrated"]);
+}
+
+#[test]
+fn a_failed_drain_loses_nothing() {
+    let script = "for n in 1 2; do entry invoke enqueue $n; entry ok enqueue $n; done
+        entry invoke dequeue; entry ok dequeue 1; entry invoke drain; entry fail drain";
+    let project = Project::of_client(script, "check = '--checker total-queue'");
+    project.expect("test", 2, &["the last drain failed"]);
+}
+
+#[test]
+fn a_supervised_command_that_does_not_exist_is_a_mistake() {
+    let machines = "[machines.worker]\nrun = 'sleep 2; no-such-worker'\nrestart = true";
+    Project::of_machines(machines, "sleep 5; checked", "").expect("test", 2, &["cannot start"]);
+}

@@ -6,6 +6,7 @@ mod evidence;
 mod machines;
 mod maelstrom;
 mod mistakes;
+mod reports;
 mod saved;
 
 use crate::common::{Ran, copy, files, json, run, tribunal};
@@ -131,7 +132,7 @@ fn the_template_fails_replays_from_a_copy_and_holds_once_fixed() {
         1,
         &["not linearizable", "rename to value", "invoke write", replay],
     );
-    assert_eq!(files(&first.path("my-system/target/tribunal/view")).len(), 1);
+    assert!(files(&first.path("my-system/target/tribunal/view")).len() >= 4);
 
     fs::remove_dir_all(first.path("my-system/target")).expect("the page");
     copy(&first.path("my-system"), &second.path(""));
