@@ -24,6 +24,11 @@ impl Labels {
 
     /// Renames the client in each `client 102 (lines 3..4)` and each `lines 3..4  client 102`.
     pub(crate) fn apply(&self, report: &str) -> String {
+        if self.0.is_empty() {
+            return report.to_owned();
+        }
+        // A recorded operation's call number is the line of its invocation.
+        let report = report.replace(" (call ", " (line ");
         let line_number = |text: &str| {
             let digits = text.strip_prefix("line")?.trim_start_matches(['s', ' ']);
             digits.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()

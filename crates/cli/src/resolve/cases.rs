@@ -73,8 +73,8 @@ pub(crate) fn test_of(
         [path, Path::new(".")].into_iter().find_map(tests::package_of).ok_or_else(|| {
             Failure::file(format!("{}: {name} is a test: run this in its package", path.display()))
         })?;
-    let test = tests::build(&package, name, &flags(&package)?)?;
-    test.ok_or_else(|| Failure::bad_input(unclaimed::describe(path, name)))
+    let missing = Failure::bad_input(unclaimed::describe(path, name));
+    tests::build(&package, name, &flags(&package)?, missing)
 }
 
 impl Opened<'_> {

@@ -18,13 +18,14 @@ pub(crate) fn package_of(path: &Path) -> Option<PathBuf> {
     absolute.ancestors().find(|it| it.join("Cargo.toml").is_file()).map(Path::to_owned)
 }
 
-/// Builds a package's tests with these cargo flags, and returns the one with this path, if there
-/// is one.
+/// Builds a package's tests with these cargo flags, and returns the one with this path. If there is
+/// none that starts, the error is `missing`, with any reason.
 pub(crate) fn build(
     package: &Path,
     name: &str,
     flags: &[String],
-) -> Result<Option<TestProgram>, Failure> {
+    mut missing: Failure,
+) -> Result<TestProgram, Failure> {
     let shown = package.display();
     if cfg!(not(target_os = "linux")) {
         return Err(Failure::usage(format!("{name}: services and stores run only on Linux")));
@@ -45,17 +46,16 @@ pub(crate) fn build(
             package: Some(package.to_owned()),
             ..TestProgram::own(name)
         });
-    let mut found = Ok(None);
     for test in tests.filter(TestProgram::exists) {
         match test.start(Role::Subject, |it| _ = it.stderr(Stdio::null())) {
-            Ok(_) => return Ok(Some(test)),
+            Ok(_) => return Ok(test),
             Err(exit) => {
-                found = Err(Failure::usage(format!(
-                    "{name} is no #[tribunal::test], or its package uses another version of \
+                missing.message += &format!(
+                    "\n  {name} is no #[tribunal::test], or its package uses another version of \
                      Tribunal: the test {exit}"
-                )));
+                );
             }
         }
     }
-    found
+    Err(missing)
 }

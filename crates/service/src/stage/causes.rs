@@ -4,6 +4,7 @@
 //! The kernel cannot see a cause inside a process. So an event gets the cause of its machine's
 //! previous event, if that was a moment ago. Otherwise a timer must have caused it.
 
+use explorer::story::{LATE, time};
 use kernel::Message;
 use node::NodeId;
 use std::collections::BTreeMap;
@@ -119,15 +120,25 @@ impl<'a> Sent<'a> {
     }
 }
 
-/// Marks the messages that their receiver never read, if they were sent before the time `until`.
-pub(super) fn mark_unread(events: &mut [TraceEvent], transfers: &mut [Transfer], until: u64) {
-    const NOTE: &str = " ✗ never read";
-    let receives = transfers.iter().filter(|transfer| !transfer.is_send);
+/// Marks the messages that their receiver read more than `usual` later, or never. A message from
+/// after the time `until` may be unread only because the run has ended.
+pub(super) fn mark_late(
+    events: &mut [TraceEvent],
+    transfers: &mut [Transfer],
+    usual: u64,
+    until: u64,
+) {
+    let receives = transfers.iter().rev().filter(|transfer| !transfer.is_send);
     let read: BTreeMap<_, _> =
-        receives.map(|it| (it.message.stream, it.message.bytes.end)).collect();
-    for send in transfers.iter_mut().filter(|transfer| transfer.is_send && transfer.at < until) {
-        if read.get(&send.message.stream).is_none_or(|end| *end <= send.message.bytes.start) {
-            *if send.is_traced { &mut events[send.index].text } else { &mut send.text } += NOTE;
-        }
+        receives.map(|it| ((it.message.stream, it.message.bytes.end), it.at)).collect();
+    for send in transfers.iter_mut().filter(|transfer| transfer.is_send) {
+        let Message { stream, bytes } = &send.message;
+        let note = match read.range((*stream, bytes.start + 1)..=(*stream, u64::MAX)).next() {
+            Some((_, at)) if *at > send.at + usual => format!("read only at {}", time(*at)),
+            None if send.at < until => "never read".to_owned(),
+            _ => continue,
+        };
+        let text = if send.is_traced { &mut events[send.index].text } else { &mut send.text };
+        *text += &format!("{LATE}{note}");
     }
 }

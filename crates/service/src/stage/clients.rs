@@ -34,7 +34,7 @@ pub(super) struct Queues {
     idle: BTreeMap<u16, Waker>,
     /// The number of calls that have not ended.
     unfinished: usize,
-    are_dismissed: bool,
+    pub(super) are_dismissed: bool,
     /// For each call that has ended, when it did, and whether it was answered.
     pub(super) ends: BTreeMap<u32, (u64, bool)>,
 }

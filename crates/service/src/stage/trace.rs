@@ -5,7 +5,7 @@
 //! behave differently in the two.
 
 use super::brief::{Site, brief};
-use super::causes::{Transfer, attribute, mark_unread};
+use super::causes::{Transfer, attribute, mark_late};
 use super::state::{Code, State};
 use crate::evidence::Fact;
 use crate::scenario::event::EventData;
@@ -17,6 +17,9 @@ use std::path::Path;
 use std::time::Duration;
 use world::parts::{Syscall, Tag, nanos};
 use world::{Address, Drawn, EventKind, Kind, Origin, TraceEvent};
+
+/// The time after which a story points out that a message is still unread, in nanoseconds.
+const SLOW_READ: u64 = 50_000_000;
 
 impl State {
     /// Adds an event to the digest and to the trace.
@@ -167,7 +170,7 @@ impl State {
         };
         if let Some(last) = events.iter().rfind(is_disturbed).filter(|_| has_programs) {
             let until = last.at;
-            mark_unread(&mut events, &mut self.transfers, until);
+            mark_late(&mut events, &mut self.transfers, 2 * slowest + SLOW_READ, until);
         }
         let nodes = self.machines.len();
         let added = attribute(&mut events, &self.transfers, nodes, 2 * slowest, has_programs);

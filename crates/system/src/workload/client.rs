@@ -158,7 +158,9 @@ impl<'a> Client<'a> {
             }
         }
         let result = match kind {
-            "ok" => Ok(fields.get("value").map(json::show).unwrap_or_default()),
+            "ok" => Ok(fields
+                .get("value")
+                .map_or_else(|| describe(fields, &[], json::show), json::show)),
             "fail" => Err(Failure::Fail(describe(fields, &["error"], json::word))),
             _ => Err(Failure::Info(describe(fields, &["error"], json::word))),
         };

@@ -138,7 +138,7 @@ reports!(faults_wait_for_the_clients, {faults: "crash"}, {},
         sleep(Duration::from_secs(100)).await;
         no_number_twice(trial).await
     },
-    ["VIOLATED   given twice", "a node restarted, and its statics", "a process's own statics"]);
+    ["VIOLATED   given twice", "a node restarted, and its statics"]);
 
 /// Assumes that no pause outlasts a lease of this many seconds.
 async fn leased<const SECONDS: u64>() {

@@ -25,7 +25,7 @@ async fn writes_outside(trial: Trial, inside: bool, verdict: Verdict) -> Verdict
 
 reports!(disk_faults_need_writes_to_the_disk, {seeds: 12, faults: "power_loss"}, {},
     |trial| writes_outside(trial, false, Verdict::Holds),
-    ["UNKNOWN   vacuous: disk faults hit nothing", "\"/tmp/state\""]);
+    ["UNKNOWN   disk faults hit nothing", "\"/tmp/state\""]);
 
 reports!(other_stray_writes_are_a_warning, {seeds: 12, faults: "power_loss"}, {},
     |trial| writes_outside(trial, true, Verdict::Holds),

@@ -150,7 +150,7 @@ fn a_violation_is_made_small() {
     let text = told(&test, no_number_twice);
     assert!(text.contains("shrunk to 1 node, 2 ops, 1 fault"), "{text}");
     assert!(text.contains("VIOLATED   given twice: 1"), "{text}");
-    assert!(text.contains("not exercised   two threads"), "{text}");
+    assert!(!text.contains("not exercised   two threads"), "{text}");
 }
 
 /// Runs a trial that must pass, and returns its report.

@@ -44,8 +44,8 @@ pub(super) fn with_hint(unknown: Failure, name: &str) -> Failure {
 pub(super) fn run(package: &Path, arguments: &Arguments) -> Result<u8, Failure> {
     let search = settings(arguments)?;
     let find = |name: &String| {
-        let missing = || format!("{}: no #[tribunal::test] is called {name:?}", package.display());
-        tests::build(package, name, &[])?.ok_or_else(|| Failure::usage(missing()))
+        let missing = format!("{}: no #[tribunal::test] is called {name:?}", package.display());
+        tests::build(package, name, &[], Failure::usage(missing))
     };
     let tests: Vec<_> = arguments.scenarios.iter().map(find).collect::<Result<_, _>>()?;
     let mut results = Results::open(arguments.output.json, arguments.output.out.as_deref())?;

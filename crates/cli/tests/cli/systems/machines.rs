@@ -49,7 +49,7 @@ fn a_machine_that_does_not_recover_is_a_violation() {
 fn a_system_that_does_not_start_has_no_verdict() {
     for (keys, words) in [
         ("run = 'no-such-server'", ["db exited", "no-such-server: not found"]),
-        ("run = 'no-such-server'\nready = 80\nrestart = true", ["keeps exiting", "not found"]),
+        ("run = 'no-such-server'\nready = 80\nrestart = true", ["cannot start", "not found"]),
         ("run = 'echo loading; sleep 1d'\nready = 80", ["port 80", "│ loading"]),
         ("run = 'sleep 1d'\nsetup = 'echo no space; false'", ["db: the setup", "│ no space"]),
     ] {
@@ -72,7 +72,14 @@ fn sigterm_reaches_the_server_and_not_its_children() {
         [ -e running ] && assert always false true false clean
         sleep 1d & child=$!
         touch running; wait"#;
-    for run in ["sh $SERVER", "cd . && sh $SERVER; true", "sh $SERVER | cat", "exec sh $SERVER"] {
+    for run in [
+        "sh $SERVER",
+        "cd . && sh $SERVER; true",
+        "exec sh $SERVER",
+        "{ sh $SERVER; echo; } | cat",
+        "sleep 1d | sh $SERVER",
+        "sh $SERVER & sleep 1d",
+    ] {
         let machines = format!(
             "[machines.db]\nrun = '{run}'\nready = 'test -e running'\nstop_grace = '5s'\n\
              env.SERVER = '$TRIBUNAL_PROJECT/server.sh'"
@@ -85,7 +92,7 @@ fn sigterm_reaches_the_server_and_not_its_children() {
 #[test]
 fn a_worker_that_only_fails_is_not_ready() {
     let worker = |run| format!("[machines.worker]\nrestart = true\nrun = '{run}'");
-    for run in ["wroker", "sleep 0.2; exit 1"] {
+    for run in ["exit 2", "sleep 0.2; exit 1"] {
         Project::of_machines(&worker(run), "checked", "").expect(
             "test",
             2,

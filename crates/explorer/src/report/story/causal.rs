@@ -2,7 +2,7 @@
 //! unrelated to its failure, so lines are chosen by their relation to the faults, to the operations
 //! that the verdict cites, and to the end of the run.
 
-use super::{LINE_WIDTH, LOG_WIDTH, Line, Rank, TIME_WIDTH, clip, plural};
+use super::{LATE, LINE_WIDTH, LOG_WIDTH, Line, Rank, TIME_WIDTH, clip, plural};
 use rustc_hash::{FxHashMap, FxHashSet};
 use world::parts::Tag;
 use world::{EventKind, Fault, Origin, TraceEvent};
@@ -113,6 +113,10 @@ fn is_operation(event: &TraceEvent) -> bool {
     matches!(event.what, EventKind::Invoke | EventKind::Ok | EventKind::Fail | EventKind::Info)
 }
 
+fn is_preemption(event: &TraceEvent) -> bool {
+    event.text.starts_with("preempt ")
+}
+
 /// Returns whether a log line reports a problem, and is no frame of a stack.
 fn is_error(line: &str) -> bool {
     const WORDS: [&str; 8] =
@@ -212,8 +216,11 @@ impl<'a> Chooser<'a> {
         self.promote(losses.into_iter().rev().take(count), Reason::Context);
     }
 
-    /// Adds the first and the last messages of an operation, and the faults on any of them.
+    /// Adds the last messages of a cited operation, if one was disturbed or few others follow.
     fn add_exchanges(&mut self, invoke: usize) {
+        let later =
+            (invoke + 1..self.lines.len()).filter(|it| self.event(*it).tag() == Some(Tag::Cited));
+        let is_among_last = later.count() < 3;
         let TraceEvent { node, origin, .. } = *self.event(invoke);
         let is_open = |line: &usize| {
             let event = self.event(*line);
@@ -225,8 +232,11 @@ impl<'a> Chooser<'a> {
         };
         let own = (invoke + 1..self.lines.len()).take_while(is_open).filter(is_own);
         let (messages, faults): (Vec<_>, Vec<_>) = own.partition(|it| is_message(self.event(*it)));
-        self.promote(faults.into_iter().take(2), Reason::Context);
-        if messages.len() > 2 {
+        let late = messages.iter().filter(|line| self.lines[**line].text.contains(LATE));
+        let disturbed: Vec<usize> =
+            late.rev().take(2).chain(faults.iter().take(2)).copied().collect();
+        if !disturbed.is_empty() || is_among_last {
+            self.promote(disturbed, Reason::Context);
             self.promote(messages.into_iter().rev().take(4), Reason::Related);
         }
     }
@@ -242,22 +252,26 @@ impl<'a> Chooser<'a> {
             (2, &is_for),
             (2, &|it| is_own(it) && is_message(it)),
             (2, &|it| is_own(it) && is_write(it)),
-            (2, &|it| is_own(it) && is_note(it) && it.peer.is_none()),
+            (2, &|it| is_own(it) && is_note(it) && it.peer.is_none() && !is_preemption(it)),
             (1, &|it| is_own(it) && it.is_log() && !it.text.starts_with(char::is_whitespace)),
         ];
         let is_boot =
             |line: &usize| self.event(*line).what == EventKind::Boot && is_own(self.event(*line));
         let boot = (0..at).rfind(is_boot).unwrap_or(0);
         let is_active = |line: &usize| matches!(self.event(*line).what, EventKind::Invoke);
-        let first_call = (0..at).find(is_active).unwrap_or(0);
+        let first_call = (0..at).find(is_active).unwrap_or(at);
         for (count, is_kind) in kinds {
             let before = (boot.max(first_call)..at).rev().filter(|line| is_kind(self.event(*line)));
             let before: Vec<usize> = before.take(count).collect();
             self.promote(before.first().copied(), Reason::Context);
             self.promote(before, Reason::Related);
         }
-        let after = (at + 1..self.lines.len()).filter(|line| is_for(self.event(*line))).take(1);
-        self.promote(after.collect::<Vec<_>>(), Reason::Related);
+        let is_late = |line: &usize| {
+            let event = self.event(*line);
+            (is_for(event) || is_own(event) && is_message(event)) && event.text.contains(LATE)
+        };
+        let late: Vec<usize> = (at + 1..self.lines.len()).filter(is_late).take(2).collect();
+        self.promote(late, Reason::Related);
         // Each client's latest operation may be the one that the fault has hit.
         let mut clients = FxHashSet::default();
         let latest = (0..at).rev().filter(|line| self.event(*line).what == EventKind::Invoke);

@@ -28,6 +28,10 @@ pub use terse::terse;
 /// count.
 pub const MOST_LINES: usize = 32;
 
+/// Starts the note on a message that was read late or never.
+#[doc(hidden)]
+pub const LATE: &str = " ✗ ";
+
 /// The maximum number of log lines in a story.
 const MAX_LOGS: usize = 500;
 /// The maximum number of log lines before a service's first call.
