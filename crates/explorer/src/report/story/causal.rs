@@ -13,6 +13,8 @@ const MAX_REREADS: usize = 4;
 const MAX_LOSSES: usize = 4;
 const MAX_ERRORS: usize = 8;
 const MAX_LOGS: usize = 8;
+/// The preemptions of a run are shown if it has at most this many.
+const MAX_PREEMPTIONS: usize = 6;
 
 /// Why a line is shown. Later variants are hidden first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -88,7 +90,7 @@ pub(super) fn choose(
     }
     // A failure that cites no operation, such as an exit, is at the end.
     if !events.iter().any(|event| event.tag() == Some(Tag::Cited))
-        && let Some(last) = chooser.lines.len().checked_sub(1)
+        && let Some(last) = (0..chooser.lines.len()).rfind(|line| !chooser.event(*line).is_log())
     {
         chooser.promote([last], Reason::Context);
         chooser.add_context(last, chooser.lines[last].node);
@@ -114,7 +116,7 @@ fn is_operation(event: &TraceEvent) -> bool {
 }
 
 fn is_preemption(event: &TraceEvent) -> bool {
-    event.text.starts_with("preempt ")
+    event.what == EventKind::Mark && !event.is_log() && event.text.starts_with("preempt ")
 }
 
 /// Returns whether a log line reports a problem, and is no frame of a stack.
@@ -139,6 +141,8 @@ impl<'a> Chooser<'a> {
         let (mut firsts, mut requests) = (FxHashMap::default(), FxHashSet::default());
         let is_start = |it: &TraceEvent| matches!(it.what, EventKind::Invoke | EventKind::Fault);
         let start = self.events.iter().position(is_start).unwrap_or(0);
+        // Shrinking leaves only the preemptions that the failure needs.
+        let preemptions = self.events.iter().filter(|event| is_preemption(event)).count();
         for (index, line) in self.lines.iter().enumerate() {
             let event = &self.events[line.event];
             if line.rank == Rank::Decisive && event.what == EventKind::Fault {
@@ -158,6 +162,8 @@ impl<'a> Chooser<'a> {
                 _ if line.rank == Rank::Decisive => Reason::Decisive,
                 _ if is_operation(event) => Reason::Operation,
                 (_, Some(Tag::Log | Tag::Unsynced { .. } | Tag::Reread { .. })) => Reason::None,
+                _ if is_preemption(event) && preemptions <= MAX_PREEMPTIONS => Reason::Related,
+                _ if is_preemption(event) => Reason::None,
                 _ if group != index || line.event < start || is_first_request => Reason::None,
                 (EventKind::Boot | EventKind::Heal | EventKind::Lifted, _) => Reason::Context,
                 (EventKind::Fault, _) => Reason::Related,
@@ -197,9 +203,13 @@ impl<'a> Chooser<'a> {
         // A file that an error names matters most, and next one that was used late.
         let errors = self.events.iter().filter(|it| it.is_log() && is_error(&it.text));
         let errors: Vec<&str> = errors.map(|event| &*event.text).collect();
-        rereads.sort_by_key(|(line, path)| (errors.iter().any(|it| it.contains(path)), *line));
+        let is_named = |path: &str| {
+            errors.iter().any(|it| it.contains(path.rsplit('/').next().unwrap_or(path)))
+        };
+        rereads.sort_by_cached_key(|(line, path)| (is_named(path), *line));
+        let count = if rereads.last().is_some_and(|it| is_named(it.1)) { 2 } else { MAX_REREADS };
         let mut shown = 0;
-        for (reread, path) in rereads.into_iter().rev().take(MAX_REREADS) {
+        for (reread, path) in rereads.into_iter().rev().take(count) {
             let is_it = |line: &&usize| {
                 let event = self.event(**line);
                 **line < reread
@@ -211,8 +221,11 @@ impl<'a> Chooser<'a> {
             self.promote(own.into_iter().chain([reread]), Reason::Context);
         }
         losses.retain(|line| self.reasons[*line] == Reason::None);
-        let count =
-            if losses.len() <= MAX_LOSSES { MAX_LOSSES } else { MAX_LOSSES.saturating_sub(shown) };
+        let count = if losses.len() <= MAX_LOSSES {
+            MAX_LOSSES
+        } else {
+            MAX_LOSSES.saturating_sub(2 * shown)
+        };
         self.promote(losses.into_iter().rev().take(count), Reason::Context);
     }
 
@@ -276,6 +289,7 @@ impl<'a> Chooser<'a> {
         let mut clients = FxHashSet::default();
         let latest = (0..at).rev().filter(|line| self.event(*line).what == EventKind::Invoke);
         let latest: Vec<_> = latest.filter(|line| clients.insert(self.lines[*line].node)).collect();
+        self.promote(latest.first().copied(), Reason::Context);
         self.promote(latest, Reason::Related);
     }
 
