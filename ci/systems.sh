@@ -39,10 +39,10 @@ check_systems() {
   # Without a catalog, Python does not declare the assertions that it never reaches.
   try_sdk "python \$TRIBUNAL_PROJECT/asserts.py" $'path = [".venv/bin"]\nmarks = ["reachable"]'
 
-  for bug in lock idempotency; do
+  for bug in lock idempotency api; do
     finds tribunal test $bug.toml --repros "$work/repros"
     [ "$(grep -c '^\[\[case\.faults' "$work/repros/$bug-toml"/*.toml)" -le 2 ] ||
       fail "$bug needs more than two faults"
   done
-  for fixed in lock-fenced idempotency-atomic; do time tribunal test $fixed.toml --seeds "${1:-100}"; done
+  for fixed in lock-fenced idempotency-atomic api-atomic; do time tribunal test $fixed.toml --seeds "${1:-100}"; done
 }

@@ -12,6 +12,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 SCRIPTS = ROOT / "examples/workflows"
+OPTIMIZED = '--config profile.dev.package."*".opt-level=3'
 
 # Keeps issues as JSON lines, and refuses a title with "refused" in it.
 GH = """
@@ -118,9 +119,9 @@ class Scripts(unittest.TestCase):
 
     def test_each_round_is_a_full_search_of_new_cases(self) -> None:
         build, *rounds = self.search("3", 0)
-        self.assertEqual((build, len(set(rounds))), ("test --no-run", 3))
+        self.assertEqual((build, len(set(rounds))), (f"test --no-run {OPTIMIZED}", 3))
         for call in rounds:
-            self.assertRegex(call, r"^test --no-fail-fast \w+_BUDGET=\d+s .*STRATEGY=portfolio$")
+            self.assertRegex(call, r"^test --no-fail-fast --config \S+ \w+_BUDGET=\d+s .*STRATEGY=portfolio$")
 
     def test_a_failure_does_not_end_the_search(self) -> None:
         self.write("fuzz/Cargo.toml", "")

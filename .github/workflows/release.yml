@@ -31,11 +31,16 @@ jobs:
       # A build from git remembers its commit, which `init` and the builds on demand need.
       - name: Build
         run: cargo install --locked --git "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" --rev "$GITHUB_SHA" --root dist cli
+      - name: Build and install the wheel
+        run: |
+          python3 ci/wheel.py dist/bin/tribunal dist
+          python3 -m venv "$RUNNER_TEMP/venv"
+          "$RUNNER_TEMP/venv/bin/pip" install --no-index dist/*.whl
       - name: Find the template's bug
         run: |
-          dist/bin/tribunal init --programs "$RUNNER_TEMP/system"
+          "$RUNNER_TEMP/venv/bin/tribunal" init --programs "$RUNNER_TEMP/system"
           status=0
-          PATH=/usr/bin:/bin dist/bin/tribunal test "$RUNNER_TEMP/system" || status=$?
+          PATH=/usr/bin:/bin "$RUNNER_TEMP/venv/bin/tribunal" test "$RUNNER_TEMP/system" || status=$?
           [ "$status" = 1 ]
       - name: Publish
         env:
@@ -44,4 +49,4 @@ jobs:
         run: |
           tar -czf "$ARCHIVE" LICENSE-* -C dist/bin tribunal
           sha256sum "$ARCHIVE" >"$ARCHIVE.sha256"
-          gh release create "$GITHUB_REF_NAME" --verify-tag --notes "See CHANGELOG.md." "$ARCHIVE" "$ARCHIVE.sha256"
+          gh release create "$GITHUB_REF_NAME" --verify-tag --notes "See CHANGELOG.md." "$ARCHIVE" "$ARCHIVE.sha256" dist/*.whl

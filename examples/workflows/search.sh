@@ -16,6 +16,8 @@ if [[ ! $minutes =~ ^[1-9][0-9]{0,2}$ ]] || ((minutes > 300)); then
 fi
 export CI=true CARGO_TARGET_DIR=$PWD/target
 status=0
+# Optimized dependencies take longer to build, but run many more cases in a night.
+optimized=(--config 'profile.dev.package."*".opt-level=3')
 seconds=$((minutes * 60))
 [ ! -f fuzz/Cargo.toml ] || seconds=$((seconds / 2))
 
@@ -36,7 +38,7 @@ trials() {
   local campaign=$((RANDOM << 30 | RANDOM << 15 | RANDOM))
   echo "== TRIBUNAL_CAMPAIGN=$campaign TRIBUNAL_STRATEGY=portfolio TRIBUNAL_BUDGET=${1}s"
   TRIBUNAL_CAMPAIGN=$campaign TRIBUNAL_STRATEGY=portfolio TRIBUNAL_BUDGET=${1}s \
-    cargo test --no-fail-fast
+    cargo test --no-fail-fast "${optimized[@]}"
 }
 
 # libFuzzer's timeout for one input includes the minute that shrinking a find may take.
@@ -47,7 +49,7 @@ fuzz() {
     -max_total_time="$2" -timeout=180 -len_control=0 -artifact_prefix="target/tribunal/fuzz/$1/"
 }
 
-if cargo test --no-run; then rounds "$seconds" trials; else status=1; fi
+if cargo test --no-run "${optimized[@]}"; then rounds "$seconds" trials; else status=1; fi
 
 if [ -f fuzz/Cargo.toml ]; then
   cargo fuzz --version || cargo install cargo-fuzz --locked || exit 1

@@ -2,7 +2,7 @@
 //! and a store implement it, so they share one test runner and one set of commands.
 
 use crate::any::{AnyScenario, Counterexample, Replay, Rerun};
-use crate::campaign::{Broken, Budget, Finding, Progress, Report, SeedToken};
+use crate::campaign::{Broken, Budget, Finding, Progress, Report, SeedToken, Shard};
 use crate::case::repro::{ReproError, parse_any};
 use crate::case::runner::Runner;
 use crate::case::text::to_toml;
@@ -19,6 +19,8 @@ use std::path::{Path, PathBuf};
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
+
+const NO_SHARDS: &str = "this test cannot be divided into shards";
 
 /// A saved case.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -135,6 +137,16 @@ pub trait Subject: Sync {
 
     /// Searches for failures.
     fn search(&self, budget: &Budget, progress: &Progress) -> Report;
+
+    /// Runs one shard of a search, and returns its report and its result for [`Subject::merge`].
+    fn search_shard(&self, _: &Budget, _: Shard, _: &Progress) -> Result<(Report, String), String> {
+        Err(NO_SHARDS.to_owned())
+    }
+
+    /// Combines the results of all shards into the report of one search.
+    fn merge(&self, _budget: &Budget, _shards: &[String]) -> Result<Report, String> {
+        Err(NO_SHARDS.to_owned())
+    }
 
     /// Runs the case of one seed. Fails if the subject has no such case.
     fn rerun(&self, seed: SeedToken, budget: &Budget) -> Result<Rerun, String>;

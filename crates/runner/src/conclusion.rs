@@ -51,6 +51,7 @@ impl Conclusion<'_> {
             text: self.text(&verdict).join("\n"),
             json: self.json(&verdict, passes),
             verdict,
+            shard: self.explored.shard.clone(),
             failure: exhibit.clone().map(|it| (Counterexample { events: Vec::new(), ..it }, saved)),
         })
     }

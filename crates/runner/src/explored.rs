@@ -8,7 +8,7 @@ use explorer::printable;
 use explorer::subject::{OnEngine, SavedCase, Subject};
 use explorer::{
     Budget, Counterexample, Drafts, Effort, Expected, Progress, Report, ReproError, Scenario,
-    SeedToken, Swept, Verdict, page, repro, signature,
+    SeedToken, Shard, Swept, Verdict, page, repro, signature,
 };
 use std::cell::Cell;
 use std::panic::AssertUnwindSafe;
@@ -28,6 +28,9 @@ pub struct Explored {
     pub(crate) replayed: Vec<Replayed>,
     /// The problems in `contradicted` with cases that no test claims.
     pub(crate) unclaimed: Vec<String>,
+    /// The result for `merge`, if the campaign is a shard.
+    #[cfg_attr(not(feature = "processes"), expect(dead_code, reason = "only scenarios run"))]
+    pub(crate) shard: Option<String>,
     files: Files,
     pub(crate) caller: Caller,
     /// The page's details beyond the trace.
@@ -54,6 +57,10 @@ impl Drop for Files {
 /// How a campaign runs, and what happens to its failure.
 pub(crate) struct Plan {
     pub(crate) budget: Budget,
+    /// The only shard to run.
+    pub(crate) shard: Option<Shard>,
+    /// The results of shards, which take the place of the search.
+    pub(crate) merged: Vec<String>,
     pub(crate) expects_pass: bool,
     /// The time limit for shrinking. `None` leaves a failure as it is.
     pub(crate) shrink_time: Option<Duration>,
@@ -94,6 +101,8 @@ fn explore_scenario(
     let subject = OnEngine { scenario, narrow: budget.narrow.clone() };
     let plan = Plan {
         budget: crate::overrides::apply(budget, expects_pass),
+        shard: None,
+        merged: Vec::new(),
         expects_pass,
         shrink_time: Some(subject.shrink_time(expects_pass)),
         saved: vec![saved],
@@ -138,10 +147,18 @@ pub(crate) fn run(
     let (progress, live_drafts) = (&Progress::default(), Some(drafts).filter(|_| *expects_pass));
     let watch = Watch { name: &name, drafts: live_drafts, progress, effort, stop };
     (explored.report, explored.exhibit) = watch.during(|| {
-        let mut report = subject.search(budget, progress);
+        let mut report = match plan.shard {
+            Some(shard) => {
+                let (report, result) = subject.search_shard(budget, shard, progress)?;
+                explored.shard = Some(result);
+                report
+            }
+            None if plan.merged.is_empty() => subject.search(budget, progress),
+            None => subject.merge(budget, &plan.merged)?,
+        };
         on_searched();
         let Some(first) = report.findings.first().filter(|_| report.broken.is_none()) else {
-            return (report, None);
+            return Ok((report, None));
         };
         let mut exhibit = subject.explain(&report, first, shrink_time.map(|_| effort));
         // An ignored failure can have the same signature, so shrinking may end in one.
@@ -152,8 +169,8 @@ pub(crate) fn run(
             exhibit = subject.explain(&report, first, None);
         }
         report.broken = exhibit.as_ref().err().cloned();
-        (report, exhibit.ok().flatten())
-    });
+        Ok::<_, String>((report, exhibit.ok().flatten()))
+    })?;
     explored.files.announced = drafts.list();
     let is_scenario = explored.caller.is_scenario();
     if *expects_pass && !is_scenario {
@@ -211,7 +228,17 @@ fn replay_saved(subject: &dyn Subject, plan: &Plan) -> Explored {
     let problems = replayed.iter().filter_map(Replayed::problem_with_story);
     let contradicted = problems.chain(unclaimed.iter().cloned()).collect();
     let (report, inside) = (Report::empty(&name), page::Inside::default());
-    Explored { report, exhibit: None, contradicted, replayed, unclaimed, files, caller, inside }
+    Explored {
+        report,
+        exhibit: None,
+        shard: None,
+        contradicted,
+        replayed,
+        unclaimed,
+        files,
+        caller,
+        inside,
+    }
 }
 
 /// Reads `TRIBUNAL_SEED`, which selects a single case to run. If a test has several campaigns,

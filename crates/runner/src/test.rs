@@ -18,7 +18,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use worker::child::{Host, on_hangup};
 use worker::test_program::{
-    ARGUMENT, Request, Response, Role, Search, Searched, TestProgram, Typed, libtest_name,
+    ARGUMENT, Part, Request, Response, Role, Search, Searched, TestProgram, Typed, libtest_name,
 };
 use world::Faults;
 
@@ -227,11 +227,16 @@ fn search(
     let also_saved = flags.repros.iter().filter(|it| is_command && *it != saved);
     let plan = Plan {
         budget: budget.clone(),
+        shard: if let Part::Shard(shard) = flags.part { Some(shard) } else { None },
+        merged: if let Part::Merge(all) = &flags.part { all.clone() } else { Vec::new() },
         expects_pass: *expects_pass,
         shrink_time: shrinks.then(|| subject.shrink_time(*expects_pass)),
         saved: [saved].into_iter().chain(also_saved).cloned().collect(),
         // A long search is for new failures.
-        stops_at_saved: is_command && budget.time.is_none() && *expects_pass,
+        stops_at_saved: is_command
+            && budget.time.is_none()
+            && *expects_pass
+            && matches!(flags.part, Part::Whole),
         repros: flags.repros.clone().unwrap_or_else(default_repros),
         alone: alone.map_err(|why| Error::Unsupported(format!("TRIBUNAL_SEED: {why}")))?,
         caller,

@@ -415,6 +415,11 @@ impl Engine for Processes {
 
     fn inputs(&self, case: &str) -> BTreeMap<String, String> {
         let mut inputs = stage::disk_hashes();
+        for (name, value) in options::current().variables {
+            // With 16 bits, a change is noticed but a secret cannot be guessed.
+            let hash = value.bytes().fold(0, |hash, byte| node::mix(hash, byte.into())) >> 48;
+            inputs.push((format!("the variable {name}"), hash));
+        }
         if self.has_programs.load(Ordering::Relaxed) {
             let events = self.run_case(case, Detail::Inputs, false).1.events;
             inputs.extend(events.iter().filter_map(|event| match EventData::of(event)? {

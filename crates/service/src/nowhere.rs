@@ -86,6 +86,14 @@ impl SharedRun {
         match *self.nothing {}
     }
 
+    pub(crate) fn limit_faults(&self, _: NodeId, _: world::Faults) {
+        match *self.nothing {}
+    }
+
+    pub(crate) fn add_alias(&self, _: NodeId, _: &str) {
+        match *self.nothing {}
+    }
+
     pub(crate) fn address(&self, _: NodeId) -> SocketAddr {
         match *self.nothing {}
     }

@@ -45,6 +45,9 @@ pub struct Options {
     /// without faults.
     #[doc(hidden)]
     pub system: Option<System>,
+    /// The names and values of the shell's variables that a system gets.
+    #[doc(hidden)]
+    pub variables: &'static [(&'static str, &'static str)],
 }
 
 /// The kind of workload in a `tribunal.toml`.
@@ -58,6 +61,8 @@ pub enum System {
         has_history: bool,
         /// Whether a case may make an operation wait for the time of its call.
         may_pace: bool,
+        /// Whether a script runs beside the clients.
+        has_script: bool,
     },
     /// Each node relays the messages of a program. No partition affects the clients.
     Maelstrom,

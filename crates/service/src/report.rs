@@ -106,6 +106,12 @@ impl Campaign<'_> {
         if !checks.is_empty() {
             lines.push(format!("  checked  (cases): {}", checks.join(", ")));
         }
+        if totals.faults_end > 0 && self.options.system.is_some() {
+            let end = totals.faults_end as f64 / 1e9;
+            lines.push(format!(
+                "  faults   went on for at most {end:.1} s; `fault_period` sets that"
+            ));
+        }
         if let Some((Count { cases, seed }, all)) = totals.unchecked(&None) {
             let why = self.commonest_cause();
             lines.push(format!("  unchecked  {cases} of {all} cases, such as seed {seed}: {why}"));

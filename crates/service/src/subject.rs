@@ -1,14 +1,14 @@
 //! A service as the subject of a test: its search, with the evidence that a pass needs.
 
 use crate::evidence::rules::{Campaign, Reason};
-use crate::evidence::{Count, Fact, Totals};
+use crate::evidence::{Count, Entries, Fact, Totals};
 use crate::scenario::Service;
 use crate::{options, report};
 use explorer::page::Inside;
 use explorer::subject::{Cases, Error, Export, OnEngine, SavedCase, Subject, Summary};
 use explorer::{
     Broken, Budget, CaseOptions, Counterexample, Drafts, Effort, Expected, Finding, Progress,
-    Replay, Replayed, Report, Rerun, Scenario as _, SeedToken, Why,
+    Replay, Replayed, Report, Rerun, Scenario as _, SeedToken, Shard, Share, Why,
 };
 use std::path::Path;
 use std::time::Duration;
@@ -54,6 +54,18 @@ impl<'a> Trials<'a> {
         report::advise(report);
     }
 
+    /// Judges a whole campaign.
+    fn conclude(&self, mut report: Report) -> Report {
+        // No case runs a machine's setup, so only the first run can satisfy its assertions.
+        if options::current().system.is_some() {
+            for mark in &self.service.first_run.marks {
+                report.marks.entry(mark.clone()).or_insert(1);
+            }
+        }
+        self.judge(&mut report, |campaign| campaign.reasons());
+        report
+    }
+
     /// Fits a case to the test's machines. Of several ways, this prefers one that fails.
     fn fit(&self, case: &SavedCase) -> Option<(SavedCase, bool)> {
         let mut others = (1..).map_while(|skip| self.service.fit(case, skip));
@@ -90,14 +102,38 @@ impl Subject for Trials<'_> {
         while budget.time.is_none() && needs_more_cases(&report) {
             report = search(2 * report.cases);
         }
-        // No case runs a machine's setup, so only the first run can satisfy its assertions.
-        if options::current().system.is_some() {
-            for mark in &self.service.first_run.marks {
-                report.marks.entry(mark.clone()).or_insert(1);
-            }
+        self.conclude(report)
+    }
+
+    fn search_shard(
+        &self,
+        budget: &Budget,
+        shard: Shard,
+        progress: &Progress,
+    ) -> Result<(Report, String), String> {
+        self.service.ledger.start_shard();
+        let (share, report) = explorer::explore_shard(self.service, budget, shard, progress);
+        let entries = self.service.ledger.take();
+        let result =
+            serde_json::to_string(&(share, &entries)).map_err(|error| error.to_string())?;
+        self.service.ledger.restore(entries);
+        Ok((report, result))
+    }
+
+    fn merge(&self, budget: &Budget, shards: &[String]) -> Result<Report, String> {
+        let (mut shares, mut entries) = (Vec::new(), Entries::new());
+        for text in shards {
+            let read = serde_json::from_str::<(Share, Entries)>(text);
+            let (share, own) = read.map_err(|error| format!("not a shard's result: {error}"))?;
+            shares.push(share);
+            entries.extend(own);
         }
-        self.judge(&mut report, |campaign| campaign.reasons());
-        report
+        self.service.ledger.restore(entries);
+        let report = explorer::merge(self.service, budget, &shares).map_err(|missing| {
+            let names: Vec<_> = missing.iter().map(Shard::to_string).collect();
+            format!("no complete result of shard {}", names.join(", "))
+        })?;
+        Ok(self.conclude(report))
     }
 
     fn rerun(&self, seed: SeedToken, budget: &Budget) -> Result<Rerun, String> {

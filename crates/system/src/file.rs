@@ -12,7 +12,9 @@ use toml::Spanned;
 use world::case::MAX_NODES;
 use world::{FaultKind, Faults};
 
-/// The kinds of faults that need Tribunal's own client code.
+/// The kinds of faults that deliver a request again.
+pub(crate) const REPEATS: Faults = Faults::of(&[FaultKind::Retry, FaultKind::DuplicateRequest]);
+/// The kinds of faults on a client's calls.
 pub(crate) const CLIENT_FAULTS: Faults =
     Faults::of(&[FaultKind::Retry, FaultKind::DuplicateRequest, FaultKind::ClientCrash]);
 
@@ -53,6 +55,11 @@ pub(crate) struct File {
     pub(crate) path: Vec<String>,
     #[serde(default)]
     pub(crate) env: Variables,
+    #[serde(default)]
+    pub(crate) pass_env: Vec<Spanned<String>>,
+    /// The values of `pass_env`.
+    #[serde(skip)]
+    pub(crate) passed: BTreeMap<String, String>,
     #[serde(default)]
     pub(crate) machines: BTreeMap<Spanned<String>, Group>,
     pub(crate) workload: Option<Workload>,
@@ -103,10 +110,39 @@ pub(crate) struct Group {
     #[serde(default)]
     pub(crate) after: Vec<Spanned<String>>,
     #[serde(default)]
-    pub(crate) restart: bool,
+    pub(crate) restart: Restart,
+    #[serde(default, deserialize_with = "machine_faults")]
+    pub(crate) faults: Option<Faults>,
+    #[serde(default)]
+    pub(crate) aliases: Vec<Spanned<String>>,
+    pub(crate) duplicate: Option<Spanned<Duplicate>>,
     pub(crate) stop_grace: Option<Time>,
     #[serde(default)]
     pub(crate) env: Variables,
+}
+
+/// The exits after which a program is restarted.
+#[derive(Deserialize)]
+#[serde(untagged, expecting = "expected true, or the exit statuses to accept, such as [0, 3]")]
+pub(crate) enum Restart {
+    Any(bool),
+    Statuses(Vec<u8>),
+}
+
+impl Default for Restart {
+    fn default() -> Self {
+        Self::Any(false)
+    }
+}
+
+/// The HTTP requests that may be delivered again: those that match either key.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields, expecting = "{ paths = [\"/charge\"] } or { header = \"NAME\" }")]
+pub(crate) struct Duplicate {
+    /// The starts of their paths.
+    #[serde(default)]
+    pub(crate) paths: Vec<String>,
+    pub(crate) header: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -122,7 +158,8 @@ pub(crate) enum Ready {
 #[serde(deny_unknown_fields, expecting = "the table [workload]")]
 pub(crate) struct Workload {
     pub(crate) setup: Option<Script>,
-    pub(crate) run: Script,
+    pub(crate) run: Option<Script>,
+    pub(crate) script: Option<Script>,
     pub(crate) r#final: Option<Script>,
     pub(crate) clients: Option<Count<32>>,
     pub(crate) operations: Option<Count<1000>>,
@@ -210,21 +247,61 @@ fn faults<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Faults>, 
     supported(Faults::of(&kinds)).map(Some).map_err(D::Error::custom)
 }
 
+fn machine_faults<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Faults>, D::Error> {
+    faults(deserializer)?
+        .map(service::scenario::machine_kinds)
+        .transpose()
+        .map_err(D::Error::custom)
+}
+
 /// Refuses the kinds of faults that cannot hit a system.
-pub(crate) fn supported(kinds: Faults) -> Result<Faults, String> {
-    match kinds.without(service::KINDS.without(CLIENT_FAULTS)).iter().next() {
+fn supported(kinds: Faults) -> Result<Faults, String> {
+    match kinds.without(service::KINDS).iter().next() {
         Some(kind) => Err(format!("the fault {kind} is not available here: {}", choices())),
         None => Ok(kinds),
     }
 }
 
 fn choices() -> String {
-    let names: Vec<_> = service::KINDS.without(CLIENT_FAULTS).iter().map(FaultKind::name).collect();
+    let names: Vec<_> = service::KINDS.iter().map(FaultKind::name).collect();
     format!("choose from {}", names.join(", "))
 }
 
 fn check<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Check>, D::Error> {
     Check::new(&String::deserialize(deserializer)?).map(Some).map_err(D::Error::custom)
+}
+
+impl File {
+    /// Returns the kinds of faults of a machine that lists none.
+    pub(crate) fn default_faults(&self) -> Faults {
+        let usual = service::DEFAULT_KINDS.without(CLIENT_FAULTS);
+        self.faults.unwrap_or(if self.workload.is_some() { usual } else { Faults::NONE })
+    }
+
+    /// Returns the kinds of faults on any machine or call.
+    pub(crate) fn all_faults(&self) -> Faults {
+        let own = self.machines.values().filter_map(|group| group.faults);
+        let all = own.fold(self.default_faults(), Faults::and);
+        if self.duplicates() && all.only(REPEATS).is_empty() { all.and(REPEATS) } else { all }
+    }
+
+    fn duplicates(&self) -> bool {
+        self.machines.values().any(|group| group.duplicate.is_some())
+    }
+
+    /// Refuses the kinds of faults that cannot hit this system.
+    pub(crate) fn supports(&self, kinds: Faults) -> Result<Faults, String> {
+        match supported(kinds)?.only(CLIENT_FAULTS).iter().next() {
+            Some(kind) if self.workload.is_none() => {
+                Err(format!("the fault {kind} is not available for Maelstrom's nodes"))
+            }
+            Some(kind) if !kinds.only(REPEATS).is_empty() && !self.duplicates() => Err(format!(
+                "the fault {} needs a machine with `duplicate = {{ paths = [\"/charge\"] }}`",
+                kinds.only(REPEATS).iter().next().unwrap_or(kind)
+            )),
+            _ => Ok(kinds),
+        }
+    }
 }
 
 impl Group {
@@ -235,12 +312,16 @@ impl Group {
 
 impl Workload {
     pub(crate) fn clients(&self) -> u16 {
-        self.clients.map_or(3, |count| count.0)
+        self.clients.map_or(if self.run.is_some() { 3 } else { 1 }, |count| count.0)
     }
 
     /// Returns the number of operations of each client.
     pub(crate) fn operations(&self, file: &File) -> u16 {
         let share = file.calls.map(|calls| calls.0.div_ceil(self.clients()));
-        self.operations.map(|count| count.0).or(share).unwrap_or(10)
+        self.operations.map(|count| count.0).or(share).unwrap_or(if self.run.is_some() {
+            10
+        } else {
+            1
+        })
     }
 }

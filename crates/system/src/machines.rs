@@ -1,7 +1,7 @@
 //! Prepares and starts a system's machines, and waits until they are ready.
 
 use crate::assertions::Assertions;
-use crate::file::{File, Group, Ready};
+use crate::file::{File, Group, REPEATS, Ready, Restart};
 use crate::shell;
 use futures_util::future::join_all;
 use node::NodeId;
@@ -22,16 +22,16 @@ pub(crate) struct Machines<'a> {
     file: &'a File,
     driver: &'a Driver,
     assertions: &'a Assertions,
-    members: Vec<Member<'a>>,
+    pub(crate) members: Vec<Member<'a>>,
 }
 
-struct Member<'a> {
-    group_name: &'a str,
-    group: &'a Group,
+pub(crate) struct Member<'a> {
+    pub(crate) group_name: &'a str,
+    pub(crate) group: &'a Group,
     /// Its position in its group, from 1.
     number: u16,
-    id: NodeId,
-    machine: Machine,
+    pub(crate) id: NodeId,
+    pub(crate) machine: Machine,
     /// The latest incarnation that was ready, or 0.
     ready: Cell<u32>,
 }
@@ -51,7 +51,14 @@ impl<'a> Machines<'a> {
                 let id = driver.id(&machine);
                 // A group of one has the plain name, as if it had no `count`.
                 if group.count.is_some() && count == 1 {
-                    driver.add_alias(id, &format!("{group_name}-1"));
+                    machine.add_alias(&format!("{group_name}-1"));
+                }
+                group.aliases.iter().for_each(|alias| machine.add_alias(alias.get_ref()));
+                // The test has the kinds of all machines, which must not spread to this one.
+                let has_more =
+                    file.all_faults().without(REPEATS) != file.default_faults().without(REPEATS);
+                if let Some(kinds) = group.faults.or(has_more.then(|| file.default_faults())) {
+                    driver.limit_faults(&machine, kinds);
                 }
                 members.push(Member {
                     group_name,
@@ -99,8 +106,12 @@ impl<'a> Machines<'a> {
     async fn run(&self, member: &Member<'_>) {
         let Member { group, machine, .. } = member;
         until(|| self.members.iter().all(|it| !member.needs(it) || it.ready.get() > 0)).await;
-        if group.restart {
-            self.driver.supervise(machine);
+        match &group.restart {
+            Restart::Any(false) => {}
+            Restart::Any(true) => self.driver.supervise(machine, None),
+            Restart::Statuses(all) => {
+                self.driver.supervise(machine, Some(all.iter().copied().map(i32::from).collect()));
+            }
         }
         if let Some(grace) = group.stop_grace {
             machine.stop_with_sigterm(grace.0);
@@ -109,7 +120,7 @@ impl<'a> Machines<'a> {
         self.await_ready(member).await;
     }
 
-    async fn await_ready(&self, member: &Member<'_>) {
+    pub(crate) async fn await_ready(&self, member: &Member<'_>) {
         let Member { id, machine, ready, .. } = member;
         let incarnation = || self.driver.incarnation(*id);
         match member.group.ready.as_ref().map(Spanned::get_ref) {

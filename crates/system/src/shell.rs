@@ -3,6 +3,7 @@
 use crate::assertions;
 use crate::file::{File, Variables};
 use service::driver::DEFAULT_PATH;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::LazyLock;
@@ -23,15 +24,36 @@ pub(crate) fn project() -> &'static Path {
     &DIRECTORY
 }
 
-/// Replaces [`PROJECT`] in a value that no shell will see.
-fn expand(value: &str) -> String {
-    let project = project().to_string_lossy();
-    value.replace(&format!("${{{PROJECT}}}"), &project).replace(&format!("${PROJECT}"), &project)
+/// Splits the text after a `$` into a variable's name and the rest.
+fn split_name(text: &str) -> Option<(&str, &str)> {
+    let end = text.find(|c: char| !c.is_ascii_alphanumeric() && c != '_').unwrap_or(text.len());
+    let braced = text.strip_prefix('{').and_then(|rest| rest.split_once('}'));
+    let split = braced.unwrap_or(text.split_at(end));
+    split.0.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_').then_some(split)
+}
+
+/// Returns the variables that a value mentions.
+pub(crate) fn references(value: &str) -> impl Iterator<Item = &str> {
+    value.split('$').skip(1).filter_map(|text| Some(split_name(text)?.0))
+}
+
+/// Replaces [`PROJECT`] and the `passed` variables in a value that no shell will see.
+fn expand(value: &str, passed: &BTreeMap<String, String>) -> String {
+    let (mut parts, project) = (value.split('$'), project().to_string_lossy());
+    let mut expanded = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        expanded.extend(match split_name(part) {
+            Some((PROJECT, rest)) => [&*project, rest],
+            Some((name, rest)) if passed.contains_key(name) => [&*passed[name], rest],
+            _ => ["$", part],
+        });
+    }
+    expanded
 }
 
 /// Resolves a path that is relative to the file, or starts with `~`.
 pub(crate) fn in_project(path: &str) -> PathBuf {
-    let path = PathBuf::from(expand(path));
+    let path = PathBuf::from(expand(path, &BTreeMap::new()));
     match (path.strip_prefix("~"), std::env::var_os("HOME")) {
         (Ok(rest), Some(home)) => Path::new(&home).join(rest),
         _ => project().join(path).components().collect(),
@@ -55,7 +77,9 @@ pub(crate) fn program(file: &File, own: &Variables, executable: &Path) -> Comman
     command.env("TZ", "UTC");
     // A crash would lose buffered output, and no cache outlives its case.
     command.env("PYTHONUNBUFFERED", "1").env("PYTHONDONTWRITEBYTECODE", "1");
-    command.envs(file.env.iter().chain(own).map(|(name, value)| (name.get_ref(), expand(value))));
+    let variables = file.env.iter().chain(own);
+    command.envs(&file.passed);
+    command.envs(variables.map(|(name, value)| (name.get_ref(), expand(value, &file.passed))));
     command.envs(RESERVED);
     command
 }

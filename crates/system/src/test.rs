@@ -1,7 +1,7 @@
 //! A `tribunal.toml` as a test of the runner.
 
 use crate::assertions::{self, Assertions};
-use crate::file::{self, CLIENT_FAULTS, Expected, File};
+use crate::file::{Expected, File};
 use crate::{maelstrom, shell, validate, workload};
 use explorer::subject::{Error, Subject};
 use explorer::{Budget, CaseOptions, Verdict, signature};
@@ -12,7 +12,6 @@ use std::io;
 use std::path::Path;
 use std::time::Duration;
 use worker::test_program::Role;
-use world::Faults;
 
 /// If this process was started as the test program of a system, plays that role and exits. Its
 /// first argument is then the name of a file in the current directory.
@@ -41,17 +40,20 @@ fn options(file: &File) -> Options {
     // The options last as long as the process.
     let leak = |text: &String| &*text.clone().leak();
     options.allow_unchecked = file.allow_unchecked.iter().map(leak).collect::<Vec<_>>().leak();
+    let variables = file.passed.iter().map(|(name, value)| (leak(name), leak(value)));
+    options.variables = variables.collect::<Vec<_>>().leak();
     options.system =
         Some(file.workload.as_ref().map_or(System::Maelstrom, |it| System::Programs {
             operations: it.operations(file),
             has_history: it.check.is_some(),
             may_pace: it.pace.unwrap_or(true),
+            has_script: it.script.is_some(),
         }));
     options
 }
 
 async fn body(file: &File, trial: Trial) -> Verdict {
-    let driver = &Driver::new(&trial, &[assertions::FILE, workload::HISTORY]);
+    let driver = &Driver::new(&trial, &[assertions::FILE, workload::HISTORY, workload::COMMANDS]);
     let assertions = &Assertions::default();
     file.marks.iter().for_each(|id| driver.add_fact(Fact::Required(id.clone())));
     let run = async {
@@ -100,19 +102,17 @@ impl runner::Test for Test {
         for warning in validate::warnings(file) {
             runner::print(&format!("warning: {}: {warning}", self.name));
         }
-        let chosen = budget.narrow.faults.map(file::supported).transpose();
-        let chosen = chosen.map_err(Error::Unsupported)?.or(file.faults);
+        let chosen = budget.narrow.faults.map(|kinds| file.supports(kinds)).transpose();
+        let chosen = chosen.map_err(Error::Unsupported)?;
         let deadline = Duration::from_secs(file.deadline_s.map_or(60, |it| it.get().into()));
         let limits = Limits { deadline, loud, strace: runner::overrides::strace() };
         let declared = service::campaign(&self.name, &|trial| Box::pin(body(file, trial)), limits);
         let (mut service, engine) = declared.map_err(Error::NotStarted)?;
-        (service.faults, service.calls) = match &file.workload {
-            Some(it) => {
-                (service::DEFAULT_KINDS.without(CLIENT_FAULTS), it.clients() * it.operations(file))
-            }
-            None => (Faults::NONE, file.calls.map_or(40, |calls| calls.0)),
+        service.calls = match &file.workload {
+            Some(it) => it.clients() * it.operations(file),
+            None => file.calls.map_or(40, |calls| calls.0),
         };
-        service.faults = chosen.unwrap_or(service.faults);
+        service.faults = chosen.unwrap_or(file.all_faults());
         if file.expected != Expected::Holds {
             service.expected = explorer::Expected::Violated;
         }

@@ -1,15 +1,28 @@
 //! Reads a `tribunal.toml`, and finds the mistakes that show without running anything.
 
-use crate::file::{File, Maelstrom, Ready, Script, Variables};
+use crate::file::{Duplicate, File, Maelstrom, Ready, Script, Variables};
 use crate::maelstrom::Kind;
 use crate::shell::{self, PROJECT};
 use explorer::subject::Error;
 use std::collections::BTreeSet;
+use std::ffi::OsString;
+use std::net::Ipv4Addr;
 use std::num::NonZero;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use toml::Spanned;
 use world::case::MAX_NODES;
+
+/// The answer to a Compose file.
+const COMPOSE: &str =
+    "Tribunal runs programs of this host, and no containers. Write a tribunal.toml \
+    with a table for each service of a Compose file:
+    [machines.db]                     # its name, which is still its host name
+    run = \"redis-server --protected-mode no\"  # `image` and `command`: install that program here
+    env = { TZ = \"UTC\" }              # `environment`
+    after = []                        # `depends_on`
+    ready = 6379                      # `healthcheck`
+  Its `volumes` are the machine's own disk. `tribunal init --programs` writes a whole example";
 
 /// A mistake, and its offset in the text.
 struct Mistake(Option<usize>, String);
@@ -21,6 +34,9 @@ fn mistake<T>(at: &Spanned<T>, message: impl Into<String>) -> Result<(), Mistake
 /// Reads a file in the current directory.
 pub(crate) fn read(name: &str) -> Result<File, Error> {
     let bytes = std::fs::read(name).map_err(|error| Error::File(format!("{name}: {error}")))?;
+    if [".yml", ".yaml"].iter().any(|extension| name.ends_with(extension)) {
+        return Err(Error::Invalid(format!("{name}: {COMPOSE}")));
+    }
     // A carriage return would become part of a multi-line command.
     let text = history::text::decode(bytes).replace("\r\n", "\n");
     let text = text.trim_start_matches('\u{feff}');
@@ -28,12 +44,34 @@ pub(crate) fn read(name: &str) -> Result<File, Error> {
         let message = error.message().trim_end().replacen(" field `", " key `", 1);
         Mistake(error.span().map(|span| span.start), message)
     });
-    parsed.and_then(|file| check(&file).map(|()| file)).map_err(|Mistake(offset, message)| {
-        let Some(offset) = offset else { return Error::Invalid(format!("{name}: {message}")) };
-        let index = text.bytes().take(offset).filter(|byte| *byte == b'\n').count();
-        let line = text.lines().nth(index).unwrap_or_default();
-        Error::Invalid(format!("{name}:{}: {message}\n    │ {line:.200}", index + 1))
-    })
+    parsed.and_then(|mut file| pass_variables(&mut file).and(check(&file)).map(|()| file)).map_err(
+        |Mistake(offset, message)| {
+            let Some(offset) = offset else { return Error::Invalid(format!("{name}: {message}")) };
+            let index = text.bytes().take(offset).filter(|byte| *byte == b'\n').count();
+            let line = text.lines().nth(index).unwrap_or_default();
+            Error::Invalid(format!("{name}:{}: {message}\n    │ {line:.200}", index + 1))
+        },
+    )
+}
+
+/// Reads the shell's variables that the file passes on.
+fn pass_variables(file: &mut File) -> Result<(), Mistake> {
+    for name in &file.pass_env {
+        let is_name =
+            shell::references(&format!("${}", name.get_ref())).eq([name.get_ref().as_str()]);
+        let value = is_name.then(|| std::env::var_os(name.get_ref())).flatten();
+        match value.map(OsString::into_string) {
+            Some(Ok(value)) => _ = file.passed.insert(name.get_ref().clone(), value),
+            Some(Err(_)) => return mistake(name, "this variable's value is not UTF-8"),
+            None => {
+                return mistake(
+                    name,
+                    format!("`pass_env`: {} is not set in this shell", name.get_ref()),
+                );
+            }
+        }
+    }
+    Ok(())
 }
 
 /// Returns what is probably a mistake, although the test can run.
@@ -48,6 +86,13 @@ pub(crate) fn warnings(file: &File) -> Vec<String> {
         if shell::RESERVED.iter().any(|(reserved, _)| reserved == name) {
             warnings.push(format!("`env` cannot set {name}: assertions would not be seen"));
         }
+    }
+    let values = variables(file).flat_map(Variables::values);
+    let names: BTreeSet<_> = values.flat_map(|value| shell::references(value)).collect();
+    for name in names.into_iter().filter(|it| *it != PROJECT && !file.passed.contains_key(*it)) {
+        warnings.push(format!(
+            "`env` passes on the text ${name}. For the shell's value, add `pass_env = [{name:?}]`"
+        ));
     }
     warnings
 }
@@ -67,6 +112,7 @@ fn check(file: &File) -> Result<(), Mistake> {
             return mistake(name, "this is not a valid environment variable");
         }
     }
+    file.supports(file.default_faults()).map_err(|why| Mistake(None, why))?;
     match (&file.workload, &file.maelstrom, file.machines.is_empty()) {
         (None, Some(maelstrom), true) => check_maelstrom(maelstrom),
         (_, Some(maelstrom), _) => {
@@ -77,8 +123,11 @@ fn check(file: &File) -> Result<(), Mistake> {
                 return mistake(timeout, "client programs set their own timeouts");
             }
             check_machines(file)?;
-            let scripts = workload.setup.iter().chain([&workload.run]).chain(&workload.r#final);
-            scripts.into_iter().try_for_each(check_client)
+            if workload.run.is_none() && workload.script.is_none() {
+                return Err(Mistake(None, "[workload] needs the key `run`, or a `script`".into()));
+            }
+            let scripts = [&workload.setup, &workload.run, &workload.script, &workload.r#final];
+            scripts.into_iter().flatten().try_for_each(check_client)
         }
         _ => Err(Mistake(None, "expected [machines.NAME] and [workload], or [maelstrom]".into())),
     }
@@ -111,6 +160,7 @@ fn check_machines(file: &File) -> Result<(), Mistake> {
             }
         }
         group.ready.iter().try_for_each(check_ready)?;
+        group.duplicate.iter().try_for_each(check_duplicate)?;
         if let Some(other) = group.after.iter().find(|it| !file.machines.contains_key(*it)) {
             return mistake(other, format!("there is no [machines.{}]", other.get_ref()));
         }
@@ -119,6 +169,21 @@ fn check_machines(file: &File) -> Result<(), Mistake> {
         }
         for (index, script) in group.setup.iter().chain([&group.run]).enumerate() {
             check_script(script, index == 0 && group.files.is_none())?;
+        }
+    }
+    for alias in file.machines.values().flat_map(|group| &group.aliases) {
+        let name = alias.get_ref();
+        let is_allowed =
+            |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || "-_.".contains(c);
+        let is_valid = name.chars().all(is_allowed) && !name.split('.').any(str::is_empty);
+        if !is_valid || name.len() > 253 || name.parse::<Ipv4Addr>().is_ok() || name == "localhost"
+        {
+            return mistake(
+                alias,
+                "expected a host name in lower case, such as \"api.example.com\"",
+            );
+        } else if !hosts.insert(name.clone()) {
+            return mistake(alias, format!("two machines are called {name:?}"));
         }
     }
     let mut waiting: Vec<_> = file.machines.iter().collect();
@@ -130,6 +195,18 @@ fn check_machines(file: &File) -> Result<(), Mistake> {
         }
     }
     Ok(())
+}
+
+fn check_duplicate(duplicate: &Spanned<Duplicate>) -> Result<(), Mistake> {
+    let Duplicate { paths, header } = duplicate.get_ref();
+    if paths.is_empty() && header.is_none() || paths.iter().any(|path| !path.starts_with('/')) {
+        let example = r#"{ paths = ["/charge"] } or { header = "Idempotency-Key" }"#;
+        return mistake(duplicate, format!("name the requests to repeat, as in {example}"));
+    }
+    match header.as_ref().is_some_and(|name| name.is_empty() || name.contains([':', ' '])) {
+        true => mistake(duplicate, "expected a header's name, without a value"),
+        false => Ok(()),
+    }
 }
 
 /// Refuses an address or a URL, which would run as a command that never succeeds.

@@ -9,7 +9,7 @@ use crate::child::Host;
 use crate::process::{Exit, Worker};
 use crate::protocol::Hello;
 use explorer::subject::{Cases, Error, Export, SavedCase};
-use explorer::{Counterexample, Effort, Replay, Verdict, Why};
+use explorer::{Counterexample, Effort, Replay, Shard, Verdict, Why};
 use serde::{Deserialize, Serialize};
 use std::io::{self, Write as _};
 use std::num::NonZero;
@@ -116,8 +116,23 @@ pub struct Search {
     /// The command that selects the same cases, if `cargo test` would not.
     #[serde(default)]
     pub rerun: Option<String>,
+    /// The part of the search that this command does.
+    #[serde(default)]
+    pub part: Part,
     /// The command, if it is `tribunal test`.
     pub typed: Option<Typed>,
+}
+
+/// How a search is divided among commands.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub enum Part {
+    /// It is not.
+    #[default]
+    Whole,
+    /// This command runs one shard.
+    Shard(Shard),
+    /// This command combines the results of all shards.
+    Merge(Vec<String>),
 }
 
 /// A command as the user has typed it, for the commands that its report suggests.
@@ -163,6 +178,9 @@ pub struct Searched {
     pub text: String,
     /// The report as a line of JSON.
     pub json: serde_json::Value,
+    /// The result of a shard, for [`Part::Merge`].
+    #[serde(default)]
+    pub shard: Option<String>,
     /// The first failure without its events, and the file that it is saved in.
     pub failure: Option<(Counterexample, Option<PathBuf>)>,
 }

@@ -101,6 +101,13 @@ const WORKFLOWS: Files = &[
     (".github/scripts/file_issues.py", embed!("workflows", "file_issues.py")),
 ];
 
+/// The CI workflows of a system of programs.
+const SYSTEM_WORKFLOWS: Files = &[
+    (".github/workflows/test.yml", embed!("workflows", "system-test.yml")),
+    (".github/workflows/nightly.yml", embed!("workflows", "system-nightly.yml")),
+    (".github/scripts/file_issues.py", embed!("workflows", "file_issues.py")),
+];
+
 pub(crate) fn run(arguments: &Arguments) -> Result<u8, Failure> {
     let directory = &arguments.directory;
     let shown = directory.display();
@@ -111,10 +118,13 @@ pub(crate) fn run(arguments: &Arguments) -> Result<u8, Failure> {
         )));
     }
     if arguments.programs {
-        for (name, text) in PROGRAMS.iter().chain(&[(".gitignore", "/target\n")]) {
+        for (name, text) in
+            PROGRAMS.iter().chain(SYSTEM_WORKFLOWS).chain(&[(".gitignore", "/target\n")])
+        {
             write(&directory.join(name), text)?;
         }
         print_line(format!("{shown}: a server with a bug, its client, and their tribunal.toml"))?;
+        print_line("  ci       .github/workflows: set the repository's variable TRIBUNAL_WHEEL")?;
         print_line(format!("  next     {}", paste::line(&["test", &shown.to_string()])))?;
         return Ok(exit::HOLDS);
     }

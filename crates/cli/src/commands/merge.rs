@@ -1,6 +1,6 @@
 //! `tribunal merge`: combines the results of a campaign's shards.
 
-use super::explore;
+use super::{explore, test};
 use crate::exit::Failure;
 use crate::report::shards::ShardResults;
 use crate::resolve::scenarios::Registry;
@@ -15,9 +15,12 @@ use std::path::PathBuf;
     tribunal merge 1.jsonl 2.jsonl"
 )]
 pub(crate) struct Arguments {
-    /// The file of every shard, from `explore --shard I/N --out FILE`
+    /// The file of every shard, from `explore` or `test` with `--shard I/N --out FILE`
     #[arg(required = true)]
     files: Vec<PathBuf>,
+    /// Write the result of a `tribunal test` as JUnit XML too
+    #[arg(long, value_name = "FILE")]
+    junit: Option<PathBuf>,
     #[command(flatten)]
     output: explore::Output,
 }
@@ -30,7 +33,13 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
             let file = file.display();
             return Err(Failure::usage(format!("--out would overwrite {file}, which merge reads")));
         }
-        results.read(file)?;
     }
+    let lines = test::shards::read(&arguments.files)?;
+    if !lines.is_empty() {
+        return test::merge(lines, &arguments.output, arguments.junit.clone());
+    } else if arguments.junit.is_some() {
+        return Err(Failure::usage("--junit needs the shards of `tribunal test`"));
+    }
+    arguments.files.iter().try_for_each(|file| results.read(file))?;
     explore::merge(registry, results, arguments.output.clone())
 }

@@ -1,18 +1,23 @@
 //! `tribunal test`: searches the system that a `tribunal.toml` describes.
 
+pub(super) mod shards;
+
+use super::explore::Output;
 use super::values::{duration, fault_list, faults};
 use crate::exit::{self, Failure};
 use crate::report::results::Results;
-use crate::report::searched;
+use crate::report::{junit, searched};
 use crate::resolve::{repros, systems};
+use crate::terminal::print::print_line;
 use crate::terminal::{paste, progress};
-use clap::Args;
-use explorer::SeedToken;
+use clap::{Args, FromArgMatches as _};
 use explorer::subject::Error;
+use explorer::{SeedToken, Shard};
 use std::num::NonZero;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
-use worker::test_program::{Search, Typed};
+use worker::test_program::{Part, Search, Typed};
 use world::{Faults, Seed};
 
 /// Test a system of programs in any language, which a tribunal.toml describes
@@ -59,6 +64,12 @@ pub(crate) struct Arguments {
     /// Write the JSON lines to a file too
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
+    /// Write the result as JUnit XML too
+    #[arg(long, value_name = "FILE")]
+    junit: Option<PathBuf>,
+    /// Run only part I of N of the cases, for `tribunal merge`
+    #[arg(long, value_name = "I/N", requires = "out", conflicts_with_all = ["budget", "seed", "junit"])]
+    shard: Option<Shard>,
     /// Where to save failing cases [default: tests/repros beside the file; in CI or with --seed,
     /// target/tribunal/repros]
     #[arg(long, value_name = "DIR")]
@@ -66,32 +77,97 @@ pub(crate) struct Arguments {
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<u8, Failure> {
-    let Arguments { file, json, out, .. } = arguments;
-    let file = if file.is_dir() { &file.join(systems::FILE) } else { file };
-    let (mut test, search) = (systems::open(file)?, arguments.search(file)?);
-    let mut results = Results::open(*json, out.as_deref())?;
-    test.outputs = results.outputs(search.repros.as_deref());
-    // The directory for cases may be the project itself, which stays visible.
-    test.outputs
-        .extend(search.repros.iter().map(|it| explorer::repro::folder(it, &test.name, None)));
-    let code = match test.search(search, &*progress::stop_on_interrupt()?) {
-        Ok(searched) => {
-            let code = searched::report(&searched, &mut results, *json, Some(file))?;
-            Ok(if searched.passes { exit::HOLDS } else { code })
-        }
-        Err(error @ (Error::NotStarted(_) | Error::Interrupted)) => {
-            results.write_line(&serde_json::json!({
-                "version": explorer::json::VERSION, "kind": "report", "scenario": test.name,
-                "cases": 0, "verdict": "unknown", "undecided_reason": error.to_string(),
-            }))?;
-            Err(error.into())
-        }
-        Err(error) => return Err(error.into()),
-    };
-    results.close().and(code)
+    arguments.run(arguments.shard.map_or(Part::Whole, Part::Shard))
+}
+
+/// Reports the test whose shards have these results.
+pub(super) fn merge(
+    lines: Vec<shards::Line>,
+    output: &Output,
+    junit: Option<PathBuf>,
+) -> Result<u8, Failure> {
+    let command = Arguments::augment_args(clap::Command::new("test").no_binary_name(true));
+    let asked = command.try_get_matches_from(&lines[0].arguments);
+    let asked = asked.and_then(|matches| Arguments::from_arg_matches(&matches));
+    let asked =
+        asked.map_err(|error| Failure::bad_input(format!("a shard's arguments: {error}")))?;
+    if output.report.is_some() {
+        return Err(Failure::usage("--report: only the search of a protocol has such a report"));
+    } else if asked.file.is_file() && shards::fingerprint(&asked.file) != lines[0].fingerprint {
+        let file = asked.file.display();
+        return Err(Failure::bad_input(format!(
+            "{file}, or Tribunal, has changed since the shards ran"
+        )));
+    }
+    let Output { json, out, repros, no_shrink, .. } = output.clone();
+    let results = lines.into_iter().map(|line| line.result).collect();
+    Arguments { json, out, repros, no_shrink, junit, ..asked }.run(Part::Merge(results))
 }
 
 impl Arguments {
+    fn run(&self, part: Part) -> Result<u8, Failure> {
+        let Self { file, json, out, .. } = self;
+        let file = if file.is_dir() { &file.join(systems::FILE) } else { file };
+        let (mut test, search) = (systems::open(file)?, Search { part, ..self.search(file)? });
+        let mut results = Results::open(*json, out.as_deref())?;
+        test.outputs = results.outputs(search.repros.as_deref());
+        // The directory for cases may be the project itself, which stays visible.
+        let folders = search.repros.iter().map(|it| explorer::repro::folder(it, &test.name, None));
+        test.outputs.extend(folders.chain(self.junit.iter().flat_map(std::path::absolute)));
+        let stop = progress::stop_on_interrupt()?;
+        let searched = test.search(search, &stop);
+        if let Some(path) = &self.junit {
+            let result = searched.as_ref().map_err(Error::to_string);
+            let written = page::write(path, &junit::xml(&file.to_string_lossy(), result));
+            written.unwrap_or_else(|error| results.defer_error(Failure::file(error.to_string())));
+        }
+        let code = match searched {
+            Ok(mut searched) => {
+                if let Some((shard, result)) = self.shard.zip(searched.shard.take()) {
+                    let is_stopped = stop.load(Ordering::Relaxed);
+                    results.write_line(&shards::line(
+                        self.asked(file),
+                        file,
+                        shard,
+                        result,
+                        is_stopped,
+                    ))?;
+                    // Only `merge` can tell whether the cases have checked enough.
+                    if !searched.verdict.is_violated()
+                        && !searched.is_nondeterministic
+                        && !is_stopped
+                    {
+                        if !json {
+                            print_line(format!("{}: no failure in shard {shard}", file.display()))?;
+                        }
+                        return results.close().and(Ok(exit::HOLDS));
+                    }
+                }
+                let code = searched::report(&searched, &mut results, *json, Some(file))?;
+                Ok(if searched.passes { exit::HOLDS } else { code })
+            }
+            Err(error @ (Error::NotStarted(_) | Error::Interrupted)) => {
+                results.write_line(&serde_json::json!({
+                    "version": explorer::json::VERSION, "kind": "report", "scenario": test.name,
+                    "cases": 0, "verdict": "unknown", "undecided_reason": error.to_string(),
+                }))?;
+                Err(error.into())
+            }
+            Err(error) => return Err(error.into()),
+        };
+        results.close().and(code)
+    }
+
+    /// Returns the arguments on which the result of a search depends.
+    fn asked(&self, file: &Path) -> Vec<String> {
+        let mut words = vec![file.display().to_string()];
+        words.extend(self.seeds.map(|seeds| format!("--seeds={seeds}")));
+        words.extend(self.campaign.map(|campaign| format!("--campaign={campaign}")));
+        words.extend(self.faults.map(|kinds| format!("--faults={}", fault_list(kinds))));
+        words.extend(self.except.iter().map(|known| format!("--except={known}")));
+        words
+    }
+
     fn search(&self, file: &Path) -> Result<Search, Failure> {
         let faults: Option<Vec<_>> = self.faults.map(|kinds| kinds.iter().collect());
         let mut arguments = "test".to_owned();
@@ -114,6 +190,7 @@ impl Arguments {
             faults,
             except: self.except.clone(),
             rerun: None,
+            part: Part::Whole,
             typed: Some(Typed { program: paste::line(&[]), arguments, directory }),
         })
     }

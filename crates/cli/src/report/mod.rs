@@ -2,6 +2,7 @@
 
 pub(crate) mod html;
 pub(crate) mod json;
+pub(crate) mod junit;
 pub(crate) mod results;
 pub(crate) mod searched;
 pub(crate) mod shards;

@@ -266,6 +266,8 @@ pub trait Erased: Send + Sync {
     fn vary_case(&self, case: &mut AnyCase);
     /// [`Scenario::has_script`]
     fn has_script(&self) -> bool;
+    /// Returns whether [`Scenario::admits`] each fault of a case.
+    fn admits_faults(&self, case: &AnyCase) -> bool;
     /// [`Scenario::script_names`]
     fn script_names(&self) -> &'static [&'static str];
     /// [`Scenario::has_counted_calls`]
@@ -333,7 +335,10 @@ impl dyn Erased + '_ {
 
     /// Returns whether a case, such as one with a part removed, is valid and makes a call.
     pub(crate) fn can_run(&self, case: &AnyCase) -> bool {
-        (!case.calls.is_empty() || self.has_script()) && case.check().is_ok() && self.valid(case)
+        (!case.calls.is_empty() || self.has_script())
+            && case.check().is_ok()
+            && self.valid(case)
+            && self.admits_faults(case)
     }
 }
 
@@ -410,6 +415,11 @@ impl<S: Scenario> Erased for S {
 
     fn has_script(&self) -> bool {
         Scenario::has_script(self)
+    }
+
+    fn admits_faults(&self, case: &AnyCase) -> bool {
+        let role = |node| Erased::role(self, &case.nodes, node);
+        case.faults.iter().all(|fault| Scenario::admits(self, &fault.kind, case.nodes.len(), &role))
     }
 
     fn script_names(&self) -> &'static [&'static str] {

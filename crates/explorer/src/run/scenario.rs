@@ -152,6 +152,18 @@ pub trait Scenario: Send + Sync + 'static {
         false
     }
 
+    /// Returns whether a fault may hit its machines, in a case with this many nodes. Shrinking keeps
+    /// to this rule, but a saved case that breaks it still replays.
+    #[doc(hidden)]
+    fn admits(
+        &self,
+        _fault: &world::Kind,
+        _nodes: usize,
+        _role: &dyn Fn(NodeId) -> String,
+    ) -> bool {
+        true
+    }
+
     /// Returns the names of the script's columns.
     #[doc(hidden)]
     fn script_names(&self) -> &'static [&'static str] {

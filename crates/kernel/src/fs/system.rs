@@ -130,6 +130,13 @@ impl FileSystem {
         self.add_system(path.trim_start_matches('/'), Body::File(File::default()), 0o666)
     }
 
+    /// Adds a script that all machines may run.
+    pub(crate) fn add_script(&mut self, path: &str, text: &str) {
+        let mut file = File::default();
+        file.apply(&Write::Data { offset: 0, bytes: text.into() });
+        self.add_system(path.trim_start_matches('/'), Body::File(file), 0o555);
+    }
+
     fn add_system(&mut self, path: &str, body: Body, mode: u32) -> Ino {
         let (directory, name) = path.rsplit_once('/').unwrap_or_default();
         let slot = Slot { directory: self.system_directory(directory), name: name.into() };

@@ -8,6 +8,10 @@ use crate::id::{Id, Ino, Pid, ThreadId};
 use crate::scheduler::Channel;
 use crate::state::Kernel;
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+
+/// The name under which the sends on tapped links are reported. They do not wait.
+pub const TAP: &str = "tap";
 
 /// The lines that one write has completed.
 pub struct Report {
@@ -15,6 +19,8 @@ pub struct Report {
     pub machine: Id,
     /// The lines, each with its newline, unless their process has exited without one.
     pub bytes: Vec<u8>,
+    /// For a report in [`TAP`], the stream of the bytes and their destination.
+    pub connection: Option<(u64, SocketAddr)>,
     file: &'static str,
     writer: Option<ThreadId>,
 }
@@ -27,6 +33,8 @@ pub(crate) struct Reports {
     pub(crate) answers: BTreeMap<Id, Vec<u8>>,
     /// What each process has written to each file since its last newline.
     unfinished: BTreeMap<Pid, BTreeMap<&'static str, Vec<u8>>>,
+    /// The links whose TCP data is reported.
+    pub(crate) taps: BTreeSet<(Id, Id)>,
     unread: Vec<Report>,
     /// The threads whose lines have not been acknowledged.
     pub(crate) waiting: BTreeSet<ThreadId>,
@@ -50,7 +58,13 @@ impl Kernel {
         if let Some(rest) = bytes.iter().rev().position(|byte| *byte == b'\n') {
             let bytes = line.drain(..line.len() - rest).collect();
             reports.waiting.insert(thread);
-            self.add_report(Report { machine, bytes, file, writer: Some(thread) });
+            self.add_report(Report {
+                machine,
+                bytes,
+                connection: None,
+                file,
+                writer: Some(thread),
+            });
         }
     }
 
@@ -58,14 +72,28 @@ impl Kernel {
     pub(crate) fn request_feed(&mut self, thread: ThreadId, file: &'static str) {
         let machine = self.scheduler.threads[thread].machine;
         self.programs.reports.waiting.insert(thread);
-        self.add_report(Report { machine, bytes: Vec::new(), file, writer: Some(thread) });
+        self.add_report(Report {
+            machine,
+            bytes: Vec::new(),
+            connection: None,
+            file,
+            writer: Some(thread),
+        });
+    }
+
+    /// Reports bytes that are sent on a TCP connection, if its link is tapped.
+    pub(crate) fn tap(&mut self, link: (Id, Id), connection: (u64, SocketAddr), bytes: &[u8]) {
+        if self.programs.reports.taps.contains(&link) {
+            let (bytes, connection) = (bytes.to_vec(), Some(connection));
+            self.add_report(Report { machine: link.0, bytes, connection, file: TAP, writer: None });
+        }
     }
 
     /// Reports the unfinished lines of a process that exits. One that is killed loses them.
     pub(super) fn flush_reports(&mut self, machine: Id, pid: Pid) {
         let lines = self.programs.reports.unfinished.remove(&pid).unwrap_or_default();
         for (file, bytes) in lines.into_iter().filter(|(_, bytes)| !bytes.is_empty()) {
-            self.add_report(Report { machine, bytes, file, writer: None });
+            self.add_report(Report { machine, bytes, connection: None, file, writer: None });
         }
     }
 

@@ -22,6 +22,8 @@ pub(crate) struct Evidence {
     pub(crate) checks: Checks,
     /// The faults that took effect, each with the checks of results that came after it.
     pub(crate) faults: Vec<(Hit, Checks)>,
+    /// When the last generated fault ended, in nanoseconds.
+    pub(crate) faults_end: u64,
 }
 
 /// A way in which a wrong result would have failed a case.
@@ -126,6 +128,8 @@ pub(crate) struct Totals {
     pub(crate) operations: BTreeMap<String, (u64, u64, Seed)>,
     /// The cases by what they checked: after each kind of fault, and under `None` at any time.
     pub(crate) checks: BTreeMap<Option<Hit>, BTreeMap<Checks, Count>>,
+    /// The latest end of any case's faults.
+    pub(crate) faults_end: u64,
 }
 
 impl Totals {
@@ -142,6 +146,7 @@ impl Totals {
         if facts.contains(&Fact::Undecided) {
             return;
         }
+        self.faults_end = self.faults_end.max(evidence.faults_end);
         for (kind, (attempts, successes)) in evidence.operations {
             let total = self.operations.entry(kind).or_insert((0, 0, seed));
             total.0 += u64::from(attempts);
@@ -192,8 +197,11 @@ struct Merging {
     /// The index of the next case to add, unless the campaign has ended.
     next: u64,
     has_ended: bool,
-    waiting: BTreeMap<u64, (Seed, Evidence, bool)>,
+    waiting: Entries,
 }
+
+/// For each index of a case: its seed, its evidence, and whether the campaign ends with it.
+pub(crate) type Entries = BTreeMap<u64, (Seed, Evidence, bool)>;
 
 impl Ledger {
     fn lock(&self) -> MutexGuard<'_, Merging> {
@@ -222,6 +230,27 @@ impl Ledger {
             merging.next += 1;
             merging.has_ended = is_last;
         }
+    }
+
+    /// Starts a shard, whose evidence is kept for [`take`](Self::take).
+    pub(crate) fn start_shard(&self) {
+        *self.lock() = Merging { has_ended: true, ..Merging::default() };
+    }
+
+    pub(crate) fn take(&self) -> Entries {
+        std::mem::take(&mut self.lock().waiting)
+    }
+
+    /// Replaces the totals with those of some shards.
+    pub(crate) fn restore(&self, entries: Entries) {
+        let mut totals = Totals::default();
+        for (seed, evidence, is_last) in entries.into_values() {
+            totals.add(seed, evidence);
+            if is_last {
+                break;
+            }
+        }
+        self.lock().totals = totals;
     }
 
     pub(crate) fn totals(&self) -> Totals {

@@ -6,14 +6,16 @@ mod fit;
 pub(crate) mod places;
 mod programs;
 mod shrink;
+mod spared;
 pub(crate) mod timing;
 
 pub use config::{Config, Name};
+pub use spared::machine_kinds;
 
 use crate::data::Data;
 use crate::evidence::{Fact, Ledger};
 use crate::trial::Workload;
-use crate::{KINDS, options, sequence};
+use crate::{KINDS, System, options, sequence};
 use checkers::{Anomaly, Verdict};
 use explorer::scenario::ConfigShrinker;
 use explorer::{Expected, Run, Scenario, Shape};
@@ -23,7 +25,7 @@ use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
-use world::{Case, FaultKind, Faults};
+use world::{Case, FaultKind, Faults, Kind};
 
 /// A placeholder [`Node`] that only supplies the type parameters of a service's cases. It never
 /// runs.
@@ -54,6 +56,8 @@ pub type ServiceCase = Case<Data, Config>;
 pub(crate) struct Group {
     pub(crate) name: String,
     pub(crate) count: RangeInclusive<u16>,
+    /// The only kinds of faults that may hit its machines, if they are limited.
+    pub(crate) faults: Option<Faults>,
 }
 
 /// A service, as its test declares it.
@@ -67,6 +71,8 @@ pub struct Service {
     pub(crate) script_length: Option<Duration>,
     /// How long its clients run without faults, if they are programs.
     pub(crate) calm_length: Duration,
+    /// How long its machines can idle at an acceptable cost, if its clients are programs.
+    pub(crate) idle_limit: Duration,
     /// Whether those programs read their operations from the plan.
     pub(crate) reads_plan: bool,
     /// The kinds of faults to inject.
@@ -146,7 +152,18 @@ impl Scenario for Service {
         role(&names(nodes), node)
     }
 
+    fn admits(&self, fault: &Kind, nodes: usize, role: &dyn Fn(NodeId) -> String) -> bool {
+        let allows = |node: NodeId| {
+            let name = (node.index() < nodes).then(|| role(node))?;
+            let group = name.rsplit_once('-').map_or(&*name, |(group, _)| group);
+            let group = self.group(&Name(name.clone())).or(self.group(&Name(group.to_owned())));
+            Some(group?.allows(fault.kind()))
+        };
+        spared::admits(fault, allows)
+    }
+
     fn vary_case(&self, case: &mut ServiceCase) {
+        spared::retarget(case, self);
         if options::current().quota().is_some() {
             programs::vary(case, self);
         } else {
@@ -227,7 +244,11 @@ impl Scenario for AnyService {
 
 /// Returns the names of the columns for the body's own machine.
 pub(crate) fn script_names() -> &'static [&'static str] {
-    if options::current().system.is_some() { &["final", "setup"] } else { &["client (script)"] }
+    match options::current().system {
+        None => &["client (script)"],
+        Some(System::Programs { has_script: true, .. }) => &["final", "setup", "script"],
+        Some(_) => &["final", "setup", "proxy"],
+    }
 }
 
 /// Returns the group of each machine.

@@ -9,15 +9,19 @@ use super::{Service, ServiceCase, places, timing};
 use crate::options::{self, System};
 use node::{Rng, mix};
 use std::time::Duration;
-use world::{Call, Network, Origin, Place};
+use world::{Call, Fault, Kind, Network, Origin, Place};
 
 /// The salt that makes this module's random choices independent of other uses of the case's seed.
 const KEY: u64 = u64::from_be_bytes(*b"programs");
 
+/// The limits of a long outage.
+const MIN_OUTAGE: Duration = Duration::from_secs(10);
+const MAX_OUTAGE: Duration = Duration::from_secs(150);
+
 /// Chooses the calls of a case, its times, and the places of its faults.
 pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
     let (rng, options) = (&mut Rng::new(mix(case.seed.0, KEY)), options::current());
-    let Some(System::Programs { operations, has_history, may_pace }) = options.system else {
+    let Some(System::Programs { operations, has_history, may_pace, .. }) = options.system else {
         return;
     };
     deal_calls(case, operations, rng);
@@ -25,11 +29,53 @@ pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
     if !may_pace || !has_history || service.faults.is_empty() || rng.below(3) == 0 {
         unpace(case, service.setup, service.calm_length, rng);
     }
+    let lasting = case.faults.clone();
     places::draw(case, true);
+    if options.fault_period.is_none() && rng.below(3) == 0 {
+        add_long_outage(case, &lasting, service.idle_limit, rng);
+    }
+    time_client_faults(case, (!has_history).then_some(service.calm_length), rng);
     // Without a history only the clients' first calls are seen, so the count starts there.
     for fault in case.faults.iter_mut().filter(|_| !has_history) {
         if let Place::Effect { origin: Some(Origin::Call(id)), nth, .. } = &mut fault.place {
             *nth += std::mem::take(id);
+        }
+    }
+}
+
+/// Repeats one of these faults late in the run, for longer than most timers and leases last.
+fn add_long_outage(case: &mut ServiceCase, faults: &[Fault], limit: Duration, rng: &mut Rng) {
+    let mut kinds: Vec<Kind> = faults.iter().map(|fault| fault.kind.clone()).collect();
+    kinds.retain_mut(|kind| length(kind).is_some());
+    // A refused connection reaches more error handlers than a silent one.
+    let is_down = |kind: &Kind| matches!(kind, Kind::Crash { .. } | Kind::PowerLoss { .. });
+    if kinds.iter().any(is_down) && rng.below(4) > 0 {
+        kinds.retain(is_down);
+    }
+    if kinds.is_empty() || limit < 3 * MIN_OUTAGE {
+        return;
+    }
+    let mut kind = kinds.swap_remove(rng.below(kinds.len() as u64) as usize);
+    // The wait after the heal is as long again.
+    let longest = MAX_OUTAGE.min(limit / 3);
+    let (lead, lasts) = (moment(rng, longest / 4), longest - moment(rng, longest / 2));
+    length(&mut kind).into_iter().for_each(|length| *length = lasts);
+    let (id, heal_at) = (case.faults.iter().map(|it| it.id + 1).max().unwrap_or(0), case.heal_at);
+    case.faults.push(Fault { id, place: Place::At(heal_at + lead), kind });
+    let added = lead + lasts;
+    case.calls.iter_mut().filter(|call| call.at > heal_at).for_each(|call| call.at += added);
+    (case.heal_at, case.end_at) = (heal_at + added, case.end_at + 2 * added);
+}
+
+/// Times the faults on calls, which the generator has scaled to a timeout that programs do not
+/// have. `whole` is how long a client runs, if only its start is seen.
+fn time_client_faults(case: &mut ServiceCase, whole: Option<Duration>, rng: &mut Rng) {
+    let latency = case.network.slowest;
+    for fault in &mut case.faults {
+        match &mut fault.kind {
+            Kind::DuplicateRequest { after } => *after = moment(rng, latency),
+            Kind::ClientCrash { after } => *after = moment(rng, whole.unwrap_or(12 * latency)),
+            _ => {}
         }
     }
 }

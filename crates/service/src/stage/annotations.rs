@@ -17,12 +17,14 @@ impl State {
     ) {
         self.add_rereads(events, lookups);
         self.mark_cited(events, verdict);
-        // A system's setup runs on the machine of its final command, but has its own column.
-        if let Some(end) = self.driven.setup_end {
-            let script = self.client(self.clients.len() as u16);
-            for event in events.iter_mut().take_while(|event| event.at <= end) {
+        // A system's setup, script and final command share a machine, but each has its own column.
+        if let Some(setup_end) = self.driven.setup_end {
+            let body = self.client(self.clients.len() as u16);
+            let final_start = self.driven.final_start.unwrap_or(u64::MAX);
+            for event in events.iter_mut().take_while(|event| event.at < final_start) {
+                let column = if event.at <= setup_end { 1 } else { 2 };
                 let ends = [&mut event.node].into_iter().chain(&mut event.peer);
-                ends.filter(|node| **node == script).for_each(|node| node.0 += 1);
+                ends.filter(|node| **node == body).for_each(|node| node.0 += column);
             }
         }
         if let Some(history) = self.driven.history.take() {

@@ -2,6 +2,7 @@
 //! runs programs as its clients, and tells the run what they report.
 
 pub use super::output::{describe_output, gist, one_line};
+pub use super::proxy::{CallFault, Sent};
 pub use crate::evidence::{Check, Fact, Role};
 pub use crate::report::LATENCY;
 pub use kernel::DEFAULT_PATH;
@@ -26,16 +27,19 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 use world::parts::nanos;
-use world::{Call, EventKind, Kind, Origin};
+use world::{Call, EventKind, Faults, Kind, Origin};
 
 /// The file from which a client reads its operations.
 pub const PLAN: &str = "/dev/tribunal/plan";
 
+/// The number of system calls that a case may spend on a long outage.
+const IDLE_CALLS: u32 = 60_000;
+
 /// What a [`Driver`] has told its run.
 #[derive(Default)]
 pub(super) struct Driven {
-    /// The machines whose programs may exit.
-    pub(super) supervised: Vec<NodeId>,
+    /// The machines whose programs may exit: with any status, or with those listed.
+    pub(super) supervised: BTreeMap<NodeId, Option<Vec<i32>>>,
     /// Whether a scheduler adds the calls during the run.
     pub(super) is_scheduled: bool,
     /// How long the clients have taken in the first run.
@@ -48,6 +52,10 @@ pub(super) struct Driven {
     pub(super) failures: Vec<Anomaly>,
     /// When the clients start, if they are programs.
     pub(super) setup_end: Option<u64>,
+    /// When the final command starts.
+    pub(super) final_start: Option<u64>,
+    /// How long the machines can idle at an acceptable cost, as measured in the first run.
+    pub(super) idle_limit: Duration,
     /// Whether a client has read the plan.
     pub(super) reads_plan: bool,
     /// The text of [`Tag::History`](world::parts::Tag::History).
@@ -61,7 +69,7 @@ pub(super) struct Driven {
 /// A handle to one run. Clients are numbered from 0, and `None` stands for the body's machine,
 /// which no fault affects.
 #[derive(Clone)]
-pub struct Driver(SharedRun);
+pub struct Driver(pub(super) SharedRun);
 
 /// The lines of one write to a report file. The writer waits until this is dropped.
 pub struct Written {
@@ -145,10 +153,10 @@ impl Driver {
         self.0.state().clients.len() as u16
     }
 
-    /// Returns a client's name. The number after the last client's is that of the body.
+    /// Returns a client's name. The numbers after the last client's are the body's columns.
     pub fn client_name(&self, client: u16) -> String {
         let state = self.0.state();
-        state.name(state.client(client.min(state.clients.len() as u16)))
+        state.name(state.client(client))
     }
 
     /// Returns how often a machine has started.
@@ -184,19 +192,34 @@ impl Driver {
         machine.id
     }
 
-    /// Gives a machine another host name.
-    pub fn add_alias(&self, node: NodeId, name: &str) {
-        control::add_alias(self.0.state().kernel_id(node), name);
-    }
-
     /// Returns whether a machine's program has failed soon after its start, and has not worked since.
     pub fn keeps_exiting(&self, node: NodeId) -> bool {
         self.0.state().keeps_exiting(node)
     }
 
-    /// Restarts a machine's program whenever it exits.
-    pub fn supervise(&self, machine: &Machine) {
-        self.0.state().driven.supervised.push(machine.id);
+    /// Restarts a machine's program when it exits: with any status, or with one of these.
+    pub fn supervise(&self, machine: &Machine, statuses: Option<Vec<i32>>) {
+        self.0.state().driven.supervised.insert(machine.id, statuses);
+    }
+
+    /// Limits the generated faults on a machine's group.
+    pub fn limit_faults(&self, machine: &Machine, kinds: Faults) {
+        self.0.limit_faults(machine.id, kinds);
+    }
+
+    /// Undoes the scripted faults.
+    pub fn end_scripted_faults(&self) {
+        self.0.end_scripted_faults();
+    }
+
+    /// Creates an executable script below `/dev`.
+    pub fn add_script(&self, path: &str, text: &str) {
+        control::add_script(path, text);
+    }
+
+    /// Records that the final command starts.
+    pub fn begin_final(&self) {
+        self.0.state().driven.final_start = Some(kernel::now());
     }
 
     /// Waits for a machine, with the time limit of [`Machine::wait_for_port`]. `lack` says what it
@@ -318,7 +341,7 @@ impl Driver {
         self.0.state().unreachable_listener()
     }
 
-    fn machine(&self, client: Option<u16>) -> kernel::Id {
+    pub(super) fn machine(&self, client: Option<u16>) -> kernel::Id {
         client.map_or(kernel::Id::TEST, |client| self.0.state().clients[usize::from(client)])
     }
 
@@ -355,11 +378,16 @@ impl Driver {
 
     /// Runs a command to its end on a client's machine.
     pub async fn exec(&self, client: Option<u16>, command: &Command) -> Output {
+        struct Running<'a>(&'a SharedRun, Option<u16>);
+        impl Drop for Running<'_> {
+            fn drop(&mut self) {
+                self.0.state().driven.running.retain(|other| *other != self.1);
+            }
+        }
         self.0.state().driven.running.push(client);
+        let _running = Running(&self.0, client);
         let program = Program::new(command, "/tmp".as_ref());
-        let output = self.0.run_job(self.machine(client), &program, false).await;
-        self.0.state().driven.running.retain(|other| *other != client);
-        output
+        self.0.run_job(self.machine(client), &program, false).await
     }
 
     /// Runs a command to its end beside a machine's closure, with this standard input and output.
@@ -386,10 +414,12 @@ impl Driver {
             self.0.state().build_clients(most);
             self.0.state().allow_faults();
             run(&vec![quota; most.into()]).await;
+            let (ended, idle_limit) = (kernel::now(), self.idle_limit().await);
             {
                 let mut state = self.0.state();
                 state.start_workload(workload);
-                state.driven.calm_length = Duration::from_nanos(state.last_call - began);
+                state.driven.idle_limit = idle_limit;
+                state.driven.calm_length = Duration::from_nanos(ended - began);
                 state.last_call = began;
             }
             return std::future::pending().await;
@@ -403,6 +433,17 @@ impl Driver {
         };
         run(&quotas).await;
         quotas
+    }
+
+    /// Lets the machines idle, and returns for how long they could do so within [`IDLE_CALLS`].
+    async fn idle_limit(&self) -> Duration {
+        const SAMPLE: Duration = Duration::from_secs(2);
+        if self.0.state().wrong.is_some() {
+            return Duration::ZERO;
+        }
+        control::program_calls();
+        tokio::time::sleep(SAMPLE).await;
+        SAMPLE * IDLE_CALLS / (control::program_calls().len() as u32).max(1)
     }
 
     /// Returns whether anything has failed in the first run.

@@ -6,7 +6,7 @@ use crate::options;
 use kernel::control;
 use node::NodeId;
 use std::collections::BTreeMap;
-use world::{FaultKind, Faults};
+use world::{EventKind, FaultKind, Faults};
 
 /// The kinds of faults that end a process.
 pub(super) const STOPPING: Faults = Faults::of(&[
@@ -114,6 +114,8 @@ impl State {
     pub(super) fn take_evidence(&mut self) -> Evidence {
         let unreachable = self.unreachable_listener().map(Fact::Unreachable);
         let effects = self.plan.effects().without(Faults::of(&[FaultKind::ClientCrash]));
+        let heal = self.events().iter().rfind(|event| event.what == EventKind::Heal);
+        let faults_end = heal.filter(|_| !effects.is_empty()).map_or(0, |event| event.at);
         let collector = &mut self.collector;
         let facts = &mut collector.evidence.facts;
         facts.extend(unreachable);
@@ -146,6 +148,6 @@ impl State {
         let checked = |(hit, at): (Hit, u64)| (hit.clone(), collector.checks_after(hit.kind, at));
         let faults = faults.into_iter().map(checked).collect();
         let checks = collector.results.keys().copied().collect();
-        Evidence { checks, faults, ..collector.evidence.clone() }
+        Evidence { checks, faults, faults_end, ..collector.evidence.clone() }
     }
 }

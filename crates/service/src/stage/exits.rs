@@ -1,12 +1,14 @@
 //! Handles the end of a node's process: a failure, or else a restart.
 
 use super::output::{cause, gist, quote};
+use super::readiness::ready_timeout;
 use super::state::{Code, SharedRun, State};
 use crate::options;
 use checkers::{Anomaly, Verdict};
 use kernel::control;
 use node::NodeId;
 use world::EventKind;
+use world::parts::nanos;
 
 /// The delay before an exited process is restarted, in nanoseconds.
 const RESTART_DELAY: u64 = 100_000_000;
@@ -54,7 +56,9 @@ impl SharedRun {
         let mut state = self.state();
         let machine = state.machines[id.index()].id;
         let name = state.name(id);
-        let may_exit = state.driven.supervised.contains(&id);
+        let is_listed = |codes: &Vec<i32>| status.is_some_and(|status| codes.contains(&status));
+        let may_exit =
+            state.driven.supervised.get(&id).is_some_and(|it| it.as_ref().is_none_or(is_listed));
         // With these statuses, the shell could not start the program. No restart will help.
         if may_exit && matches!(status, Some(126 | 127)) {
             return state.found(Verdict::Unknown(format!("{name} cannot start: it exits {why}")));
@@ -77,6 +81,9 @@ impl SharedRun {
                 })),
             };
         }
+        if let Some(verdict) = state.crash_loop(id, status, &why) {
+            return state.found(verdict);
+        }
         let text = format!("exits: {why}");
         state.note(EventKind::Mark, id, None, &text, || text.clone());
         state.set_down(id);
@@ -86,7 +93,9 @@ impl SharedRun {
         state.machines[id.index()].host.token += 1;
         let token = state.machines[id.index()].host.token;
         // Each start costs real time, so a program that keeps exiting is restarted less often.
-        let starts = if may_exit { state.machines[id.index()].incarnation } else { 0 };
+        let exited = &state.machines[id.index()];
+        let starts =
+            if may_exit { exited.incarnation } else { exited.crash_loop.map_or(0, |it| it.1) };
         let delay = RESTART_DELAY << (starts / 2).min(6);
         drop(state);
         let stage = self.clone();
@@ -115,6 +124,22 @@ impl SharedRun {
 }
 
 impl State {
+    /// Counts an exit. Returns a violation if the node has kept failing for as long as it may take
+    /// to get ready, although all faults have ended.
+    fn crash_loop(&mut self, node: NodeId, status: Option<i32>, why: &str) -> Option<Verdict> {
+        let (name, now, machine) =
+            (self.name(node), kernel::now(), &mut self.machines[node.index()]);
+        if !self.healed || status == Some(0) || now >= machine.started_at + STABLE_TIME {
+            machine.crash_loop = None;
+            return None;
+        }
+        let (since, count) = machine.crash_loop.get_or_insert((now, 0));
+        *count += 1;
+        let text = format!("{name} keeps exiting, {count} times since the faults ended: {why}");
+        let is_over = now - *since >= nanos(ready_timeout());
+        is_over.then(|| Verdict::violated("progress", "not ready", text))
+    }
+
     /// Describes a call of `exit` or a fatal signal, with a program's last lines of output.
     fn describe_exit(&mut self, node: NodeId, status: Option<i32>) -> Exit {
         let how = status.map_or("by `exit`".into(), |code| format!("with status {code}"));

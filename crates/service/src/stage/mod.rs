@@ -43,6 +43,7 @@ mod panics;
 mod preemptions;
 mod probes;
 mod programs;
+mod proxy;
 mod readiness;
 mod run;
 mod scheduler;

@@ -24,6 +24,10 @@ const COMMAND_INTERVALS: (Duration, Duration) = (Duration::from_millis(20), Dura
 /// How long one run of that command may take.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
 
+pub(super) fn ready_timeout() -> Duration {
+    options::current().startup_time.unwrap_or_default().max(READY_TIMEOUT)
+}
+
 impl SharedRun {
     pub(crate) async fn await_port(&self, node: NodeId, port: u16) {
         let machine = self.state().machines[node.index()].id;
@@ -83,7 +87,7 @@ impl SharedRun {
         ready: impl Future<Output = T>,
         explain: impl FnOnce() -> String,
     ) -> T {
-        let limit = options::current().startup_time.unwrap_or_default().max(READY_TIMEOUT);
+        let limit = ready_timeout();
         let mut ready = pin!(ready);
         self.state().awaits_readiness += 1;
         // After a disk error, a server may take as long to exit as its successor does to start.

@@ -82,6 +82,7 @@ pub(crate) fn declare(
             workload,
             script_length,
             calm_length: state.driven.calm_length,
+            idle_limit: state.driven.idle_limit,
             reads_plan: state.driven.reads_plan,
             faults: Faults::NONE,
             calls: 0,

@@ -32,7 +32,7 @@ use std::time::Duration;
 use tokio::runtime::Builder;
 use world::case::MAX_NODES;
 use world::parts::{Host, Links, OriginId, Origins, Plan, Tag, Trace, nanos};
-use world::{Drawn, EventKind, Origin};
+use world::{Drawn, EventKind, Faults, Origin};
 
 /// The port that every node listens on.
 const PORT: u16 = 7000;
@@ -65,6 +65,8 @@ pub(super) struct Machine {
     pub(super) started_at: u64,
     /// Whether its program, which may exit, last did so with an error soon after its start.
     pub(super) has_failed: bool,
+    /// When its processes began to fail soon after each start, without a fault, and how many have.
+    pub(super) crash_loop: Option<(u64, u32)>,
     /// When its process should have recovered from its last restart, pause or disk fault.
     pub(super) ready_at: u64,
     /// The extra time that its syncs take.
@@ -278,6 +280,16 @@ impl SharedRun {
         self.state().named(name, count)
     }
 
+    pub(crate) fn limit_faults(&self, node: NodeId, kinds: Faults) {
+        let State { groups, names, .. } = &mut *self.state();
+        let group = groups.iter_mut().find(|group| group.name == names[node.index()].0);
+        group.into_iter().for_each(|group| group.faults = Some(kinds));
+    }
+
+    pub(crate) fn add_alias(&self, node: NodeId, name: &str) {
+        control::add_alias(self.state().kernel_id(node), name);
+    }
+
     pub(crate) fn address(&self, id: NodeId) -> SocketAddr {
         SocketAddr::new(ip(id.index()).into(), PORT)
     }
@@ -434,7 +446,7 @@ impl State {
                 }
             }
             assert!(self.names.len() <= MAX_NODES, "{name}: expected at most {MAX_NODES} machines");
-            self.groups.push(Group { name: name.to_owned(), count });
+            self.groups.push(Group { name: name.to_owned(), count, faults: None });
         }
         let ids = (0..).map(NodeId).zip(&self.names).filter(|(_, there)| there.0 == name);
         let ids: Vec<NodeId> = ids.map(|(id, _)| id).collect();
@@ -456,6 +468,7 @@ impl State {
             incarnation: 0,
             started_at: 0,
             has_failed: false,
+            crash_loop: None,
             ready_at: 0,
             sync_delay: 0,
             host: Host::new(OriginId(if self.case.is_some() { node as u32 } else { 0 })),
@@ -504,7 +517,9 @@ impl State {
         match node.index().checked_sub(self.names.len()) {
             None => role(&self.names, node),
             Some(client) if client < self.clients.len() => format!("client {client}"),
-            Some(_) => script_names()[0].to_owned(),
+            Some(client) => {
+                script_names().get(client - self.clients.len()).unwrap_or(&"").to_string()
+            }
         }
     }
 

@@ -35,18 +35,24 @@ impl<'a> Client<'a> {
         Self { run, role, turns, lines: 0, processes: BTreeMap::new(), open: BTreeMap::new() }
     }
 
-    /// Returns its number in the history. The setup and `final` come after the clients.
+    /// Returns its number in the history. The other commands come after the clients.
     fn number(&self) -> u16 {
-        self.role.client().unwrap_or(self.run.workload.clients())
+        match self.role {
+            Role::Client(number) => number,
+            Role::Final => self.run.driver.client_count(),
+            Role::Setup => self.run.driver.client_count() + 1,
+            Role::Script => self.run.driver.client_count() + 2,
+        }
     }
 
-    /// Runs the program, and records what it reports.
-    pub(super) async fn run(&mut self, command: &Command) -> Output {
+    /// Runs the program, and records what it reports. Returns `None` if a fault has killed it.
+    pub(super) async fn run(&mut self, command: &Command) -> Option<Output> {
         let (driver, client, turns) = (self.run.driver, self.role.client(), self.turns);
         turns.start().await;
         let whole = match self.role {
             _ if self.run.workload.check.is_some() => None,
             Role::Setup => None,
+            Role::Script => Some("script".to_owned()),
             Role::Client(_) => {
                 Some(format!("run {}", explorer::story::plural(turns.count.into(), "operation")))
             }
@@ -56,8 +62,9 @@ impl<'a> Client<'a> {
             Some(text) => Some(driver.begin(client, turns.take(true).await, text)),
             None => None,
         };
-        let mut program = pin!(driver.exec(client, command));
+        let run = self.run;
         let follow = async {
+            let mut program = pin!(driver.exec(client, command));
             loop {
                 tokio::select! {
                     biased;
@@ -68,18 +75,20 @@ impl<'a> Client<'a> {
         };
         let output = tokio::select! {
             biased;
-            output = follow => output,
+            output = follow => Some(output),
             never = turns.serve_plan() => never,
+            never = run.repeat_requests(client, turns) => never,
+            () = turns.crash() => None,
         };
         for open in std::mem::take(&mut self.open).into_values() {
             driver.end(open.operation, Err(Failure::Info("the client has exited".into())));
         }
         if let Some(whole) = whole {
-            let status = output.status.to_string();
-            driver.end(
-                whole,
-                if output.status.success() { Ok(status) } else { Err(Failure::Info(status)) },
-            );
+            let result = match output.as_ref().map(|output| output.status) {
+                Some(status) if status.success() => Ok(status.to_string()),
+                status => Err(Failure::Info(status.map_or("killed".into(), |it| it.to_string()))),
+            };
+            driver.end(whole, result);
         }
         output
     }
@@ -94,7 +103,8 @@ impl<'a> Client<'a> {
             }
             let source = format!("{}, line {} of $TRIBUNAL_HISTORY", self.role.name(), self.lines);
             match self.record(line, first).await {
-                Ok(fields) => self.run.history.borrow_mut().entries.push(Entry {
+                Ok(None) => {}
+                Ok(Some(fields)) => self.run.history.borrow_mut().entries.push(Entry {
                     fields,
                     at: self.run.driver.now(),
                     client: self.number(),
@@ -110,8 +120,9 @@ impl<'a> Client<'a> {
         }
     }
 
-    /// Starts or ends an operation, and returns its entry. `first` is the first line of this write.
-    async fn record(&mut self, line: &str, first: u32) -> Result<Value, String> {
+    /// Starts or ends an operation, and returns its entry unless it is administrative. `first` is
+    /// the first line of this write.
+    async fn record(&mut self, line: &str, first: u32) -> Result<Option<Value>, String> {
         const EXAMPLE: &str = r#"expected one JSON object, such as {"type":"invoke","f":"read"}"#;
         let mut fields = json::parse(line).ok().filter(Value::is_object).ok_or(EXAMPLE)?;
         let own = fields["process"].to_string();
@@ -119,7 +130,13 @@ impl<'a> Client<'a> {
         let fresh = || self.run.history.borrow_mut().new_process(client);
         let process = *self.processes.entry(own.clone()).or_insert_with(fresh);
         fields["process"] = process.into();
+        // The copy of a refused request may have taken effect.
+        if fields["type"] == "fail" && self.turns.has_copy.get() {
+            fields["type"] = "info".into();
+        }
         let kind = fields["type"].as_str().unwrap_or_default().to_owned();
+        let is_admin =
+            self.open.get(&process).map_or(&fields, |open| &open.fields)["admin"] == true;
         match (&*kind, self.open.remove(&process)) {
             ("invoke", None) => self.invoke(process, &fields).await,
             ("invoke", Some(Open { line, .. })) => {
@@ -135,13 +152,16 @@ impl<'a> Client<'a> {
             ("ok" | "fail" | "info", Some(open)) => self.complete(open, &kind, &mut fields),
             _ => return Err(r#"expected a "type": "invoke", "ok", "fail" or "info""#.into()),
         }
+        if self.open.is_empty() {
+            self.turns.has_copy.set(false);
+        }
         // An operation of unknown outcome never ends, so its process cannot go on.
         if kind == "info" {
             self.processes.remove(&own);
         }
         fields["time"] = (self.run.driver.now().as_nanos() as u64).into();
         fields.as_object_mut().and_then(|fields| fields.remove("index"));
-        Ok(fields)
+        Ok((!is_admin).then_some(fields))
     }
 
     async fn invoke(&mut self, process: u32, fields: &Value) {

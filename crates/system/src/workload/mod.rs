@@ -1,16 +1,19 @@
 //! The trial of machines and client programs.
 
 mod client;
+mod http;
+mod proxy;
+mod script;
 mod turns;
 
 use crate::assertions::Assertions;
-use crate::file::{File, Script, Workload};
+use crate::file::{File, Workload};
 use crate::history::History;
 use crate::machines::Machines;
 use crate::shell;
 use client::Client;
 use explorer::{Anomaly, Verdict};
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 use service::Trial;
 use service::driver::{self, Check, Driver, Fact, PLAN, describe_output, gist};
 use std::cell::RefCell;
@@ -20,6 +23,8 @@ use tokio::time::timeout;
 use turns::Turns;
 
 pub(crate) const HISTORY: &str = "/dev/tribunal/history.jsonl";
+/// The file to which `fault` writes its arguments.
+pub(crate) const COMMANDS: &str = "/dev/tribunal/faults";
 
 /// How long a command may run without faults, unless the file has a `finish_timeout`.
 const CALM_TIMEOUT: Duration = Duration::from_secs(15 * 60);
@@ -28,7 +33,9 @@ const CALM_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 struct Run<'a> {
     file: &'a File,
     workload: &'a Workload,
+    trial: &'a Trial,
     driver: &'a Driver,
+    machines: &'a Machines<'a>,
     history: RefCell<History>,
 }
 
@@ -36,6 +43,7 @@ struct Run<'a> {
 enum Role {
     Setup,
     Client(u16),
+    Script,
     Final,
 }
 
@@ -47,10 +55,10 @@ pub(crate) async fn run(
     driver: &Driver,
     assertions: &Assertions,
 ) -> Verdict {
-    let machines = Machines::start(file, trial, driver, assertions).await;
-    let run = Run { file, workload, driver, history: RefCell::default() };
+    let machines = &Machines::start(file, trial, driver, assertions).await;
+    let run = Run { file, workload, trial, driver, machines, history: RefCell::default() };
     if let Some(setup) = &workload.setup {
-        run.within_limit("the workload's setup", run.exec(Role::Setup, setup, 0)).await;
+        run.within_limit("the workload's setup", run.exec(Role::Setup, setup.get_ref(), 0)).await;
     }
     let (began, setup_entries) = (driver.now(), run.history.borrow().entries.len());
     assertions.clients_began.set(Some(began));
@@ -59,7 +67,8 @@ pub(crate) async fn run(
     machines.recover().await;
     let is_idle = run.history.borrow().entries.len() == setup_entries;
     if let Some(last) = &workload.r#final {
-        run.exec(Role::Final, last, quotas.iter().sum()).await;
+        driver.begin_final();
+        run.exec(Role::Final, last.get_ref(), quotas.iter().sum()).await;
         // A command that needs no network checks the notes that others have left. Those are no
         // newer than the machines' last sign of life.
         if workload.check.is_none() && !driver.has_sent(None) && driver.has_served(began) {
@@ -97,9 +106,9 @@ impl Drop for Run<'_> {
 impl Run<'_> {
     async fn clients(&self, quotas: &[u16]) {
         let busy = (0..).zip(quotas).filter(|(_, quota)| **quota > 0);
-        let all = join_all(
-            busy.map(|(id, quota)| self.exec(Role::Client(id), &self.workload.run, *quota)),
-        );
+        let client = self.workload.run.as_ref().map_or("true", |it| it.get_ref());
+        let all = join_all(busy.map(|(id, quota)| self.exec(Role::Client(id), client, *quota)));
+        let all = join(all, self.script());
         if self.driver.seed().is_some() {
             all.await;
             return;
@@ -118,6 +127,18 @@ impl Run<'_> {
         }
     }
 
+    async fn script(&self) {
+        let Some(script) = &self.workload.script else { return };
+        self.install_fault();
+        let script = format!("PATH=$PATH:{}\n{}", script::DIRECTORY, script.get_ref());
+        tokio::select! {
+            biased;
+            () = self.exec(Role::Script, &script, 0) => {}
+            never = self.serve_faults() => never,
+        }
+        self.driver.end_scripted_faults();
+    }
+
     /// Limits the time of something that no fault can hit.
     async fn within_limit(&self, name: &str, work: impl Future) {
         let limit = self.file.finish_timeout.map_or(CALM_TIMEOUT, |time| time.0);
@@ -128,8 +149,8 @@ impl Run<'_> {
     }
 
     /// Runs a command of the workload, and judges its exit status.
-    async fn exec(&self, role: Role, script: &Script, operations: u16) {
-        let mut command = shell::script(self.file, &self.workload.env, script.get_ref());
+    async fn exec(&self, role: Role, script: &str, operations: u16) {
+        let mut command = shell::script(self.file, &self.workload.env, script);
         command.current_dir(shell::project()).env("TRIBUNAL_HISTORY", HISTORY);
         command.env("TRIBUNAL_OPERATIONS", operations.to_string()).env("TRIBUNAL_PLAN", PLAN);
         let index = role.client().unwrap_or(self.workload.clients());
@@ -137,11 +158,19 @@ impl Run<'_> {
 
         let (driver, start) = (self.driver, self.driver.now());
         let turns = Turns::new(self, role, operations);
-        let output = Client::new(self, role, &turns).run(&command).await;
+        let output = loop {
+            match Client::new(self, role, &turns).run(&command).await {
+                Some(output) => break output,
+                // Any other client would repeat its first operations.
+                None if turns.reads_plan.get() && turns.remain() => {}
+                None => return turns.skip_unused().await,
+            }
+        };
         let reply = driver.last_reply(role.client(), start);
         let (who, checker) = match role {
             Role::Setup => ("setup", None),
             Role::Client(_) => ("client", Some(driver::Role::Client)),
+            Role::Script => ("script", Some(driver::Role::Final)),
             Role::Final => ("final", Some(driver::Role::Final)),
         };
         if !output.status.success() {
@@ -158,6 +187,9 @@ impl Run<'_> {
             driver.violate(Verdict::Violated(Anomaly { place, ..anomaly }));
         } else if let (Some(checker), Some(at), None) = (checker, reply, &self.workload.check) {
             driver.checked(Check::Exit(checker), at, at);
+        } else if role == Role::Script && !driver.has_sent(None) {
+            // Its steps pass if the machines survive them.
+            driver.checked(Check::Exit(driver::Role::Final), driver.now(), driver.now());
         }
         turns.skip_unused().await;
     }
@@ -215,6 +247,7 @@ impl Role {
         match self {
             Self::Setup => "the workload's setup".to_owned(),
             Self::Client(index) => format!("client {index}"),
+            Self::Script => "the script".to_owned(),
             Self::Final => "final".to_owned(),
         }
     }

@@ -5,8 +5,12 @@
 
 use super::{Role, Run};
 use node::mix;
-use service::driver::Turn;
+use service::driver::{CallFault, Turn};
 use std::cell::{Cell, RefCell};
+use std::future::poll_fn;
+use std::task::Poll;
+use std::time::Duration;
+use world::Kind;
 
 pub(super) struct Turns<'a> {
     run: &'a Run<'a>,
@@ -18,21 +22,20 @@ pub(super) struct Turns<'a> {
     ready: RefCell<Option<Turn>>,
     /// The id of its first call, until it reads the plan.
     first: Cell<Option<u32>>,
-    reads_plan: Cell<bool>,
+    pub(super) reads_plan: Cell<bool>,
+    /// The latest call, if it has a fault that has yet to repeat a request.
+    repeat: Cell<Option<(u32, CallFault)>>,
+    /// Whether a request has been repeated since the client last had no open operation.
+    pub(super) has_copy: Cell<bool>,
+    /// The fault that is about to kill the client, and its time.
+    crash: Cell<Option<(Duration, CallFault)>>,
 }
 
 impl<'a> Turns<'a> {
     pub(super) fn new(run: &'a Run<'a>, role: Role, operations: u16) -> Self {
-        let (client, (taken, ready, first, reads_plan)) = (role.client(), Default::default());
-        Self {
-            run,
-            client,
-            count: client.map_or(0, |_| operations),
-            taken,
-            ready,
-            first,
-            reads_plan,
-        }
+        let (taken, ready, first, reads_plan, repeat, has_copy, crash) = Default::default();
+        let (client, count) = (role.client(), role.client().map_or(0, |_| operations));
+        Self { run, client, count, taken, ready, first, reads_plan, repeat, has_copy, crash }
     }
 
     /// Takes the next call, and returns its id. With `waits`, first waits for its time.
@@ -51,7 +54,43 @@ impl<'a> Turns<'a> {
             }
         };
         self.taken.set(nth + 1);
+        self.repeat.take();
+        for fault in id.into_iter().flat_map(|id| driver.faults_of(id)) {
+            match fault.kind {
+                Kind::ClientCrash { after } => self.crash.set(Some((driver.now() + after, fault))),
+                _ => self.repeat.set(id.map(|id| (id, fault))),
+            }
+        }
         id
+    }
+
+    /// Returns the current call and its fault, if that repeats the request that is being sent.
+    pub(super) async fn take_repeat(&self) -> Option<(u32, CallFault)> {
+        // A client that reports no operations makes one call for each such request.
+        let is_silent = self.run.workload.check.is_none() && !self.reads_plan.get();
+        if is_silent && self.first.take().is_none() {
+            self.advance(false).await;
+        }
+        self.repeat.take()
+    }
+
+    /// Waits until a fault kills the client.
+    pub(super) async fn crash(&self) {
+        let driver = self.run.driver;
+        loop {
+            // The task that sets this also polls this future afterwards.
+            let (at, fault) =
+                poll_fn(|_| self.crash.take().map_or(Poll::Pending, Poll::Ready)).await;
+            tokio::time::sleep(at.saturating_sub(driver.now())).await;
+            if self.client.is_some_and(|client| driver.inject(&fault, client, "client crash")) {
+                return;
+            }
+        }
+    }
+
+    /// Returns whether the client has calls left.
+    pub(super) fn remain(&self) -> bool {
+        self.taken.get() < self.count
     }
 
     /// Waits until the client may start.

@@ -95,3 +95,17 @@ async fn a_request_from_the_body_tests_the_restart(trial: Trial) {
     trial.heal().await;
     expect_response(&machine).await;
 }
+
+#[tribunal::test(seeds = 30, faults = "crash,restart,power_loss")]
+async fn a_machine_without_faults_is_never_restarted(trial: Trial) {
+    let (spared, other) = (trial.node("spared"), trial.node("other"));
+    spared.limit_faults("none");
+    let lock = spared.folder().join("lock");
+    spared.serve(move |address| {
+        assert!(File::create_new(&lock).is_ok(), "it has restarted");
+        count(address)
+    });
+    other.serve(count);
+    trial.clients(1, asks, counted).await;
+    trial.heal().await;
+}

@@ -79,20 +79,20 @@ pub(crate) struct Arguments {
 pub(crate) struct Output {
     /// Do not shrink failing cases
     #[arg(long)]
-    pub(super) no_shrink: bool,
+    pub(crate) no_shrink: bool,
     /// Print JSON lines instead of tables and stories
     #[arg(long)]
-    pub(super) json: bool,
+    pub(crate) json: bool,
     /// Write the JSON lines to a file too
     #[arg(long, value_name = "FILE")]
     pub(crate) out: Option<PathBuf>,
     /// Write an HTML report into this directory, with a page for each failure
     #[arg(long, value_name = "DIR")]
-    pub(super) report: Option<PathBuf>,
+    pub(crate) report: Option<PathBuf>,
     /// Where to save failing cases [default: tests/repros; in CI, with --mutant or --seed,
     /// target/tribunal/repros]
     #[arg(long, value_name = "DIR")]
-    pub(super) repros: Option<PathBuf>,
+    pub(crate) repros: Option<PathBuf>,
 }
 
 /// Parses the arguments that a shard recorded in its result file.

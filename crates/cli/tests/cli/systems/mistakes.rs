@@ -10,7 +10,7 @@ fn each_mistake_has_its_line() {
         (1, "seed = 1", "unknown key `seed`, expected one of `seeds`"),
         (1, "seeds = ", ""),
         (1, "faults = 'crsh'", "no fault kind \"crsh\""),
-        (1, "faults = ['retry']", "retry is not available"),
+        (1, "faults = ['bit_rot']", "bit_rot is not available"),
         (1, "fault_period = '500y'", "expected a time"),
         (1, "env = { 'A=B' = 'c' }", "environment variable"),
         (2, "[machines.'größe']", "host name"),

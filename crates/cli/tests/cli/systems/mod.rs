@@ -2,7 +2,9 @@
 //! `/usr/bin/python3`.
 
 mod checks;
+mod ci;
 mod evidence;
+mod faults;
 mod machines;
 mod maelstrom;
 mod mistakes;

@@ -2,7 +2,7 @@
 
 use crate::run::outcome::{Record, address};
 use node::Map;
-use world::{Address, Fault, Kind, Place, TraceEvent};
+use world::{Address, Fault, Kind, Origin, Place, TraceEvent};
 
 /// The message and client faults of a run, indexed by the message or call that they affect.
 pub(super) struct Fates<'a> {
@@ -12,7 +12,7 @@ pub(super) struct Fates<'a> {
 
 impl<'a> Fates<'a> {
     /// Collects the faults that the case lists, and those that were drawn at random during the run.
-    pub(super) fn new(record: &'a Record, faults: &'a [Fault]) -> Self {
+    pub(super) fn new(record: &'a Record, faults: &'a [Fault], has_syscalls: bool) -> Self {
         let mut fates = Self { messages: Map::new(), calls: Map::new() };
         let drawn = record.drawn.iter().map(|drawn| (&drawn.address, &drawn.kind));
         let placed = faults.iter().filter_map(|fault| match &fault.place {
@@ -26,7 +26,12 @@ impl<'a> Fates<'a> {
             }
         }
         for fault in faults {
-            if let Place::Call(call) = fault.place {
+            // A fault on the call of a program has an event of its own.
+            let has_event =
+                || record.events.iter().any(|it| it.origin == Some(Origin::Fault(fault.id)));
+            if let Place::Call(call) = fault.place
+                && !(has_syscalls && (record.missed.contains(fault) || has_event()))
+            {
                 fates.calls.entry(call).or_default().push(&fault.kind);
             }
         }

@@ -26,7 +26,7 @@ pub(super) fn lines(
         is_verbatim: has_programs(events),
         cited: FxHashSet::default(),
         faults: faults.iter().map(|fault| (fault.id, fault)).collect(),
-        fates: Fates::new(record, faults),
+        fates: Fates::new(record, faults, has_syscalls),
         first_targets: first_targets(&record.events, has_syscalls),
         lines: Vec::new(),
         counts: FxHashMap::default(),
@@ -284,6 +284,7 @@ impl<'a> Narrator<'a> {
             });
             let text = match fault.map(|fault| &fault.place) {
                 Some(Place::Message(_)) if self.has_syscalls => format!("{} ─▶ {peer}", event.text),
+                Some(Place::Call(_)) if self.has_syscalls => event.text.clone(),
                 _ => text,
             };
             self.shapes.clear();

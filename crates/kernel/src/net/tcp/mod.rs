@@ -385,6 +385,9 @@ impl Kernel {
         let position = Some((socket.flow.map_or(0, |flow| flow.stream(true)), offset));
         socket.sender.buffer.extend(&bytes);
         let (machine, peer) = (socket.common.machine, socket.peer_machine());
+        if let Some((flow, peer)) = socket.flow.zip(peer).filter(|(flow, _)| flow.initiator) {
+            self.tap((machine, peer), (flow.stream(true), flow.remote), &bytes);
+        }
         self.record_transfer(machine, Activity::Send, peer, position, &bytes);
         self.send_queued(id);
         Ok(bytes.len())

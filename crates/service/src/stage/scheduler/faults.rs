@@ -2,10 +2,10 @@
 
 use super::calls::Made;
 use super::{MILLISECOND, Scheduler};
-use crate::options;
 use crate::scenario::timing::length;
 use crate::stage::adversary::Due;
 use crate::stage::state::State;
+use crate::{AIMED_KINDS, options};
 use kernel::control;
 use node::NodeId;
 use std::time::Duration;
@@ -33,6 +33,23 @@ impl Scheduler {
         self.draft.brief.kinds.has(kind)
     }
 
+    /// Returns whether the test allows a kind of fault on a node.
+    pub(super) fn can_hit(&self, node: NodeId, kind: FaultKind) -> bool {
+        let state = self.stage.state();
+        let group = state.groups.iter().find(|it| it.name == state.names[node.index()].0);
+        self.allows(kind) && group.is_none_or(|group| group.allows(kind))
+    }
+
+    /// Returns the kinds of outages for a node: those of the run's style, or else any.
+    pub(super) fn kinds_for(&self, node: NodeId) -> Vec<FaultKind> {
+        let lists = [self.style.kinds.clone(), AIMED_KINDS.iter().collect()];
+        let allowed = |mut kinds: Vec<FaultKind>| {
+            kinds.retain(|kind| self.can_hit(node, *kind));
+            Some(kinds).filter(|kinds| !kinds.is_empty())
+        };
+        lists.into_iter().find_map(allowed).unwrap_or_default()
+    }
+
     pub(super) fn is_available(&self, state: &State, node: NodeId) -> bool {
         state.is_up(node) && self.outages.iter().all(|outage| !outage.nodes.contains(&node))
     }
@@ -56,7 +73,8 @@ impl Scheduler {
                 Kind::Cut { nodes: [node].into_iter().chain(visitor).collect(), direction, lasts }
             }
             FaultKind::PowerLoss if self.chance(20) => {
-                Kind::PowerLoss { nodes: self.nodes.clone(), down: lasts }
+                let nodes = self.nodes.iter().copied().filter(|it| self.can_hit(*it, kind));
+                Kind::PowerLoss { nodes: nodes.collect(), down: lasts }
             }
             FaultKind::PowerLoss => Kind::PowerLoss { nodes: vec![node], down: lasts },
             FaultKind::Reboot => Kind::Reboot { node, down: lasts },
@@ -74,7 +92,7 @@ impl Scheduler {
             Kind::Crash { node, down },
             Kind::PowerLoss { nodes: vec![node], down },
         ];
-        kinds.retain(|kind| self.allows(kind.kind()));
+        kinds.retain(|kind| self.can_hit(node, kind.kind()));
         kinds.get(self.rng.below(kinds.len().max(1) as u64) as usize).cloned()
     }
 

@@ -96,7 +96,8 @@ impl Scheduler {
     }
 
     fn pick_victim(&mut self) -> NodeId {
-        let nodes = self.available();
+        let mut nodes = self.available();
+        nodes.retain(|node| !self.kinds_for(*node).is_empty());
         let wanted = match pick(&mut self.rng, self.style.targets) {
             Target::Leader if self.has_leader && self.responder.is_some() => self.responder,
             Target::Leader => self.sample.map(|sample| sample.leader(&self.stage.state())),
@@ -118,6 +119,9 @@ impl Scheduler {
         for _ in 0..if is_minority { nodes / 2 } else { nodes.saturating_sub(2) } {
             let (Some(node), Some(kind)) = (self.pick(&others), self.pick(&kinds)) else { return };
             others.retain(|other| *other != node);
+            if !self.can_hit(node, kind) {
+                continue;
+            }
             let mut fault = self.outage(kind, node);
             if let Kind::Cut { nodes, .. } = &mut fault {
                 nodes.truncate(1);
@@ -129,7 +133,7 @@ impl Scheduler {
 
     /// Makes an update, and takes the victim out. Returns the index of that fault.
     async fn strike(&mut self, victim: NodeId) -> Option<usize> {
-        let kind = pick(&mut self.rng, &self.style.kinds);
+        let kind = self.pick(&self.kinds_for(victim))?;
         let fault = self.outage(kind, victim);
         let aim = match pick(&mut self.rng, self.style.aims) {
             Aim::Before if kind != FaultKind::Cut && kind != FaultKind::Pause => Aim::Syscall,

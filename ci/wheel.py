@@ -1,0 +1,57 @@
+"""Packs the `tribunal` binary into a wheel, so that `pip install` needs no Rust.
+
+python3 ci/wheel.py BINARY DIRECTORY
+"""
+
+import base64
+import hashlib
+import re
+import stat
+import sys
+import zipfile
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parent.parent
+
+
+def record_line(path: str, data: bytes) -> str:
+    digest = base64.urlsafe_b64encode(hashlib.sha256(data).digest()).rstrip(b"=").decode()
+    return f"{path},sha256={digest},{len(data)}\n"
+
+
+def build(binary: bytes, directory: Path) -> Path:
+    # The release is built with Python 3.10, which has no tomllib.
+    package = dict(re.findall(r'(?m)^(version|license) = "(.*)"', (ROOT / "Cargo.toml").read_text()))
+    # pip refuses the wheel where glibc is older than the newest symbol that the binary needs.
+    glibc = max(int(minor) for minor in re.findall(rb"\0GLIBC_2\.(\d+)", binary))
+    name, tag = f"tribunal-{package['version']}", f"py3-none-manylinux_2_{glibc}_x86_64"
+    info = f"{name}.dist-info"
+    metadata = (
+        f"Metadata-Version: 2.4\nName: tribunal\nVersion: {package['version']}\n"
+        f"Summary: Deterministic simulation testing\nLicense-Expression: {package['license']}\n"
+    )
+    files = {
+        f"{name}.data/scripts/tribunal": binary,
+        f"{info}/METADATA": metadata.encode(),
+        f"{info}/WHEEL": f"Wheel-Version: 1.0\nRoot-Is-Purelib: false\nTag: {tag}\n".encode(),
+    }
+    files |= {f"{info}/licenses/{it.name}": it.read_bytes() for it in ROOT.glob("LICENSE-*")}
+    record = "".join(record_line(path, data) for path, data in files.items())
+    files[f"{info}/RECORD"] = f"{record}{info}/RECORD,,\n".encode()
+
+    directory.mkdir(parents=True, exist_ok=True)
+    wheel = directory / f"{name}-{tag}.whl"
+    with zipfile.ZipFile(wheel, "w") as archive:
+        for path, data in files.items():
+            entry = zipfile.ZipInfo(path)
+            entry.external_attr = (stat.S_IFREG | (0o755 if data is binary else 0o644)) << 16
+            archive.writestr(entry, data, zipfile.ZIP_DEFLATED)
+    return wheel
+
+
+if __name__ == "__main__":
+    match sys.argv[1:]:
+        case [binary_path, out]:
+            print(build(Path(binary_path).read_bytes(), Path(out)))
+        case _:
+            sys.exit(__doc__)

@@ -1,0 +1,71 @@
+//! What a team's CI needs: shards, JUnit XML, and the shell's variables.
+
+use super::Project;
+use crate::common::{files, json, run, tribunal};
+use std::fs;
+
+/// Passes unless a random byte is below this.
+fn with_odds(byte: u8) -> Project {
+    Project::of_client(&format!("checked; [ $(od -An -N1 -tu1 /dev/urandom) -ge {byte} ]"), "")
+}
+
+#[test]
+fn merged_shards_find_what_one_run_finds() {
+    for (byte, code) in [(0, 0), (40, 1)] {
+        let (whole, divided) = (with_odds(byte), with_odds(byte));
+        let expected = json(&whole.run("test --seeds 24 --json").exits(code));
+        for shard in [2, 1] {
+            let out = format!("--out target/{shard}.jsonl --repros target/{shard}");
+            let line = format!("test --seeds 24 --shard {shard}/2 {out}");
+            assert!(divided.run(&line).code <= code);
+        }
+        let merged = json(&divided.run("merge target/1.jsonl target/2.jsonl --json").exits(code));
+        for field in ["verdict", "cases", "digest", "signature", "evidence"] {
+            assert_eq!(merged[0][field], expected[0][field], "{field}");
+        }
+        divided.expect("merge target/1.jsonl", 65, &["--seeds=24", "--shard 2/2 --out FILE"]);
+        divided.set("marks = ['more']");
+        divided.expect("merge target/1.jsonl target/2.jsonl", 65, &["has changed"]);
+    }
+}
+
+#[test]
+fn only_the_merge_judges_the_evidence() {
+    let project = Project::of_client("true", "");
+    project.expect("test --shard 1/1 --out target/1.jsonl", 0, &["no failure in shard 1/1"]);
+    project.expect("merge target/1.jsonl", 2, &["nothing was checked"]);
+}
+
+#[test]
+fn junit_xml_has_the_verdict_and_the_escaped_report() {
+    for (script, code, words) in [
+        ("checked", 0, r#"failures="0" errors="0""#),
+        ("true", 2, r#"<error message="UNKNOWN"#),
+        ("echo '<b> & \"c\"'; exit 1", 1, "&lt;b&gt; &amp; &quot;c&quot;"),
+    ] {
+        let project = Project::of_client(script, "");
+        project.expect("test --junit out/junit.xml", code, &[]);
+        let xml = fs::read_to_string(project.path("out/junit.xml")).expect("a report");
+        assert!(xml.contains(words), "{xml}");
+    }
+}
+
+#[test]
+fn a_passed_variable_is_an_input_and_is_not_saved() {
+    let project = Project::of_client("[ ${#TOKEN} != 7 ] || [ $URL != db/$TOKEN ]", "");
+    project.set("env.URL = 'db/${TOKEN}'");
+    project.expect("test --seeds 1", 2, &["add `pass_env = [\"TOKEN\"]`"]);
+    project.set("pass_env = ['TOKEN']");
+    project.expect("test", 65, &["TOKEN is not set"]);
+    let test = |token| run(tribunal(&["test"]).env("TOKEN", token).current_dir(&project.0));
+    test("hunter2").exits(1);
+    let saved = fs::read_to_string(&files(&project.path("tests"))[0]).expect("a case");
+    assert!(!saved.contains("hunter2"), "{saved}");
+    test("hunter3").exits(1).mentions(&["the variable TOKEN"]);
+}
+
+#[test]
+fn a_compose_file_gets_advice() {
+    let project = Project::empty().with("compose.yaml", "services:\n  db:\n    image: redis\n");
+    project.expect("test compose.yaml", 65, &["[machines.db]", "`depends_on`"]);
+}

@@ -1,0 +1,73 @@
+//! Keeps generated faults off the machines that do not allow their kinds.
+
+use super::{Group, Service, ServiceCase};
+use node::{NodeId, Rng, mix};
+use world::{FaultKind, Faults, Kind};
+
+/// The salt that makes this module's random choices independent of other uses of the case's seed.
+const KEY: u64 = u64::from_be_bytes(*b"retarget");
+
+/// The kinds of faults that hit packets or calls, and so cannot be chosen for one machine.
+const SHARED: Faults = Faults::of(&[
+    FaultKind::Delay,
+    FaultKind::Loss,
+    FaultKind::Retry,
+    FaultKind::DuplicateRequest,
+    FaultKind::ClientCrash,
+]);
+
+/// Checks that one machine can have these kinds of faults.
+///
+/// # Errors
+/// Names a kind that it cannot have.
+pub fn machine_kinds(kinds: Faults) -> Result<Faults, String> {
+    match kinds.only(SHARED).iter().next() {
+        Some(kind) => Err(format!("{kind} hits no single machine: list it in the test's `faults`")),
+        None => Ok(kinds),
+    }
+}
+
+impl Group {
+    pub(crate) fn allows(&self, kind: FaultKind) -> bool {
+        self.faults.is_none_or(|own| own.has(kind))
+    }
+}
+
+/// Returns whether a fault hits only machines that allow it. `allows` is `None` for a client.
+pub(super) fn admits(fault: &Kind, allows: impl Fn(NodeId) -> Option<bool>) -> bool {
+    let mut copy = fault.clone();
+    let answers: Vec<bool> = copy.nodes_mut().into_iter().filter_map(|it| allows(*it)).collect();
+    match fault {
+        // A link belongs to both of its ends.
+        Kind::SlowLink { .. } => answers.is_empty() || answers.contains(&true),
+        _ => !answers.contains(&false),
+    }
+}
+
+/// Moves each fault to a machine that allows it, or removes it if there is none.
+pub(super) fn retarget(case: &mut ServiceCase, service: &Service) {
+    let (rng, nodes) = (&mut Rng::new(mix(case.seed.0, KEY)), &case.nodes);
+    case.faults.retain_mut(|fault| {
+        let kind = fault.kind.kind();
+        let allows =
+            |node: NodeId| Some(service.group(&nodes.get(node.index())?.name)?.allows(kind));
+        if admits(&fault.kind, allows) {
+            return true;
+        }
+        let mut others: Vec<_> = (0..nodes.len() as u16).map(NodeId).collect();
+        others.retain(|node| allows(*node) == Some(true));
+        let other = others.get(rng.below(others.len().max(1) as u64) as usize).copied();
+        match (&mut fault.kind, other) {
+            (Kind::Cut { nodes, .. } | Kind::PowerLoss { nodes, .. }, _) => {
+                nodes.retain(|node| allows(*node) != Some(false));
+                nodes.extend(other.filter(|_| nodes.is_empty()));
+                !nodes.is_empty()
+            }
+            (Kind::SlowLink { .. }, _) | (_, None) => false,
+            (kind, Some(other)) => {
+                kind.nodes_mut().into_iter().for_each(|node| *node = other);
+                true
+            }
+        }
+    });
+}
