@@ -1,4 +1,6 @@
-# Checks that measure the figures of docs/results.md. They fail on a wrong verdict, never on a time.
+# Checks that measure the figures of docs/results.md. They fail on a wrong verdict, and `search`,
+# `aimed` and `power` also if they find too few bugs. The first two limit each campaign's time, and
+# `benchmarks` has targets for the checkers' times, so those three can fail on a slow machine.
 
 # Build and run as a user would.
 unset CI CARGO_INCREMENTAL
@@ -46,6 +48,29 @@ print_speed_ups() {
     }'
 }
 
+# Fails unless FOUND is at least PERCENT of ALL. Each floor is the figure in docs/results.md, less a
+# margin for chance and for slower machines. Usage: require_share PERCENT FOUND ALL WHAT
+require_share() {
+  ((${3:-0} > 0 && 100 * ${2:-0} >= $1 * ${3:-0})) ||
+    fail "${2:-0} of ${3:-0} $4, but the floor is $1 %"
+}
+
+# Reads the lines of campaigns, and fails if too few of one strategy or program found their bug.
+# Usage: require_campaigns OWN PERCENT
+require_campaigns() {
+  local found all
+  read -r found all < <(awk -v own="$1" '$2 == own { found += $3; all++ } END { print found, all }')
+  require_share "$2" "$found" "$all" 'campaigns found their bug'
+}
+
+# Reads the output of `tribunal power`, and fails if the default search found too few bugs.
+# Usage: require_bugs PERCENT
+require_bugs() {
+  local found all
+  read -r found all <<<"$(awk '/^portfolio finds [0-9]+ of [0-9]+ bugs/ { print $3, $5 }')"
+  require_share "$1" "$found" "$all" 'planted bugs were found'
+}
+
 # Usage: ci/check search [tuning | unseen | caspaxos | gallery] [CAMPAIGNS]
 # Measures the default search against random cases, in CPU time to the first failure. A campaign
 # gets 20 CPU seconds, and a miss counts as that. A half takes up to half an hour on two cores.
@@ -53,6 +78,7 @@ check_search() {
   need jq prlimit
   unset CARGO_TARGET_DIR
   subjects=${1:-tuning} campaigns=${2:-10} limit=20
+  local -A floors=([tuning]=80 [unseen]=50 [caspaxos]=85 [gallery]=70)
 
   # Lists the bugs as lines of a label, a program and a scenario.
   case $subjects in
@@ -99,6 +125,7 @@ check_search() {
   done <bugs | xargs -L1 -P "$(nproc)" bash -c 'campaign "$@"' campaign | tee results >&2
 
   print_speed_ups random portfolio "$campaigns" <results
+  require_campaigns portfolio "${floors[$subjects]}" <results
 }
 
 # Runs one campaign of a service test on one core, and prints the test, the program, whether it
@@ -145,16 +172,20 @@ check_aimed() {
     tee results >&2
   print_speed_ups old new "$campaigns" <results
   CI=true ./new --skip bug_ --test-threads 1 --nocapture
+  # Only the unseen half has a published figure. The tuning half must do no worse.
+  require_campaigns new 30 <results
 }
 
 # Usage: ci/check power [ARGUMENTS OF tribunal power]
 # Counts of cases are the same in every profile, so without arguments this reuses the build of
 # `mutants`. `--table docs/appendix/planted-bugs.md` also times random cases, and updates the table.
+# Arguments can select other bugs and strategies, so only a run without them has a floor.
 check_power() {
   export CI=true CARGO_INCREMENTAL=0
   if [ $# = 0 ]; then
     cargo test --features tests/copies --locked --no-run --test cli
-    "$target/debug/tribunal" power --strategies portfolio
+    "$target/debug/tribunal" power --strategies portfolio | tee "$work/power"
+    require_bugs 97 <"$work/power"
   else
     cargo run --profile campaign --features cli/copies --locked -- power "$@"
   fi

@@ -181,6 +181,39 @@ class Check(unittest.TestCase):
         self.assertCountEqual([name.replace("_", "-") for name in functions], checks())
 
 
+class Floors(unittest.TestCase):
+    def error(self, call: str, *lines: str) -> str:
+        """Calls a function of `ci/measure.sh` on these lines, and returns why it has failed."""
+        script = f'set -euo pipefail; fail() {{ echo "$1"; exit 1; }}; . ci/measure.sh; {call}'
+        text = "".join(f"{line}\n" for line in lines)
+        done = subprocess.run(
+            ["bash", "-c", script], cwd=ROOT, input=text, capture_output=True, text=True
+        )
+        self.assertEqual((done.returncode, done.stderr), (int(bool(done.stdout)), ""))
+        return done.stdout.strip()
+
+    def test_enough_campaigns_of_the_own_search_must_find_their_bug(self) -> None:
+        lines = ["a new 1 0.5 0.1", "a old 1 2.0 0.1", "b new 0 10 0", "b old 1 3.0 0.1"]
+        self.assertEqual(self.error("require_campaigns new 50", *lines), "")
+        self.assertEqual(
+            self.error("require_campaigns new 51", *lines),
+            "1 of 2 campaigns found their bug, but the floor is 51 %",
+        )
+
+    def test_the_default_search_must_find_enough_planted_bugs(self) -> None:
+        total = "{} finds {} of 261 bugs, 240 in every campaign".format
+        self.assertEqual(self.error("require_bugs 97", "a row", total("portfolio", 254)), "")
+        self.assertEqual(
+            self.error("require_bugs 97", total("random", 261), total("portfolio", 253)),
+            "253 of 261 planted bugs were found, but the floor is 97 %",
+        )
+
+    def test_no_results_are_below_every_floor(self) -> None:
+        for call in ["require_campaigns new 0", "require_bugs 0"]:
+            self.assertRegex(self.error(call), "^0 of 0 ")
+            self.assertRegex(self.error(call, "a old 1 2.0 0.1"), "^0 of 0 ")
+
+
 class Workflows(unittest.TestCase):
     def test_the_nightly_workflow_runs_its_whole_tier(self) -> None:
         text = (ROOT / ".github/workflows/nightly.yml").read_text()
