@@ -3,10 +3,12 @@
 #![cfg(all(target_os = "linux", target_env = "gnu", target_arch = "x86_64"))]
 
 use std::collections::BTreeSet;
+use std::net::SocketAddr;
 use std::process::Command;
 use std::time::Duration;
 use tokio::io::AsyncReadExt as _;
 use tokio::net::TcpStream;
+use tribunal::history::History;
 use tribunal::prelude::{Just, Outcome, Verdict};
 use tribunal::{Client, Failure, Machine, Trial};
 
@@ -27,12 +29,22 @@ async fn one_server(trial: Trial, mode: &str) -> Verdict {
     unique(&trial).await
 }
 
-/// Checks that no ticket is given twice, and that every server answers after the faults.
+/// The clients' requests. Each response is a ticket, with the addresses of all servers.
+type Tickets = History<String, (u64, Vec<SocketAddr>)>;
+
 async fn unique(trial: &Trial) -> Verdict {
-    let ask = async |client: Client, _| -> Result<(u64, Vec<_>), Failure> {
+    check_unique(trial, &take_tickets(trial).await).await
+}
+
+async fn take_tickets(trial: &Trial) -> Tickets {
+    let ask = async |client: Client, _| -> Result<_, Failure> {
         Ok((TcpStream::connect(client.server).await?.read_u64().await?, client.servers))
     };
-    let history = trial.clients(2, || Just("next".to_owned()), ask).await;
+    trial.clients(2, || Just("next".to_owned()), ask).await
+}
+
+/// Checks that no ticket is given twice, and that every server answers after the faults.
+async fn check_unique(trial: &Trial, history: &Tickets) -> Verdict {
     trial.heal().await;
     let (mut given, mut servers) = (BTreeSet::new(), Vec::new());
     for operation in history.operations() {
@@ -65,12 +77,12 @@ async fn a_spin_that_waits_for_another_thread_ends_and_repeats(trial: Trial) -> 
     one_server(trial, "handshake").await
 }
 
-#[tribunal::test(faults = "crash,power_loss", expected = "violated", shrink = false)]
+#[tribunal::test(faults = "crash,power_loss", expected = "tickets / given twice", shrink = false)]
 async fn state_in_a_static_is_lost(trial: Trial) -> Verdict {
     one_server(trial, "memory").await
 }
 
-#[tribunal::test(faults = "cut", expected = "violated", shrink = false)]
+#[tribunal::test(faults = "cut", expected = "tickets / given twice", shrink = false)]
 async fn machines_do_not_share_a_static(trial: Trial) -> Verdict {
     trial.nodes("tickets", 3..=3).iter().for_each(|it| it.run(tickets(it, "memory")));
     unique(&trial).await
@@ -82,13 +94,17 @@ async fn sigterm_lets_a_program_save_its_state(trial: Trial) -> Verdict {
     one_server(trial, "graceful").await
 }
 
-#[tribunal::test(faults = "crash", expected = "violated", shrink = false)]
+#[tribunal::test(faults = "crash", expected = "tickets / given twice", shrink = false)]
 async fn a_program_is_killed_after_its_grace_period(trial: Trial) -> Verdict {
     trial.node("tickets").stop_with_sigterm(Duration::from_millis(100));
     one_server(trial, "graceful").await
 }
 
-#[tribunal::test(faults = "crash", expected = "violated", shrink = false)]
+#[tribunal::test(
+    faults = "crash",
+    expected = "service / ended / tickets, status 134",
+    shrink = false
+)]
 async fn a_crash_during_a_graceful_shutdown_is_a_failure(trial: Trial) -> Verdict {
     trial.node("tickets").stop_with_sigterm(Duration::from_secs(30));
     one_server(trial, "abort on sigterm").await

@@ -84,7 +84,7 @@ async fn commits_survive(trial: Trial) -> Verdict {
     inserts(&trial, 0.9, &start(&trial, "").await).await
 }
 
-#[tribunal::test(faults = "crash,power_loss", deadline_s = 60, expected = "violated")]
+#[tribunal::test(faults = "crash,power_loss", deadline_s = 60, expected = "inserts / lost")]
 async fn asynchronous_commits_are_lost(trial: Trial) -> Verdict {
     inserts(&trial, 0.9, &start(&trial, "-c synchronous_commit=off").await).await
 }

@@ -1,7 +1,7 @@
 //! Setup, readiness, commands that run to their end, and traces.
 
 use super::reports::{again, assert_has, failure, output, test};
-use super::{one_server, tickets, unique};
+use super::{check_unique, one_server, take_tickets, tickets, unique};
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::Command;
 use std::time::Duration;
@@ -27,12 +27,16 @@ async fn every_case_starts_from_the_prepared_disk(trial: Trial) -> Verdict {
     let (machine, began) = (trial.node("tickets"), Instant::now());
     machine.load_disk("tests/stack/nginx");
     machine.setup(shell("sleep 100; mv page.txt kept; ln kept link; chmod 700 .")).await;
-    assert!(began.elapsed().as_secs() % 100 == 0, "only the first run waits for the setup");
+    let waited = began.elapsed().as_secs();
     machine.cut_power();
     machine.run(tickets(&machine, "durable"));
     machine.restart();
     machine.wait_for_port(7000).await;
-    let verdict = unique(&trial).await;
+    let history = take_tickets(&trial).await;
+    // The first run has no operations.
+    let has_operations = !history.operations().is_empty();
+    assert!(waited == 0 || !has_operations, "only the first run waits for the setup");
+    let verdict = check_unique(&trial, &history).await;
     let seen = stdout(&machine, "cat kept; stat -c '%a %h' . link; ls page.txt; rm kept").await;
     assert_eq!(seen, "served\n700 2\n644 2\n");
     verdict
