@@ -1,68 +1,85 @@
 # Real servers as unmodified programs.
 
-# Builds the trials, and leaves cargo's messages in $work/build.
+# Builds the command line and the trials.
 build_trials() {
   # Servers that these packages start are not touched. The etcd client needs the protobuf packages.
   provision apt-get install jq protobuf-compiler libprotobuf-dev "$@"
   need jq protoc
-  cargo test --package programs --features servers --locked --no-run --message-format json >"$work/build"
+  cargo build --bin tribunal --locked
+  # The command line builds a package's tests without features, so its `cargo` has to add them.
+  mkdir "$work/bin"
+  printf '#!/bin/bash\nexec %q "$@" --features servers --locked\n' "$(type -P cargo)" \
+    >"$work/bin/cargo"
+  chmod +x "$work/bin/cargo"
+  (cd tests/programs && CARGO_TARGET_DIR=$target "$work/bin/cargo" test --no-run)
 }
 
-# Runs a command of the command line on the trial $1, given as FILE::NAME.
+# Runs the command line in the trials' package.
 tribunal() (
-  binary=$(jq -r --arg it "${1%%::*}" \
-    'select(.target.kind == ["test"] and .target.name == $it).executable' "$work/build")
-  # shellcheck disable=SC2016 # a variable of jq
-  call=$(jq -cn '{words: ["tribunal", $ARGS.positional[]], here: "."}' --args -- "${@:2}")
   cd tests/programs
-  # It answers where its input comes from.
-  TRIBUNAL_ROLE=command TRIBUNAL_ARGUMENTS=$call "$binary" "${1#*::}" --exact --include-ignored \
-    0>&1 >/dev/null
+  CARGO_TARGET_DIR=$target PATH=$work/bin:$PATH "$target/debug/tribunal" "$@"
 )
 
-explore() { tribunal "$1" explore "$1" --engine service --repros "$work/repros/$1" "${@:2}"; }
+# Searches the trial $1, given as FILE::NAME.
+explore() { tribunal explore "$1" --repros "$work/repros/$1" "${@:2}"; }
+
+# Applies the filter $2 to the report in the JSON lines $1. Fails if the result is false or null.
+report() { jq -ern "first(inputs | select(.kind == \"report\")) | $2" "$1"; }
+
+# Whether the report in $1 has a violation whose signature starts with the parts $2.
+has_signature() { [[ "$(report "$1" .signature) / " == "$2 / "* ]]; }
 
 # Two campaigns of the trial $1, with $2 cases each, hold and have one digest. They run at the same
-# time, and with different numbers of threads. Further arguments go to `explore`.
+# time, and with different numbers of threads.
 holds_and_repeats() {
   local seconds
-  explore "$1" --seeds "$2" --no-shrink --jobs 1 --out "$work/one" "${@:3}" >/dev/null &
-  seconds=$(cost explore "$1" --seeds "$2" --no-shrink --jobs 3 --out "$work/other" "${@:3}")
+  explore "$1" --seeds "$2" --no-shrink --jobs 1 --out "$work/one" >/dev/null &
+  seconds=$(cost explore "$1" --seeds "$2" --no-shrink --jobs 3 --out "$work/other")
   cat "$work/output"
   wait $!
-  [ "$(jq -r 'select(.kind == "report").digest | strings' "$work/one" "$work/other" | uniq -c |
-    awk '{ print $1 }')" = 2 ]
-  echo "$1: $2 cases hold in $seconds CPU seconds, with the same digest twice"
+  [ "$(report "$work/one" .digest)" = "$(report "$work/other" .digest)" ] ||
+    fail "$1: two campaigns have different digests"
+  echo "$1: $2 cases hold in $seconds CPU seconds, with the same digest twice;" \
+    "$(report "$work/one" '.evidence | "\(.unchecked) unchecked, \(.ignored) of them ignored"')"
 }
 
-# The trial $1 is violated with a signature that starts with $2, and its shrunk case replays exactly,
-# ten times or else REPLAYS.
+# The trial $1 finds the failure that its `expected` names, or else the signature $2. That failure
+# repeats exactly, ten times or else REPLAYS.
 breaks_and_replays() {
-  local status saved
-  explore "$1" --seeds 500 --first --out "$work/found" >/dev/null || [ $? = 1 ]
-  saved=$(jq -r 'select(.kind == "repro").saved' "$work/found")
-  grep -q "^signature = \"${2:-linearizab}" "$saved"
+  local saved seed digest size
+  explore "$1" --seeds 500 --first --out "$work/found" >"$work/output" || [ $? = 1 ] ||
+    fail "$(<"$work/output")"
+  if [ $# = 1 ]; then report "$work/found" .expected >/dev/null; else
+    has_signature "$work/found" "$2"
+  fi || fail "$1 has not found its failure: $(<"$work/output")"
+  IFS='|' read -r saved seed digest size < <(jq -r 'select(.kind == "repro") |
+    "\(.saved // "")|\(.seed)|\(.digest)|\(.operations) operations and \(.faults) faults"' \
+    "$work/found")
   for _ in $(seq "${REPLAYS:-10}"); do
-    status=0
-    tribunal "$1" replay "$saved" >"$work/story" || status=$?
-    [ $status = 1 ]
-    grep -q '^  digest .*, as saved$' "$work/story"
+    if [ -n "$saved" ]; then
+      finds tribunal replay "$saved" >"$work/story"
+      grep -q '^  digest .*, as saved$' "$work/story"
+    else
+      # A test does not save the failure that it expects, so only the original case can run again.
+      finds explore "$1" --seed "$seed" --out "$work/again" >/dev/null
+      [ "$(report "$work/again" '.findings[0].digest')" = "$digest" ]
+    fi
   done
-  echo "$1: shrunk to $(grep -c '^\[\[case\.calls' "$saved") operations and" \
-    "$(grep -c '^\[\[case\.faults' "$saved") faults, and replayed ${REPLAYS:-10} times"
+  echo "$1: $(report "$work/found" .signature), shrunk to $size, and repeated ${REPLAYS:-10} times"
 }
 
 # With only the kind of fault $2, that has an effect in at least 18 of 20 cases of the trial $1.
 takes_effect() {
-  explore "$1" --seeds 20 --faults "$2" --out "$work/effects" | grep -o "$2 [0-9/]*"
-  jq -e --arg kind "$2" 'select(.kind == "report").faults[$kind].effective >= 18' "$work/effects"
+  explore "$1" --seeds 20 --faults "$2" --out "$work/effects"
+  report "$work/effects" ".faults.$2.effective >= 18" >/dev/null || fail "$2 rarely has an effect"
 }
 
 # Runs a command with its output in $work/output, and prints its CPU seconds, with those of its
 # descendants. The command may find a violation.
 cost() {
   local TIMEFORMAT='%U %S'
-  { time "$@" >"$work/output" 2>&1 || [ $? = 1 ]; } 2>&1 | awk '{ print $1 + $2 }'
+  { time "$@" >"$work/output" 2>&1 || [ $? = 1 ]; } 2>&1 | awk '{ print $1 + $2 }' ||
+    fail "$(<"$work/output")"
 }
 
 # Tests `machine.run` with Debian's Redis and etcd, and with the example that uses Redis. It also
@@ -84,7 +101,9 @@ check_programs() {
   breaks_and_replays servers::etcd_serializable_reads
   for _ in 1 2 3; do
     for form in closure program; do
-      echo "300 cases as a $form: $(cost explore tickets::as_a_$form --seeds 300 --jobs 1) CPU seconds"
+      seconds=$(cost explore tickets::as_a_$form --seeds 300 --jobs 1 --out "$work/cost")
+      report "$work/cost" '.verdict == "holds"' >/dev/null || fail "$(<"$work/output")"
+      echo "300 cases as a $form: $seconds CPU seconds"
     done
   done
 
@@ -106,10 +125,10 @@ check_stack() {
         ;;
       durability)
         explore stack::postgres::commits_survive --seeds 1000
-        breaks_and_replays stack::postgres::asynchronous_commits_are_lost 'inserts / lost'
+        breaks_and_replays stack::postgres::asynchronous_commits_are_lost
         ;;
       zookeeper)
-        holds_and_repeats servers::zookeeper_fenced_lock 20 --except 'service / ended'
+        holds_and_repeats servers::zookeeper_fenced_lock 20
         breaks_and_replays servers::zookeeper_plain_lock
         ;;
       others) for it in memcached nginx mariadb; do holds_and_repeats stack::others::$it 20; done ;;
@@ -133,18 +152,24 @@ release() {
 }
 
 # The trial $1 fails with the signature $2 on the release $3, in all but a tenth of the campaigns.
-# On the release $4, it holds for ten times as many cases as the median campaign needed.
+# No campaign finds another failure. On the release $4, it holds for ten times as many cases as the
+# median campaign needed.
 known_bug() {
-  local trial=$1 number seconds cases
+  local trial=$1 number seconds cases result
   SERVER_BIN=$(release "$3")
   export SERVER_BIN
   : >"$work/campaigns"
   for number in $(seq "$campaigns"); do
     seconds=$(cost explore "$trial" --seeds "$limit" --campaign "$number" --first --no-shrink \
       --jobs 1 --out "$work/found")
-    jq -r --arg seconds "$seconds" 'select(.kind == "report") |
-      "\(.cases) \($seconds) \(if .findings == [] then "missed" else "found" end)"' "$work/found" |
-      tee -a "$work/campaigns"
+    if has_signature "$work/found" "$2"; then
+      result=found
+    elif report "$work/found" '.verdict == "holds"' >/dev/null; then
+      result=missed
+    else
+      fail "campaign $number has found another failure than '$2': $(<"$work/output")"
+    fi
+    echo "$(report "$work/found" .cases) $seconds $result" | tee -a "$work/campaigns"
   done
   cases=$(cut -d ' ' -f 1 "$work/campaigns" | sort -n | sed -n "$((campaigns / 2 + 1))p")
   seconds=$(cut -d ' ' -f 2 "$work/campaigns" | sort -n | sed -n "$((campaigns / 2 + 1))p")
@@ -167,10 +192,10 @@ check_known_bugs() {
   [ $# -gt 1 ] || set -- "$campaigns" redis etcd isolation fsync index
   for bug in "${@:2}"; do
     case $bug in
-      redis) known_bug stack::others::redis_snapshots inserts redis-server=7.0.{0,4} ;;
-      etcd) known_bug servers::etcd_alone linearizab etcd=3.4.16 debian ;;
+      redis) known_bug stack::others::redis_snapshots 'inserts / lost' redis-server=7.0.{0,4} ;;
+      etcd) known_bug servers::etcd_alone linearizable etcd=3.4.16 debian ;;
       isolation) known_bug stack::postgres::serializable 'isolation / G2-item' postgresql={12.3,13.2} ;;
-      fsync) known_bug stack::postgres::failed_syncs inserts postgresql={10.6,11.3} ;;
+      fsync) known_bug stack::postgres::failed_syncs 'inserts / lost' postgresql={10.6,11.3} ;;
       index) known_bug stack::postgres::concurrent_index index postgresql=14.{3,5} ;;
       *) fail "no bug is named '$bug'" 64 ;;
     esac

@@ -33,7 +33,7 @@ async fn redis_always_with_crashes(trial: Trial) -> Verdict {
     redis_alone(trial, "always").await
 }
 
-#[tribunal::test(faults = "power_loss", disk = "xfs", expected = "violated")]
+#[tribunal::test(faults = "power_loss", disk = "xfs", expected = "linearizable / not linearizable")]
 async fn redis_everysec(trial: Trial) -> Verdict {
     redis_alone(trial, "everysec").await
 }
@@ -44,7 +44,12 @@ async fn redis_lock_with_a_replica(trial: Trial) -> Verdict {
     redis_pair(trial, false).await
 }
 
-#[tribunal::test(seeds = 1000, calls = 30, faults = "crash,cut", expected = "violated")]
+#[tribunal::test(
+    seeds = 1000,
+    calls = 30,
+    faults = "crash,cut",
+    expected = "linearizable / not linearizable"
+)]
 async fn redis_lock_fail_over(trial: Trial) -> Verdict {
     redis_pair(trial, true).await
 }
@@ -54,7 +59,11 @@ async fn etcd_linearizable(trial: Trial) -> Verdict {
     etcd(trial, 3, false).await
 }
 
-#[tribunal::test(faults = "pause,cut", deadline_s = 60, expected = "violated")]
+#[tribunal::test(
+    faults = "pause,cut",
+    deadline_s = 60,
+    expected = "linearizable / not linearizable"
+)]
 async fn etcd_serializable_reads(trial: Trial) -> Verdict {
     etcd(trial, 3, true).await
 }
@@ -65,15 +74,23 @@ async fn etcd_alone(trial: Trial) -> Verdict {
     etcd(trial, 1, false).await
 }
 
-/// After some power losses a server refuses to start, because its epoch files disagree.
-/// `ci/check stack` ignores that signature.
+/// A power loss while a server replaces its epoch files can keep it from starting again: the files
+/// disagree, or the temporary one is empty. Any other exit fails the test.
 #[tribunal::test(
     seeds = 20,
     calls = 10,
     fault_period = "4s",
     call_timeout = "10s",
     finish_timeout = "30s",
-    deadline_s = 300
+    deadline_s = 300,
+    ignore(
+        signature = "service / ended / zk, status 1 java.io.IOException: The accepted",
+        message = "is less than the current epoch"
+    ),
+    ignore(
+        signature = "service / ended / zk, status 1 java.io.IOException: Found null in",
+        message = "currentEpoch.tmp"
+    )
 )]
 async fn zookeeper_fenced_lock(trial: Trial) -> Verdict {
     zookeeper(trial, true).await
@@ -86,7 +103,7 @@ async fn zookeeper_fenced_lock(trial: Trial) -> Verdict {
     fault_period = "30s",
     call_timeout = "10s",
     deadline_s = 300,
-    expected = "violated"
+    expected = "linearizable / not linearizable"
 )]
 async fn zookeeper_plain_lock(trial: Trial) -> Verdict {
     zookeeper(trial, false).await
@@ -218,7 +235,7 @@ where
         }
     };
     let history = trial.clients(3, move || (any::<u64>(), 1..20_i64).prop_map(draw), ask).await;
-    check(&history)
+    check(trial, &history)
 }
 
 fn convert(failure: observe::Failure) -> Failure {
@@ -229,7 +246,7 @@ fn convert(failure: observe::Failure) -> Failure {
 }
 
 /// Checks a history with the model that `observe` names for its operations.
-fn check<Op: Operation>(history: &History<Op, Value>) -> Verdict {
+fn check<Op: Operation>(trial: &Trial, history: &History<Op, Value>) -> Verdict {
     let model = Op::JUDGE.split(' ').nth(1).and_then(model).expect("`--model NAME`");
     let mut terms = Terms::of(Format::Jsonl);
     terms.dialect.nil_is_absent = Op::JUDGE.ends_with("--initial nil");
@@ -237,8 +254,9 @@ fn check<Op: Operation>(history: &History<Op, Value>) -> Verdict {
     jsonl::write(history, &mut text).expect("a history can be written");
     let opinion = model.judge_text(&terms, Format::Jsonl, String::from_utf8_lossy(&text));
     match opinion.expect("a history can be read back") {
-        // The campaign as a whole is unknown if no operation ever succeeds.
-        opinion if opinion.constrained == 0 && !opinion.verdict.is_violated() => Verdict::Holds,
+        opinion if opinion.constrained == 0 && !opinion.verdict.is_violated() => {
+            trial.unchecked("no result in the history could have been wrong")
+        }
         opinion => opinion.verdict,
     }
 }
