@@ -27,18 +27,15 @@ build() {
   [[ $1 != *-patched ]] || patch_sources "$1" || exit 70
   lock "$1"
   (cd "$gallery/$1" && cargo "${verb[@]}" --quiet) || exit 70
+  is_program "$1" || cargo build --quiet --bin tribunal --locked || exit 70
 }
 
-# Runs Tribunal's command line in a package: through its binary, or through its service test.
+# Runs the command line in a package: its own binary, or else `tribunal` for its service test.
 tribunal() (
   cd "$gallery/$1"
   is_program "$1" && exec cargo run --quiet -- "${@:2}"
-  [ "$2" = explore ] && set -- "$@" --engine service
-  # shellcheck disable=SC2016 # a variable of jq
-  call='{words: ["tribunal", $ARGS.positional[]], here: "."}'
-  # In this role the test binary writes its output to descriptor 0.
-  TRIBUNAL_ROLE=command TRIBUNAL_ARGUMENTS=$(jq -cn "$call" --args -- "${@:2}") \
-    cargo test --quiet -- --nocapture 0>&1
+  # Without a time budget a test stops at its first failure, but the table counts all of them.
+  TRIBUNAL_BUDGET=24h "$target/debug/tribunal" "${@:2}"
 )
 
 # The campaign of this row. Its results are JSON lines in $out.jsonl.
@@ -63,7 +60,9 @@ is_unfixed() { [[ $good == new || $good == https://* ]]; }
 holds_later() {
   is_unfixed && return
   build "$crate-$good"
-  tribunal "$crate-$good" replay "$1" >"$out.later.txt" 2>&1
+  # A test's case replays in the package that contains its file, if any does.
+  cp "$1" "$work/case.toml"
+  tribunal "$crate-$good" replay "$work/case.toml" >"$out.later.txt" 2>&1
   grep -q '^  verdict  HOLDS' "$out.later.txt"
 }
 
