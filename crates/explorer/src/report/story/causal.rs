@@ -5,7 +5,7 @@
 use super::{LATE, LINE_WIDTH, LOG_WIDTH, Line, Rank, TIME_WIDTH, clip, plural};
 use rustc_hash::{FxHashMap, FxHashSet};
 use world::parts::Tag;
-use world::{EventKind, Fault, Origin, TraceEvent};
+use world::{EventKind, Fault, FaultKind, Faults, Origin, TraceEvent};
 
 /// The maximum number of lines for each of these: damaged files that were used again, other lost
 /// writes, log lines with an error, and other log lines.
@@ -13,8 +13,19 @@ const MAX_REREADS: usize = 4;
 const MAX_LOSSES: usize = 4;
 const MAX_ERRORS: usize = 8;
 const MAX_LOGS: usize = 8;
+/// The maximum number of distinct requests of one cited operation.
+const MAX_REQUESTS: usize = 7;
 /// The preemptions of a run are shown if it has at most this many.
 const MAX_PREEMPTIONS: usize = 6;
+
+/// The kinds of faults that leave a machine's files alone.
+const STALLS: Faults = Faults::of(&[
+    FaultKind::Pause,
+    FaultKind::Cut,
+    FaultKind::SlowLink,
+    FaultKind::Delay,
+    FaultKind::Loss,
+]);
 
 /// Why a line is shown. Later variants are hidden first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -29,6 +40,8 @@ enum Reason {
     Operation,
     /// There is room for it.
     Background,
+    /// There is room for it, and it changes a file.
+    Disk,
     /// It repeats or is implied by another line, or precedes the first call.
     None,
 }
@@ -42,6 +55,7 @@ impl Reason {
             Self::Related => 56,
             Self::Operation => 48,
             Self::Background => 36,
+            Self::Disk => 28,
             Self::None => 0,
         }
     }
@@ -81,9 +95,9 @@ pub(super) fn choose(
         match (event.what, chooser.lines[index].rank) {
             (EventKind::Invoke, Rank::Decisive) => chooser.add_exchanges(index),
             (EventKind::Fault, Rank::Decisive) if hit.insert((event.origin, event.at)) => {
-                for node in victims(event, faults) {
-                    chooser.add_context(index, node);
-                }
+                let (nodes, kind) = victims(event, faults);
+                let hits_disk = kind.is_none_or(|kind| !STALLS.has(kind));
+                nodes.into_iter().for_each(|node| chooser.add_context(index, node, hits_disk));
             }
             _ => {}
         }
@@ -93,18 +107,19 @@ pub(super) fn choose(
         && let Some(last) = (0..chooser.lines.len()).rfind(|line| !chooser.event(*line).is_log())
     {
         chooser.promote([last], Reason::Context);
-        chooser.add_context(last, chooser.lines[last].node);
+        chooser.add_context(last, chooser.lines[last].node, true);
     }
     chooser.finish()
 }
 
-/// Returns the machines that a fault has hit.
-fn victims(event: &TraceEvent, faults: &[Fault]) -> Vec<usize> {
+/// Returns the machines that a fault has hit, and its kind if the case lists it.
+fn victims(event: &TraceEvent, faults: &[Fault]) -> (Vec<usize>, Option<FaultKind>) {
     let fault = faults.iter().find(|fault| event.origin == Some(Origin::Fault(fault.id)));
     let mut kind = fault.map(|fault| fault.kind.clone());
     let nodes = kind.iter_mut().flat_map(|kind| kind.nodes_mut()).map(|node| node.index());
     let nodes: Vec<usize> = nodes.collect();
-    if nodes.is_empty() { vec![event.node.index()] } else { nodes }
+    let nodes = if nodes.is_empty() { vec![event.node.index()] } else { nodes };
+    (nodes, fault.map(|fault| fault.kind.kind()))
 }
 
 fn is_message(event: &TraceEvent) -> bool {
@@ -167,6 +182,10 @@ impl<'a> Chooser<'a> {
                 _ if group != index || line.event < start || is_first_request => Reason::None,
                 (EventKind::Boot | EventKind::Heal | EventKind::Lifted, _) => Reason::Context,
                 (EventKind::Fault, _) => Reason::Related,
+                (EventKind::Persist | EventKind::Force, _) => Reason::Disk,
+                (EventKind::Mark, _) if event.incarnation > 0 && event.peer.is_none() => {
+                    Reason::Disk
+                }
                 _ => Reason::Background,
             });
         }
@@ -250,17 +269,23 @@ impl<'a> Chooser<'a> {
             late.rev().take(2).chain(faults.iter().take(2)).copied().collect();
         if !disturbed.is_empty() || is_among_last {
             self.promote(disturbed, Reason::Context);
-            self.promote(messages.into_iter().rev().take(4), Reason::Related);
+            let is_request =
+                |line: &usize| self.groups[*line] == *line && self.event(*line).node == node;
+            let requests: Vec<usize> = messages.iter().copied().filter(is_request).collect();
+            self.promote(requests.into_iter().rev().take(MAX_REQUESTS), Reason::Related);
+            self.promote(messages.into_iter().rev().take(3), Reason::Related);
         }
     }
 
     /// Adds what a machine did last before this line, what it missed, and the open operations.
-    fn add_context(&mut self, at: usize, node: usize) {
+    fn add_context(&mut self, at: usize, node: usize, hits_disk: bool) {
         let is_own = |event: &TraceEvent| event.node.index() == node;
         let is_for =
             |it: &TraceEvent| is_message(it) && it.peer.is_some_and(|to| to.index() == node);
-        let is_write = |it: &TraceEvent| matches!(it.what, EventKind::Persist | EventKind::Force);
-        let is_note = |it: &TraceEvent| it.what == EventKind::Mark && it.tag().is_none();
+        let is_write =
+            |it: &TraceEvent| hits_disk && matches!(it.what, EventKind::Persist | EventKind::Force);
+        let is_note =
+            |it: &TraceEvent| hits_disk && it.what == EventKind::Mark && it.tag().is_none();
         let kinds: [(usize, &dyn Fn(&TraceEvent) -> bool); 5] = [
             (2, &is_for),
             (2, &|it| is_own(it) && is_message(it)),
