@@ -143,8 +143,8 @@ impl Conclusion<'_> {
                     if it.replayed == explorer::Replayed::Passes && verdict.is_violated() =>
                 {
                     lines.push(format!(
-                        "  stale    {} is open, but passes. If it had the failure above, delete it. \
-                         Otherwise set its status to \"fixed\"",
+                        "  stale    {} is open, but passes. If it had the failure above, delete \
+                         it. Otherwise set its status to \"fixed\"",
                         case.shown
                     ));
                 }
@@ -181,7 +181,8 @@ impl Conclusion<'_> {
                 "{name}   NONDETERMINISM   {how}: `tribunal doctor` looks for the cause"
             )],
             (_, Some(Broken::File { seed, reason })) => vec![format!(
-                "{name}   an operation of seed {seed} cannot be saved and read back unchanged: {reason}"
+                "{name}   an operation of seed {seed} cannot be saved and read back unchanged: \
+                 {reason}"
             )],
             _ if verdict.is_violated() => Vec::new(),
             _ if open.is_empty() || !verdict.holds() => vec![format!("{name}   {verdict}")],

@@ -68,7 +68,8 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "FILE")]
     junit: Option<PathBuf>,
     /// Run only part I of N of the cases, for `tribunal merge`
-    #[arg(long, value_name = "I/N", requires = "out", conflicts_with_all = ["budget", "seed", "junit"])]
+    #[arg(long, value_name = "I/N", requires = "out")]
+    #[arg(conflicts_with_all = ["budget", "seed", "junit"])]
     shard: Option<Shard>,
     /// Where to save failing cases [default: tests/repros beside the file; in CI or with --seed,
     /// target/tribunal/repros]

@@ -152,8 +152,8 @@ pub trait Scenario: Send + Sync + 'static {
         false
     }
 
-    /// Returns whether a fault may hit its machines, in a case with this many nodes. Shrinking keeps
-    /// to this rule, but a saved case that breaks it still replays.
+    /// Returns whether a fault may hit its machines, in a case with this many nodes. Shrinking
+    /// keeps to this rule, but a saved case that breaks it still replays.
     #[doc(hidden)]
     fn admits(
         &self,

@@ -192,7 +192,8 @@ impl Driver {
         machine.id
     }
 
-    /// Returns whether a machine's program has failed soon after its start, and has not worked since.
+    /// Returns whether a machine's program has failed soon after its start, and has not worked
+    /// since.
     pub fn keeps_exiting(&self, node: NodeId) -> bool {
         self.0.state().keeps_exiting(node)
     }

@@ -46,7 +46,8 @@ impl Collector {
         *latest = (latest.0.max(start), latest.1.max(end));
     }
 
-    /// Records a response to a Rust test. Its body may do anything with it, so it counts as checked.
+    /// Records a response to a Rust test. Its body may do anything with it, so it counts as
+    /// checked.
     pub(super) fn respond(&mut self, start: u64, end: u64) {
         if options::current().system.is_none() {
             self.check(Check::Body, start, end);

@@ -152,8 +152,8 @@ impl State {
         Exit { status, text: format!("{how}{hint}{text}"), kind: status_and_kind.trim_end().into() }
     }
 
-    /// Quotes the end of a node's output. Also returns the first words of the error in it. Old lines
-    /// do not explain a signal.
+    /// Quotes the end of a node's output. Also returns the first words of the error in it. Old
+    /// lines do not explain a signal.
     fn last_words(&mut self, node: NodeId, is_signal: bool) -> (String, String) {
         self.catch_up();
         let machine = &self.machines[node.index()];

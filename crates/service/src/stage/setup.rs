@@ -110,8 +110,8 @@ impl State {
         None
     }
 
-    /// Keeps the disk that is to be exported, if its time has come. `boot` is the node that is about
-    /// to start, or `None` at the end of the run.
+    /// Keeps the disk that is to be exported, if its time has come. `boot` is the node that is
+    /// about to start, or `None` at the end of the run.
     pub(super) fn keep_disk(&mut self, boot: Option<NodeId>) {
         let Some((Disk { node, crash, .. }, image @ None)) = &mut self.export else { return };
         let machine = &self.machines[node.index()];

@@ -96,7 +96,8 @@ fn requests_are_found_however_the_bytes_are_split() {
     let requests = [
         "GET /a HTTP/1.1\r\nHost: a\r\n\r\n",
         "POST /b HTTP/1.1\r\ncontent-LENGTH: 4\r\n\r\n\r\n\r\n",
-        "PUT /c HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n5;x\r\n0\r\n\r\n\r\n0\r\nA: b\r\n\r\n",
+        "PUT /c HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n\
+         5;x\r\n0\r\n\r\n\r\n0\r\nA: b\r\n\r\n",
     ];
     let all = requests.concat();
     for size in 1..all.len() {

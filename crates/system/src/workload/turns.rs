@@ -1,7 +1,8 @@
 //! Hands the calls of a case to one client program.
 //!
-//! The client starts at the time of its first call. It then takes each call either by reading a line
-//! of the plan, or by writing an invocation. In a paced case, that returns only when the call is due.
+//! The client starts at the time of its first call. It then takes each call either by reading a
+//! line of the plan, or by writing an invocation. In a paced case, that returns only when the call
+//! is due.
 
 use super::{Role, Run};
 use node::mix;

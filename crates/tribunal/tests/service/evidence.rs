@@ -53,7 +53,8 @@ async fn puts_fail(trial: Trial) -> Verdict {
     Verdict::Holds
 }
 
-reports!(an_operation_that_never_succeeds_proves_nothing, {seeds: 20, faults: "none"}, {}, puts_fail,
+reports!(an_operation_that_never_succeeds_proves_nothing, {seeds: 20, faults: "none"}, {},
+    puts_fail,
     ["UNKNOWN   the operation \"Put\" never succeeded", "TRIBUNAL_SEED=0x"]);
 
 #[tribunal::test(seeds = 20, faults = "none", allow_unchecked = ["Put"])]

@@ -59,8 +59,8 @@ pub(crate) struct Arguments {
     /// Stop each scenario at its first violation
     #[arg(long)]
     pub(super) first: bool,
-    /// Ignore failures with this signature, such as a known bug; with `SIGNATURE ~ TEXT`, only those
-    /// whose message contains the text; can be repeated
+    /// Ignore failures with this signature, such as a known bug; with `SIGNATURE ~ TEXT`, only
+    /// those whose message contains the text; can be repeated
     #[arg(long, value_name = "SIGNATURE")]
     pub(super) except: Vec<String>,
     /// Run part I of N, such as 2/7, to divide a search among machines; `merge` combines their

@@ -94,7 +94,8 @@ while True:
 
 fn api(request: &str) -> Project {
     let client = format!(
-        "http() {{ {{ echo -en \"$1 HTTP/1.1\\r\\n\\r\\n\" | cat >&3; read _ _ twice <&3; }} 3<>/dev/tcp/db/7000; }}
+        "send() {{ echo -en \"$1 HTTP/1.1\\r\\n\\r\\n\" | cat >&3; read _ _ twice <&3; }}
+        http() {{ send \"$1\" 3<>/dev/tcp/db/7000; }}
         [ $1 ] && {{ http 'GET /'; [[ $twice = 0* ]]; exit; }}
         while read number seed <&4; do {request}; done 4<$TRIBUNAL_PLAN"
     );
@@ -156,7 +157,8 @@ fn a_crash_of_a_client_is_no_failed_exit() {
 #[test]
 fn an_administrative_operation_is_not_checked() {
     let script = r#"entry invoke write 1; entry ok write 1
-        entry invoke compact null ',"admin":true'; entry ok compact 7; entry invoke read; entry ok read 1"#;
+        entry invoke compact null ',"admin":true'; entry ok compact 7
+        entry invoke read; entry ok read 1"#;
     Project::of_client(script, "check = '--model cas-register'").expect("test", 0, &["9 of 9"]);
 }
 

@@ -164,7 +164,8 @@ fn read_at(call: &mut Call<'_>, opened: Opened, buffers: &Buffers, at: Option<u6
     Ok(count)
 }
 
-/// Reads the rest of the harness's last answer, or else waits for the next. An empty one is the end.
+/// Reads the rest of the harness's last answer, or else waits for the next. An empty one is the
+/// end.
 fn read_feed(call: &mut Call<'_>, file: &'static str, buffers: &Buffers) -> SysResult {
     let is_empty = call.kernel.programs.reports.answers.get(&call.here).is_none_or(Vec::is_empty);
     if is_empty && buffers.len() > 0 && !call.progress.restarted {

@@ -96,7 +96,8 @@ impl Draft {
         };
         let mut calls: Vec<_> = case.calls.iter().zip(&state.chosen_ops).map(call).collect();
         // A client program is told its number of calls, so the case needs all of them.
-        // Other clients need one more if a failure has ended the run, or their body would end first.
+        // Other clients need one more if a failure has ended the run, or their body would end
+        // first.
         for client in 0..case.clients.count {
             let is_cut_off = client == 0 && !state.queues.are_dismissed && !self.ops.is_empty();
             for _ in 0..state.calls_owed(client).unwrap_or(is_cut_off.into()) {
