@@ -46,7 +46,7 @@ pub use store::{Batch, KeyValue, Log, Result, Sweep};
 
 use explorer::page::{Inside, Run};
 use explorer::serde::Deserialize;
-use explorer::subject::{Cases, Error, SavedCase, Subject};
+use explorer::subject::{Cases, Error, Export, SavedCase, Subject};
 use explorer::{Budget, Replayed, Verdict, repro};
 use runner::overrides::{self, UNLIMITED};
 use runner::{Settings, print};
@@ -153,7 +153,8 @@ impl LegacyCommand {
         let (Self::Replay { path } | Self::View { path, .. } | Self::Export { path, .. }) = self;
         let case = &SavedCase::read(path)?;
         if let Self::Export { out, .. } = self {
-            return Ok((0, cases.export(case, None, out)?));
+            let export = Export { machine: None, crash: None, to: out.clone() };
+            return Ok((0, cases.export(case, &export)?));
         }
         let replay = cases.replay(case, true)?;
         let (verdict, names, events) = (&replay.outcome.verdict, &replay.names, &replay.events);

@@ -9,7 +9,6 @@ use explorer::{
     Counterexample, Effort, Outcome, Replay, Replayed, Repro, Status, Verdict, Why, repro,
 };
 use std::fs;
-use std::path::Path;
 
 /// Why a case that loses such a write says nothing about a fix.
 const DRIFTED: &str = "it was saved when the simulated disk could lose an \
