@@ -253,8 +253,10 @@ fn every_command_works_on_every_subject() {
             package.run(&format!("debug {id} --debugger gdb --crash 9"), 65, "has only");
             let exists = |file| package.home.join(file).is_file();
             assert!(exists("first/format") && !exists("first/a") && exists("second/a"));
+        } else if subject == "protocol" {
+            package.run(&format!("export {id} last"), 64, "a store, a service or a system");
         } else {
-            package.run(&format!("export {id} last"), 64, "a store's sweep");
+            package.run(&format!("export {id} last --machine none"), 64, "expected --machine");
         }
         let shrink = format!("shrink {id} --refit --budget 5s --repros small --emit-test");
         assert_eq!(package.run(&shrink, 1, "  shrunk ").contains("#[test]"), subject == "protocol");

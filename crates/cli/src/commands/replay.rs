@@ -15,7 +15,7 @@ use world::{EventKind, TraceEvent};
 
 /// Run a saved case again (exit code 1: reproduces, 0: passes, 2: drifted)
 #[derive(Args)]
-#[command(after_help = "Examples:\n  tribunal replay 4f1c\n  tribunal replay 4f1c --log db\n  \
+#[command(after_help = "Examples:\n  tribunal replay 4f1c\n  \
     RUST_LOG=tribunal=debug tribunal replay tests/repros/bank/4f1c2a90.toml --until 120")]
 pub(crate) struct Arguments {
     /// A saved case: its path, or a prefix of its file name

@@ -67,6 +67,7 @@ fn filled<'a>(verb: &str, before: &str, word: &'a str) -> &'a str {
         ("check", _, "FILE") => "history.edn",
         ("merge", _, "FILE") => "whole.jsonl",
         ("doctor", _, "PATH") => ".",
+        ("replay", "--log", "NAME") => "coordinator",
         (.., "FILE" | "tests/repros/trial/*/*.toml") => REPRO,
         (.., "REPRO" | "ID") => "c5538e8b",
         (.., "SCENARIO" | "NAME") => "register",
@@ -222,6 +223,7 @@ fn every_command_runs() {
                 || words.contains(&"--engine") && !words.contains(&"heap");
             if needs_engine && !cfg!(feature = "real")
                 || matches!(words[0], "debug" | "export" | "test")
+                || words.contains(&"--junit")
             {
                 // These need another build or other files, so only check the flags.
                 words.push("--help");

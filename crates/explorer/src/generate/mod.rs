@@ -32,6 +32,9 @@ use world::{Call, Case, Fault, FaultKind, Faults, Mutant, Network, Seed};
 #[doc(hidden)]
 pub use CaseOptions as Narrow;
 
+/// How often to draw a case's certain fault, if it hits a machine that does not allow it.
+const RETARGET_TRIES: u32 = 8;
+
 /// Restrictions on a campaign's cases. Also selects the engine that runs them, and the planted bug
 /// to enable.
 #[doc(alias = "filter")]
@@ -154,7 +157,15 @@ fn generate(
         scenario.vary_case(&mut case);
     }
     if let Some(kind) = certain.filter(|_| narrow.max_faults.is_none()) {
-        faults.add_during_call(&mut case, kind, c);
+        // The call may go to a machine that does not allow this kind.
+        for _ in 0..RETARGET_TRIES {
+            let others = case.faults.clone();
+            faults.add_during_call(&mut case, kind, c);
+            if scenario.admits_faults(&case) {
+                break;
+            }
+            case.faults = others;
+        }
     }
     trim_until_valid(scenario, &mut case);
     case

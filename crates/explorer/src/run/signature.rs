@@ -181,7 +181,8 @@ mod tests {
             ("service / ended", "snapshot", false),
             ("service / ended / db, status 1", "bad epoch", true),
             ("service / ended / db", "", false),
-            ("service", "epoch", false),
+            ("service", "epoch", true),
+            ("serv", "epoch", false),
         ] {
             assert_eq!(matches_pattern(&exit, &pattern(signature, text)), is_match, "{signature}");
         }

@@ -58,7 +58,13 @@ pub(crate) fn read(files: &[PathBuf]) -> Result<Vec<Line>, Failure> {
     let (mut lines, mut other) = (Vec::<Line>::new(), None);
     for path in files {
         let bad = |why: &str| Failure::bad_input(format!("{}: {why}", path.display()));
-        let text = std::fs::read_to_string(path).map_err(|it| Failure::unreadable(path, &it))?;
+        let text = match std::fs::read_to_string(path) {
+            Ok(text) => text,
+            Err(error) => {
+                other = Some(Failure::unreadable(path, &error));
+                continue;
+            }
+        };
         let mut found = text.trim_start_matches('\u{feff}').lines().flat_map(serde_json::from_str);
         let Some(line) = found.find(|line: &Line| line.kind == KIND) else {
             other = Some(bad("expected a file from `test --shard I/N --out FILE`"));

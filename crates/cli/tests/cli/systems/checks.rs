@@ -9,7 +9,7 @@ fn a_nonzero_exit_is_a_violation() {
     let client = Project::of_client("echo unbalanced >&2; exit 3", "");
     client.expect("test", 1, &["client 0 ends with exit status: 3", "│ unbalanced"]);
     let last = Project::of_client("true", "final = '[ $TRIBUNAL_OPERATIONS != 10 ]'");
-    last.expect("test", 1, &["the final command ends"]);
+    last.expect("test", 1, &["final ends"]);
     last.edit("tribunal.toml", "seeds", "expected = 'violated'\nseeds");
     last.expect("test", 0, &["VIOLATED"]);
 }
@@ -76,7 +76,7 @@ fn a_campaign_that_checks_nothing_is_unknown() {
     for (script, keys, reason) in [
         ("true", "", "no machine answered"),
         ("true", REGISTER, "no client wrote"),
-        ("entry invoke write 1; entry ok write 1", REGISTER, "could have been wrong"),
+        ("entry invoke write 1; entry ok write 1", REGISTER, "depends on another"),
         (new_keys, REGISTER, "keys that repeat"),
     ] {
         Project::of_client(script, keys).expect("test", 2, &["nothing was checked", reason]);
@@ -115,5 +115,5 @@ fn shrinking_keeps_the_reason_of_an_exit() {
 fn a_command_that_hangs_is_named() {
     let project = Project::of_client("true", "final = 'sleep 30d'");
     project.edit("tribunal.toml", "shrink", "finish_timeout = '1m'\nshrink");
-    project.expect("test", 1, &["the final command is still running"]);
+    project.expect("test", 1, &["final is still running"]);
 }

@@ -61,7 +61,7 @@ fn a_passed_variable_is_an_input_and_is_not_saved() {
     test("hunter2").exits(1);
     let saved = fs::read_to_string(&files(&project.path("tests"))[0]).expect("a case");
     assert!(!saved.contains("hunter2"), "{saved}");
-    test("hunter3").exits(1).mentions(&["the variable TOKEN"]);
+    assert!(test("hunter3").exits(1).out.contains("the variable TOKEN has changed"));
 }
 
 #[test]

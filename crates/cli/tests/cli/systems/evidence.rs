@@ -198,7 +198,8 @@ fn a_final_command_without_a_reply_checks_nothing() {
 fn the_setup_does_not_stand_for_the_clients() {
     let write = ". ./functions.sh; entry invoke write 1; entry ok write 1";
     let keys = format!("{REGISTER}\nsetup = '{write}'");
-    Project::of_client("true", &keys).expect("test", 2, &["no client wrote"]);
+    let read = format!("{keys}\nfinal = '. ./functions.sh; entry invoke read; entry ok read 1'");
+    Project::of_client("true", &read).expect("test", 2, &["no client wrote"]);
     let script = "for n in 1 2 3 4 5 6 7; do entry invoke write 2; entry fail write 2; done
         entry invoke read; entry ok read 1";
     Project::of_client(script, &keys).expect("test", 2, &["\"write\" never succeeded"]);

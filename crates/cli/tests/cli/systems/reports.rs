@@ -98,7 +98,7 @@ fn why_does_not_claim_what_it_cannot_try() {
     project.edit("tribunal.toml", "shrink = false\n", "");
     let ran = project.run("test").exits(1);
     assert!(ran.out.contains("client 0: write 4") && !ran.out.contains("client 0: write 3"));
-    ran.mentions(&["$TRIBUNAL_PLAN"]);
+    assert!(ran.out.contains("$TRIBUNAL_PLAN"), "{}", ran.out);
     project.expect(&format!("why {}", saved_id(&project)), 1, &["write 3: not tried"]);
 }
 
@@ -118,11 +118,11 @@ fn values_are_printed_as_they_were_recorded() {
 fn a_lost_write_is_shown_if_the_program_then_needs_it() {
     let machines = "[machines.db]\nready = 'test -e /tmp/up'\nrun = '''\n\
         if [ -e /tmp/up ]; then [ -s f7 ] || exit 3; else\n\
-        touch /tmp/up; sleep 0.1; for n in $(seq 40); do echo $n >f$n; done; fi; sleep 1d\n'''";
+        for n in $(seq 40); do echo $n >f$n; done; touch /tmp/up; fi; sleep 1d\n'''";
     let project = Project::of_machines(machines, "sleep 3; checked", "");
     let ran = project.run("test --faults power_loss --seeds 40").exits(1);
     assert!(ran.out.lines().any(|it| it.contains("lost #") && it.contains(" f7 ")), "{}", ran.out);
-    ran.mentions(&["f7, which", "lost writes"]);
+    assert!(ran.out.contains("f7, which") && ran.out.contains("lost writes"), "{}", ran.out);
 }
 
 #[test]

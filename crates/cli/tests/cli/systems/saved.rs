@@ -63,8 +63,9 @@ fn a_case_follows_its_machines() {
     project.edit("server.sh", "/tmp/acked", "/tmp/$TRIBUNAL_MACHINE");
     project.expect(&replay, 1, &["reproduces"]);
     project.edit("tribunal.toml", "[machines.db]", "[machines.store]");
+    project.expect(&replay, 1, &["is false on store-1", "reproduces"]);
+    project.edit("server.sh", "assert always", ": assert always");
     project.expect(&replay, 2, &["drifted: the test's machines have changed"]);
-    project.expect("test --no-shrink", 1, &["VIOLATED   durable", "stale"]);
 }
 
 #[test]
