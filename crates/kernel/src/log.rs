@@ -102,6 +102,9 @@ pub(crate) fn preview(bytes: &[u8]) -> String {
 /// Describes a message. Of a binary protocol such as PostgreSQL's, this shows the text in it, and
 /// of Redis's the words without their lengths.
 pub(crate) fn preview_message(bytes: &[u8]) -> String {
+    if let Some(rows) = postgres_rows(bytes) {
+        return preview(&rows);
+    }
     let start = &bytes[..bytes.len().min(4 * MAX_LEN)];
     let is_length = |run: &[u8]| matches!(run, [b'*' | b'$' | b'%', b'0'..=b'9', ..]);
     let is_binary = start.iter().take(8).any(|byte| *byte == 0);
@@ -120,6 +123,30 @@ pub(crate) fn preview_message(bytes: &[u8]) -> String {
     if runs.is_empty() { preview(bytes) } else { preview(&runs.join(&b' ')) }
 }
 
+/// Returns the first rows of a reply of PostgreSQL, if it has any and they are text.
+fn postgres_rows(mut bytes: &[u8]) -> Option<Vec<u8>> {
+    let mut rows = Vec::new();
+    while let Some((&[kind, a, b, c, d], rest)) = bytes.split_first_chunk()
+        && rows.len() <= MAX_LEN
+    {
+        let length = (u32::from_be_bytes([a, b, c, d]) as usize).checked_sub(4)?;
+        let (body, rest) = rest.split_at_checked(length)?;
+        bytes = rest;
+        let (mut fields, mut separator) =
+            (body.get(2..).filter(|_| kind == b'D'), b"row: ".as_slice());
+        while let Some((length, rest)) = fields.and_then(<[u8]>::split_first_chunk) {
+            let (value, rest) = match usize::try_from(i32::from_be_bytes(*length)) {
+                Ok(length) => rest.split_at_checked(length)?,
+                Err(_) => (b"NULL".as_slice(), rest),
+            };
+            rows.extend([separator, value, b" "].concat());
+            (fields, separator) = (Some(rest), b"| ");
+        }
+    }
+    rows.pop()?;
+    rows.iter().all(|byte| matches!(byte, b' '..=b'~')).then_some(rows)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -131,6 +158,8 @@ mod tests {
         assert_eq!(preview(&[0, 1, 2]), "3 bytes");
         assert_eq!(preview_message(b"Q\0\0\0%SELECT 1\0"), "\"SELECT 1\"");
         assert_eq!(preview_message(b"*2\r\n$3\r\nGET\r\n$1\r\na\r\n"), "\"GET a\"");
+        let row = b"D\0\0\0\x0f\0\x02\0\0\0\x017\xff\xff\xff\xffZ\0\0\0\x05I";
+        assert_eq!(preview_message(row), "\"row: 7 | NULL\"");
         assert_eq!(preview_message(b"\0ab"), "3 bytes");
     }
 

@@ -304,6 +304,10 @@ impl<'a> Chooser<'a> {
             self.promote(before.first().copied(), Reason::Context);
             self.promote(before, Reason::Related);
         }
+        // A file from the machine's start, such as a lock, can outlive its process.
+        let is_name =
+            |it: &TraceEvent| is_own(it) && is_note(it) && it.peer.is_none() && !is_preemption(it);
+        self.promote((boot..at).rfind(|line| is_name(self.event(*line))), Reason::Related);
         let is_late = |line: &usize| {
             let event = self.event(*line);
             (is_for(event) || is_own(event) && is_message(event)) && event.text.contains(LATE)
