@@ -21,7 +21,8 @@ def record_line(path: str, data: bytes) -> str:
 
 def build(binary: bytes, directory: Path) -> Path:
     # The release is built with Python 3.10, which has no tomllib.
-    package = dict(re.findall(r'(?m)^(version|license) = "(.*)"', (ROOT / "Cargo.toml").read_text()))
+    manifest = (ROOT / "Cargo.toml").read_text()
+    package = dict(re.findall(r'(?m)^(version|license) = "(.*)"', manifest))
     # pip refuses the wheel where glibc is older than the newest symbol that the binary needs.
     glibc = max(int(minor) for minor in re.findall(rb"\0GLIBC_2\.(\d+)", binary))
     name, tag = f"tribunal-{package['version']}", f"py3-none-manylinux_2_{glibc}_x86_64"

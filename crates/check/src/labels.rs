@@ -27,8 +27,6 @@ impl Labels {
         if self.0.is_empty() {
             return report.to_owned();
         }
-        // A recorded operation's call number is the line of its invocation.
-        let report = report.replace(" (call ", " (line ");
         let line_number = |text: &str| {
             let digits = text.strip_prefix("line")?.trim_start_matches(['s', ' ']);
             digits.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()
@@ -41,9 +39,15 @@ impl Labels {
             renamed += start;
             for part in parts {
                 let rest = part.trim_start_matches(|c: char| c.is_ascii_digit());
+                let is_numbered = rest.len() < part.len();
+                // A recorded operation's call number is the line of its invocation.
+                let rest = &match rest.strip_prefix(" (call ") {
+                    Some(call) => format!(" (line {call}"),
+                    None => rest.to_owned(),
+                };
                 let number = rest.strip_prefix(" (").and_then(line_number).or(row.take());
-                match number.and_then(|it| self.0.get(&it)).filter(|_| rest.len() < part.len()) {
-                    Some(label) => renamed.extend([label, rest]),
+                match number.and_then(|it| self.0.get(&it)).filter(|_| is_numbered) {
+                    Some(label) => renamed.extend([&**label, rest]),
                     None => renamed.extend(["client ", part]),
                 }
             }
@@ -60,5 +64,7 @@ fn only_cited_clients_are_renamed() {
     let renamed = "by client 0 (lines 1..2), not client 7 or final (line 2)\n  \
                    lines 2..3   final  Read -> \"client 9\"";
     assert_eq!(labels.apply(report), renamed);
+    let calls = labels.apply("by client 2 (call 2): 'a (call 1)'");
+    assert_eq!(calls, "by final (line 2): 'a (call 1)'");
     assert_eq!(Labels::of("{}").apply(report), report);
 }

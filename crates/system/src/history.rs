@@ -22,6 +22,8 @@ pub(crate) struct Entry {
     pub(crate) fields: Value,
     pub(crate) at: Duration,
     pub(crate) client: u16,
+    /// The id of its operation's call.
+    pub(crate) call: u32,
     /// Where it comes from, for an error.
     pub(crate) source: String,
 }
@@ -78,16 +80,6 @@ impl History {
         text
     }
 
-    /// Tells the run that the verdict cites the operation of this line.
-    fn cite(&self, driver: &Driver, line: usize) {
-        let Some(earlier @ [.., cited]) = self.entries.get(..line) else { return };
-        let is_invocation = |it: &&Entry| {
-            it.fields["process"] == cited.fields["process"] && it.fields["type"] == "invoke"
-        };
-        let Entry { client, at, .. } = earlier.iter().rfind(is_invocation).unwrap_or(cited);
-        driver.cite(*client, *at);
-    }
-
     /// Runs the checker. A line that it cannot read ends the run.
     pub(crate) async fn check(&self, driver: &Driver, check: &Check) -> Judgement {
         let misread = match check.judge(&self.attach(driver, Some(check))) {
@@ -96,7 +88,9 @@ impl History {
                     anomaly.message =
                         anomaly.message.lines().map(one_line).collect::<Vec<_>>().join("\n");
                 }
-                judgement.cited.iter().for_each(|line| self.cite(driver, *line));
+                let cited =
+                    judgement.cited.iter().filter_map(|it| self.entries.get(it.wrapping_sub(1)));
+                cited.for_each(|entry| driver.cite(entry.call));
                 return judgement;
             }
             Err(misread) => misread,

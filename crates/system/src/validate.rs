@@ -201,7 +201,10 @@ fn check_duplicate(duplicate: &Spanned<Duplicate>) -> Result<(), Mistake> {
     let Duplicate { paths, header } = duplicate.get_ref();
     if paths.is_empty() && header.is_none() || paths.iter().any(|path| !path.starts_with('/')) {
         let example = r#"{ paths = ["/charge"] } or { header = "Idempotency-Key" }"#;
-        return mistake(duplicate, format!("name the requests to repeat, as in {example}"));
+        return mistake(
+            duplicate,
+            format!("expected paths that start with `/`, or a header: {example}"),
+        );
     }
     match header.as_ref().is_some_and(|name| name.is_empty() || name.contains([':', ' '])) {
         true => mistake(duplicate, "expected a header's name, without a value"),

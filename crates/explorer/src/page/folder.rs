@@ -60,8 +60,10 @@ impl Folder {
         }
         for (node, name) in run.names.iter().enumerate() {
             if run.events.iter().any(|event| event.node.index() == node) {
+                // A machine can have the name of a command, such as `final`.
+                let suffix = if run.names[..node].contains(name) { "-command" } else { "" };
                 let name = name.replace(|c: char| !c.is_alphanumeric() && c != '_', "-");
-                write(&path.join(format!("{name}.log")), &log(run.events, node))?;
+                write(&path.join(format!("{name}{suffix}.log")), &log(run.events, node))?;
             }
         }
         // A page of the same run may have an explanation, which takes long to compute.

@@ -59,15 +59,10 @@ impl State {
     fn mark_cited(&self, events: &mut [TraceEvent], verdict: &Verdict) {
         let Some(anomaly) = verdict.anomaly() else { return };
         let number = |text: &str| text.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok();
-        let calls: Vec<_> = anomaly.message.split("call ").skip(1).filter_map(number).collect();
-        let mut cited = self.driven.cited.clone();
-        for event in events.iter_mut().rev().filter(|event| event.what == EventKind::Invoke) {
-            let is_it = |(client, at): &mut (u16, u64)| {
-                self.client(*client) == event.node && event.at <= *at
-            };
-            let is_named = matches!(event.origin, Some(Origin::Call(id)) if calls.contains(&id));
-            if cited.extract_if(.., is_it).count() > 0 || is_named && self.driven.history.is_none()
-            {
+        let named: Vec<u32> = anomaly.message.split("call ").skip(1).filter_map(number).collect();
+        let calls = if self.driven.history.is_some() { &self.driven.cited } else { &named };
+        for event in events.iter_mut().filter(|event| event.what == EventKind::Invoke) {
+            if matches!(event.origin, Some(Origin::Call(id)) if calls.contains(&id)) {
                 event.set_tag(Tag::Cited);
             }
         }

@@ -60,8 +60,8 @@ pub(super) struct Driven {
     pub(super) reads_plan: bool,
     /// The text of [`Tag::History`](world::parts::Tag::History).
     pub(super) history: Option<String>,
-    /// The client and the start of each operation that the verdict cites.
-    pub(super) cited: Vec<(u16, u64)>,
+    /// The calls that a history's checker has cited.
+    pub(super) cited: Vec<u32>,
     pub(super) messages: Option<u64>,
     pub(super) samples: Vec<Sample>,
 }
@@ -108,6 +108,13 @@ pub struct Operation {
     call: Call<Data>,
     number: u32,
     turn: Option<Turn>,
+}
+
+impl Operation {
+    /// Returns the id of its call.
+    pub fn id(&self) -> u32 {
+        self.call.id
+    }
 }
 
 /// Returns the workload of clients that choose their own operations.
@@ -208,6 +215,11 @@ impl Driver {
         self.0.limit_faults(machine.id, kinds);
     }
 
+    /// Returns whether a scripted fault keeps a machine down.
+    pub fn is_stopped(&self, node: NodeId) -> bool {
+        self.0.state().machines[node.index()].scripted.is_stopped
+    }
+
     /// Undoes the scripted faults.
     pub fn end_scripted_faults(&self) {
         self.0.end_scripted_faults();
@@ -258,11 +270,9 @@ impl Driver {
         self.0.state().driven.history = Some(format!("{flags}\n{lines}"));
     }
 
-    /// Records that the verdict cites the operation that a client was running at this time.
-    pub fn cite(&self, client: u16, at: Duration) {
-        let mut state = self.0.state();
-        let client = client.min(state.clients.len() as u16);
-        state.driven.cited.push((client, nanos(at)));
+    /// Records that the verdict cites the operation of a call.
+    pub fn cite(&self, call: u32) {
+        self.0.state().driven.cited.push(call);
     }
 
     /// Ends the run without a verdict, because the test has a mistake.

@@ -141,8 +141,9 @@ impl State {
         for kind in effects.iter() {
             faults.entry(Hit { kind, group: None }).or_insert(0);
         }
-        // A body that makes no call after its own fault checks it in some other way.
+        // A Rust body that makes no call after its own fault checks it in some other way.
         let last_call = collector.operations.last().map_or(0, |(start, _)| *start);
+        let last_call = options::current().system.map_or(last_call, |_| u64::MAX);
         for (hit, at) in collector.scripted.iter().filter(|(_, at)| **at <= last_call) {
             faults.entry(hit.clone()).or_insert(*at);
         }

@@ -25,6 +25,9 @@ use world::{FaultKind, Faults};
 /// stuck.
 const MAX_OVERTIME_WAKEUPS: u32 = 10_000;
 
+/// The shortest value of a passed variable that is masked. Shorter ones also occur by chance.
+const MIN_SECRET: usize = 6;
+
 /// Runs a test's body without faults until it starts its clients, to learn what it declares. This
 /// also prepares the machines' disks.
 ///
@@ -184,6 +187,15 @@ fn conclude(state: &mut State, verdict: Verdict, stacks: bool) -> Outcome {
     }
     let verdict = state.wrong.take().unwrap_or(verdict);
     let mut verdict = state.discount_statics(verdict);
+    // A message is saved with its case, and may quote a program that has printed a secret.
+    if let Verdict::Violated(anomaly) = &mut verdict {
+        for (name, value) in
+            options::current().variables.iter().filter(|it| it.1.len() >= MIN_SECRET)
+        {
+            anomaly.message = anomaly.message.replace(value, &format!("${name}"));
+            anomaly.place = anomaly.place.replace(value, &format!("${name}")).into();
+        }
+    }
     // Resolving symbols takes longer than running most cases, so the shrinker's runs skip the
     // stacks.
     if stacks

@@ -69,6 +69,7 @@ impl Drop for Excuse<'_> {
 pub(super) struct Session<'a> {
     pub(super) clients: &'a Clients,
     client: u16,
+    call: u32,
     pub(super) process: u32,
     name: String,
     pub(super) node: NodeId,
@@ -112,7 +113,8 @@ impl Clients {
         let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).await?;
         let name = format!("c{}", process + 1);
         let client = client.id;
-        let mut session = Session { clients: &self, client, process, name, node, socket, last_id };
+        let mut session =
+            Session { clients: &self, client, call: id, process, name, node, socket, last_id };
         let reply = session.perform(&op).await;
         excuse.has_reply = true;
         let reply = reply?;
@@ -194,7 +196,7 @@ impl Session<'_> {
         let source = format!("a reply of {}", self.node);
         let at = self.clients.network.driver.now();
         let entries = &mut lock(&self.clients.history).entries;
-        entries.push(Entry { fields, at, client: self.client, source });
+        entries.push(Entry { fields, at, client: self.client, call: self.call, source });
         entries.len() - 1
     }
 

@@ -104,10 +104,11 @@ impl<'a> Client<'a> {
             let source = format!("{}, line {} of $TRIBUNAL_HISTORY", self.role.name(), self.lines);
             match self.record(line, first).await {
                 Ok(None) => {}
-                Ok(Some(fields)) => self.run.history.borrow_mut().entries.push(Entry {
+                Ok(Some((fields, call))) => self.run.history.borrow_mut().entries.push(Entry {
                     fields,
                     at: self.run.driver.now(),
                     client: self.number(),
+                    call,
                     source,
                 }),
                 Err(why) => {
@@ -120,9 +121,9 @@ impl<'a> Client<'a> {
         }
     }
 
-    /// Starts or ends an operation, and returns its entry unless it is administrative. `first` is
-    /// the first line of this write.
-    async fn record(&mut self, line: &str, first: u32) -> Result<Option<Value>, String> {
+    /// Starts or ends an operation, and returns its entry and call unless it is administrative.
+    /// `first` is the first line of this write.
+    async fn record(&mut self, line: &str, first: u32) -> Result<Option<(Value, u32)>, String> {
         const EXAMPLE: &str = r#"expected one JSON object, such as {"type":"invoke","f":"read"}"#;
         let mut fields = json::parse(line).ok().filter(Value::is_object).ok_or(EXAMPLE)?;
         let own = fields["process"].to_string();
@@ -137,6 +138,7 @@ impl<'a> Client<'a> {
         let kind = fields["type"].as_str().unwrap_or_default().to_owned();
         let is_admin =
             self.open.get(&process).map_or(&fields, |open| &open.fields)["admin"] == true;
+        let completed = self.open.get(&process).map(|open| open.operation.id());
         match (&*kind, self.open.remove(&process)) {
             ("invoke", None) => self.invoke(process, &fields).await,
             ("invoke", Some(Open { line, .. })) => {
@@ -161,7 +163,8 @@ impl<'a> Client<'a> {
         }
         fields["time"] = (self.run.driver.now().as_nanos() as u64).into();
         fields.as_object_mut().and_then(|fields| fields.remove("index"));
-        Ok((!is_admin).then_some(fields))
+        let call = completed.or(self.open.get(&process).map(|open| open.operation.id()));
+        Ok(call.filter(|_| !is_admin).map(|call| (fields, call)))
     }
 
     async fn invoke(&mut self, process: u32, fields: &Value) {

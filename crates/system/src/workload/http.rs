@@ -34,6 +34,11 @@ impl Connection {
                 [0x16, 3, ..] => return Err("TLS"),
                 start if start.starts_with(b"PRI * HTTP/2") => return Err("HTTP/2"),
                 [] => return Ok(requests),
+                // Servers ignore empty lines before a request.
+                [b'\r' | b'\n', ..] => {
+                    self.bytes.remove(0);
+                    continue;
+                }
                 _ => {}
             }
             let end = find(&self.bytes, b"\r\n\r\n");

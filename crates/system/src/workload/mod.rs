@@ -130,6 +130,8 @@ impl Run<'_> {
     async fn script(&self) {
         let Some(script) = &self.workload.script else { return };
         self.install_fault();
+        // Events are given to the setup or to the script by their time.
+        tokio::time::sleep(Duration::from_millis(1)).await;
         let script = format!("PATH=$PATH:{}\n{}", script::DIRECTORY, script.get_ref());
         tokio::select! {
             biased;
@@ -187,8 +189,12 @@ impl Run<'_> {
             driver.violate(Verdict::Violated(Anomaly { place, ..anomaly }));
         } else if let (Some(checker), Some(at), None) = (checker, reply, &self.workload.check) {
             driver.checked(Check::Exit(checker), at, at);
-        } else if role == Role::Script && !driver.has_sent(None) {
-            // Its steps pass if the machines survive them.
+        } else if self.workload.run.is_none()
+            && self.workload.r#final.is_none()
+            && role == Role::Script
+            && !driver.has_sent(None)
+        {
+            // A script that is the whole test passes if the machines survive them.
             driver.checked(Check::Exit(driver::Role::Final), driver.now(), driver.now());
         }
         turns.skip_unused().await;
@@ -197,21 +203,21 @@ impl Run<'_> {
 
 /// Returns whether a command has failed because its program could not be loaded.
 fn did_not_load(Output { stdout, stderr, .. }: &Output, has_reply: bool) -> bool {
-    const ERRORS: [&str; 11] = [
+    const ERRORS: [&str; 10] = [
         "IndentationError",
         "TabError",
         "syntax error near",
         "No module named",
-        "can't open file",
         "MODULE_NOT_FOUND",
         "Cannot find module",
-        "Can't locate",
+        " in @INC",
         "Could not open input file",
         "Could not find or load main class",
         "Unable to access jarfile",
     ];
     /// A machine's reply can cause these too.
-    const AMBIGUOUS: [&str; 9] = [
+    const AMBIGUOUS: [&str; 10] = [
+        "can't open file",
         "SyntaxError",
         "Syntax error",
         "syntax error at",

@@ -8,7 +8,7 @@ use super::http::{Connection, Request, find};
 use super::turns::Turns;
 use crate::machines::Member;
 use node::{NodeId, mix};
-use service::driver::{CallFault, Driver, Sent};
+use service::driver::{CallFault, Driver, Fact, Sent};
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
@@ -30,6 +30,11 @@ impl Drop for Held<'_> {
     }
 }
 
+/// Returns the mark that some case must reach, or else a mistyped path would test nothing.
+fn matched(member: &Member<'_>) -> String {
+    format!("a client's request matches `duplicate` of {}", member.group_name)
+}
+
 impl Run<'_> {
     /// Watches a client's requests, and repeats those that the case has chosen.
     pub(super) async fn repeat_requests<T>(&self, client: Option<u16>, turns: &Turns<'_>) -> T {
@@ -38,7 +43,10 @@ impl Run<'_> {
         let Some(client) = client.filter(|_| !members.is_empty()) else {
             return std::future::pending().await;
         };
-        members.iter().for_each(|member| self.driver.tap(client, member.id));
+        for member in &members {
+            self.driver.tap(client, member.id);
+            self.driver.add_fact(Fact::Required(matched(member)));
+        }
         let mut connections = BTreeMap::<u64, Connection>::new();
         loop {
             let Sent { stream, to, bytes } = self.driver.sent_by(client).await;
@@ -55,9 +63,11 @@ impl Run<'_> {
                 }
             };
             for request in requests {
-                if member.group.duplicate.iter().any(|it| request.matches(it.get_ref()))
-                    && let Some((call, fault)) = turns.take_repeat().await
-                {
+                if !member.group.duplicate.iter().any(|it| request.matches(it.get_ref())) {
+                    continue;
+                }
+                self.driver.mark(matched(member));
+                if let Some((call, fault)) = turns.repeat().await {
                     let copy = self.copy_target(member, call);
                     let text = match fault.kind {
                         Kind::Retry { .. } => "retry after the reply",

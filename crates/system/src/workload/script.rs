@@ -40,6 +40,9 @@ impl Run<'_> {
             ["resume", name] => machine(name)?.resume(),
             ["isolate", name] => machine(name)?.isolate(),
             ["rejoin", name] => machine(name)?.rejoin(),
+            ["wait-ready", name] if self.driver.is_stopped(self.member(name)?.id) => {
+                return Err(format!("{name} stays down until `fault restart {name}`"));
+            }
             ["wait-ready", name] => self.machines.await_ready(self.member(name)?).await,
             ["wait-for-output", name, text] => _ = machine(name)?.wait_for_output(text).await,
             ["partition", a, b] => self.trial.partition(machine(a)?, machine(b)?),

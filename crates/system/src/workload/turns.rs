@@ -24,8 +24,8 @@ pub(super) struct Turns<'a> {
     /// The id of its first call, until it reads the plan.
     first: Cell<Option<u32>>,
     pub(super) reads_plan: Cell<bool>,
-    /// The latest call, if it has a fault that has yet to repeat a request.
-    repeat: Cell<Option<(u32, CallFault)>>,
+    /// The latest call, if it has a fault that repeats its requests.
+    repeat: RefCell<Option<(u32, CallFault)>>,
     /// Whether a request has been repeated since the client last had no open operation.
     pub(super) has_copy: Cell<bool>,
     /// The fault that is about to kill the client, and its time.
@@ -59,20 +59,20 @@ impl<'a> Turns<'a> {
         for fault in id.into_iter().flat_map(|id| driver.faults_of(id)) {
             match fault.kind {
                 Kind::ClientCrash { after } => self.crash.set(Some((driver.now() + after, fault))),
-                _ => self.repeat.set(id.map(|id| (id, fault))),
+                _ => _ = self.repeat.replace(id.map(|id| (id, fault))),
             }
         }
         id
     }
 
     /// Returns the current call and its fault, if that repeats the request that is being sent.
-    pub(super) async fn take_repeat(&self) -> Option<(u32, CallFault)> {
+    pub(super) async fn repeat(&self) -> Option<(u32, CallFault)> {
         // A client that reports no operations makes one call for each such request.
         let is_silent = self.run.workload.check.is_none() && !self.reads_plan.get();
         if is_silent && self.first.take().is_none() {
             self.advance(false).await;
         }
-        self.repeat.take()
+        self.repeat.borrow().clone()
     }
 
     /// Waits until a fault kills the client.

@@ -52,7 +52,7 @@ fn junit_xml_has_the_verdict_and_the_escaped_report() {
 
 #[test]
 fn a_passed_variable_is_an_input_and_is_not_saved() {
-    let project = Project::of_client("[ ${#TOKEN} != 7 ] || [ $URL != db/$TOKEN ]", "");
+    let project = Project::of_client("echo $URL; [ ${#TOKEN} != 7 ] || [ $URL != db/$TOKEN ]", "");
     project.set("env.URL = 'db/${TOKEN}'");
     project.expect("test --seeds 1", 2, &["add `pass_env = [\"TOKEN\"]`"]);
     project.set("pass_env = ['TOKEN']");

@@ -111,12 +111,13 @@ fn api(request: &str) -> Project {
 #[test]
 fn a_duplicate_request_finds_check_then_insert() {
     let charge = "http \"POST /charge/$number\"";
-    api(charge).expect("test --seeds 30", 1, &["FAULT duplicate of POST /charge/"]);
+    let second = format!("http 'GET /charge'; {charge}");
+    api(&second).expect("test --seeds 30", 1, &["duplicate of POST /charge/"]);
     api(charge).expect("test --seeds 10 --faults retry", 0, &["retry "]);
     let atomic = api(charge);
     atomic.set("env.ATOMIC = '1'");
     atomic.expect("test --seeds 20", 0, &["duplicate_request "]);
-    api("http \"POST /other/$number\"").expect("test --seeds 4", 2, &["no fault took effect"]);
+    api("http \"POST /other/$number\"").expect("test --seeds 4", 2, &["matches `duplicate` of db"]);
     api(r"echo -en '\x16\x03\x01' >/dev/tcp/db/7000").expect("test", 2, &["uses TLS with db"]);
 }
 
@@ -174,4 +175,14 @@ fn some_outages_outlast_long_timers() {
     fs::remove_dir_all(project.path("tests")).expect("the saved case");
     project.set("fault_period = '2s'");
     project.expect("test --faults crash --seeds 20", 0, &["faults   went on for at most"]);
+}
+
+#[test]
+fn a_script_beside_clients_is_no_evidence() {
+    let project = Project::of_client("true", "script = 'fault restart idle; sleep 1'");
+    project.expect("test", 2, &["nothing was checked"]);
+    project.edit("tribunal.toml", "run = 'sh client.sh'", "");
+    project.expect("test", 0, &[]);
+    project.edit("tribunal.toml", "restart idle", "crash idle; fault wait-ready idle");
+    project.expect("test", 2, &["idle stays down until"]);
 }

@@ -61,6 +61,8 @@ impl Reason {
     }
 }
 
+type Filter<'a> = &'a dyn Fn(&TraceEvent) -> bool;
+
 struct Chooser<'a> {
     lines: Vec<Line>,
     events: &'a [TraceEvent],
@@ -286,7 +288,7 @@ impl<'a> Chooser<'a> {
             |it: &TraceEvent| hits_disk && matches!(it.what, EventKind::Persist | EventKind::Force);
         let is_note =
             |it: &TraceEvent| hits_disk && it.what == EventKind::Mark && it.tag().is_none();
-        let kinds: [(usize, &dyn Fn(&TraceEvent) -> bool); 5] = [
+        let kinds: [(usize, Filter<'_>); 5] = [
             (2, &is_for),
             (2, &|it| is_own(it) && is_message(it)),
             (2, &|it| is_own(it) && is_write(it)),
