@@ -186,3 +186,14 @@ fn a_script_beside_clients_is_no_evidence() {
     project.edit("tribunal.toml", "restart idle", "crash idle; fault wait-ready idle");
     project.expect("test", 2, &["idle stays down until"]);
 }
+
+#[test]
+fn a_server_that_trusts_unsynced_data_after_a_restart_is_found() {
+    let project = Project::empty();
+    project.expect("init --programs .", 0, &[]);
+    project.edit("server.py", "its sync.\n    sync_directory()\n", "its sync.\n");
+    project.edit("server.py", "# sync_directory()", "sync_directory()");
+    project.edit("tribunal.toml", "python3 ", "python3 -S ");
+    let line = "test --campaign 2 --seeds 400 --no-shrink";
+    project.expect(line, 1, &["not linearizable", "FAULT power loss"]);
+}

@@ -130,6 +130,8 @@ struct Scheduler {
     draft: Draft,
     rng: Rng,
     style: Style,
+    /// Whether each round is a crash and then a power loss, which only client programs get.
+    relapses: bool,
     nodes: Vec<NodeId>,
     /// The longest network delay without a fault, and the time of a sync.
     latency: u64,
@@ -171,6 +173,8 @@ impl Scheduler {
         let first_read = draft.brief.first_read.min(draft.ops.len());
         Self {
             style: Style::draw(&mut rng, draft.brief.kinds, case.nodes.len()),
+            relapses: options::current().quota().is_some()
+                && mix(KEY, case.seed.0).is_multiple_of(4),
             rng,
             nodes: (0..case.nodes.len() as u16).map(NodeId).collect(),
             latency: nanos(case.network.slowest),

@@ -6,8 +6,9 @@ use super::style::{Aim, Target, pick};
 use super::{MILLISECOND, Scheduler, period};
 use crate::options;
 use node::NodeId;
+use std::time::Duration;
 use world::parts::{Syscall, nanos};
-use world::{FaultKind, Kind, Origin, Place};
+use world::{Edge, FaultKind, Kind, Origin, Place};
 
 /// The most nodes to read from at the end of the run.
 const READS: usize = 3;
@@ -51,6 +52,9 @@ impl Scheduler {
         self.await_leader().await;
         let victim = self.pick_victim();
         self.victim = Some(victim);
+        if self.relapses && self.relapse(victim).await.is_some() {
+            return;
+        }
         if self.outages.is_empty() && self.chance(self.style.lag) {
             self.take_out_others(victim).await;
         }
@@ -93,6 +97,29 @@ impl Scheduler {
             }
             self.inspect(self.style.reads).await;
         }
+    }
+
+    /// Crashes the victim just before a sync, reads, cuts its power, and reads again. That finds a
+    /// program that trusts unsynced data after a restart. Returns `None` if it cannot be done.
+    async fn relapse(&mut self, node: NodeId) -> Option<()> {
+        let down = Duration::ZERO;
+        let crashes = [Kind::Restart { node }, Kind::Crash { node, down }];
+        let crash = crashes.into_iter().find(|it| self.can_hit(node, it.kind()))?;
+        self.can_hit(node, FaultKind::PowerLoss).then_some(())?;
+        let call = self.call(Role::Update, node).await?;
+        let (effect, origin) = (Syscall::Sync.pattern(), Some(Origin::Call(call.id)));
+        let nth = self.pick(&[1, 2, 2, 3])?;
+        let index =
+            self.add(Place::Effect { edge: Edge::Before, node, effect, origin, nth }, crash).await;
+        if self.await_fault(index, 2 * self.usual_time() + 4 * self.latency).await {
+            self.recover(|_| true).await;
+            self.serve(Role::Read, node).await;
+            let index = self.add_now(Kind::PowerLoss { nodes: vec![node], down }).await;
+            self.await_fault(index, MILLISECOND).await;
+            self.recover(|_| true).await;
+            self.serve(Role::Read, node).await;
+        }
+        Some(())
     }
 
     fn pick_victim(&mut self) -> NodeId {
