@@ -206,7 +206,9 @@ fn functions(text: &str, pass: &Pass) -> Result<(Operations, BTreeSet<String>), 
             let only_reads = matches!(&line.value, Value::List(steps) if steps.iter().all(is_read));
             let f = if f == "txn" && only_reads { "read-only txn".to_owned() } else { f };
             // A refused `cas` is an observation, but does not show that one can succeed.
-            let is_result = results.contains(&line.line) && (f != "cas" || line.kind == Kind::Ok);
+            let result = line.value.pair().map_or(&line.value, |(_, result)| result);
+            let is_refused = f == "cas" && *result == Value::Bool(false);
+            let is_result = results.contains(&line.line) && !is_refused;
             let counts = operations.entry(f).or_default();
             counts.0 += u32::from(invoked || !has_invocations);
             counts.1 += u32::from(is_result);

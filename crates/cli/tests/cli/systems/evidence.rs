@@ -233,3 +233,10 @@ fn a_supervised_command_that_does_not_exist_is_a_mistake() {
     let machines = "[machines.worker]\nrun = 'sleep 2; no-such-worker'\nrestart = true";
     Project::of_machines(machines, "sleep 5; checked", "").expect("test", 2, &["cannot start"]);
 }
+
+#[test]
+fn a_refused_cas_does_not_stand_for_one_that_swaps() {
+    let script = r#"entry invoke write 1; entry ok write 1; for n in 1 2 3 4 5 6 7; do
+        entry invoke cas [2,3]; entry fail cas [2,3] ',"error":"precondition-failed"'; done"#;
+    Project::of_client(script, REGISTER).expect("test", 2, &["\"cas\" never succeeded"]);
+}
