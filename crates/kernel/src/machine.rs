@@ -38,6 +38,9 @@ pub struct Schedule {
     /// Threads are preempted at random, at about one in this many system calls, and more often when
     /// a thread starts or wakes another thread. Zero disables random preemption.
     pub one_in: u32,
+    /// Whether the machine is slow: its random preemptions outlast round trips, and also hit a lone
+    /// thread.
+    pub is_slow: bool,
     /// The calls at which threads are always preempted.
     pub preemptions: Vec<Preemption>,
 }

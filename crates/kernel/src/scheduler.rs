@@ -323,11 +323,12 @@ impl Kernel {
 
     fn scheduled_preemption(&self, id: ThreadId, after: bool) -> Option<Preemption> {
         const DELAYS_US: [u64; 4] = [0, 10, 100, 1000];
+        const SLOW_DELAYS_US: [u64; 4] = [300, 1000, 3000, 15_000];
         const WAKE_DELAYS_US: [u64; 4] = [0, 100, 300, 1000];
         const WAKE_PER_MILLE: [u16; 4] = [100, 750, 900, 1000];
         let Thread { machine, ordinal: thread, calls: call, .. } = self.scheduler.threads[id];
         let machine = &self.machines[machine.0];
-        let (Schedule { one_in, preemptions }, incarnation) =
+        let (Schedule { one_in, is_slow, preemptions }, incarnation) =
             (&machine.schedule, machine.incarnation);
         if machine.paused {
             return None;
@@ -336,7 +337,7 @@ impl Kernel {
         let listed =
             preemptions.iter().find(|p| (p.incarnation, p.thread, p.call, p.after) == address);
         // Preempting a process's only thread would show nothing that a pause does not.
-        if listed.is_some() || *one_in == 0 || machine.threads < 2 {
+        if listed.is_some() || *one_in == 0 || machine.threads < 2 && !is_slow {
             return listed.copied();
         }
         let mut rng = Rng::at(machine.key(self.config.seed), [thread.into(), call.into()]);
@@ -355,6 +356,7 @@ impl Kernel {
             }
             _ => (rng.below(u64::from(*one_in)) == 0 && (rng.below(2) == 0) == after, DELAYS_US),
         };
+        let delays = if *is_slow && delays == DELAYS_US { SLOW_DELAYS_US } else { delays };
         let delay = Duration::from_micros(delays[rng.below(4) as usize]);
         chosen.then_some(Preemption { incarnation, thread, call, after, delay })
     }

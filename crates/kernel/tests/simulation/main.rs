@@ -93,7 +93,7 @@ fn preemption_finds_a_race_and_its_list_repeats_it() {
     for seed in 0..20 {
         assert_eq!(racy_count(seed, Schedule::default()), (40, Vec::new()));
         let (count, preemptions) = racy_count(seed, Schedule { one_in: 4, ..Schedule::default() });
-        let listed = Schedule { one_in: 0, preemptions: preemptions.clone() };
+        let listed = Schedule { preemptions: preemptions.clone(), ..Schedule::default() };
         assert_eq!(racy_count(seed, listed), (count, preemptions));
         found += u32::from(count < 40);
     }
@@ -140,7 +140,7 @@ fn a_crash_or_a_pause_does_not_strand_a_lock_in_a_preempted_thread() {
             let delay = Duration::from_millis(10);
             let at = |call| Preemption { incarnation: 0, thread: 0, call, after: true, delay };
             let preemptions = (1..20).map(at).collect();
-            control::set_schedule(machine, Schedule { one_in: 0, preemptions });
+            control::set_schedule(machine, Schedule { preemptions, ..Schedule::default() });
             kernel::start(machine, || drop((LOCK.lock(), [(); 20].map(|()| Instant::now()))));
             while LOCK.try_lock().is_ok() {
                 sleep(Duration::from_millis(1));

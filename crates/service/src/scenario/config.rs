@@ -32,6 +32,9 @@ pub(crate) struct Choices {
     /// If set, threads are preempted at random, on average once per this many system calls.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) preempt_one_in: Option<u32>,
+    /// Whether the machine is slow until the heal: its threads are often preempted, and for long.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) slow: bool,
     /// Explicit preemptions. The first machine's list also holds the preemptions of the clients'
     /// threads.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -161,6 +164,10 @@ pub(crate) struct Firing {
 }
 
 impl Choices {
+    pub(crate) fn preempts_at_random(&self) -> bool {
+        self.preempt_one_in.is_some() || self.slow
+    }
+
     /// Returns whether the `nth` call of a site fires, in the case with this seed.
     ///
     /// A site is enabled on all machines or on none. The result does not depend on any other site

@@ -99,6 +99,11 @@ impl Service {
     fn group(&self, Name(name): &Name) -> Option<&Group> {
         self.groups.iter().find(|group| group.name == *name)
     }
+
+    /// Returns whether the test allows a kind of fault on a group's machines.
+    fn can_hit(&self, name: &Name, kind: FaultKind) -> bool {
+        self.faults.has(kind) && self.group(name).is_some_and(|group| group.allows(kind))
+    }
 }
 
 impl Scenario for Service {

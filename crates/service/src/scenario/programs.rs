@@ -9,7 +9,7 @@ use super::{Service, ServiceCase, places, timing};
 use crate::options::{self, System};
 use node::{Rng, mix};
 use std::time::Duration;
-use world::{Call, Fault, Kind, Network, Origin, Place};
+use world::{Call, Fault, FaultKind, Kind, Network, Origin, Place};
 
 /// The salt that makes this module's random choices independent of other uses of the case's seed.
 const KEY: u64 = u64::from_be_bytes(*b"programs");
@@ -17,6 +17,9 @@ const KEY: u64 = u64::from_be_bytes(*b"programs");
 /// The limits of a long outage.
 const MIN_OUTAGE: Duration = Duration::from_secs(10);
 const MAX_OUTAGE: Duration = Duration::from_secs(150);
+
+/// One in this many cases has a slow machine.
+const SLOW_ONE_IN: u64 = 6;
 
 /// Chooses the calls of a case, its times, and the places of its faults.
 pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
@@ -34,6 +37,9 @@ pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
     if options.fault_period.is_none() && rng.below(3) == 0 {
         add_long_outage(case, &lasting, service.idle_limit, rng);
     }
+    if rng.below(SLOW_ONE_IN) == 0 {
+        slow_down_one(case, service, rng);
+    }
     time_client_faults(case, (!has_history).then_some(service.calm_length), rng);
     // Without a history only the clients' first calls are seen, so the count starts there.
     for fault in case.faults.iter_mut().filter(|_| !has_history) {
@@ -41,6 +47,14 @@ pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
             *nth += std::mem::take(id);
         }
     }
+}
+
+/// Slows down a machine that may be paused, so that others overtake it between two of its calls.
+fn slow_down_one(case: &mut ServiceCase, service: &Service, rng: &mut Rng) {
+    let mut nodes: Vec<_> = case.nodes.iter_mut().collect();
+    nodes.retain(|node| service.can_hit(&node.name, FaultKind::Pause));
+    let index = rng.below(nodes.len().max(1) as u64) as usize;
+    nodes.get_mut(index).into_iter().for_each(|node| node.choices.slow = true);
 }
 
 /// Repeats one of these faults late in the run, for longer than most timers and leases last.

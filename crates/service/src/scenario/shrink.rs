@@ -41,11 +41,11 @@ trait Choice: Clone {
 
 impl Choice for Preemption {
     fn is_used(choices: &Choices) -> bool {
-        choices.preempt_one_in.is_some() || !choices.preempt.is_empty()
+        choices.preempts_at_random() || !choices.preempt.is_empty()
     }
 
     fn set(choices: &mut Choices, list: Vec<Self>) {
-        (choices.preempt_one_in, choices.preempt) = (None, list);
+        (choices.preempt_one_in, choices.slow, choices.preempt) = (None, false, list);
     }
 
     fn of(machine: usize, data: EventData) -> Option<Placed<Self>> {

@@ -147,6 +147,7 @@ impl State {
     /// Cancels all faults that have not been injected, and changes the seed.
     fn branch_off(&mut self, seed: u64) {
         self.has_branched = true;
+        self.set_schedules();
         self.plan.replace(&[], &mut self.origins);
         control::disarm();
         control::reseed(seed);
@@ -384,6 +385,7 @@ impl Cluster for State {
 
     fn end_faults(&mut self) -> OriginId {
         self.healed = true;
+        self.set_schedules();
         self.catch_up();
         control::disarm();
         control::heal_network();

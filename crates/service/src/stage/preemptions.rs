@@ -7,17 +7,20 @@ use kernel::{Schedule, control};
 use std::time::Duration;
 use world::{EventKind, TraceEvent};
 
+/// A slow machine is held up at one in this many system calls.
+const SLOW_ONE_IN: u32 = 8;
+
 impl State {
     /// Sets the preemption schedule of each node and client. The clients' schedules are stored in
     /// the first node's configuration.
     pub(super) fn set_schedules(&self) {
         let Some(case) = &self.case else { return };
         for (machine, node) in self.machines.iter().zip(&case.nodes) {
-            control::set_schedule(machine.id, schedule(&node.choices, None));
+            control::set_schedule(machine.id, self.schedule_of(&node.choices, None));
         }
         let Some(first) = case.nodes.first() else { return };
         for (client, machine) in (0..).zip(&self.clients) {
-            control::set_schedule(*machine, schedule(&first.choices, Some(client)));
+            control::set_schedule(*machine, self.schedule_of(&first.choices, Some(client)));
         }
     }
 
@@ -26,7 +29,7 @@ impl State {
         let Some(case) = &self.case else { return };
         // A failure's printed story shows every `Fault` event. To keep it short, use `Fault` only
         // if the case lists its preemptions explicitly.
-        let listed = case.nodes.iter().all(|node| node.choices.preempt_one_in.is_none());
+        let listed = case.nodes.iter().all(|node| !node.choices.preempts_at_random());
         for (index, (_, it)) in self.preempted.iter().zip(&self.preemptions) {
             let kernel::Preemption { incarnation, thread, call, after, delay } = *it;
             let (incarnation, delay_us) = (incarnation + 1, delay.as_micros() as u64);
@@ -38,17 +41,18 @@ impl State {
             event.what = if listed { EventKind::Fault } else { EventKind::Mark };
         }
     }
-}
 
-fn schedule(choices: &Choices, client: Option<u16>) -> Schedule {
-    let own = choices.preempt.iter().filter(|it| it.client == client);
-    let convert = |it: &Preemption| kernel::Preemption {
-        incarnation: it.incarnation.saturating_sub(1),
-        thread: it.thread,
-        call: it.call,
-        after: it.after,
-        delay: Duration::from_micros(it.delay_us),
-    };
-    let one_in = choices.preempt_one_in.unwrap_or(0);
-    Schedule { one_in, preemptions: own.map(convert).collect() }
+    fn schedule_of(&self, choices: &Choices, client: Option<u16>) -> Schedule {
+        let own = choices.preempt.iter().filter(|it| it.client == client);
+        let convert = |it: &Preemption| kernel::Preemption {
+            incarnation: it.incarnation.saturating_sub(1),
+            thread: it.thread,
+            call: it.call,
+            after: it.after,
+            delay: Duration::from_micros(it.delay_us),
+        };
+        let is_slow = choices.slow && client.is_none() && !self.healed && !self.has_branched;
+        let one_in = if is_slow { SLOW_ONE_IN } else { choices.preempt_one_in.unwrap_or(0) };
+        Schedule { one_in, is_slow, preemptions: own.map(convert).collect() }
+    }
 }

@@ -197,3 +197,19 @@ fn a_server_that_trusts_unsynced_data_after_a_restart_is_found() {
     let line = "test --campaign 2 --seeds 400 --no-shrink";
     project.expect(line, 1, &["not linearizable", "FAULT power loss"]);
 }
+
+#[test]
+fn a_slow_machine_stalls_between_any_two_calls() {
+    let machine = r#"[machines.holder]
+ready = 'true'
+run = """python3 -S -c 'import os, time
+while True:
+    checked = time.monotonic(); os.stat(".")
+    assert time.monotonic() - checked < 0.01 or time.monotonic() - checked > 0.02
+    time.sleep(0.05)'""""#;
+    let project = Project::of_machines(machine, "sleep 1; checked", "");
+    project.expect("test --faults crash --seeds 30", 0, &[]);
+    project.expect("test --faults pause --seeds 60", 1, &["AssertionError"]);
+    let saved = files(&project.path("tests/repros"));
+    assert!(fs::read_to_string(&saved[0]).expect("a case").contains("slow = true"));
+}
