@@ -27,9 +27,9 @@ nix_result() {
 
 # Runs the tests of the crate `nix` on Linux and as simulated programs, and fails if a result is not
 # the one in tests/syscalls/expected.tsv. Only the tests in that file run: they need no privileges,
-# and use only local files and loopback.
+# and use only local files and loopback. Then tests/syscalls/cpython.py does the same for CPython.
 check_syscalls() {
-  provision apt-get install jq
+  provision apt-get install jq iproute2 libpython3.11-testsuite
   need jq
   export CARGO_TARGET_DIR=$target CARGO_PROFILE_DEV_DEBUG=false
   version=0.31.3
@@ -62,6 +62,12 @@ check_syscalls() {
   done <expected >actual
   cut -f 3 actual | cut -d : -f 1 | sort | uniq -c
   diff expected actual
+
+  if [ -e /usr/lib/python3.11/test/test_os.py ]; then
+    python3 -B "$root/tests/syscalls/cpython.py" --run "$run" --cache "$work/cpython"
+  else
+    skip_part "CPython's tests need libpython3.11-testsuite"
+  fi
 }
 
 # Runs small services, correct and broken, on the simulated kernel and on the real one.
