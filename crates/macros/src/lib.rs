@@ -23,6 +23,7 @@ use syn::{DeriveInput, Error, ExprArray, ItemFn, LitBool, LitInt, LitStr, parse_
 ///   count as unchecked. The `message` is a text that it must contain. This can be repeated
 /// - `allow_unchecked = ["crash", "Delete"]`: the faults that no result needs to follow, and the
 ///   operations that need not succeed
+/// - `unsimulated = [("msgget", "ENOSYS")]`: calls that are not simulated, and their errors
 /// - `shrink = false`: do not shrink a failing case
 /// - `fault_period = "30s"`: the longest period of faults (default: 2 s, and up to 42 s in some
 ///   cases)
@@ -66,9 +67,10 @@ pub fn deserialize(item: TokenStream) -> TokenStream {
 }
 
 const KNOWN: &str = "expected seeds, faults, calls, deadline_s, expected, ignore, \
-                     allow_unchecked, shrink, fault_period, \
+                     allow_unchecked, unsimulated, shrink, fault_period, \
                      call_timeout, finish_timeout, startup_time, marks, allow_caught_panics, \
                      disk, posix, io_errors, flavor or features";
+const LISTS: [&str; 3] = ["marks", "allow_unchecked", "unsimulated"];
 const SWITCHES: [&str; 2] = ["allow_caught_panics", "io_errors"];
 const TIMES: [&str; 4] = ["fault_period", "call_timeout", "finish_timeout", "startup_time"];
 
@@ -141,7 +143,7 @@ impl Arguments {
             let (field, nanos) = (&meta.path, nanos(&string("5s")?)?);
             let time = quote!(::core::time::Duration::from_nanos(#nanos));
             self.options.extend(quote!(options.#field = ::core::option::Option::Some(#time);));
-        } else if meta.path.is_ident("marks") || meta.path.is_ident("allow_unchecked") {
+        } else if LISTS.iter().any(|name| meta.path.is_ident(name)) {
             let (field, list) = (&meta.path, meta.value()?.parse::<ExprArray>()?);
             self.options.extend(quote!(options.#field = &#list;));
         } else if SWITCHES.iter().any(|name| meta.path.is_ident(name)) {

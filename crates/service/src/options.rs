@@ -39,6 +39,9 @@ pub struct Options {
     /// The known failures, each as its signature and a text that its message contains. A case with
     /// such a failure counts as unchecked.
     pub ignore: &'static [(&'static str, &'static str)],
+    /// The calls that are not simulated, each with the error with which it should fail, such as
+    /// `("msgget", "ENOSYS")`. The report lists those that were made.
+    pub unsimulated: &'static [(&'static str, &'static str)],
     /// The start of the signature of the failure that the test expects.
     pub expected: Option<&'static str>,
     /// The kind of workload, if the trial comes from a `tribunal.toml`. Its machines then start

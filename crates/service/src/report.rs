@@ -127,10 +127,11 @@ impl Campaign<'_> {
         }
         for (fact, count) in &totals.facts {
             if let Fact::Assumed(what) = fact {
-                lines.push(format!(
-                    "  assumed  in {}: {what}",
-                    plural(count.cases as usize, "case")
-                ));
+                let scope = match count.cases {
+                    0 => "the setup".to_owned(),
+                    cases => plural(cases as usize, "case"),
+                };
+                lines.push(format!("  assumed  in {scope}: {what}"));
             }
         }
         if let Some(Count { cases, seed }) = totals.facts.get(&Fact::Undecided) {

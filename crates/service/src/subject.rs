@@ -29,12 +29,12 @@ impl<'a> Trials<'a> {
         Self { on: OnEngine { scenario: service, narrow }, service }
     }
 
-    /// Returns the evidence of the latest campaign, and the assertions that the first run declared.
+    /// Returns the evidence of the latest campaign, and the first run's assertions and assumptions.
     fn totals(&self) -> Totals {
         let mut totals = self.service.ledger.totals();
         let facts = self.service.first_run.facts.iter();
-        for required in facts.filter(|fact| matches!(fact, Fact::Required(_))) {
-            totals.facts.entry(required.clone()).or_insert(Count { cases: 0, seed: Seed(0) });
+        for fact in facts.filter(|fact| matches!(fact, Fact::Required(_) | Fact::Assumed(_))) {
+            totals.facts.entry(fact.clone()).or_insert(Count { cases: 0, seed: Seed(0) });
         }
         totals
     }

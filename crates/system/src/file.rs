@@ -49,6 +49,8 @@ pub(crate) struct File {
     #[serde(default)]
     pub(crate) ignore: Vec<Known>,
     #[serde(default)]
+    pub(crate) unsimulated: BTreeMap<String, Spanned<String>>,
+    #[serde(default)]
     pub(crate) expected: Expected,
     pub(crate) shrink: Option<bool>,
     #[serde(default)]

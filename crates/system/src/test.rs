@@ -40,6 +40,8 @@ fn options(file: &File) -> Options {
     // The options last as long as the process.
     let leak = |text: &String| &*text.clone().leak();
     options.allow_unchecked = file.allow_unchecked.iter().map(leak).collect::<Vec<_>>().leak();
+    let errors = file.unsimulated.iter().map(|(call, error)| (leak(call), leak(error.get_ref())));
+    options.unsimulated = errors.collect::<Vec<_>>().leak();
     let variables = file.passed.iter().map(|(name, value)| (leak(name), leak(value)));
     options.variables = variables.collect::<Vec<_>>().leak();
     options.system =

@@ -106,6 +106,9 @@ fn check(file: &File) -> Result<(), Mistake> {
     if let Some(known) = file.ignore.iter().find(|it| !it.signature.get_ref().contains(" / ")) {
         return mistake(&known.signature, "expected a signature, as a failure's report prints it");
     }
+    for error in file.unsimulated.values() {
+        service::driver::check_error_name(error.get_ref()).or_else(|why| mistake(error, why))?;
+    }
     for (name, value) in variables(file).flatten() {
         if name.get_ref().is_empty() || name.get_ref().contains(['=', '\0']) || value.contains('\0')
         {

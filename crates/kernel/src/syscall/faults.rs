@@ -24,6 +24,7 @@ pub(crate) fn attempt(call: &mut Call<'_>, number: i64, registers: [usize; 6]) -
         Some(_) => super::table::dispatch(call, number, registers),
         None => super::signals::dispatch_for_closure(call, number, registers),
     });
+    let result = call.apply_assumptions(number, result);
     call.kernel.add_crash_point();
     if !call.progress.faults.stops.is_empty() && matches!(result, Ok(_) | Err(Stop::Error(_))) {
         call.progress.faults.result = Some(result);

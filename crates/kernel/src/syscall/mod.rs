@@ -1,5 +1,6 @@
 //! System calls: the table, and the handlers that decode arguments and update the model.
 
+mod assumptions;
 mod describe;
 mod faults;
 mod files;
@@ -17,6 +18,7 @@ mod special;
 mod table;
 mod time;
 
+pub use assumptions::check_error_name;
 pub(crate) use faults::attempt;
 pub(crate) use table::name;
 

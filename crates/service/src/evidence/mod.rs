@@ -63,7 +63,7 @@ pub(crate) struct Hit {
 pub enum Fact {
     /// The case checked nothing, for this reason.
     Unchecked(String),
-    /// The checker made this assumption.
+    /// The checker or the simulation made this assumption.
     Assumed(String),
     /// The checker skipped the results of this kind of operation.
     Unjudged(String),

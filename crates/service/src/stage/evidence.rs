@@ -111,6 +111,11 @@ impl State {
         ))
     }
 
+    /// Records the errors that calls which are not simulated have returned.
+    pub(super) fn add_assumptions(&mut self) {
+        self.collector.evidence.facts.extend(control::assumptions().into_iter().map(Fact::Assumed));
+    }
+
     /// Completes the evidence of a run that has ended.
     pub(super) fn take_evidence(&mut self) -> Evidence {
         let unreachable = self.unreachable_listener().map(Fact::Unreachable);

@@ -39,17 +39,26 @@ pub(crate) fn declare(
     deadline: Option<Duration>,
     strace: Option<&str>,
 ) -> Result<Service, String> {
-    let config = Config { deadline, strace: strace.map(str::to_owned), ..Config::default() };
+    let (strace, unsimulated) = (strace.map(str::to_owned), options::current().unsimulated);
+    for (call, error) in unsimulated {
+        kernel::check_error_name(error).map_err(|why| format!("`unsimulated`, {call}: {why}"))?;
+    }
+    let config = Config { deadline, strace, unsimulated, ..Config::default() };
     let declared = kernel::simulate(config, || {
         let stage = SharedRun::new(None);
         let verdict = play(&stage, body, None, |stage| {
             let state = stage.state();
             state.workload.is_some() || matches!(state.wrong, Some(Verdict::Unknown(_)))
         });
-        // The first case also lists the calls that only clients provoke.
-        if stage.state().workload.is_some() && stage.state().setups.images.is_empty() {
+        let mut state = stage.state();
+        state.add_assumptions();
+        // The first case also lists the calls that only clients provoke. But a failure of this run
+        // may be the consequence of one.
+        let has_failed = !state.driven.failures.is_empty() || state.wrong.is_some();
+        if state.workload.is_some() && state.setups.images.is_empty() && !has_failed {
             control::forget_missing_calls();
         }
+        drop(state);
         (stage, verdict)
     });
     let (stage, verdict) = declared.map_err(|halt| halt.to_string())?;
@@ -117,13 +126,13 @@ pub(crate) fn run(
         Course::Scheduled(brief, steps) => Some(scheduler::Draft::new(&mut case, brief, steps)),
         _ => None,
     };
-    let seed = case.seed.0;
+    let (seed, unsimulated) = (case.seed.0, options::current().unsimulated);
     let (network, sync) = match options::current().system {
         None => (case.network.clone(), case.sync),
         Some(_) => Default::default(),
     };
     let config = Config { seed, network, sync, deadline, echo, strace, ..Config::default() };
-    let ran = kernel::simulate(Config { backtraces: sources, ..config }, || {
+    let ran = kernel::simulate(Config { backtraces: sources, unsimulated, ..config }, || {
         let stage = SharedRun::new(Some(&case));
         if let Course::Branched(at, seed) = course {
             stage.state().branch = Some((at, seed));
@@ -178,6 +187,7 @@ pub(crate) fn run(
 fn conclude(state: &mut State, verdict: Verdict, stacks: bool) -> Outcome {
     state.catch_up();
     state.add_stray_writes();
+    state.add_assumptions();
     state.preemptions = control::preemptions();
     for machine in &state.machines {
         state.plan.count(control::disk_effects(machine.id));
@@ -187,8 +197,11 @@ fn conclude(state: &mut State, verdict: Verdict, stacks: bool) -> Outcome {
     }
     let verdict = state.wrong.take().unwrap_or(verdict);
     let mut verdict = state.discount_statics(verdict);
-    // A message is saved with its case, and may quote a program that has printed a secret.
     if let Verdict::Violated(anomaly) = &mut verdict {
+        for assumption in control::assumptions() {
+            anomaly.message += &format!("\n  assumed  {assumption}");
+        }
+        // A message is saved with its case, and may quote a program that has printed a secret.
         for (name, value) in
             options::current().variables.iter().filter(|it| it.1.len() >= MIN_SECRET)
         {

@@ -124,3 +124,16 @@ fn doubtful_settings_work_or_get_a_warning() {
     let warning = "all machines share the files: \"/var/tmp/data\"\n";
     Project::of_machines(machines, "checked", "").expect("test", 0, &[warning]);
 }
+
+#[test]
+fn a_test_can_name_the_error_of_a_call_that_is_not_simulated() {
+    let project = Project::of_client("ipcmk -Q 2>&1 | grep 'not permitted' && checked", "");
+    project.expect("test", 2, &["not simulated: msgget"]);
+    project.set("unsimulated = { msgget = 'EPERM' }");
+    let assumption = "msgget is not simulated, and fails with";
+    project.expect("test", 0, &["assumed  in 3 cases", assumption]);
+    project.edit("tribunal.toml", "EPERM", "ENOSYS");
+    project.expect("test", 1, &[assumption]);
+    project.edit("tribunal.toml", "ENOSYS", "38");
+    project.expect("test", 65, &["tribunal.toml:1", "expected a name such as"]);
+}

@@ -195,3 +195,8 @@ fn flags(names: Names, mut value: i32) -> String {
     shown.extend((value != 0 || shown.is_empty()).then(|| format!("{value:#x}")));
     shown.join("|")
 }
+
+/// Returns the number of an error, given its name.
+pub(super) fn error_number(name: &str) -> Option<i32> {
+    constants::ERRORS.iter().find(|(_, known)| *known == name).map(|(number, _)| *number)
+}
