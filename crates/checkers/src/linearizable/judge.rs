@@ -1,19 +1,34 @@
 //! Chooses the method that checks an object.
 //!
-//! - A short part first gets a depth-first search with a small budget, which decides most.
-//! - A very long part first gets just-in-time linearization, for as long as that keeps few
-//!   configurations and so needs almost no memory beyond the history.
-//! - Next comes the model's decision procedure, if it has one for these operations. If it declines
-//!   a prefix, it is asked about the whole part only once a first search has failed.
-//! - If many outcomes are unknown, a depth-first search that assumes that those operations took
-//!   effect soon or never, and then one that uses them sparingly. Both can only find an order.
-//! - Just-in-time linearization, whose cost depends on the number of concurrent operations. With
-//!   unknown outcomes it may have to drop configurations. An order that it finds is still valid,
-//!   but finding none proves nothing unless it also finds none when each unknown-outcome operation
-//!   may take effect any number of times.
-//! - Neither search is best for all histories. So depth-first search gets a few steps, unless it
-//!   had them at the start; then just-in-time linearization gets a short turn, depth-first search
-//!   half of the remaining budget, and just-in-time linearization the rest.
+//! An object's operations are a *part* of the history. Each part goes through these methods until
+//! one decides it, and `Report::parts` lists those that were tried.
+//!
+//! 1. **A bounded depth-first search,** for parts of up to 4,096 operations. This is Wing and
+//!    Gong's backtracking search with Lowe's memoization. It gets 3 steps per operation, or 64 if
+//!    there are at most 64 operations. It decides most histories with little concurrency.
+//! 2. **Just-in-time linearization,** for parts of 200,000 operations or more, while the number of
+//!    configurations stays small. It needs almost no memory beyond the history.
+//! 3. **The model's decision procedure,** which takes O(n log n) time. There is one for registers
+//!    with unique values (zones), queues, stacks, logs, sets, counters, fetch-and-add, locks and
+//!    fenced locks, for appended strings if the reads reveal their order, and for multi-registers
+//!    with unique values. With repeated values or unknown outcomes it may be unable to find an
+//!    order. It may still find a conflict, such as a read of a value that nothing wrote. If it
+//!    declines a prefix of a long part, it sees the whole part only after a first search fails.
+//! 4. **A depth-first search with a horizon,** for parts of 256 operations or more with at least
+//!    eight unknown outcomes. It assumes that each of those operations took effect within 256
+//!    events or never, and then tries 2,048 events. A last pass allows an operation of any age, but
+//!    only where the search is stuck without it. Each pass can find an order, but never a
+//!    violation. It gives up after 500,000 steps without progress.
+//! 5. **A late bounded depth-first search,** for parts that were too long for the first one. It
+//!    gets 16 steps per operation.
+//! 6. **Full just-in-time linearization,** for a short turn. It tracks all possible states as it
+//!    reads the history, so its cost depends on the number of concurrent operations. Among
+//!    configurations that differ only in the unknown-outcome operations that they used, it first
+//!    keeps only the best, and more on each retry. An order that it finds is valid. Finding none is
+//!    a proof only if it dropped no configuration, or if it also finds none when each
+//!    unknown-outcome operation may take effect any number of times.
+//! 7. **Both searches in turn,** because neither is best for all histories. Depth-first search gets
+//!    half of the remaining budget, and just-in-time linearization the rest.
 
 use super::frontier::Stop;
 use super::options::{Method, Options};
