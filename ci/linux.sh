@@ -29,7 +29,11 @@ nix_result() {
 # the one in tests/syscalls/expected.tsv. Only the tests in that file run: they need no privileges,
 # and use only local files and loopback. Then tests/syscalls/cpython.py does the same for CPython.
 check_syscalls() {
-  provision apt-get install jq iproute2 libpython3.11-testsuite
+  provision apt-get install jq iproute2
+  # The recorded results are those of Debian 12's Python.
+  if apt-cache show libpython3.11-testsuite &>/dev/null; then
+    provision apt-get install libpython3.11-testsuite
+  fi
   need jq
   export CARGO_TARGET_DIR=$target CARGO_PROFILE_DEV_DEBUG=false
   version=0.31.3

@@ -46,3 +46,51 @@ check_systems() {
   done
   for fixed in lock-fenced idempotency-atomic api-atomic; do time tribunal test $fixed.toml --seeds "${1:-100}"; done
 }
+
+# Runs five cases of the recipe $1 in the campaign $2, with $3 jobs, and sets $seconds. They must
+# hold, without the assumption that a call fails. The report is in $work/$3.
+recipe_holds() {
+  seconds=$(cost "$target/debug/tribunal" test "examples/recipes/$1.toml" --seeds 5 --no-shrink \
+    --campaign "$2" --jobs "$3" --repros "$work/repros" --out "$work/$3") || return
+  report "$work/$3" '.verdict == "holds" and .evidence.assumed == []' >/dev/null ||
+    { cat "$work/output" && return 1; }
+}
+
+# The first campaign of the recipe $1 that has both crashes and partitions repeats its digest.
+recipe_repeats() {
+  local campaign seconds digest
+  for campaign in 1 2 3 4 5; do
+    recipe_holds "$1" $campaign 2 || return
+    report "$work/2" '.faults | .crash.effective > 0 and .cut.effective > 0' >/dev/null || continue
+    recipe_holds "$1" $campaign 1 || return
+    digest=$(report "$work/1" .digest)
+    [ "$digest" = "$(report "$work/2" .digest)" ] || { echo "$1: the digests differ" && return 1; }
+    printf '%-16s campaign %s holds twice with the digest %s, in %.2f CPU seconds per case\n' \
+      "$1" $campaign "$digest" "$(jq -n "$seconds / 5")"
+    return
+  done
+  echo "$1: crashes or partitions have no effect" && return 1
+}
+
+# Usage: ci/check recipes [NAME]...
+# Tests the files of examples/recipes. `--install` gets their programs, some with `micromamba`.
+check_recipes() {
+  local name broken=()
+  # shellcheck source=/dev/null
+  source ci/programs.sh
+  # shellcheck disable=SC2046 # The names have no spaces.
+  [ $# != 0 ] || set -- $(basename --suffix .toml examples/recipes/*.toml)
+  provision apt-get install jq python3-pip python3-venv
+  provision examples/recipes/install.sh "$@"
+  need jq
+  cargo build --bin tribunal --locked
+  for name; do
+    [ -f "examples/recipes/$name.toml" ] || fail "no recipe is named '$name'" 64
+    if ! examples/recipes/install.sh --check "$name"; then
+      skip_part "$name is not installed"
+    elif ! recipe_repeats "$name"; then
+      broken+=("$name")
+    fi
+  done
+  [ ${#broken[@]} = 0 ] || fail "these recipes fail: ${broken[*]}"
+}

@@ -33,8 +33,8 @@ jobs:
       fail-fast: false
       matrix:
         check: [engines, mutants, observe, page, platforms, msrv, policy, packages, documents,
-          tokio, syscalls, like-linux, power-cut, programs, stack, known-bugs, systems, crates, stores,
-          fuzz-canary, search, aimed, power, benchmarks, turmoil, stateright]
+          tokio, syscalls, like-linux, power-cut, programs, stack, known-bugs, systems, recipes,
+          crates, stores, fuzz-canary, search, aimed, power, benchmarks, turmoil, stateright]
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -46,7 +46,7 @@ jobs:
           rustup toolchain install "$TOOLCHAIN" --profile minimal --component clippy,rustfmt
           rustup default "$TOOLCHAIN"
       - name: Install micromamba
-        if: matrix.check == 'known-bugs'
+        if: matrix.check == 'known-bugs' || matrix.check == 'recipes'
         run: |
           conda create --yes --prefix "$HOME/mamba" --override-channels -c conda-forge micromamba
           echo "$HOME/mamba/bin" >>"$GITHUB_PATH"

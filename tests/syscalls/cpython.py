@@ -223,7 +223,9 @@ def main() -> int:
                 problems.append(f"{name} differs, and is not listed in cpython.tsv")
         count = Counter(kind for kind, _ in results.values())
         cells = "".join(f"{count[it]:8}" for it in ("pass", "unknown", "skip", "differs"))
-        table.append(f"{module:17}{len(results):8}{cells}{count['pass'] / (len(results) or 1):8.1%}")
+        table.append(
+            f"{module:17}{len(results):8}{cells}{count['pass'] / (len(results) or 1):8.1%}"
+        )
         floor = floors.get(module, 1)
         if not options.only and count["pass"] < floor:
             problems.append(f"{module} has {count['pass']} passes, and needs {floor}")

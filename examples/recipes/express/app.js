@@ -1,0 +1,3 @@
+const app = require("express")();
+app.get("/", (_request, response) => response.send("hello"));
+app.listen(8000);

@@ -1,0 +1,1 @@
+sub { [200, ["Content-Length" => 5], ["hello"]] };
