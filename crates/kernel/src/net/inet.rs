@@ -3,7 +3,7 @@
 //! A machine has its own IPv4 address, `127.0.0.0/8` and `::1`. Addresses are stored in canonical
 //! form, so an IPv4-mapped address is an IPv4 address until it is returned to the program.
 
-use super::options::{FREE_BIND, V6_ONLY};
+use super::options::Opt;
 use super::socket::Common;
 use crate::errno::{Errno, fail};
 use crate::id::Id;
@@ -16,6 +16,9 @@ use std::ops::RangeInclusive;
 /// The default of `net.ipv4.ip_local_port_range`.
 const EPHEMERAL: RangeInclusive<u16> = 32768..=60999;
 const LOOPBACK_BROADCAST: Ipv4Addr = Ipv4Addr::new(127, 255, 255, 255);
+pub(crate) const SUBNET_MASK: Ipv4Addr = Ipv4Addr::new(255, 255, 0, 0);
+pub(crate) const ETHERNET_MTU: usize = 1500;
+pub(crate) const LOOPBACK_MTU: usize = 65536;
 
 /// The local address of a socket.
 #[derive(Clone, Copy)]
@@ -50,7 +53,7 @@ impl Binding {
         match self.address.ip() {
             own if !own.is_unspecified() => own == ip,
             IpAddr::V4(_) => ip.is_ipv4(),
-            IpAddr::V6(_) => ip.is_ipv6() || !common.options.is_set(V6_ONLY),
+            IpAddr::V6(_) => ip.is_ipv6() || !common.options.is_set(Opt::IPV6_V6ONLY),
         }
     }
 
@@ -126,16 +129,17 @@ pub(super) struct Route {
 }
 
 impl Kernel {
-    fn is_local(&self, machine: Id, ip: IpAddr) -> bool {
+    pub(crate) fn is_local(&self, machine: Id, ip: IpAddr) -> bool {
         ip.is_loopback() || ip == self.machines[machine.0].ip
     }
 
     /// Checks that a socket can be bound to an address, ignoring conflicts with other sockets.
     pub(super) fn check_local(&self, common: &Common, ip: IpAddr) -> Result<(), Errno> {
-        if ip.is_ipv4() && common.options.is_set(V6_ONLY) {
+        if ip.is_ipv4() && common.options.is_set(Opt::IPV6_V6ONLY) {
             return fail(libc::EINVAL);
         }
-        let is_free = ip.is_unspecified() || is_group(ip) || common.options.is_set(FREE_BIND);
+        let is_free =
+            ip.is_unspecified() || is_group(ip) || common.options.is_set(Opt::IP_FREEBIND);
         if is_free || self.is_local(common.machine, ip) {
             Ok(())
         } else {
@@ -163,7 +167,9 @@ impl Kernel {
             IpAddr::V6(_) if bound.is_ipv4() => return fail(libc::EAFNOSUPPORT),
             IpAddr::V6(ip) if ip.is_loopback() || ip.is_multicast() => Ipv6Addr::LOCALHOST.into(),
             IpAddr::V6(_) => return fail(libc::ENETUNREACH),
-            _ if common.options.is_set(V6_ONLY) || specific.is_some_and(|ip| ip.is_ipv6()) => {
+            _ if common.options.is_set(Opt::IPV6_V6ONLY)
+                || specific.is_some_and(|ip| ip.is_ipv6()) =>
+            {
                 return fail(libc::ENETUNREACH);
             }
             IpAddr::V4(ip) if ip.is_loopback() => Ipv4Addr::LOCALHOST.into(),
@@ -180,6 +186,11 @@ impl Kernel {
         } else {
             self.machines.iter().position(|machine| machine.ip == ip).map(Id)
         };
+        let subnet = self.machines[here.0].ip & SUBNET_MASK;
+        let is_remote = matches!(ip, IpAddr::V4(ip) if ip & SUBNET_MASK != subnet);
+        if is_remote && machine != Some(here) && common.options.is_set(Opt::SO_DONTROUTE) {
+            return fail(libc::ENETUNREACH);
+        }
         Ok(Route { source, destination, machine })
     }
 

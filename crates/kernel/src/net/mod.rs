@@ -5,13 +5,16 @@
 
 mod inet;
 mod link;
+mod netlink;
 pub(crate) mod options;
 mod socket;
 mod tcp;
 mod udp;
 mod unix;
 
-pub(crate) use socket::{Address, Ancillary, Read, Socket};
+pub(crate) use inet::{ETHERNET_MTU, LOOPBACK_MTU, SUBNET_MASK};
+pub(crate) use socket::{Address, Ancillary, Read, SOMAXCONN, Socket};
+pub(crate) use tcp::round_deferral;
 pub(crate) use unix::{UnixKey, UnixName};
 
 use crate::id::Id;
@@ -46,8 +49,10 @@ pub(crate) struct Net {
     tcp: Vec<tcp::Tcp>,
     udp: Vec<udp::Udp>,
     unix: Vec<unix::Unix>,
+    netlink: Vec<netlink::Netlink>,
     tcp_ports: Ports,
     udp_ports: Ports,
+    netlink_ports: BTreeSet<(Id, u32)>,
     connections: tcp::Connections,
     unix_names: BTreeMap<(Id, UnixKey), usize>,
 }

@@ -2,6 +2,7 @@
 
 use super::Net;
 use super::inet::canonical;
+use super::netlink::{KERNEL, Netlink};
 use super::options::Options;
 use super::tcp::Tcp;
 use super::udp::Udp;
@@ -14,12 +15,16 @@ use crate::readiness::{ERR, Events, HUP, RDHUP, READABLE, when};
 use crate::state::Kernel;
 use std::net::{IpAddr, SocketAddr};
 
+/// The longest backlog (`net.core.somaxconn`).
+pub(crate) const SOMAXCONN: usize = 4096;
+
 /// A socket's protocol, and its index among the sockets of that protocol.
 #[derive(Clone, Copy)]
 pub(crate) enum Socket {
     Tcp(usize),
     Udp(usize),
     Unix(usize),
+    Netlink(usize),
 }
 
 pub(crate) struct Common {
@@ -86,6 +91,10 @@ pub(crate) enum Address {
     Inet(SocketAddr),
     /// A Unix socket name, with its resolved key if it is a destination or is being bound.
     Unix(UnixName, Option<UnixKey>),
+    Netlink {
+        port: u32,
+        groups: u32,
+    },
 }
 
 impl Address {
@@ -104,7 +113,7 @@ impl Address {
     }
 }
 
-/// The contents of control messages.
+/// The contents of control messages, and the other details of a send or a receive.
 #[derive(Clone, Default)]
 pub(crate) struct Ancillary {
     /// The source address of a sent datagram, or the destination address of a received one.
@@ -112,6 +121,17 @@ pub(crate) struct Ancillary {
     /// The type of service of IPv4, and the traffic class of IPv6.
     pub(crate) tos: Option<u8>,
     pub(crate) class: Option<u8>,
+    /// The time to live of IPv4, and the hop limit of IPv6.
+    pub(crate) ttl: Option<u8>,
+    pub(crate) hop_limit: Option<u8>,
+    /// The time on the wall clock at which a datagram arrived.
+    pub(crate) arrived: u64,
+    /// The number of datagrams that the socket had dropped by then.
+    pub(crate) drops: u32,
+    /// The sending process, for `SCM_CREDENTIALS`.
+    pub(crate) sender: Option<Pid>,
+    /// Whether the send has `MSG_MORE`.
+    pub(crate) has_more: bool,
     /// The size of the datagrams into which a send is split.
     pub(crate) segment_size: Option<u16>,
     /// The files that are passed with `SCM_RIGHTS`. A received message holds a reference to each,
@@ -142,6 +162,7 @@ impl Net {
             Socket::Tcp(id) => &mut self.tcp[id].common,
             Socket::Udp(id) => &mut self.udp[id].common,
             Socket::Unix(id) => &mut self.unix[id].common,
+            Socket::Netlink(id) => &mut self.netlink[id].common,
         }
     }
 
@@ -151,6 +172,9 @@ impl Net {
         if family == libc::AF_UNIX {
             self.unix.push(Unix::new(common));
             Socket::Unix(self.unix.len() - 1)
+        } else if family == libc::AF_NETLINK {
+            self.netlink.push(Netlink::new(common));
+            Socket::Netlink(self.netlink.len() - 1)
         } else if kind == libc::SOCK_STREAM {
             self.tcp.push(Tcp::new(common));
             Socket::Tcp(self.tcp.len() - 1)
@@ -165,6 +189,7 @@ impl Net {
             Socket::Tcp(id) => self.tcp[id].readiness(),
             Socket::Udp(id) => self.udp[id].readiness(),
             Socket::Unix(id) => self.unix_readiness(id),
+            Socket::Netlink(id) => self.netlink[id].readiness(),
         }
     }
 
@@ -173,6 +198,9 @@ impl Net {
             Socket::Tcp(id) => Address::Inet(self.tcp[id].binding.address),
             Socket::Udp(id) => Address::Inet(self.udp[id].binding.address),
             Socket::Unix(id) => Address::Unix(self.unix[id].name.clone(), None),
+            Socket::Netlink(id) => {
+                Address::Netlink { port: self.netlink[id].port, groups: self.netlink[id].groups }
+            }
         }
     }
 
@@ -181,6 +209,7 @@ impl Net {
             Socket::Tcp(id) => self.tcp[id].peer().map(Address::Inet),
             Socket::Udp(id) => self.udp[id].peer.filter(|to| to.port() != 0).map(Address::Inet),
             Socket::Unix(id) => self.unix[id].peer.map(|id| self.local_address(Socket::Unix(id))),
+            Socket::Netlink(_) => Some(KERNEL),
         };
         address.ok_or(Errno(libc::ENOTCONN))
     }
@@ -191,13 +220,14 @@ impl Net {
             Socket::Tcp(id) => self.tcp[id].binding.holds_port(),
             Socket::Udp(id) => self.udp[id].binding.holds_port(),
             Socket::Unix(id) => self.unix[id].name != UnixName::Unnamed,
+            Socket::Netlink(id) => self.netlink[id].port != 0,
         }
     }
 
     pub(crate) fn is_listening(&self, socket: Socket) -> bool {
         match socket {
             Socket::Tcp(id) => self.tcp[id].is_listening(),
-            Socket::Udp(_) => false,
+            Socket::Udp(_) | Socket::Netlink(_) => false,
             Socket::Unix(id) => self.unix[id].backlog.is_some(),
         }
     }
@@ -209,6 +239,18 @@ impl Net {
             Socket::Tcp(id) => Ok(self.tcp[id].unread()),
             Socket::Udp(id) => Ok(self.udp[id].unread()),
             Socket::Unix(id) => Ok(self.unix[id].unread()),
+            Socket::Netlink(_) => fail(libc::ENOTTY),
+        }
+    }
+
+    /// Returns what `SIOCOUTQ` reports.
+    pub(crate) fn undelivered(&self, socket: Socket) -> Result<usize, Errno> {
+        match socket {
+            Socket::Tcp(_) if self.is_listening(socket) => fail(libc::EINVAL),
+            Socket::Tcp(id) => Ok(self.tcp[id].unacknowledged()),
+            Socket::Udp(id) => Ok(self.udp[id].unsent()),
+            Socket::Unix(id) => Ok(self.unix[id].in_flight),
+            Socket::Netlink(_) => fail(libc::ENOTTY),
         }
     }
 }
@@ -226,16 +268,18 @@ impl Kernel {
             (Socket::Tcp(id), _) => self.tcp_bind(id, address.inet()?),
             (Socket::Udp(id), _) => self.udp_bind(id, address.inet()?),
             (Socket::Unix(id), Address::Unix(name, key)) => self.unix_bind(id, name, key.as_ref()),
-            (Socket::Unix(_), _) => fail(libc::EINVAL),
+            (Socket::Netlink(id), &Address::Netlink { port, groups }) => {
+                self.net.netlink_bind(id, port, groups)
+            }
+            (Socket::Unix(_) | Socket::Netlink(_), _) => fail(libc::EINVAL),
         }
     }
 
     pub(crate) fn listen(&mut self, socket: Socket, backlog: i32) -> Result<(), Errno> {
-        const SOMAXCONN: usize = 4096;
         let backlog = (backlog as u32 as usize).min(SOMAXCONN);
         match socket {
             Socket::Tcp(id) => self.tcp_listen(id, backlog),
-            Socket::Udp(_) => fail(libc::EOPNOTSUPP),
+            Socket::Udp(_) | Socket::Netlink(_) => fail(libc::EOPNOTSUPP),
             Socket::Unix(id) => self.unix_listen(id, backlog),
         }
     }
@@ -250,7 +294,7 @@ impl Kernel {
             Socket::Tcp(id) => {
                 self.tcp_accept(id).map(|(id, peer)| (Socket::Tcp(id), Address::Inet(peer)))
             }
-            Socket::Udp(_) => fail(libc::EOPNOTSUPP),
+            Socket::Udp(_) | Socket::Netlink(_) => fail(libc::EOPNOTSUPP),
             Socket::Unix(id) => {
                 let accepted = Socket::Unix(self.unix_accept(id, blocking)?);
                 Ok((accepted, self.net.peer_address(accepted)?))
@@ -273,6 +317,10 @@ impl Kernel {
             (Socket::Udp(id), _) => self.udp_connect(id, address.inet()?),
             (Socket::Unix(id), Address::Unspecified) => self.unix_connect(id, None),
             (Socket::Unix(id), _) => self.unix_connect(id, Some(address.unix_key()?)),
+            (Socket::Netlink(id), _) => {
+                self.net.netlink_port(id);
+                Ok(())
+            }
         };
         self.flush_loopback();
         result
@@ -287,14 +335,16 @@ impl Kernel {
         ancillary: &Ancillary,
     ) -> Result<usize, Errno> {
         let result = match socket {
-            Socket::Tcp(id) => self.tcp_send(id, payload),
+            Socket::Tcp(id) => self.tcp_send(id, payload, ancillary.has_more),
             Socket::Udp(id) => {
                 self.udp_send(id, payload, to.map(Address::inet).transpose()?, ancillary)
             }
             Socket::Unix(id) => {
                 let to = to.map(Address::unix_key).transpose()?;
-                self.unix_send(id, payload, to, &ancillary.rights)
+                self.unix_send(id, payload, to, ancillary)
             }
+            // Its requests are answered by the system call.
+            Socket::Netlink(_) => fail(libc::EOPNOTSUPP),
         };
         self.flush_loopback();
         result
@@ -307,6 +357,7 @@ impl Kernel {
             }
             Socket::Udp(id) => self.udp_receive(id, read),
             Socket::Unix(id) => self.unix_receive(id, read),
+            Socket::Netlink(id) => self.net.netlink[id].receive(read),
         };
         self.flush_loopback();
         result
@@ -324,9 +375,21 @@ impl Kernel {
                 self.unix_shutdown(id, how);
                 Ok(())
             }
+            Socket::Netlink(_) => fail(libc::EOPNOTSUPP),
         };
         self.flush_loopback();
         result
+    }
+
+    /// Sends what a cork or `MSG_MORE` has held back.
+    pub(crate) fn uncork(&mut self, socket: Socket) {
+        match socket {
+            Socket::Tcp(id) => self.tcp_uncork(id),
+            // As on Linux, `setsockopt` does not report a failure to send.
+            Socket::Udp(id) => drop(self.udp_uncork(id)),
+            Socket::Unix(_) | Socket::Netlink(_) => {}
+        }
+        self.flush_loopback();
     }
 
     /// Handles the close of a socket's last descriptor.
@@ -336,6 +399,7 @@ impl Kernel {
             Socket::Tcp(id) => self.tcp_close(id),
             Socket::Udp(id) => self.udp_close(id),
             Socket::Unix(id) => self.unix_close(id, false),
+            Socket::Netlink(id) => self.net.netlink_close(id),
         }
         self.flush_loopback();
     }

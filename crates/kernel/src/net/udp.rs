@@ -1,8 +1,8 @@
 //! UDP sockets. Between machines, a datagram can be lost, duplicated, delayed and reordered.
 
-use super::inet::{Binding, Route, is_broadcast, is_group, overlap};
+use super::inet::{Binding, ETHERNET_MTU, LOOPBACK_MTU, Route, is_broadcast, is_group, overlap};
 use super::link::{Body, Packet};
-use super::options::{self, DEFAULT_BUFFER, REUSE_ADDRESS, REUSE_PORT};
+use super::options::{DEFAULT_BUFFER, Opt};
 use super::socket::{Address, Ancillary, Common, Read, Received, Shutdown};
 use crate::errno::{Errno, fail};
 use crate::id::Id;
@@ -15,8 +15,6 @@ use std::net::{IpAddr, SocketAddr};
 
 /// Roughly what Linux charges to a buffer for each datagram, besides its bytes.
 const OVERHEAD: usize = 832;
-const ETHERNET_MTU: usize = 1500;
-const LOOPBACK_MTU: usize = 65536;
 /// The maximum number of datagrams into which `UDP_SEGMENT` splits a send.
 const MAX_SEGMENTS: usize = 128;
 
@@ -24,7 +22,12 @@ pub(super) struct Udp {
     pub(super) common: Common,
     pub(super) binding: Binding,
     pub(super) peer: Option<SocketAddr>,
-    queue: VecDeque<Datagram>,
+    /// The unread datagrams, each with its time of arrival and the number of drops before it.
+    queue: VecDeque<(Datagram, u64, u32)>,
+    /// The number of datagrams that did not fit into the receive buffer.
+    drops: u32,
+    /// The datagram that `UDP_CORK` or `MSG_MORE` holds back, with the details of its first send.
+    corked: Option<(SocketAddr, Ancillary, Vec<u8>)>,
     /// The datagrams that came back as undeliverable, if `IP_RECVERR` is on.
     refused: VecDeque<Datagram>,
     /// The number of bytes of the receive buffer that the two queues use together.
@@ -41,6 +44,8 @@ pub(super) struct Datagram {
     sender: Id,
     /// The type of service or the traffic class.
     class: u8,
+    /// The time to live or the hop limit. There are no routers to lower it.
+    hops: u8,
     bytes: Vec<u8>,
 }
 
@@ -53,7 +58,17 @@ impl Datagram {
 impl Udp {
     pub(super) fn new(common: Common) -> Self {
         let (binding, (queue, refused, groups)) = (Binding::new(common.family), Default::default());
-        Self { common, binding, peer: None, queue, refused, charged: 0, groups }
+        Self {
+            common,
+            binding,
+            peer: None,
+            queue,
+            drops: 0,
+            corked: None,
+            refused,
+            charged: 0,
+            groups,
+        }
     }
 
     pub(super) fn readiness(&self) -> Events {
@@ -62,7 +77,11 @@ impl Udp {
     }
 
     pub(super) fn unread(&self) -> usize {
-        self.queue.front().map_or(0, |datagram| datagram.bytes.len())
+        self.queue.front().map_or(0, |(datagram, ..)| datagram.bytes.len())
+    }
+
+    pub(super) fn unsent(&self) -> usize {
+        self.corked.as_ref().map_or(0, |(.., bytes)| bytes.len() + OVERHEAD)
     }
 
     fn accepts(&self, local: SocketAddr, remote: SocketAddr) -> bool {
@@ -82,14 +101,14 @@ impl Udp {
     fn datagram_size(&self, route: Route, len: usize, segment: usize) -> Result<usize, Errno> {
         let options = &self.common.options;
         let (max, headers, discover) = match route.destination {
-            SocketAddr::V4(_) => (65507, 28, options::MTU_DISCOVER),
-            SocketAddr::V6(_) => (65527, 48, options::V6_MTU_DISCOVER),
+            SocketAddr::V4(_) => (65507, 28, Opt::IP_MTU_DISCOVER),
+            SocketAddr::V6(_) => (65527, 48, Opt::IPV6_MTU_DISCOVER),
         };
         let local = route.machine == Some(self.common.machine);
         let unfragmented = if local { LOOPBACK_MTU } else { ETHERNET_MTU } - headers;
         let dont_fragment =
             matches!(options.get(discover), libc::IP_PMTUDISC_DO | libc::IP_PMTUDISC_PROBE)
-                || route.destination.is_ipv6() && options.is_set(options::V6_DONT_FRAGMENT);
+                || route.destination.is_ipv6() && options.is_set(Opt::IPV6_DONTFRAG);
         let size = if segment > 0 { segment.min(len) } else { len };
         if len > max || size > unfragmented && (dont_fragment || segment > 0) {
             return fail(libc::EMSGSIZE);
@@ -106,11 +125,15 @@ impl Kernel {
             return fail(libc::EINVAL);
         }
         let mut binding = Binding::to(address);
+        if address.port() == 0 && common.options.is_set(Opt::IP_BIND_ADDRESS_NO_PORT) {
+            self.net.udp[id].binding = binding;
+            return Ok(());
+        }
         let conflicts = |other: usize| {
             let other = &self.net.udp[other];
             let both =
                 |option| common.options.is_set(option) && other.common.options.is_set(option);
-            let shared = both(REUSE_ADDRESS) || both(REUSE_PORT);
+            let shared = both(Opt::SO_REUSEADDR) || both(Opt::SO_REUSEPORT);
             !shared && overlap((&binding, common), (&other.binding, &other.common))
         };
         let (machine, ports) = (common.machine, &mut self.net.udp_ports);
@@ -136,8 +159,10 @@ impl Kernel {
     fn udp_route(&self, id: usize, source: Option<IpAddr>, to: SocketAddr) -> Result<Route, Errno> {
         let Udp { common, binding, .. } = &self.net.udp[id];
         let source = source.filter(|ip| !ip.is_unspecified()).unwrap_or(binding.address.ip());
-        let route = self.route(common, source, to)?;
-        if is_broadcast(to.ip()) && !common.options.is_set(options::BROADCAST) {
+        let interface = IpAddr::from(common.options.get(Opt::IP_MULTICAST_IF).to_ne_bytes());
+        let uses_interface = to.is_ipv4() && to.ip().is_multicast() && source.is_unspecified();
+        let route = self.route(common, if uses_interface { interface } else { source }, to)?;
+        if is_broadcast(to.ip()) && !common.options.is_set(Opt::SO_BROADCAST) {
             return fail(libc::EACCES);
         }
         Ok(route)
@@ -169,6 +194,37 @@ impl Kernel {
         to: Option<SocketAddr>,
         ancillary: &Ancillary,
     ) -> Result<usize, Errno> {
+        let socket = &self.net.udp[id];
+        let holds = ancillary.has_more || socket.common.options.is_set(Opt::UDP_CORK);
+        if !holds && socket.corked.is_none() {
+            return self.udp_transmit(id, payload, to, ancillary);
+        }
+        let (to, ancillary, mut bytes) = match self.net.udp[id].corked.take() {
+            Some(corked) => corked,
+            None => (self.udp_destination(id, payload, to)?, ancillary.clone(), Vec::new()),
+        };
+        let route = self.udp_route(id, ancillary.local, to)?;
+        self.net.udp[id].datagram_size(route, bytes.len() + payload.len(), 0)?;
+        bytes.extend(payload.take(payload.len())?);
+        self.net.udp[id].corked = Some((to, ancillary, bytes));
+        if !holds {
+            self.udp_uncork(id)?;
+        }
+        Ok(payload.len())
+    }
+
+    pub(super) fn udp_uncork(&mut self, id: usize) -> Result<usize, Errno> {
+        let Some((to, ancillary, bytes)) = self.net.udp[id].corked.take() else { return Ok(0) };
+        self.udp_transmit(id, Payload::Bytes(&bytes), Some(to), &ancillary)
+    }
+
+    /// Checks the start of a datagram, and returns its destination.
+    fn udp_destination(
+        &mut self,
+        id: usize,
+        payload: Payload<'_>,
+        to: Option<SocketAddr>,
+    ) -> Result<SocketAddr, Errno> {
         self.udp_autobind(id)?;
         if payload.len() > usize::from(u16::MAX) && self.net.udp[id].common.family == libc::AF_INET
         {
@@ -177,15 +233,32 @@ impl Kernel {
         if to.is_some_and(|to| to.port() == 0) {
             return fail(libc::EINVAL);
         }
-        let to = to.or(self.net.udp[id].peer).ok_or(Errno(libc::EDESTADDRREQ))?;
+        to.or(self.net.udp[id].peer).ok_or(Errno(libc::EDESTADDRREQ))
+    }
+
+    fn udp_transmit(
+        &mut self,
+        id: usize,
+        payload: Payload<'_>,
+        to: Option<SocketAddr>,
+        ancillary: &Ancillary,
+    ) -> Result<usize, Errno> {
+        let to = self.udp_destination(id, payload, to)?;
         let route = self.udp_route(id, ancillary.local, to)?;
         let socket = &mut self.net.udp[id];
         let option = |option| socket.common.options.get(option);
-        let segment = ancillary.segment_size.unwrap_or(option(options::SEGMENT_SIZE) as u16);
+        let segment = ancillary.segment_size.unwrap_or(option(Opt::UDP_SEGMENT) as u16);
         let class = match route.destination {
-            SocketAddr::V4(_) => ancillary.tos.unwrap_or(option(options::TOS) as u8),
-            SocketAddr::V6(_) => ancillary.class.unwrap_or(option(options::V6_CLASS) as u8),
+            SocketAddr::V4(_) => ancillary.tos.unwrap_or(option(Opt::IP_TOS) as u8),
+            SocketAddr::V6(_) => ancillary.class.unwrap_or(option(Opt::IPV6_TCLASS) as u8),
         };
+        let (hops, default) = match (to, to.ip().is_multicast()) {
+            (SocketAddr::V4(_), false) => (ancillary.ttl, Opt::IP_TTL),
+            (SocketAddr::V4(_), true) => (ancillary.ttl, Opt::IP_MULTICAST_TTL),
+            (SocketAddr::V6(_), false) => (ancillary.hop_limit, Opt::IPV6_UNICAST_HOPS),
+            (SocketAddr::V6(_), true) => (ancillary.hop_limit, Opt::IPV6_MULTICAST_HOPS),
+        };
+        let hops = hops.unwrap_or(option(default) as u8);
         let size = socket.datagram_size(route, payload.len(), segment.into())?;
         socket.common.take_error()?;
         if socket.common.shutdown.write {
@@ -196,7 +269,7 @@ impl Kernel {
         let receivers = self.receivers(id, route);
         for start in (0..payload.len().max(1)).step_by(size.max(1)) {
             let bytes = payload.skip(start).take(size)?;
-            let datagram = Datagram { from, to: route.destination, sender, class, bytes };
+            let datagram = Datagram { from, to: route.destination, sender, class, hops, bytes };
             for &to in &receivers {
                 self.record_transfer(sender, Activity::Send, Some(to), None, &datagram.bytes);
                 self.send_datagram(sender, to, &datagram, Body::Udp);
@@ -213,11 +286,11 @@ impl Kernel {
         if !is_group(ip) {
             return route.machine.into_iter().collect();
         }
-        let loops = if ip.is_ipv4() { options::MULTICAST_LOOP } else { options::V6_MULTICAST_LOOP };
+        let loops = if ip.is_ipv4() { Opt::IP_MULTICAST_LOOP } else { Opt::IPV6_MULTICAST_LOOP };
         let loops = is_broadcast(ip) || options.is_set(loops);
         let leaves = !route.source.is_loopback()
             && !ip.is_loopback()
-            && (is_broadcast(ip) || options.is_set(options::MULTICAST_TTL));
+            && (is_broadcast(ip) || options.is_set(Opt::IP_MULTICAST_TTL));
         (0..self.machines.len())
             .map(Id)
             .filter(|to| if to == here { loops } else { leaves })
@@ -257,7 +330,7 @@ impl Kernel {
         let best = holders.iter().filter_map(rank).max()?;
         let group: Vec<_> = holders.iter().copied().filter(|id| rank(id) == Some(best)).collect();
         let newest = *group.last()?;
-        let balanced = self.net.udp[newest].common.options.is_set(REUSE_PORT);
+        let balanced = self.net.udp[newest].common.options.is_set(Opt::SO_REUSEPORT);
         if balanced { self.balance(&group, remote) } else { Some(newest) }
     }
 
@@ -272,8 +345,11 @@ impl Kernel {
         // Once one socket has joined a group, the others on its port get the datagrams too.
         let holders: Vec<_> = self.net.udp_ports.holders(here, datagram.to.port()).collect();
         if is_broadcast(ip) || holders.iter().any(|id| self.net.udp[*id].groups.contains(&ip)) {
+            let all = if ip.is_ipv4() { Opt::IP_MULTICAST_ALL } else { Opt::IPV6_MULTICAST_ALL };
             for id in holders {
-                if self.net.udp[id].accepts(datagram.to, datagram.from) {
+                let socket @ Udp { common, groups, .. } = &self.net.udp[id];
+                let wants = is_broadcast(ip) || common.options.is_set(all) || groups.contains(&ip);
+                if wants && socket.accepts(datagram.to, datagram.from) {
                     self.enqueue_datagram(id, datagram.clone());
                 }
             }
@@ -283,9 +359,12 @@ impl Kernel {
     fn enqueue_datagram(&mut self, id: usize, datagram: Datagram) {
         let socket = &mut self.net.udp[id];
         if socket.charge(&datagram, self.net.has_unbounded_udp) {
-            socket.queue.push_back(datagram);
-            let file = socket.common.file;
+            let Common { machine, file, .. } = socket.common;
+            let arrived = self.machines[machine.0].clock.wall(self.now);
+            socket.queue.push_back((datagram, arrived, socket.drops));
             self.notify(file, READABLE);
+        } else {
+            socket.drops = socket.drops.wrapping_add(1);
         }
     }
 
@@ -293,8 +372,8 @@ impl Kernel {
         let Some(id) = self.find_udp(here, datagram.from, datagram.to) else { return };
         let socket = &mut self.net.udp[id];
         let queues = socket.common.options.is_set(match datagram.to {
-            SocketAddr::V4(_) => options::RECEIVE_ERRORS,
-            SocketAddr::V6(_) => options::V6_RECEIVE_ERRORS,
+            SocketAddr::V4(_) => Opt::IP_RECVERR,
+            SocketAddr::V6(_) => Opt::IPV6_RECVERR,
         });
         if queues && socket.charge(&datagram, false) {
             socket.refused.push_back(datagram);
@@ -310,7 +389,7 @@ impl Kernel {
         let socket = &mut self.net.udp[id];
         socket.common.take_error()?;
         let next = if read.peek { socket.queue.front().cloned() } else { socket.queue.pop_front() };
-        let Some(datagram) = next else {
+        let Some((datagram, arrived, drops)) = next else {
             let ended = read.blocking && socket.common.shutdown.read;
             return if ended { Ok(Received::default()) } else { fail(libc::EAGAIN) };
         };
@@ -319,9 +398,13 @@ impl Kernel {
             let (here, peer) = (socket.common.machine, Some(datagram.sender));
             self.record_transfer(here, Activity::Receive, peer, None, &datagram.bytes);
         }
-        let Datagram { from, to, class, bytes, .. } = datagram;
-        let (tos, class) = if to.is_ipv4() { (Some(class), None) } else { (None, Some(class)) };
-        let ancillary = Ancillary { local: Some(to.ip()), tos, class, ..Ancillary::default() };
+        let Datagram { from, to, class, hops, bytes, .. } = datagram;
+        let mut ancillary =
+            Ancillary { local: Some(to.ip()), arrived, drops, ..Ancillary::default() };
+        match to {
+            SocketAddr::V4(_) => (ancillary.tos, ancillary.ttl) = (Some(class), Some(hops)),
+            SocketAddr::V6(_) => (ancillary.class, ancillary.hop_limit) = (Some(class), Some(hops)),
+        }
         Ok(Received { bytes, from: Some(Address::Inet(from)), ancillary })
     }
 
@@ -366,6 +449,6 @@ impl Kernel {
     pub(super) fn udp_close(&mut self, id: usize) {
         let socket = &mut self.net.udp[id];
         self.net.udp_ports.release(socket.common.machine, &mut socket.binding);
-        (socket.queue, socket.refused) = Default::default();
+        (socket.queue, socket.refused, socket.corked) = Default::default();
     }
 }

@@ -1,8 +1,8 @@
 //! Unix domain sockets of all three types. Their names are private to a machine.
 
 use super::Net;
-use super::options::DEFAULT_BUFFER;
-use super::socket::{Common, Read, Received, Shutdown, Socket};
+use super::options::{DEFAULT_BUFFER, Opt};
+use super::socket::{Ancillary, Common, Read, Received, Shutdown, Socket};
 use crate::errno::{Errno, fail};
 use crate::id::{FileId, Ino, Pid};
 use crate::log::Activity;
@@ -49,7 +49,7 @@ pub(super) struct Unix {
     pending: VecDeque<usize>,
     queue: VecDeque<Message>,
     /// The send buffer space used by the messages that it has sent and that are still unread.
-    in_flight: usize,
+    pub(super) in_flight: usize,
     /// The sockets that wait for room in `pending` or `queue`.
     waiting: Vec<usize>,
     closed: bool,
@@ -57,7 +57,8 @@ pub(super) struct Unix {
 
 struct Message {
     sender: usize,
-
+    /// The sending process, if either side has asked for credentials.
+    process: Option<Pid>,
     bytes: Vec<u8>,
     /// The number of bytes that have been read from a stream's message.
     consumed: usize,
@@ -82,6 +83,10 @@ impl Unix {
 
     fn is_datagram(&self) -> bool {
         self.common.kind == libc::SOCK_DGRAM
+    }
+
+    fn passes_credentials(&self) -> bool {
+        self.common.options.is_set(Opt::SO_PASSCRED)
     }
 
     fn send_capacity(&self) -> usize {
@@ -184,6 +189,14 @@ impl Kernel {
         Ok(())
     }
 
+    /// Gives a name to an unnamed socket that has `SO_PASSCRED`.
+    fn unix_autobind(&mut self, id: usize) -> Result<(), Errno> {
+        if !self.net.unix[id].passes_credentials() {
+            return Ok(());
+        }
+        self.unix_bind(id, &UnixName::Unnamed, None)
+    }
+
     pub(super) fn unix_listen(&mut self, id: usize, backlog: usize) -> Result<(), Errno> {
         let socket = &mut self.net.unix[id];
         if socket.is_datagram() {
@@ -211,6 +224,9 @@ impl Kernel {
 
     /// Connects a socket. Without a key, it disconnects a datagram socket.
     pub(super) fn unix_connect(&mut self, id: usize, key: Option<&UnixKey>) -> Result<(), Errno> {
+        if key.is_some() {
+            self.unix_autobind(id)?;
+        }
         let other = key.map(|key| self.net.find_unix(id, key)).transpose()?;
         if self.net.unix[id].is_datagram() {
             if other.and_then(|other| self.net.unix[other].peer).is_some_and(|peer| peer != id) {
@@ -228,6 +244,7 @@ impl Kernel {
         }
         let mut child = Unix::new(listener.common.child());
         (child.name, child.peer) = (listener.name.clone(), Some(id));
+        child.common.options.set(Opt::SO_PASSCRED, listener.passes_credentials().into())?;
         let child_id = self.net.unix.len();
         match &mut self.net.unix[id] {
             Unix { peer: Some(_), .. } => return fail(libc::EISCONN),
@@ -257,8 +274,11 @@ impl Kernel {
         id: usize,
         payload: Payload<'_>,
         to: Option<&UnixKey>,
-        rights: &[FileId],
+        ancillary: &Ancillary,
     ) -> Result<usize, Errno> {
+        if self.net.unix[id].common.kind != libc::SOCK_STREAM {
+            self.unix_autobind(id)?;
+        }
         let socket = &mut self.net.unix[id];
         let (kind, capacity) = (socket.common.kind, socket.send_capacity());
         let is_stream = kind == libc::SOCK_STREAM;
@@ -295,8 +315,14 @@ impl Kernel {
         socket.in_flight += len + OVERHEAD;
         let machine = socket.common.machine;
         self.record_transfer(machine, Activity::Send, None, None, &bytes);
+        let rights = ancillary.rights.clone();
         rights.iter().for_each(|file| self.descriptors.retain(*file));
-        let message = Message { sender: id, bytes, consumed: 0, rights: rights.to_vec() };
+        let (ours, theirs) = (&self.net.unix[id], &self.net.unix[receiver]);
+        let is_wanted = ours.passes_credentials()
+            || theirs.passes_credentials()
+            || theirs.common.file.is_none();
+        let process = ancillary.sender.or_else(|| is_wanted.then(|| self.pid(machine)));
+        let message = Message { sender: id, process, bytes, consumed: 0, rights };
         self.net.unix[receiver].queue.push_back(message);
         self.notify_unix(receiver, READABLE);
         Ok(len)
@@ -330,7 +356,7 @@ impl Kernel {
         if !is_stream || socket.queue.is_empty() {
             socket.common.take_error()?;
         }
-        let Some(&Message { sender, .. }) = socket.queue.front() else {
+        let Some(&Message { sender, process, .. }) = socket.queue.front() else {
             let ended = socket.common.shutdown.read && (read.blocking || !socket.is_datagram());
             return if ended { Ok(Received::default()) } else { fail(libc::EAGAIN) };
         };
@@ -338,7 +364,10 @@ impl Kernel {
         let from = self.net.is_bound(sender).then(|| self.net.local_address(sender));
         let mut received = Received { from, ..Received::default() };
         let (limit, mut finished) = (if is_stream { read.limit } else { usize::MAX }, 0);
-        for message in &mut self.net.unix[id].queue {
+        received.ancillary.sender = Some(process.unwrap_or(0));
+        let separates = self.net.unix[id].passes_credentials();
+        let messages = self.net.unix[id].queue.iter_mut();
+        for message in messages.take_while(|it| !separates || it.process == process) {
             let unread = &message.bytes[message.consumed..];
             let count = unread.len().min(limit - received.bytes.len());
             received.bytes.extend_from_slice(&unread[..count]);

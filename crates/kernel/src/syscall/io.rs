@@ -321,15 +321,10 @@ pub(super) fn ioctl(call: &mut Call<'_>, fd: i32, request: u32, argument: Addr) 
                 _ => file.flags |= libc::O_ASYNC,
             }
         }
-        (libc::SIOCGIFNAME..=sockets::SIOCGIFTXQLEN, Kind::Socket(_)) => {
-            return sockets::interface_ioctl(call, request, argument);
-        }
+        (_, Kind::Socket(_)) => return sockets::ioctl(call, id, request, argument),
         (_, Kind::Inode(_)) => return files::ioctl(call, id, request, argument),
         (libc::FIONREAD, &Kind::Pipe(end)) => {
             call.memory.put(argument, &(descriptors.pipes[end.pipe].unread() as i32))?;
-        }
-        (libc::FIONREAD, &Kind::Socket(socket)) => {
-            call.memory.put(argument, &(call.kernel.net.unread(socket)? as i32))?;
         }
         (libc::FIONREAD | libc::TCGETS | libc::TIOCGWINSZ, Kind::Epoll(_)) => {
             return fail(libc::EINVAL);

@@ -1,8 +1,9 @@
 //! What a program or the harness can ask about TCP sockets.
 
-use super::State;
+use super::{SEGMENT, State};
 use crate::id::Id;
 use crate::memory::{Plain as _, plain};
+use crate::net::{ETHERNET_MTU, Net};
 use crate::state::Kernel;
 use std::net::SocketAddr;
 
@@ -16,6 +17,23 @@ plain! {
         unacknowledged: u32, selectively_acknowledged: u32, losses: [u8; 12], idle_times: [u8; 16],
         path_mtu: u32, receive_threshold: u32, round_trip: u32, variance: u32, threshold: u32,
         congestion_window: u32,
+    }
+}
+
+impl Net {
+    /// Returns the number of bytes that are queued and have not been sent.
+    pub(crate) fn unsent(&self, id: usize) -> usize {
+        self.tcp[id].unsent()
+    }
+
+    /// Returns the size of a full segment, if there is a connection.
+    pub(crate) fn segment_size(&self, id: usize) -> Option<usize> {
+        self.tcp[id].peer().map(|_| self.tcp[id].segment_size())
+    }
+
+    /// Returns what `TCP_INQ` reports. The end of the stream counts as a byte if no other is left.
+    pub(crate) fn unread_hint(&self, id: usize) -> usize {
+        self.tcp[id].unread().max(self.tcp[id].receiver.finished.into())
     }
 }
 
@@ -48,9 +66,9 @@ impl Kernel {
             },
             _ => Info {
                 timeout: 200_000 + round_trip,
-                send_mss: 1448,
-                receive_mss: 1448,
-                path_mtu: 1500,
+                send_mss: SEGMENT as u32,
+                receive_mss: SEGMENT as u32,
+                path_mtu: ETHERNET_MTU as u32,
                 round_trip,
                 threshold: i32::MAX as u32,
                 ..Info::default()

@@ -3,6 +3,7 @@
 use super::output::{Content, Flow, Segment};
 use super::{Phase, State, Tcp};
 use crate::id::Id;
+use crate::net::options::Opt;
 use crate::readiness::{ANY, READABLE, WRITABLE};
 use crate::scheduler::Channel;
 use crate::state::Kernel;
@@ -78,10 +79,15 @@ impl Kernel {
             (State::SynReceived, Content::Syn) => return self.send_segment(id, Content::SynAck),
             (State::SynSent, Content::SynAck) => self.establish(id),
             (State::SynSent, _) | (_, Content::Syn) => return,
+            (State::SynReceived, Content::Ack | Content::Probe) if socket.is_deferred() => return,
             (State::SynReceived, _) => {
                 if !self.enqueue_connection(id) {
                     return;
                 }
+                // These describe only a listener.
+                let options = &mut self.net.tcp[id].common.options;
+                options.reset(Opt::TCP_DEFER_ACCEPT);
+                options.reset(Opt::TCP_FASTOPEN);
                 self.establish(id);
             }
             _ => {}
@@ -152,7 +158,17 @@ impl Kernel {
         if count > 0 || was_probing {
             self.restart_timer(id);
         }
+        // Unlike a cork, `MSG_MORE` holds data back only until the next acknowledgement.
+        let socket = &mut self.net.tcp[id];
+        if count > 0 && !socket.common.options.is_set(Opt::TCP_CORK) {
+            socket.sender.corked = 0;
+        }
+        // Under `TCP_NOTSENT_LOWAT`, sending also makes room.
+        let was_writable = socket.is_writable();
         self.send_queued(id);
+        if !was_writable && self.net.tcp[id].is_writable() {
+            self.notify(file, WRITABLE);
+        }
     }
 
     fn on_data(&mut self, id: usize, sequence: u64, bytes: &[u8], fin: bool) {
@@ -173,7 +189,7 @@ impl Kernel {
         self.send_segment(id, Content::Ack);
         if fin {
             self.on_fin(id);
-        } else if !new.is_empty() {
+        } else if !new.is_empty() && self.net.tcp[id].is_readable() {
             self.notify(file, READABLE);
         }
     }

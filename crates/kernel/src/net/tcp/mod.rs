@@ -1,7 +1,8 @@
 //! TCP sockets, and the calls that programs make on them.
 //!
 //! This is a small TCP, with Linux's states, timeouts and errors. It has sequence numbers,
-//! acknowledgements and a receive window, but no congestion control and no maximum segment size.
+//! acknowledgements and a receive window, but no congestion control. The maximum segment size
+//! matters only to a cork.
 
 mod info;
 mod input;
@@ -9,9 +10,10 @@ mod output;
 mod timers;
 
 pub(super) use output::Segment;
+pub(crate) use timers::round_deferral;
 
 use super::inet::{Binding, is_group, overlap};
-use super::options::{REUSE_ADDRESS, REUSE_PORT};
+use super::options::Opt;
 use super::socket::{Common, Read, Shutdown};
 use crate::errno::{Errno, fail};
 use crate::id::Id;
@@ -29,6 +31,13 @@ use timers::Timers;
 const BUFFER: usize = 128 << 10;
 /// The size to which Linux tunes the send buffer of a loopback connection.
 const LOOPBACK_SEND_BUFFER: usize = 2560 << 10;
+/// The size of a full segment between machines, and at the start of a loopback connection.
+const SEGMENT: usize = 1448;
+const LOOPBACK_SEGMENT: usize = 32 << 10;
+/// The bytes of each segment that TCP's timestamp option takes.
+const TIMESTAMP_LEN: usize = 12;
+/// The most bytes that Linux queues before it checks `TCP_NOTSENT_LOWAT` again.
+const BURST: usize = 64 << 10;
 
 /// The states of RFC 9293.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -84,6 +93,8 @@ struct Sender {
     window_end: u64,
     /// The sequence number of the FIN, once the stream has been shut down.
     fin: Option<u64>,
+    /// The number of bytes at the end of the buffer that a cork or `MSG_MORE` holds back.
+    corked: usize,
 }
 
 /// The incoming stream.
@@ -160,14 +171,54 @@ impl Tcp {
         self.flow.and_then(|flow| flow.peer)
     }
 
-    fn send_room(&self) -> usize {
-        let local = self.peer_machine() == Some(self.common.machine);
-        let default = if local { LOOPBACK_SEND_BUFFER } else { BUFFER };
-        self.common.options.send_buffer.unwrap_or(default).saturating_sub(self.sender.buffer.len())
+    fn is_loopback(&self) -> bool {
+        self.peer_machine() == Some(self.common.machine)
     }
 
+    fn segment_size(&self) -> usize {
+        let full = if self.is_loopback() { LOOPBACK_SEGMENT } else { SEGMENT };
+        match self.common.options.get(Opt::TCP_MAXSEG) as usize {
+            0 => full,
+            limit => full.min(limit - TIMESTAMP_LEN),
+        }
+    }
+
+    pub(super) fn unacknowledged(&self) -> usize {
+        self.sender.buffer.len()
+    }
+
+    fn unsent(&self) -> usize {
+        let in_flight = self.sender.next - self.sender.acknowledged;
+        self.unacknowledged().saturating_sub(in_flight as usize)
+    }
+
+    /// Returns `TCP_NOTSENT_LOWAT`, if it is set.
+    fn unsent_limit(&self) -> Option<usize> {
+        Some(self.common.options.get(Opt::TCP_NOTSENT_LOWAT) as u32 as usize).filter(|it| *it > 0)
+    }
+
+    fn buffer_room(&self) -> usize {
+        let default = if self.is_loopback() { LOOPBACK_SEND_BUFFER } else { BUFFER };
+        self.common.options.send_buffer.unwrap_or(default).saturating_sub(self.unacknowledged())
+    }
+
+    /// Returns the number of bytes that a send can queue now.
+    fn send_room(&self) -> usize {
+        let below = |limit: usize| limit.saturating_sub(self.unsent()).next_multiple_of(BURST);
+        self.buffer_room().min(self.unsent_limit().map_or(usize::MAX, below))
+    }
+
+    fn low_water_mark(&self) -> usize {
+        self.common.options.get(Opt::SO_RCVLOWAT) as usize
+    }
+
+    /// Returns the size of the receive buffer. Unless it is set, it grows with `SO_RCVLOWAT`.
     fn receive_capacity(&self) -> u64 {
-        self.common.options.receive_buffer.unwrap_or(BUFFER) as u64
+        self.common.options.receive_buffer.unwrap_or(BUFFER.max(2 * self.low_water_mark())) as u64
+    }
+
+    fn is_readable(&self) -> bool {
+        self.unread() >= self.low_water_mark().min(self.receive_capacity() as usize / 2)
     }
 
     /// Returns the sequence number up to which the receive buffer has room.
@@ -177,7 +228,8 @@ impl Tcp {
 
     /// Returns whether a third of the send buffer is free, which is when Linux wakes writers.
     fn is_writable(&self) -> bool {
-        self.send_room() >= self.sender.buffer.len() / 2
+        self.buffer_room() >= self.unacknowledged() / 2
+            && self.unsent_limit().is_none_or(|limit| 2 * self.unsent() < limit)
     }
 
     pub(super) fn readiness(&self) -> Events {
@@ -187,7 +239,7 @@ impl Tcp {
             _ => {
                 self.common.readiness()
                     | when(self.is_closed(), HUP)
-                    | when(self.unread() > 0, READABLE)
+                    | when(self.is_readable(), READABLE)
                     | when(self.common.shutdown.write || self.is_writable(), WRITABLE)
             }
         }
@@ -210,7 +262,8 @@ impl Kernel {
             let other = &self.net.tcp[other];
             let both =
                 |option| common.options.is_set(option) && other.common.options.is_set(option);
-            let shared = both(REUSE_ADDRESS) && !other.is_listening() || both(REUSE_PORT);
+            let shared =
+                both(Opt::SO_REUSEADDR) && !other.is_listening() || both(Opt::SO_REUSEPORT);
             !shared && overlap((binding, common), (&other.binding, &other.common))
         })
     }
@@ -232,6 +285,10 @@ impl Kernel {
         self.check_local(&socket.common, address.ip())?;
         if socket.state != State::Closed || socket.binding.holds_port() {
             return fail(libc::EINVAL);
+        }
+        if address.port() == 0 && socket.common.options.is_set(Opt::IP_BIND_ADDRESS_NO_PORT) {
+            self.net.tcp[id].binding = Binding::to(address);
+            return Ok(());
         }
         self.tcp_take_port(id, Binding::to(address))
     }
@@ -361,7 +418,7 @@ impl Kernel {
         if ephemeral && old != State::Closed || socket.common.file.is_none() {
             self.net.tcp_ports.release(machine, &mut socket.binding);
         }
-        socket.sender.buffer = VecDeque::new();
+        (socket.sender.buffer, socket.sender.corked) = Default::default();
         socket.common.shutdown = Shutdown::BOTH;
         socket.common.error = error.map(Errno).or(socket.common.error);
         let file = socket.common.file;
@@ -369,7 +426,12 @@ impl Kernel {
         self.notify(file, ANY);
     }
 
-    pub(super) fn tcp_send(&mut self, id: usize, payload: Payload<'_>) -> Result<usize, Errno> {
+    pub(super) fn tcp_send(
+        &mut self,
+        id: usize,
+        payload: Payload<'_>,
+        has_more: bool,
+    ) -> Result<usize, Errno> {
         let socket = &mut self.net.tcp[id];
         socket.common.take_error()?;
         match socket.state {
@@ -384,6 +446,16 @@ impl Kernel {
         let offset = socket.sender.acknowledged + socket.sender.buffer.len() as u64;
         let position = Some((socket.flow.map_or(0, |flow| flow.stream(true)), offset));
         socket.sender.buffer.extend(&bytes);
+        // A sender that runs out of room must not wait for its own cork.
+        let corks =
+            (has_more || socket.common.options.is_set(Opt::TCP_CORK)) && socket.is_writable();
+        let partial = (socket.sender.corked + bytes.len()) % socket.segment_size();
+        let was_corked =
+            std::mem::replace(&mut socket.sender.corked, if corks { partial } else { 0 });
+        if was_corked > socket.sender.corked {
+            self.end_cork_timer(id);
+        }
+        let socket = &self.net.tcp[id];
         let (machine, peer) = (socket.common.machine, socket.peer_machine());
         if let Some((flow, peer)) = socket.flow.zip(peer).filter(|(flow, _)| flow.initiator) {
             self.tap((machine, peer), (flow.stream(true), flow.remote), &bytes);
@@ -453,6 +525,9 @@ impl Kernel {
             _ => return,
         };
         socket.sender.fin = Some(socket.sender.acknowledged + socket.sender.buffer.len() as u64);
+        if std::mem::take(&mut socket.sender.corked) > 0 {
+            self.end_cork_timer(id);
+        }
         self.send_queued(id);
     }
 

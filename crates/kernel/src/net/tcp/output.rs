@@ -82,10 +82,11 @@ impl Kernel {
     /// Sends the queued bytes that the peer's window has room for, and the FIN after them.
     pub(super) fn send_queued(&mut self, id: usize) {
         let socket = &mut self.net.tcp[id];
-        let Sender { ref buffer, acknowledged, next: mut sequence, window_end, fin } =
+        let Sender { ref buffer, acknowledged, next: mut sequence, window_end, fin, corked } =
             socket.sender;
         let skip = ((sequence - acknowledged) as usize).min(buffer.len());
-        let mut bytes = copy(buffer, skip, window_end.saturating_sub(sequence) as usize);
+        let ready = buffer.len().saturating_sub(skip + corked);
+        let mut bytes = copy(buffer, skip, ready.min(window_end.saturating_sub(sequence) as usize));
         let end = sequence + bytes.len() as u64;
         let fin = fin == Some(end);
         socket.sender.next = end + u64::from(fin);
@@ -102,6 +103,13 @@ impl Kernel {
             self.send_segment(id, Content::Data { sequence, bytes, fin });
         }
         self.ensure_timer(id);
+    }
+
+    pub(in crate::net) fn tcp_uncork(&mut self, id: usize) {
+        if std::mem::take(&mut self.net.tcp[id].sender.corked) > 0 {
+            self.end_cork_timer(id);
+            self.send_queued(id);
+        }
     }
 
     /// Sends a segment, which also acknowledges what has arrived and advertises the window.

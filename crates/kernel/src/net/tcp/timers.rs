@@ -4,9 +4,7 @@ use super::output::Content;
 use super::{State, Tcp};
 use crate::memory::SECOND;
 use crate::net::Event;
-use crate::net::options::{
-    KEEPALIVE, KEEPALIVE_COUNT, KEEPALIVE_IDLE, KEEPALIVE_INTERVAL, SYN_RETRIES, USER_TIMEOUT,
-};
+use crate::net::options::Opt;
 use crate::state::{self, Kernel, TimerId};
 
 const MILLISECOND: u64 = SECOND / 1000;
@@ -18,8 +16,19 @@ const MAX_TIMEOUT: u64 = 120 * SECOND;
 /// The defaults of `net.ipv4.tcp_retries2` and `tcp_synack_retries`.
 const DATA_RETRIES: u32 = 15;
 const SYN_ACK_RETRIES: u32 = 5;
-/// The length of `TIME-WAIT`, and of `FIN-WAIT-2` for a socket that has been closed.
-const LINGER: u64 = 60 * SECOND;
+/// The length of `TIME-WAIT`.
+const TIME_WAIT: u64 = 60 * SECOND;
+
+/// Rounds the seconds of `TCP_DEFER_ACCEPT` up to the time of a retransmission of the SYN-ACK.
+pub(crate) fn round_deferral(seconds: i32) -> i32 {
+    let mut total = 0;
+    for backoff in 0..u8::MAX {
+        if total < seconds {
+            total += ((HANDSHAKE_TIMEOUT << backoff.min(10)).min(MAX_TIMEOUT) / SECOND) as i32;
+        }
+    }
+    total
+}
 
 #[derive(Default)]
 pub(super) struct Timers {
@@ -43,7 +52,14 @@ impl Timers {
 
 impl Tcp {
     fn user_timeout(&self) -> Option<u64> {
-        Some(self.common.options.get(USER_TIMEOUT) as u64 * MILLISECOND).filter(|limit| *limit > 0)
+        Some(self.common.options.get(Opt::TCP_USER_TIMEOUT) as u64 * MILLISECOND)
+            .filter(|limit| *limit > 0)
+    }
+
+    /// Returns whether `TCP_DEFER_ACCEPT` still keeps a connection without data from its listener.
+    pub(super) fn is_deferred(&self) -> bool {
+        let seconds = self.common.options.get(Opt::TCP_DEFER_ACCEPT) as u64;
+        seconds > 0 && self.timers.waited <= seconds * SECOND
     }
 
     fn has_unacknowledged(&self) -> bool {
@@ -60,8 +76,11 @@ impl Tcp {
     fn timeout(&self) -> Option<u64> {
         let first = match self.state {
             State::Closed | State::Listen => return None,
-            State::TimeWait => return Some(LINGER),
-            State::FinWait2 => return self.common.file.is_none().then_some(LINGER),
+            State::TimeWait => return Some(TIME_WAIT),
+            State::FinWait2 => {
+                let seconds = self.common.options.get(Opt::TCP_LINGER2).max(0) as u64;
+                return self.common.file.is_none().then_some(seconds * SECOND);
+            }
             State::SynSent | State::SynReceived => HANDSHAKE_TIMEOUT,
             _ if self.has_unacknowledged() => MIN_TIMEOUT,
             _ => return None,
@@ -99,6 +118,13 @@ impl Kernel {
         self.ensure_timer(id);
     }
 
+    /// Resets the main timer if it has only been limiting a cork, whose data is about to be sent.
+    pub(super) fn end_cork_timer(&mut self, id: usize) {
+        if !self.net.tcp[id].may_retransmit() {
+            self.restart_timer(id);
+        }
+    }
+
     pub(super) fn stop_timers(&mut self, id: usize) {
         let Timers { main, keepalive, .. } = std::mem::take(&mut self.net.tcp[id].timers);
         main.into_iter().chain(keepalive).for_each(|timer| self.cancel_timer(timer));
@@ -109,10 +135,16 @@ impl Kernel {
         socket.timers.main = None;
         let Timers { backoff, waited, probes, .. } = socket.timers;
         let window_is_closed = socket.sender.next == socket.sender.acknowledged;
+        if window_is_closed && socket.sender.corked > 0 {
+            return self.tcp_uncork(id);
+        }
         let exhausted = match socket.state {
+            State::FinWait2 if socket.common.options.get(Opt::TCP_LINGER2) < 0 => {
+                return self.tcp_disconnect(id);
+            }
             State::TimeWait | State::FinWait2 => return self.end_connection(id, None),
-            State::SynSent => backoff >= socket.common.options.get(SYN_RETRIES) as u32,
-            State::SynReceived => backoff >= SYN_ACK_RETRIES,
+            State::SynSent => backoff >= socket.common.options.get(Opt::TCP_SYNCNT) as u32,
+            State::SynReceived => backoff >= SYN_ACK_RETRIES && !socket.is_deferred(),
             // A peer that answers probes may keep its window closed while the socket is open.
             _ if window_is_closed && socket.common.file.is_some() => probes >= DATA_RETRIES,
             _ => backoff >= DATA_RETRIES,
@@ -142,8 +174,8 @@ impl Kernel {
             self.cancel_timer(timer);
         }
         let socket = &self.net.tcp[id];
-        if socket.common.options.is_set(KEEPALIVE) && socket.peer().is_some() {
-            let idle = socket.common.options.get(KEEPALIVE_IDLE) as u64 * SECOND;
+        if socket.common.options.is_set(Opt::SO_KEEPALIVE) && socket.peer().is_some() {
+            let idle = socket.common.options.get(Opt::TCP_KEEPIDLE) as u64 * SECOND;
             let left = idle.saturating_sub(self.silence(id));
             self.net.tcp[id].timers.keepalive = self.set_tcp_timer(id, left, Event::Keepalive(id));
         }
@@ -160,7 +192,7 @@ impl Kernel {
         let silence = self.silence(id);
         let socket = &mut self.net.tcp[id];
         socket.timers.keepalive = None;
-        let [idle, interval, count] = [KEEPALIVE_IDLE, KEEPALIVE_INTERVAL, KEEPALIVE_COUNT]
+        let [idle, interval, count] = [Opt::TCP_KEEPIDLE, Opt::TCP_KEEPINTVL, Opt::TCP_KEEPCNT]
             .map(|option| socket.common.options.get(option) as u64);
         let probes = u64::from(socket.timers.probes);
         let exhausted = match socket.user_timeout() {

@@ -3,6 +3,7 @@
 mod constants;
 
 use crate::memory::{Addr, Memory, Timespec};
+use crate::net::options::Opt;
 use constants::{Names, lookup};
 use std::net::{IpAddr, SocketAddr};
 
@@ -33,6 +34,8 @@ enum Type {
     Flags(Names),
     /// A socket option at the level that is the previous argument.
     SocketOption,
+    /// An `ioctl` request.
+    Request,
 }
 
 /// Returns the types of a call's arguments. Those of a rare call are all shown as addresses.
@@ -53,9 +56,10 @@ fn signature(name: &str) -> &'static [Type] {
         "write" => &[Int, Input, Long],
         "pread64" => &[Int, Output, Long, Long],
         "pwrite64" => &[Int, Input, Long, Long],
-        "recvfrom" => &[Int, Output, Long, Hex],
-        "sendto" => &[Int, Input, Long, Hex],
-        "readv" | "writev" | "getdents" | "getdents64" | "sendmsg" | "recvmsg" => &[Int, Hex, Int],
+        "recvfrom" => &[Int, Output, Long, Flags(MESSAGE_FLAGS)],
+        "sendto" => &[Int, Input, Long, Flags(MESSAGE_FLAGS)],
+        "readv" | "writev" | "getdents" | "getdents64" => &[Int, Hex, Int],
+        "sendmsg" | "recvmsg" => &[Int, Hex, Flags(MESSAGE_FLAGS)],
         "fstat" | "fstatfs" | "clock_gettime" | "io_uring_setup" | "io_setup" => &[Int, Hex],
         "accept" | "accept4" | "getsockname" | "getpeername" | "wait4" => &[Int, Hex, Hex],
         "lseek" => &[Int, Long, Int],
@@ -76,7 +80,7 @@ fn signature(name: &str) -> &'static [Type] {
         "execve" => &[Path, Strings, Hex],
         "umask" => &[Octal],
         "fcntl" => &[Int, Constant(FCNTL_COMMANDS), Hex],
-        "ioctl" => &[Int, Constant(IOCTL_REQUESTS), Hex],
+        "ioctl" => &[Int, Request, Hex],
         "prctl" => &[Constant(PRCTL_OPTIONS), Hex, Hex],
         "socket" | "socketpair" => &[Constant(FAMILIES), Flags(SOCKET_TYPES), Int],
         "bind" | "connect" => &[Int, Address, Int],
@@ -129,8 +133,9 @@ pub(super) fn describe(
             Type::Constant(names) => Some(lookup(names, value as i32)),
             Type::Flags(names) => Some(flags(names, value as i32)),
             Type::SocketOption => {
-                Some(lookup(constants::socket_options(arguments[index - 1] as i32), value as i32))
+                Opt::find(arguments[index - 1] as i32, value as i32).map(|it| it.name().to_owned())
             }
+            Type::Request => Some(ioctl_name(value as u32)),
         };
         decoded.unwrap_or_else(|| if value == 0 { "0".into() } else { format!("{value:#x}") })
     };
@@ -144,6 +149,14 @@ pub(super) fn describe_result(value: i64) -> String {
         ..0x1_0000_0000 => value.to_string(),
         _ => format!("{value:#x}"),
     }
+}
+
+pub(super) fn ioctl_name(request: u32) -> String {
+    let is_socket = constants::SOCKET_REQUESTS.iter().any(|it| it.0 == request as i32);
+    lookup(
+        if is_socket { constants::SOCKET_REQUESTS } else { constants::IOCTL_REQUESTS },
+        request as i32,
+    )
 }
 
 pub(super) fn signal_name(signal: i32) -> String {

@@ -41,6 +41,15 @@ pub(super) fn read(
         }
         return resolve_name(call, open, &bytes[2..], purpose);
     }
+    if open.family == libc::AF_NETLINK {
+        if family != libc::AF_NETLINK || bytes.len() < size_of::<libc::sockaddr_nl>() {
+            return fail(libc::EINVAL);
+        }
+        let (port, groups) = (u32::decode(&bytes[4..8]), u32::decode(&bytes[8..12]));
+        // Sending to anyone but the kernel needs a capability.
+        let is_allowed = purpose == Purpose::Bind || (port, groups) == (0, 0);
+        return if is_allowed { Ok(Address::Netlink { port, groups }) } else { fail(libc::EPERM) };
+    }
     // An IPv6 datagram socket can be given a plain IPv4 destination.
     let plain =
         family == libc::AF_INET && open.kind == libc::SOCK_DGRAM && purpose != Purpose::Bind;
@@ -106,6 +115,9 @@ pub(super) fn encode(family: i32, address: &Address) -> Vec<u8> {
         }
         Address::Unix(UnixName::Path(path), _) => [tag, path, &[0]].concat(),
         Address::Unix(UnixName::Abstract(name), _) => [tag, &[0], name].concat(),
+        Address::Netlink { port, groups } => {
+            [tag, &[0; 2], &port.to_ne_bytes(), &groups.to_ne_bytes()].concat()
+        }
         Address::Unix(UnixName::Unnamed, _) | Address::Unspecified => tag.to_vec(),
     }
 }

@@ -1,10 +1,11 @@
 //! The control messages of `sendmsg` and `recvmsg`.
 
-use super::{Open, address};
+use super::{Credentials, Open, USER, address, encoded};
 use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
-use crate::id::FileId;
-use crate::memory::{Addr, Plain, plain};
-use crate::net::{Address, Ancillary, options};
+use crate::id::{FileId, Id};
+use crate::memory::{Addr, Plain, Timespec, Timeval, plain};
+use crate::net::options::Opt;
+use crate::net::{Address, Ancillary, Socket};
 use crate::syscall::Call;
 use libc::{IPPROTO_IP, IPPROTO_IPV6, IPPROTO_UDP, SOL_SOCKET};
 use std::net::{IpAddr, SocketAddr};
@@ -13,6 +14,8 @@ use std::net::{IpAddr, SocketAddr};
 const MAX_LEN: usize = 128 << 10;
 /// The maximum number of descriptors that one message can pass.
 const MAX_RIGHTS: usize = 253;
+/// The user and group that Linux reports for a message without credentials.
+const NOBODY: i32 = 65534;
 
 plain! {
     /// `struct cmsghdr`.
@@ -59,13 +62,25 @@ fn decode(
                 return fail(libc::EINVAL);
             }
         }
+        (SOL_SOCKET, libc::SCM_CREDENTIALS, len) if open.family == libc::AF_UNIX => {
+            let own = Credentials { pid: call.pid(), uid: USER, gid: USER };
+            if data != encoded(&own) {
+                return fail(if len == Credentials::SIZE { libc::EPERM } else { libc::EINVAL });
+            }
+            ancillary.sender = Some(own.pid);
+        }
+        (SOL_SOCKET, libc::SO_MARK, _) if open.family != libc::AF_UNIX => return fail(libc::EPERM),
         // Linux skips control messages that are meant for another protocol.
-        (SOL_SOCKET, libc::SCM_RIGHTS, _) => {}
+        (SOL_SOCKET, libc::SCM_RIGHTS | libc::SCM_CREDENTIALS, _) => {}
+        (SOL_SOCKET, ..) => return fail(libc::EINVAL),
+        _ if !matches!(open.socket, Socket::Udp(_)) => {}
         (IPPROTO_IPV6, ..) if open.family != libc::AF_INET6 => {}
         (IPPROTO_IP, libc::IP_TOS, 1) => ancillary.tos = Some(data[0]),
         (IPPROTO_IP, libc::IP_TOS, 4) => ancillary.tos = Some(byte()?),
-        (IPPROTO_IPV6, libc::IPV6_TCLASS, 4) if i32::decode(data) == -1 => {}
+        (IPPROTO_IPV6, libc::IPV6_TCLASS | libc::IPV6_HOPLIMIT, 4) if i32::decode(data) == -1 => {}
         (IPPROTO_IPV6, libc::IPV6_TCLASS, 4) => ancillary.class = Some(byte()?),
+        (IPPROTO_IP, libc::IP_TTL, 4) if i32::decode(data) != 0 => ancillary.ttl = Some(byte()?),
+        (IPPROTO_IPV6, libc::IPV6_HOPLIMIT, 4) => ancillary.hop_limit = Some(byte()?),
         (IPPROTO_IP, libc::IP_PKTINFO, 12) => {
             ancillary.local = Some(<[u8; 4]>::decode(&data[4..8]).into());
         }
@@ -73,10 +88,21 @@ fn decode(
             ancillary.local = Some(IpAddr::from(<[u8; 16]>::decode(&data[..16])).to_canonical());
         }
         (IPPROTO_UDP, libc::UDP_SEGMENT, 2) => ancillary.segment_size = Some(u16::decode(data)),
-        (IPPROTO_IP, libc::IP_TOS | libc::IP_PKTINFO, _)
-        | (IPPROTO_IPV6, libc::IPV6_TCLASS | libc::IPV6_PKTINFO, _)
-        | (IPPROTO_UDP, ..) => return fail(libc::EINVAL),
-        _ => return unsupported(format!("sendmsg with the control message ({level}, {kind})")),
+        (IPPROTO_IP | IPPROTO_IPV6 | IPPROTO_UDP, ..) => {
+            use Opt::*;
+            return match Opt::find(level, kind) {
+                Some(
+                    IPV6_HOPOPTS | IPV6_DSTOPTS | IPV6_RTHDRDSTOPTS | IPV6_2292HOPOPTS
+                    | IPV6_2292DSTOPTS,
+                ) => fail(libc::EPERM),
+                Some(
+                    option @ (IP_RETOPTS | IPV6_2292PKTINFO | IPV6_2292HOPLIMIT | IPV6_2292RTHDR
+                    | IPV6_RTHDR | IPV6_FLOWINFO | IPV6_DONTFRAG),
+                ) => unsupported(format!("sendmsg({})", option.name())),
+                _ => fail(libc::EINVAL),
+            };
+        }
+        _ => {}
     }
     Ok(())
 }
@@ -107,25 +133,72 @@ impl Writer {
         }
     }
 
-    /// Adds the control messages about a datagram that the socket's options request.
+    /// Adds the control messages that the socket's options request.
     pub(super) fn describe(&mut self, call: &mut Call<'_>, open: Open, ancillary: &Ancillary) {
-        let Some(local) = ancillary.local else { return };
+        let net = &mut call.kernel.net;
+        let mut is_set = |option| net.common(open.socket).options.is_set(option);
+        match (open.socket, ancillary.sender) {
+            (Socket::Udp(_), _) => self.describe_datagram(call, open, ancillary),
+            (Socket::Tcp(id), _) if is_set(Opt::TCP_INQ) => {
+                self.push(
+                    libc::IPPROTO_TCP,
+                    libc::TCP_INQ,
+                    &encoded(&(net.unread_hint(id) as i32)),
+                );
+            }
+            (Socket::Unix(_), Some(pid)) if is_set(Opt::SO_PASSCRED) => {
+                let id = if pid == 0 { NOBODY } else { USER };
+                let credentials = encoded(&Credentials { pid, uid: id, gid: id });
+                self.push(SOL_SOCKET, libc::SCM_CREDENTIALS, &credentials);
+            }
+            (Socket::Netlink(_), _) if is_set(Opt::NETLINK_PKTINFO) => {
+                self.push(libc::SOL_NETLINK, libc::NETLINK_PKTINFO, &[0; 4]);
+            }
+            _ => {}
+        }
+    }
+
+    fn describe_datagram(&mut self, call: &mut Call<'_>, open: Open, ancillary: &Ancillary) {
+        use Opt::*;
+        let (Some(local), Address::Inet(bound)) =
+            (ancillary.local, call.kernel.net.local_address(open.socket))
+        else {
+            return;
+        };
         let options = &call.kernel.net.common(open.socket).options;
+        let mut add = |option, level, kind, data: &dyn Fn() -> Option<Vec<u8>>| {
+            if let Some(data) = options.is_set(option).then(data).flatten() {
+                self.push(level, kind, &data);
+            }
+        };
+        let &Ancillary { arrived, drops, tos, ttl, class, hop_limit, .. } = ancillary;
+        let int = |byte: Option<u8>| byte.map(|byte| encoded(&i32::from(byte)));
+        let mapped = address::mapped(local).octets();
+        let v4 = local.is_ipv4().then_some(&mapped[12..]);
         // Interface 1 is loopback, and 2 is the machine's only other one.
         let interface = &(if local.is_loopback() { 1_i32 } else { 2 }).to_ne_bytes()[..];
-        if options.is_set(options::V6_RECEIVE_INFO) {
-            let info = [&address::mapped(local).octets(), interface].concat();
-            self.push(IPPROTO_IPV6, libc::IPV6_PKTINFO, &info);
-        }
-        if let (IpAddr::V4(ip), true) = (local, options.is_set(options::RECEIVE_INFO)) {
-            let info = [interface, &ip.octets(), &ip.octets()].concat();
-            self.push(IPPROTO_IP, libc::IP_PKTINFO, &info);
-        }
-        if let Some(tos) = ancillary.tos.filter(|_| options.is_set(options::RECEIVE_TOS)) {
-            self.push(IPPROTO_IP, libc::IP_TOS, &[tos]);
-        }
-        if let Some(class) = ancillary.class.filter(|_| options.is_set(options::V6_RECEIVE_CLASS)) {
-            self.push(IPPROTO_IPV6, libc::IPV6_TCLASS, &i32::from(class).to_ne_bytes());
+        let to = |family| address::encode(family, &Address::Inet((local, bound.port()).into()));
+        let (micros, nanos) = (Timeval::from_nanos(arrived), Timespec::from_nanos(arrived));
+        add(SO_TIMESTAMP, SOL_SOCKET, libc::SCM_TIMESTAMP, &|| Some(encoded(&micros)));
+        add(SO_TIMESTAMPNS, SOL_SOCKET, libc::SCM_TIMESTAMPNS, &|| Some(encoded(&nanos)));
+        add(SO_RXQ_OVFL, SOL_SOCKET, libc::SO_RXQ_OVFL, &|| (drops > 0).then(|| encoded(&drops)));
+        let info = || Some([&mapped, interface].concat());
+        add(IPV6_RECVPKTINFO, IPPROTO_IPV6, libc::IPV6_PKTINFO, &info);
+        add(IP_PKTINFO, IPPROTO_IP, libc::IP_PKTINFO, &|| {
+            v4.map(|ip| [interface, ip, ip].concat())
+        });
+        add(IP_RECVTTL, IPPROTO_IP, libc::IP_TTL, &|| int(ttl));
+        add(IP_RECVTOS, IPPROTO_IP, libc::IP_TOS, &|| tos.map(|tos| vec![tos]));
+        add(IP_RECVORIGDSTADDR, IPPROTO_IP, libc::IP_ORIGDSTADDR, &|| {
+            v4.map(|_| to(libc::AF_INET))
+        });
+        add(IPV6_RECVHOPLIMIT, IPPROTO_IPV6, libc::IPV6_HOPLIMIT, &|| int(hop_limit));
+        add(IPV6_RECVTCLASS, IPPROTO_IPV6, libc::IPV6_TCLASS, &|| int(class));
+        let to_v6 = || local.is_ipv6().then(|| to(libc::AF_INET6));
+        add(IPV6_RECVORIGDSTADDR, IPPROTO_IPV6, libc::IPV6_ORIGDSTADDR, &to_v6);
+        if call.here != Id::TEST && (options.is_set(SO_TIMESTAMP) || options.is_set(SO_TIMESTAMPNS))
+        {
+            (call.kernel.uses.clock, call.kernel.uses.wall) = (true, true);
         }
     }
 

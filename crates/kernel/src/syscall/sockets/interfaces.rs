@@ -1,13 +1,14 @@
-//! The `ioctl` requests that describe network interfaces. Each machine has `lo` and `eth0`.
+//! A machine's network interfaces, `lo` and `eth0`, and the `ioctl` requests that describe them.
 
-use crate::errno::{SysResult, fail, unsupported};
+use crate::errno::{SysResult, fail};
 use crate::memory::{Addr, Plain as _, plain};
+use crate::net::{ETHERNET_MTU, LOOPBACK_MTU, SUBNET_MASK};
 use crate::syscall::Call;
 use libc::{IFF_BROADCAST, IFF_LOOPBACK, IFF_MULTICAST, IFF_RUNNING, IFF_UP};
 use std::net::Ipv4Addr;
 
-pub(in crate::syscall) const SIOCGIFTXQLEN: u64 = 0x8942;
-const SIOCGIFINDEX: u64 = 0x8933;
+/// The length of a transmit queue, in packets.
+pub(super) const QUEUE_LEN: i32 = 1000;
 
 plain! {
     /// `struct ifreq`.
@@ -20,15 +21,15 @@ plain! {
 }
 
 #[derive(Clone, Copy)]
-struct Interface {
-    index: i32,
-    name: &'static str,
-    address: Ipv4Addr,
-    mask: Ipv4Addr,
+pub(super) struct Interface {
+    pub(super) index: i32,
+    pub(super) name: &'static str,
+    pub(super) address: Ipv4Addr,
+    pub(super) mask: Ipv4Addr,
 }
 
 impl Interface {
-    fn all(own: Ipv4Addr) -> [Self; 2] {
+    pub(super) fn all(own: Ipv4Addr) -> [Self; 2] {
         [
             Self {
                 index: 1,
@@ -36,43 +37,62 @@ impl Interface {
                 address: Ipv4Addr::LOCALHOST,
                 mask: [255, 0, 0, 0].into(),
             },
-            Self { index: 2, name: "eth0", address: own, mask: [255, 255, 0, 0].into() },
+            Self { index: 2, name: "eth0", address: own, mask: SUBNET_MASK },
         ]
     }
 
-    /// Returns the start of the answer to a request.
+    pub(super) fn flags(&self) -> i32 {
+        let is_loopback = self.address.is_loopback();
+        IFF_UP
+            | IFF_RUNNING
+            | if is_loopback { IFF_LOOPBACK } else { IFF_BROADCAST | IFF_MULTICAST }
+    }
+
+    pub(super) fn mtu(&self) -> i32 {
+        (if self.address.is_loopback() { LOOPBACK_MTU } else { ETHERNET_MTU }) as i32
+    }
+
+    pub(super) fn prefix_len(&self) -> u8 {
+        self.mask.to_bits().count_ones() as u8
+    }
+
+    pub(super) fn broadcast(&self) -> Ipv4Addr {
+        if self.address.is_loopback() { Ipv4Addr::UNSPECIFIED } else { self.address | !self.mask }
+    }
+
+    /// Returns its hardware type and address.
+    pub(super) fn hardware(&self) -> (u16, [u8; 6]) {
+        match self.address.octets() {
+            [127, ..] => (libc::ARPHRD_LOOPBACK, [0; 6]),
+            // A locally administered address, derived from the IP address.
+            [a, b, c, d] => (libc::ARPHRD_ETHER, [2, 0, a, b, c, d]),
+        }
+    }
+
+    /// Returns the start of the answer to a request, if an interface has one.
     fn value(&self, request: u64) -> Option<Vec<u8>> {
-        let pick =
-            |loopback, ethernet| if self.address.is_loopback() { loopback } else { ethernet };
         let int = |value: i32| value.to_ne_bytes().to_vec();
         let inet = |ip: Ipv4Addr| [int(libc::AF_INET), ip.octets().to_vec(), vec![0; 8]].concat();
         Some(match request {
-            libc::SIOCGIFNAME | SIOCGIFINDEX => int(self.index),
-            libc::SIOCGIFFLAGS => {
-                int(IFF_UP | IFF_RUNNING | pick(IFF_LOOPBACK, IFF_BROADCAST | IFF_MULTICAST))
-            }
+            libc::SIOCGIFNAME | libc::SIOCGIFINDEX => int(self.index),
+            libc::SIOCGIFFLAGS => int(self.flags()),
             libc::SIOCGIFADDR | libc::SIOCGIFDSTADDR => inet(self.address),
-            libc::SIOCGIFBRDADDR if self.address.is_loopback() => inet(Ipv4Addr::UNSPECIFIED),
-            libc::SIOCGIFBRDADDR => inet(self.address | !self.mask),
+            libc::SIOCGIFBRDADDR => inet(self.broadcast()),
             libc::SIOCGIFNETMASK => inet(self.mask),
             libc::SIOCGIFMETRIC => int(0),
-            libc::SIOCGIFMTU => int(pick(65536, 1500)),
-            SIOCGIFTXQLEN => int(1000),
-            libc::SIOCGIFHWADDR if self.address.is_loopback() => {
-                [&libc::ARPHRD_LOOPBACK.to_ne_bytes()[..], &[0; 6]].concat()
-            }
-            // A locally administered address, derived from the IP address.
+            libc::SIOCGIFMTU => int(self.mtu()),
+            libc::SIOCGIFTXQLEN => int(QUEUE_LEN),
+            libc::SIOCGIFMAP => vec![0; 24],
             libc::SIOCGIFHWADDR => {
-                [&libc::ARPHRD_ETHER.to_ne_bytes()[..], &[2, 0], &self.address.octets()].concat()
+                [&self.hardware().0.to_ne_bytes()[..], &self.hardware().1].concat()
             }
             _ => return None,
         })
     }
 
     fn answer(&self, request: u64, mut asked: Request) -> SysResult<Request> {
-        let Some(value) = self.value(request) else {
-            return unsupported(format!("ioctl({request:#x})"));
-        };
+        // The drivers have no `ethtool` operations and no hardware timestamps.
+        let Some(value) = self.value(request) else { return fail(libc::EOPNOTSUPP) };
         asked.name = [0; 16];
         asked.name[..self.name.len()].copy_from_slice(self.name.as_bytes());
         asked.value[..value.len()].copy_from_slice(&value);
@@ -80,14 +100,14 @@ impl Interface {
     }
 }
 
-pub(in crate::syscall) fn interface_ioctl(
-    call: &mut Call<'_>,
-    request: u32,
-    argument: Addr,
-) -> SysResult {
-    let (request, all) = (request.into(), Interface::all(call.machine().ip));
-    if request == libc::SIOCGIFCONF {
-        return list(call, &all, argument);
+/// Handles a request that the socket's protocol does not know.
+pub(super) fn ioctl(call: &mut Call<'_>, request: u64, argument: Addr) -> SysResult {
+    let all = Interface::all(call.machine().ip);
+    match request {
+        libc::SIOCGIFCONF => return list(call, &all, argument),
+        libc::SIOCETHTOOL | libc::SIOCGHWTSTAMP => {}
+        _ if all[0].value(request).is_none() => return fail(libc::ENOTTY),
+        _ => {}
     }
     let asked: Request = call.memory.get(argument)?;
     let name = asked.name.split(|byte| *byte == 0).next();

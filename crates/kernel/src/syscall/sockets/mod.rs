@@ -3,10 +3,12 @@
 mod address;
 mod control;
 mod interfaces;
+mod ioctl;
+mod netlink;
 mod options;
 mod transfer;
 
-pub(super) use interfaces::{SIOCGIFTXQLEN, interface_ioctl};
+pub(super) use ioctl::ioctl;
 pub(super) use options::{getsockopt, setsockopt};
 pub(super) use transfer::{read, recvfrom, recvmmsg, recvmsg, sendmmsg, sendmsg, sendto, write};
 
@@ -16,11 +18,24 @@ use super::special::FdPair;
 use crate::descriptor::Kind;
 use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
 use crate::id::FileId;
-use crate::memory::Addr;
+use crate::memory::{Addr, Plain, plain};
 use crate::net::Socket;
 use address::Purpose;
 
 const OPEN_FLAGS: i32 = libc::SOCK_CLOEXEC | libc::SOCK_NONBLOCK;
+/// The user and group of every simulated process.
+const USER: i32 = 1000;
+
+plain! {
+    /// `struct ucred`.
+    struct Credentials { pid: i32, uid: i32, gid: i32 }
+}
+
+fn encoded<T: Plain>(value: &T) -> Vec<u8> {
+    let mut bytes = vec![0; T::SIZE];
+    value.encode(&mut bytes);
+    bytes
+}
 
 /// An open socket, with the properties that most calls need.
 #[derive(Clone, Copy)]
@@ -66,22 +81,32 @@ fn with_socket(
     }
 }
 
-/// Checks the arguments of `socket`, and splits the type from its flags.
-fn check_type(family: i32, kind: i32, protocol: i32) -> SysResult<(i32, i32)> {
-    use libc::{AF_INET, AF_INET6, AF_UNIX, SOCK_DGRAM, SOCK_RAW, SOCK_SEQPACKET, SOCK_STREAM};
+/// Checks the arguments of `socket`, and splits the type from its flags. Other families and
+/// protocols fail as on a kernel that was built without them.
+fn check_type(family: i32, kind: i32, protocol: i32) -> Result<(i32, i32), Errno> {
+    use libc::{AF_INET, AF_INET6, AF_NETLINK, AF_UNIX};
+    use libc::{SOCK_DGRAM, SOCK_RAW, SOCK_SEQPACKET, SOCK_STREAM};
+    const SOCK_PACKET: i32 = 10;
     let (kind, flags) = (kind & !OPEN_FLAGS, kind & OPEN_FLAGS);
     match (family, kind, protocol) {
-        _ if !(0..=10).contains(&kind) => fail(libc::EINVAL),
+        _ if !(0..=SOCK_PACKET).contains(&kind) => fail(libc::EINVAL),
         (AF_INET | AF_INET6, SOCK_STREAM, 0 | libc::IPPROTO_TCP)
         | (AF_INET | AF_INET6, SOCK_DGRAM, 0 | libc::IPPROTO_UDP)
-        | (AF_UNIX, SOCK_STREAM | SOCK_DGRAM | SOCK_SEQPACKET, 0 | AF_UNIX) => Ok((kind, flags)),
-        (AF_INET | AF_INET6, SOCK_STREAM, libc::IPPROTO_UDP | libc::IPPROTO_MPTCP)
-        | (AF_INET | AF_INET6, SOCK_DGRAM, libc::IPPROTO_TCP)
-        | (AF_UNIX, _, 2..) => fail(libc::EPROTONOSUPPORT),
-        (AF_INET | AF_INET6, SOCK_RAW, _) | (libc::AF_PACKET, ..) => fail(libc::EPERM),
-        // Sandboxes refuse netlink in this way, and glibc then assumes that both IP versions work.
-        (libc::AF_UNSPEC | libc::AF_NETLINK, ..) => fail(libc::EAFNOSUPPORT),
-        _ => unsupported(format!("socket({family}, {kind}, {protocol})")),
+        | (AF_UNIX, SOCK_STREAM | SOCK_DGRAM | SOCK_SEQPACKET, 0 | AF_UNIX)
+        | (AF_NETLINK, SOCK_RAW | SOCK_DGRAM, libc::NETLINK_ROUTE) => Ok((kind, flags)),
+        (AF_UNIX, SOCK_RAW, 0 | AF_UNIX) => Ok((SOCK_DGRAM, flags)),
+        (AF_INET | AF_INET6, _, ..=-1 | 263..) => fail(libc::EINVAL),
+        (AF_INET | AF_INET6, SOCK_RAW, 1..) | (AF_INET, SOCK_PACKET, _) | (libc::AF_PACKET, ..) => {
+            fail(libc::EPERM)
+        }
+        // By default, `net.ipv4.ping_group_range` is empty.
+        (AF_INET, SOCK_DGRAM, libc::IPPROTO_ICMP)
+        | (AF_INET6, SOCK_DGRAM, libc::IPPROTO_ICMPV6) => fail(libc::EACCES),
+        (AF_INET | AF_INET6, SOCK_STREAM | SOCK_DGRAM | SOCK_RAW, _)
+        | (AF_UNIX, _, ..=-1 | 2..)
+        | (AF_NETLINK, SOCK_RAW | SOCK_DGRAM, _) => fail(libc::EPROTONOSUPPORT),
+        (AF_INET | AF_INET6 | AF_UNIX | AF_NETLINK, ..) => fail(libc::ESOCKTNOSUPPORT),
+        _ => fail(libc::EAFNOSUPPORT),
     }
 }
 

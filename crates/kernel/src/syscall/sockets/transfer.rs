@@ -2,15 +2,16 @@
 
 use super::address::{self, Purpose};
 use super::control::{self, Writer};
-use super::{Open, with_socket};
+use super::{Open, netlink, with_socket};
 use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
 use crate::id::FileId;
 use crate::memory::{Addr, Buffers, Plain, Timespec, plain};
+use crate::net::options::{DEFAULT_BUFFER, Opt};
 use crate::net::{Address, Ancillary, Read, Socket};
 use crate::payload::Payload;
 use crate::syscall::Call;
 use crate::syscall::io::{WOULD_BLOCK, Wait, write_all};
-use libc::{MSG_DONTWAIT, MSG_ERRQUEUE, MSG_NOSIGNAL, MSG_PEEK, MSG_TRUNC, MSG_WAITALL};
+use libc::{MSG_DONTWAIT, MSG_ERRQUEUE, MSG_PEEK, MSG_TRUNC, MSG_WAITALL};
 use std::mem::offset_of;
 use world::parts::Syscall;
 
@@ -49,11 +50,19 @@ fn defer(call: &mut Call<'_>, open: Open, error: Errno) {
     }
 }
 
-/// Reads the destination of a send. Only datagram sockets use one.
-fn destination(call: &mut Call<'_>, open: Open, to: Addr, len: u32) -> SysResult<Option<Address>> {
+/// Reads the destination of a send. Only datagram sockets and TCP Fast Open use one.
+fn destination(
+    call: &mut Call<'_>,
+    open: Open,
+    (to, len): (Addr, u32),
+    flags: i32,
+) -> SysResult<Option<Address>> {
     match (open.socket, open.kind) {
         _ if to.is_null() || len == 0 => Ok(None),
-        (_, libc::SOCK_DGRAM) => address::read(call, open, to, len, Purpose::Send).map(Some),
+        (Socket::Tcp(_), _) if flags & libc::MSG_FASTOPEN == 0 => Ok(None),
+        (Socket::Tcp(_) | Socket::Netlink(_), _) | (_, libc::SOCK_DGRAM) => {
+            address::read(call, open, to, len, Purpose::Send).map(Some)
+        }
         (Socket::Unix(_), libc::SOCK_STREAM) => match call.kernel.net.peer_address(open.socket) {
             Ok(_) => fail(libc::EISCONN),
             Err(_) => fail(libc::EOPNOTSUPP),
@@ -62,38 +71,66 @@ fn destination(call: &mut Call<'_>, open: Open, to: Addr, len: u32) -> SysResult
     }
 }
 
+/// Refuses the flags that a send cannot honour. Linux ignores those that nothing here mentions,
+/// such as `MSG_CONFIRM`, and `MSG_ZEROCOPY` without `SO_ZEROCOPY`.
+fn check_send_flags(socket: Socket, flags: i32) -> SysResult<()> {
+    const MSG_PROBE: i32 = 0x10;
+    match socket {
+        Socket::Tcp(_) if flags & libc::MSG_OOB != 0 => unsupported("send(MSG_OOB)"),
+        // Unix sockets had no urgent data before Linux 5.15.
+        _ if flags & libc::MSG_OOB != 0 => fail(libc::EOPNOTSUPP),
+        Socket::Udp(_) if flags & libc::MSG_DONTROUTE != 0 => unsupported("send(MSG_DONTROUTE)"),
+        Socket::Udp(_) if flags & MSG_PROBE != 0 => unsupported("send(MSG_PROBE)"),
+        _ => Ok(()),
+    }
+}
+
 fn send(
     call: &mut Call<'_>,
     open: Open,
     payload: Payload<'_>,
     to: Option<Address>,
-    ancillary: &Ancillary,
+    mut ancillary: Ancillary,
     flags: i32,
 ) -> SysResult {
-    // For a stream, `MSG_MORE` is only a hint. For UDP, it joins sends into one datagram.
-    let hints = if open.kind == libc::SOCK_STREAM { libc::MSG_MORE } else { libc::MSG_CONFIRM };
-    let unknown = flags & !(MSG_DONTWAIT | MSG_NOSIGNAL | libc::MSG_EOR | hints);
-    if unknown != 0 {
-        return unsupported(format!("sending with the flags {unknown:#x}"));
-    }
-    if !matches!(open.socket, Socket::Unix(_)) {
-        call.enter(Syscall::Send)?;
+    check_send_flags(open.socket, flags)?;
+    match open.socket {
+        Socket::Netlink(id) => {
+            let capacity = call.kernel.net.common(open.socket).options.send_buffer;
+            if payload.len() > capacity.unwrap_or(DEFAULT_BUFFER) - 32 {
+                return fail(libc::EMSGSIZE);
+            }
+            return netlink::send(call, id, &payload.take(payload.len())?).map(|()| payload.len());
+        }
+        Socket::Unix(_) => {}
+        Socket::Tcp(_) | Socket::Udp(_) => call.enter(Syscall::Send)?,
     }
     let wait = with_flags(open.sending, flags);
+    ancillary.has_more = flags & libc::MSG_MORE != 0;
     if open.kind != libc::SOCK_STREAM {
-        let result = call.kernel.send(open.socket, payload, to.as_ref(), ancillary);
+        let result = call.kernel.send(open.socket, payload, to.as_ref(), &ancillary);
         return wait.retry(call, result);
     }
+    // No server hands out a cookie, so Fast Open sends its data after an ordinary handshake.
+    if let Some(to) = to.filter(|_| !call.progress.restarted) {
+        match call.kernel.connect(open.socket, &to) {
+            Err(Errno(libc::EINPROGRESS | libc::EALREADY)) if wait.blocking => {}
+            result => result?,
+        }
+    }
     write_all(call, wait, payload, |call, rest| match call.progress.done {
-        0 => call.kernel.send(open.socket, rest, None, ancillary),
-        _ => (call.kernel.send(open.socket, rest, None, &Ancillary::default()))
-            .inspect_err(|error| defer(call, open, *error)),
+        0 => call.kernel.send(open.socket, rest, None, &ancillary),
+        _ => {
+            ancillary.rights.clear();
+            let result = call.kernel.send(open.socket, rest, None, &ancillary);
+            result.inspect_err(|error| defer(call, open, *error))
+        }
     })
 }
 
 pub(in crate::syscall) fn write(call: &mut Call<'_>, file: FileId, data: Payload<'_>) -> SysResult {
     let open = Open::new(call, file)?;
-    send(call, open, data, None, &Ancillary::default(), 0)
+    send(call, open, data, None, Ancillary::default(), 0)
 }
 
 pub(in crate::syscall) fn sendto(
@@ -106,8 +143,9 @@ pub(in crate::syscall) fn sendto(
     to_len: u32,
 ) -> SysResult {
     with_socket(call, fd, |call, open| {
-        let (buffers, to) = (Buffers::single(buffer, len), destination(call, open, to, to_len)?);
-        send(call, open, Payload::new(call.memory, &buffers), to, &Ancillary::default(), flags)
+        let (buffers, to) =
+            (Buffers::single(buffer, len), destination(call, open, (to, to_len), flags)?);
+        send(call, open, Payload::new(call.memory, &buffers), to, Ancillary::default(), flags)
     })
 }
 
@@ -115,8 +153,8 @@ fn send_message(call: &mut Call<'_>, open: Open, header: Addr, flags: i32) -> Sy
     let header: MessageHeader = call.memory.get(header)?;
     let buffers = header.buffers(call)?;
     let ancillary = control::read(call, open, header.control, header.control_len)?;
-    let to = destination(call, open, header.name, header.name_len)?;
-    send(call, open, Payload::new(call.memory, &buffers), to, &ancillary, flags)
+    let to = destination(call, open, (header.name, header.name_len), flags)?;
+    send(call, open, Payload::new(call.memory, &buffers), to, ancillary, flags)
 }
 
 pub(in crate::syscall) fn sendmsg(
@@ -159,12 +197,14 @@ fn receive(
     control: &mut Writer,
     flags: i32,
 ) -> SysResult<Receipt> {
-    const KNOWN: i32 = MSG_DONTWAIT | MSG_PEEK | MSG_TRUNC | MSG_WAITALL | MSG_NOSIGNAL;
-    let unknown = flags & !(KNOWN | MSG_ERRQUEUE | libc::MSG_CMSG_CLOEXEC);
-    if unknown != 0 {
-        return unsupported(format!("receiving with the flags {unknown:#x}"));
+    let is_inet = matches!(open.socket, Socket::Tcp(_) | Socket::Udp(_));
+    // There is never urgent data. UDP ignores the flag, as all sockets do with flags not used here.
+    if flags & libc::MSG_OOB != 0 && !matches!(open.socket, Socket::Udp(_)) {
+        let is_listening = call.kernel.net.is_listening(open.socket);
+        let errno = if is_listening { libc::ENOTCONN } else { libc::EINVAL };
+        return fail(if is_inet { errno } else { libc::EOPNOTSUPP });
     }
-    if flags & MSG_ERRQUEUE != 0 && open.family != libc::AF_UNIX {
+    if flags & MSG_ERRQUEUE != 0 && is_inet {
         return receive_error(call, open, buffers, control);
     }
     let (wait, peek) = (with_flags(open.receiving, flags), flags & MSG_PEEK != 0);
@@ -192,6 +232,12 @@ fn receive_stream(
 ) -> SysResult<Receipt> {
     let wait = with_flags(open.receiving, flags);
     let is_tcp = matches!(open.socket, Socket::Tcp(_));
+    let low_water_mark = call.kernel.net.common(open.socket).options.get(Opt::SO_RCVLOWAT);
+    let target = match flags & MSG_WAITALL {
+        0 if wait.blocking => read.limit.min(low_water_mark as usize),
+        0 => 1,
+        _ => read.limit,
+    };
     let mut from = None;
     loop {
         let done = call.progress.done;
@@ -206,20 +252,25 @@ fn receive_stream(
                 }
             };
         let (count, rights) = (received.bytes.len(), &received.ancillary.rights);
-        control.install(call, rights, flags & libc::MSG_CMSG_CLOEXEC != 0);
+        let mut is_complete = count == 0 || done + count >= target || !rights.is_empty();
+        if read.peek && !is_complete {
+            let ended = call.kernel.readiness(wait.file) & libc::EPOLLRDHUP as u32 != 0;
+            is_complete = ended || !is_tcp || !wait.blocking || call.timed_out();
+        }
+        if is_complete {
+            control.describe(call, open, &received.ancillary);
+            control.install(call, rights, flags & libc::MSG_CMSG_CLOEXEC != 0);
+        }
         // For TCP, `MSG_TRUNC` discards the bytes.
         if !is_tcp || flags & MSG_TRUNC == 0 {
             buffers.scatter(call.memory, done, &received.bytes)?;
         }
         let outcome = Receipt { len: done + count, flags: 0, from: from.or(received.from) };
-        if flags & MSG_WAITALL == 0 || count == 0 || outcome.len == read.limit || !rights.is_empty()
-        {
+        if is_complete {
             return Ok(outcome);
         }
         if read.peek {
-            let ended = call.kernel.readiness(wait.file) & libc::EPOLLRDHUP as u32 != 0;
-            let gives_up = ended || !is_tcp || !wait.blocking || call.timed_out();
-            return if gives_up { Ok(outcome) } else { wait.retry(call, Err(WOULD_BLOCK)) };
+            return wait.retry(call, Err(WOULD_BLOCK));
         }
         (call.progress.done, from) = (outcome.len, outcome.from);
     }

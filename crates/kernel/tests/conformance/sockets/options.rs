@@ -77,7 +77,8 @@ fn timeouts_and_linger_read_back() {
 
 #[test]
 fn an_option_that_is_not_modelled_is_named() {
-    let result = simulated(|_| socket(AF_INET, SOCK_STREAM)?.set(IPPROTO_TCP, TCP_CORK, &[1]));
+    let result =
+        simulated(|_| socket(AF_INET6, SOCK_STREAM)?.set(IPPROTO_IPV6, IPV6_ADDRFORM, &[2]));
     let halt = result.expect_err("the option is refused").to_string();
-    assert!(halt.contains("setsockopt(6, 3)"), "{halt}");
+    assert!(halt.contains("setsockopt(IPV6_ADDRFORM)"), "{halt}");
 }

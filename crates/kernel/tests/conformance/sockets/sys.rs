@@ -266,8 +266,18 @@ impl Fd {
         self.get(libc::SOL_SOCKET, libc::SO_ERROR)
     }
 
-    /// Sends from two buffers.
     pub fn send(&self, bytes: &[u8], to: Option<&Name>, control: &[Control]) -> Result<usize> {
+        self.send_with(bytes, to, control, 0)
+    }
+
+    /// Sends from two buffers.
+    pub fn send_with(
+        &self,
+        bytes: &[u8],
+        to: Option<&Name>,
+        control: &[Control],
+        flags: i32,
+    ) -> Result<usize> {
         let (mut bytes, mut name) = (bytes.to_vec(), to.cloned().unwrap_or_default());
         let mut encoded = Vec::new();
         for (level, kind, data) in control {
@@ -279,7 +289,7 @@ impl Fd {
         let (front, back) = bytes.split_at_mut(middle);
         let mut vector = [iovec(front), iovec(back)];
         let header = header(&mut name.0, &mut vector, &mut encoded);
-        call!(SYS_sendmsg, self.raw(), &raw const header, libc::MSG_NOSIGNAL)
+        call!(SYS_sendmsg, self.raw(), &raw const header, flags | libc::MSG_NOSIGNAL)
     }
 
     pub fn recv(&self, len: usize, flags: i32) -> Result<Message> {

@@ -188,5 +188,8 @@ fn close_lingers_until_its_data_is_delivered_or_the_time_is_up() {
 
 #[test]
 fn there_is_no_urgent_data() {
-    known_gap("`MSG_OOB` ends the simulation", |_| pair().0.recv(1, MSG_OOB).map(drop));
+    compare(|log, _| see!(log: pair().0.recv(1, MSG_OOB), listener("::1").recv(1, MSG_OOB)));
+    known_gap("sending with `MSG_OOB` ends the simulation", |_| {
+        pair().0.send_with(b"x", None, &[], MSG_OOB)
+    });
 }
