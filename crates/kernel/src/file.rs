@@ -7,6 +7,9 @@ use std::io;
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 
+/// The seals that forbid new writes.
+pub(crate) const WRITE_SEALS: i32 = libc::F_SEAL_WRITE | libc::F_SEAL_FUTURE_WRITE;
+
 #[derive(Default)]
 pub(crate) struct File {
     pub(crate) pages: Pages,
@@ -18,6 +21,8 @@ pub(crate) struct File {
     pub(crate) reserved: u64,
     /// The number of syncs that have failed. Each open file description reports a failure once.
     pub(crate) failed_syncs: u32,
+    /// The `F_SEAL_*` bits of a file from `memfd_create`. Other files have none.
+    pub(crate) seals: Option<i32>,
 }
 
 /// A copy of a mapped file in real memory. Stores through the maps go to this copy, and are
@@ -84,6 +89,26 @@ impl File {
             }
         }
         Ok(())
+    }
+
+    /// Returns whether the file has any of these seals.
+    pub(crate) fn is_sealed(&self, seals: i32) -> bool {
+        self.seals.is_some_and(|own| own & seals != 0)
+    }
+
+    /// Fails with `EPERM` if a seal forbids a write.
+    pub(crate) fn check_seals(&self, write: &Write) -> Result<(), Errno> {
+        let (seals, len) = match write {
+            Write::Data { offset, bytes } => {
+                (WRITE_SEALS, self.len().max(offset + bytes.len() as u64))
+            }
+            Write::Hole(_) => (WRITE_SEALS, self.len()),
+            Write::Length(len) => (0, *len),
+        };
+        let is_forbidden = self.is_sealed(seals)
+            || len > self.len() && self.is_sealed(libc::F_SEAL_GROW)
+            || len < self.len() && self.is_sealed(libc::F_SEAL_SHRINK);
+        if is_forbidden { Err(Errno(libc::EPERM)) } else { Ok(()) }
     }
 
     /// Applies a write. A host file must have been copied up.

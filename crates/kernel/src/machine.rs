@@ -23,6 +23,7 @@ pub(crate) struct Machine {
     /// The number of threads that this incarnation has started.
     pub(crate) threads: u32,
     pub(crate) powered: bool,
+    pub(crate) power_losses: u32,
     pub(crate) paused: bool,
     pub(crate) clock: Clock,
     pub(crate) schedule: Schedule,
@@ -79,6 +80,7 @@ impl Machine {
             incarnation: 0,
             threads: 0,
             powered: true,
+            power_losses: 0,
             paused: false,
             clock: Clock::default(),
             schedule: Schedule::default(),

@@ -30,6 +30,10 @@ pub(crate) struct Resources {
     pub(crate) dumpable: bool,
     pub(crate) no_huge_pages: bool,
     pub(crate) no_new_privileges: bool,
+    pub(crate) keeps_capabilities: bool,
+    /// Whether it is a subreaper: the parent of its descendants once theirs has ended.
+    pub(crate) adopts_orphans: bool,
+    pub(crate) personality: i32,
     /// The `membarrier` registration commands that it has issued, as bits.
     pub(crate) barriers: i32,
 }
@@ -49,6 +53,9 @@ impl Default for Resources {
             dumpable: true,
             no_huge_pages: false,
             no_new_privileges: false,
+            keeps_capabilities: false,
+            adopts_orphans: false,
+            personality: 0,
             barriers: 0,
         }
     }
@@ -62,7 +69,7 @@ impl Resources {
 
     /// Returns what a forked child starts with.
     pub(crate) fn inherited(self) -> Self {
-        Self { cpu: 0, children_cpu: 0, death_signal: 0, ..self }
+        Self { cpu: 0, children_cpu: 0, death_signal: 0, adopts_orphans: false, ..self }
     }
 }
 
@@ -81,6 +88,8 @@ pub(crate) struct Attributes {
     pub(crate) priority: i32,
     pub(crate) io_priority: i32,
     pub(crate) timer_slack: usize,
+    /// The policy of `PR_MCE_KILL`.
+    pub(crate) memory_error_policy: usize,
 }
 
 impl Default for Attributes {
@@ -92,6 +101,7 @@ impl Default for Attributes {
             priority: 0,
             io_priority: 0,
             timer_slack: 50_000,
+            memory_error_policy: libc::PR_MCE_KILL_DEFAULT as usize,
         }
     }
 }

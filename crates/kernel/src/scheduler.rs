@@ -32,10 +32,12 @@ pub(crate) enum Channel {
     Futex(Addr),
     /// A wake at a futex word of a program.
     ProgramFutex(FutexKey),
-    /// A child of this process ends or calls `exec`.
+    /// A child of this process ends, stops, continues or calls `exec`.
     Children(Pid),
     /// A signal becomes pending in this process.
     Signals(Pid),
+    /// Another thread completes an operation on the semaphore set with this id.
+    Semaphores(i32),
     /// A change in an open file's readiness.
     File(FileId),
     /// The release of any file lock.
@@ -80,6 +82,8 @@ pub(crate) struct Thread {
     /// The id of the real thread behind a closure's thread.
     pub(crate) host_id: Pid,
     pub(crate) status: Status,
+    /// Whether a signal has stopped its process. It stays in the ready queue, but does not run.
+    pub(crate) is_stopped: bool,
     pub(crate) attributes: Attributes,
     /// Its CPU time, in nanoseconds.
     pub(crate) cpu: u64,
@@ -130,6 +134,7 @@ impl Kernel {
             ordinal,
             host_id: 0,
             status: Status::Runnable,
+            is_stopped: false,
             attributes: Attributes::default(),
             cpu: 0,
             timed_out: false,
@@ -253,7 +258,8 @@ impl Kernel {
             self.fire_timers();
             let Scheduler { threads, ready, .. } = &mut self.scheduler;
             let can_run = |&id: &ThreadId| {
-                threads[id].interrupted || !self.machines[threads[id].machine.0].paused
+                let is_paused = self.machines[threads[id].machine.0].paused;
+                threads[id].interrupted || !is_paused && !threads[id].is_stopped
             };
             if let Some(position) = ready.iter().position(can_run) {
                 self.scheduler.last_readied = None;

@@ -21,6 +21,11 @@ const MAPS: Range<usize> = 0x6000_0000_0000..0x6c00_0000_0000;
 /// The range for maps of at least [`HUGE`] bytes, with which servers reserve addresses.
 const RESERVATIONS: Range<usize> = 0x1000_0000_0000..0x5000_0000_0000;
 const HUGE: usize = 4 << 40;
+/// The range for maps with `MAP_32BIT`. It is small, so its addresses are reused.
+const LOW: Range<usize> = 1 << 30..2 << 30;
+const MAP_32BIT: i32 = 0x40;
+/// The room below a map with `MAP_GROWSDOWN`, including the gap that Linux keeps free.
+const GROWTH: usize = 9 << 20;
 /// The first thread's stack, with the default `RLIMIT_STACK`.
 pub(crate) const STACK: Range<usize> = 0x6d00_0000_0000..0x6d00_0080_0000;
 /// The alignment of file maps. With it, addresses rarely depend on the size of a host's file.
@@ -37,6 +42,7 @@ pub(crate) struct Space {
 struct Layout {
     next_map: usize,
     next_reservation: usize,
+    next_low: usize,
     brk: usize,
     /// The lowest address of the first thread's stack.
     stack: usize,
@@ -51,6 +57,7 @@ impl Space {
         let layout = Layout {
             next_map: MAPS.start,
             next_reservation: RESERVATIONS.start,
+            next_low: LOW.start,
             brk: HEAP.start,
             stack: STACK.start,
             is_limited: false,
@@ -182,12 +189,18 @@ impl Remote {
             return self.thread.map(mapping).map(|start| self.space.claim(start, len));
         }
         let flags = flags | MAP_FIXED_NOREPLACE;
-        if hint >= PAGE && hint.saturating_add(len) < HEAP.start {
+        let is_low = flags & MAP_32BIT != 0;
+        if hint >= PAGE && hint.saturating_add(len) < if is_low { LOW.end } else { HEAP.start } {
             match self.thread.map(&Mapping { address: Addr(hint / PAGE * PAGE), flags, ..*mapping })
             {
                 Err(Stop::Error(_)) => {}
                 result => return result,
             }
+        }
+        if is_low {
+            return self.place_low(&Mapping { flags, ..*mapping });
+        } else if flags & libc::MAP_GROWSDOWN != 0 {
+            self.space.allocate(GROWTH, PAGE)?;
         }
         let alignment = if file.is_some() { FILE_ALIGNMENT } else { PAGE };
         self.thread.map(&Mapping {
@@ -195,6 +208,23 @@ impl Remote {
             flags,
             ..*mapping
         })
+    }
+
+    /// Maps at the first free address in [`LOW`] after the last such map, or else from its start.
+    fn place_low(&self, mapping: &Mapping<'_>) -> SysResult {
+        let starts = |first| (first..LOW.end).step_by(FILE_ALIGNMENT);
+        let next = self.space.layout().next_low;
+        for start in starts(next).chain(starts(LOW.start)).filter(|it| mapping.len <= LOW.end - it)
+        {
+            match self.thread.map(&Mapping { address: Addr(start), ..*mapping }) {
+                Err(Stop::Error(Errno(libc::EEXIST))) => {}
+                result => {
+                    let end = start + mapping.len.next_multiple_of(PAGE);
+                    return result.inspect(|_| self.space.layout().next_low = end);
+                }
+            }
+        }
+        fail(libc::ENOMEM)
     }
 }
 
@@ -233,16 +263,11 @@ impl AddressSpace for Remote {
     fn map(&self, mapping: Mapping<'_>) -> SysResult<Addr> {
         /// If a map below this size fails, blame the host's lack of memory, not the program.
         const PLAUSIBLE_LEN: usize = 1 << 30;
-        const MAP_32BIT: i32 = 0x40;
-        if mapping.flags & (MAP_32BIT | libc::MAP_GROWSDOWN) != 0 {
-            return unsupported("mmap with MAP_32BIT or MAP_GROWSDOWN");
-        }
-        if mapping.flags & libc::MAP_HUGETLB != 0 {
-            return fail(libc::ENOMEM);
-        }
         let start = match self.place(&mapping) {
             Err(Stop::Error(Errno(libc::ENOMEM)))
-                if mapping.len < PLAUSIBLE_LEN && !self.space.layout().is_limited =>
+                if mapping.len < PLAUSIBLE_LEN
+                    && mapping.flags & MAP_32BIT == 0
+                    && !self.space.layout().is_limited =>
             {
                 return Err(Stop::Failure("the host has no memory for a program's map".into()));
             }

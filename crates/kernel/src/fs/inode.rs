@@ -2,7 +2,7 @@
 
 use crate::errno::{Errno, fail};
 use crate::file::File;
-use crate::id::{Id, Ino, Slot};
+use crate::id::{FileId, Id, Ino, Slot};
 use crate::memory::Timespec;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -34,6 +34,8 @@ pub(crate) struct Inode {
     pub(crate) modified: Timespec,
     pub(crate) changed: Timespec,
     pub(crate) created: Timespec,
+    /// The expected lifetime of its data, as `F_SET_RW_HINT` gives it.
+    pub(crate) write_hint: u8,
     /// Its hard links, oldest first.
     pub(super) names: Vec<(LinkId, Slot)>,
     /// Its last name, once it has been unlinked.
@@ -48,11 +50,13 @@ pub(crate) enum Body {
     File(File),
     Directory(Directory),
     Symlink(Vec<u8>),
-    /// A link in `/proc/self`, whose target depends on the caller.
+    /// A link in `/proc`, which leads to its target even if that has no name.
     ProcLink(ProcLink),
     Device(Device),
     /// The name of a Unix socket.
     Socket,
+    /// A pipe, whose data is kept with the descriptors.
+    Fifo,
 }
 
 #[derive(Default)]
@@ -68,6 +72,10 @@ pub(crate) struct Directory {
 pub(crate) enum ProcLink {
     Descriptor(i32),
     WorkingDirectory,
+    /// An open file of any process.
+    File(FileId),
+    /// The working directory of any process.
+    Inode(Ino),
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -104,6 +112,7 @@ impl Inode {
             Body::Symlink(_) | Body::ProcLink(_) => libc::S_IFLNK,
             Body::Device(_) => libc::S_IFCHR,
             Body::Socket => libc::S_IFSOCK,
+            Body::Fifo => libc::S_IFIFO,
         }
     }
 

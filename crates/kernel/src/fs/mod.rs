@@ -6,17 +6,20 @@
 
 mod data;
 mod inode;
+mod inotify;
 mod locks;
 pub(crate) mod lookups;
 mod maps;
 mod names;
 mod overlay;
 mod path;
+mod proc;
 mod snapshot;
 mod system;
 mod views;
 
 pub(crate) use inode::{Body, Device, Directory, Inode, Mount};
+pub(crate) use inotify::Inotify;
 pub(crate) use locks::{Lock, Owner};
 pub(crate) use maps::Map;
 pub(crate) use names::Rename;
@@ -64,6 +67,9 @@ pub(crate) struct FileSystem {
     pub(crate) lookups: lookups::Lookups,
     pub(crate) maps: maps::Maps,
     stray_writes: BTreeSet<(Id, PathBuf)>,
+    watches: inotify::Watches,
+    /// The inode that was last generated for each name that only programs see.
+    views: BTreeMap<(Id, Slot), Ino>,
 }
 
 /// The file system settings of a process.
@@ -118,6 +124,8 @@ impl FileSystem {
             lookups: lookups::Lookups::default(),
             maps: maps::Maps::default(),
             stray_writes: BTreeSet::new(),
+            watches: inotify::Watches::default(),
+            views: BTreeMap::new(),
         };
         let root = Directory { host: Some("/".into()), ..Directory::default() };
         fs.allocate(Body::Directory(root), Mount::Overlay, 0o755, LONG_AGO);
@@ -178,6 +186,7 @@ impl FileSystem {
             modified: now,
             changed: now,
             created: now,
+            write_hint: 0,
             names: Vec::new(),
             former_name: None,
             linkable: false,
@@ -280,9 +289,10 @@ impl Kernel {
     }
 
     /// Handles the close of the last descriptor for an open file description of an inode.
-    pub(crate) fn release_inode(&mut self, file: FileId, handle: Handle) {
+    pub(crate) fn release_inode(&mut self, file: FileId, handle: Handle, flags: i32) {
         self.unlock(|lock| [Owner::Description(file), Owner::Flock(file)].contains(&lock.owner));
         self.fs[handle.inode].opens -= 1;
+        self.report_close(handle, flags);
         self.fs.evict(handle.inode);
     }
 

@@ -269,6 +269,8 @@ impl Kernel {
                 format!("{path} · {what}")
             });
         }
+        self.report_names(&change.edits, &displaced);
+        let fs = &mut self.fs;
         if let Some(disk) = fs.disk_of(directory) {
             disk.names.push(mark, change);
             if !own {

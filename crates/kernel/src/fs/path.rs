@@ -1,11 +1,12 @@
 //! Path resolution, as in `path_resolution(7)`, and the paths of inodes.
 
 use super::inode::{LinkId, ProcLink};
-use super::{Body, FileSystem, Mount, ROOT};
+use super::{Body, FileSystem, LONG_AGO, Mount, ROOT};
 use crate::descriptor::Kind;
 use crate::errno::{Errno, SysResult, fail, unsupported};
-use crate::id::{Id, Ino, Slot};
+use crate::id::{FileId, Id, Ino, Slot};
 use crate::state::Kernel;
+use std::collections::BTreeMap;
 use std::os::unix::ffi::OsStrExt as _;
 
 /// The number of symbolic links that one lookup may follow.
@@ -93,7 +94,7 @@ impl Walk<'_> {
                 }
                 &Body::ProcLink(link) => match self.kernel.proc_target(self.here, link)? {
                     Ok((inode, _)) => break inode,
-                    Err(name) => return unsupported(format!("a path to {name} through /proc")),
+                    Err(file) => break self.kernel.anonymous_inode(self.here, file)?,
                 },
                 _ => break inode,
             }
@@ -162,7 +163,10 @@ impl Kernel {
         let entry = self.child(here, slot)?;
         self.note_lookup(here, slot, entry);
         if entry.is_none() && self.fs.is_unmodelled(slot) {
-            return unsupported(format!("`{}` in /proc", String::from_utf8_lossy(&slot.name)));
+            return unsupported(match &slot.name[..] {
+                b"ptmx" => "a pseudo-terminal (/dev/ptmx)".to_owned(),
+                name => format!("`{}` in /proc", String::from_utf8_lossy(name)),
+            });
         }
         Ok(entry)
     }
@@ -188,19 +192,56 @@ impl Kernel {
         self.fs.entry(*directory, name)
     }
 
-    /// Returns the target of a link in `/proc`. That is `Ok` with an inode, or `Err` with a name
-    /// such as `pipe:[3]` if the file has no inode.
-    fn proc_target(&mut self, here: Id, link: ProcLink) -> SysResult<Result<Target, String>> {
-        let ProcLink::Descriptor(fd) = link else {
-            return Ok(Ok((self.origin(here, b".")?, None)));
+    /// Returns the target of a link in `/proc`: an inode, or else an open file that has no name.
+    fn proc_target(&mut self, here: Id, link: ProcLink) -> SysResult<Result<Target, FileId>> {
+        let file = match link {
+            ProcLink::WorkingDirectory => return Ok(Ok((self.origin(here, b".")?, None))),
+            ProcLink::Inode(inode) => return Ok(Ok((inode, None))),
+            ProcLink::Descriptor(fd) => self.descriptors.resolve(fd)?,
+            ProcLink::File(file) => file,
         };
-        let file = self.descriptors.resolve(fd)?;
-        Ok(match &self.descriptors.file(file)?.kind {
+        Ok(match self.descriptors.file(file)?.kind {
             Kind::Inode(handle) => Ok((handle.inode, handle.link)),
-            kind if kind.mode() & libc::S_IFMT == libc::S_IFSOCK => Err(format!("socket:[{fd}]")),
-            kind if kind.mode() & libc::S_IFMT == libc::S_IFIFO => Err(format!("pipe:[{fd}]")),
-            _ => Err(format!("anon_inode:[{fd}]")),
+            _ => self.fifo_of(file).map(|inode| (inode, None)).ok_or(file),
         })
+    }
+
+    /// Returns the inode of an open file, if that is a named pipe.
+    pub(crate) fn fifo_of(&mut self, file: FileId) -> Option<Ino> {
+        let Kind::Pipe(end) = self.descriptors.file(file).ok()?.kind else { return None };
+        let pipe = &self.descriptors.pipes[end.pipe];
+        pipe.inode.filter(|_| pipe.is_named)
+    }
+
+    /// Returns what `/proc` shows for a file that has no name, such as `pipe:[3]`.
+    fn anonymous_name(&mut self, file: FileId) -> SysResult<String> {
+        let kind = &self.descriptors.file(file)?.kind;
+        Ok(match kind {
+            Kind::Pipe(_) => format!("pipe:[{}]", kind.inode_number(file)),
+            Kind::EventFd(_) => "anon_inode:[eventfd]".into(),
+            Kind::TimerFd(_) => "anon_inode:[timerfd]".into(),
+            Kind::Epoll(_) => "anon_inode:[eventpoll]".into(),
+            Kind::SignalFd(_) => "anon_inode:[signalfd]".into(),
+            Kind::Inotify(_) => "anon_inode:inotify".into(),
+            _ => format!("socket:[{}]", kind.inode_number(file)),
+        })
+    }
+
+    /// Returns an inode for a pipe or a socket, to which a path such as `/dev/stdin` leads.
+    fn anonymous_inode(&mut self, here: Id, file: FileId) -> SysResult<Ino> {
+        let kind = &self.descriptors.file(file)?.kind;
+        let mut add =
+            |body| self.fs.push(body, Mount::System, kind.inode_number(file), 0o600, LONG_AGO);
+        match *kind {
+            Kind::Socket(_) => Ok(add(Body::Socket)),
+            Kind::Pipe(end) => {
+                let new = add(Body::Fifo);
+                let inode = *self.descriptors.pipes[end.pipe].inode.get_or_insert(new);
+                self.descriptors.fifos.insert((here, inode), end.pipe);
+                Ok(inode)
+            }
+            _ => unsupported(format!("a path to {} through /proc", self.anonymous_name(file)?)),
+        }
     }
 
     /// Returns the text of a symbolic link. Fails with `EINVAL` if the inode is not one.
@@ -209,7 +250,7 @@ impl Kernel {
             Body::Symlink(target) => Ok(target.clone()),
             &Body::ProcLink(link) => Ok(match self.proc_target(here, link)? {
                 Ok(target) => self.fs.target_path(target),
-                Err(name) => name.into(),
+                Err(file) => self.anonymous_name(file)?.into(),
             }),
             _ => fail(libc::EINVAL),
         }
@@ -223,7 +264,9 @@ impl Kernel {
         }
         let mut listing =
             vec![(0, b".".to_vec(), directory), (1, b"..".to_vec(), self.fs.parent(directory))];
-        for (name, inode) in self.fs.entries(directory)? {
+        let mut entries: BTreeMap<_, _> = self.fs.entries(directory)?.into_iter().collect();
+        entries.extend(self.list_views(here, directory));
+        for (name, inode) in entries {
             listing.push((self.fs.listing_position(directory, &name), name, inode));
         }
         listing.sort_by_key(|(position, ..)| *position);
@@ -250,7 +293,7 @@ impl FileSystem {
         }
     }
 
-    fn name(&self, inode: Ino) -> Option<&Slot> {
+    pub(super) fn name(&self, inode: Ino) -> Option<&Slot> {
         self[inode].names.first().map(|(_, slot)| slot).or(self[inode].former_name.as_ref())
     }
 

@@ -38,8 +38,10 @@ const FILES: [(&str, &str); 17] = [
     (
         "proc/meminfo",
         "MemTotal:        8388608 kB\nMemFree:         6291456 kB\nMemAvailable:    6291456 kB\n\
-         Buffers:               0 kB\nCached:                0 kB\nSwapTotal:             0 kB\n\
-         SwapFree:              0 kB\n",
+         Buffers:               0 kB\nCached:                0 kB\nSwapCached:            0 kB\n\
+         Active:          2097152 kB\nInactive:              0 kB\nSwapTotal:             0 kB\n\
+         SwapFree:              0 kB\nDirty:                 0 kB\nShmem:                 0 kB\n\
+         Slab:                  0 kB\nSReclaimable:          0 kB\n",
     ),
     (
         "proc/stat",
@@ -110,7 +112,7 @@ impl FileSystem {
         )
     }
 
-    /// Returns whether a missing name is one that a real `/proc` would have.
+    /// Returns whether a missing name is one that a real `/proc` or `/dev` would have.
     pub(super) fn is_unmodelled(&self, slot: &Slot) -> bool {
         let proc = self.parent(self.parent(self.descriptor_links));
         let mut ancestors =
@@ -118,9 +120,11 @@ impl FileSystem {
         if self[slot.directory].mount != Mount::System {
             return false;
         }
-        // These directories have only a few of their real entries.
-        let is_partial = self.path(slot.directory) == b"/proc/net"
-            || self.path(self.parent(slot.directory)) == b"/proc/self/task";
+        if slot.name == b"ptmx" {
+            return self.path(slot.directory) == b"/dev";
+        }
+        // This directory has only a few of its real entries.
+        let is_partial = self.path(slot.directory) == b"/proc/net";
         (is_partial || UNMODELLED.split(' ').any(|name| name.as_bytes() == &slot.name[..]))
             && ancestors.find(|it| [proc, ROOT].contains(it)) == Some(proc)
     }

@@ -1,16 +1,19 @@
 //! The view that separate programs have of the file system. It hides details of the host, so that a
 //! test case runs the same way on any host and in any directory.
 
-use super::inode::ProcLink;
+use super::inode::{LinkId, ProcLink};
+use super::proc::Node;
 use super::{Body, Directory, FileSystem, LONG_AGO, Mount};
 use crate::disk::Write;
 use crate::file::File;
-use crate::id::{Id, Ino, Pid, Slot};
-use crate::resources::Limit;
+use crate::id::{Id, Ino, Pid, Slot, ThreadId};
 use crate::state::Kernel;
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
+
+/// The link of an inode that only programs see.
+const VIEW: LinkId = LinkId(0);
 
 /// The host's files that a program never sees.
 const HIDDEN: [&str; 5] =
@@ -23,15 +26,11 @@ const ANTITHESIS_LIBRARY: &[u8] = b"libvoidstar.so";
 /// listing of the package is the same before and after.
 const GENERATED: [&str; 2] = ["target", "tests"];
 
-const FIXED: [(&str, &str); 8] = [
+const FIXED: [(&str, &str); 4] = [
     ("/etc/nsswitch.conf", "passwd: files\ngroup: files\nhosts: files\nservices: files\n"),
     ("/etc/resolv.conf", "nameserver 127.0.0.1\n"),
     ("/etc/passwd", "root:x:0:0::/root:/bin/sh\nuser:x:1000:1000::/:/bin/sh\n"),
     ("/etc/group", "root:x:0:\nuser:x:1000:\n"),
-    ("/proc/self/smaps", ""),
-    ("/proc/self/io", "rchar: 0\nwchar: 0\nsyscr: 0\nsyscw: 0\nread_bytes: 0\nwrite_bytes: 0\n"),
-    ("/proc/sys/vm/overcommit_memory", "1\n"),
-    ("/proc/version", "Linux version 6.1.0 #1 SMP\n"),
 ];
 
 fn file(bytes: impl Into<Vec<u8>>) -> Body {
@@ -40,10 +39,6 @@ fn file(bytes: impl Into<Vec<u8>>) -> Body {
         file.apply(&Write::Data { offset: 0, bytes });
     }
     Body::File(file)
-}
-
-fn joined(strings: &[Vec<u8>]) -> Body {
-    file(strings.iter().flat_map(|string| string.iter().chain(&[0])).copied().collect::<Vec<_>>())
 }
 
 impl Kernel {
@@ -60,12 +55,7 @@ impl Kernel {
             return None;
         }
         let path = String::from_utf8(self.fs.slot_path(slot)).ok()?;
-        if path == "/proc/self/task" {
-            return Some(Some(self.list_threads(pid, slot)));
-        }
-        let process = self.programs.processes.get(&pid);
-        let image = process.map(|process| &process.image);
-        let (name, descriptor) = (&self.machines[here.0].name, |fd| ProcLink::Descriptor(fd));
+        let descriptor = |fd| Body::ProcLink(ProcLink::Descriptor(fd));
         let body = match &*path {
             path if HIDDEN.contains(&path) => return Some(None),
             "/etc/hosts" => {
@@ -75,63 +65,94 @@ impl Kernel {
                 });
                 file(format!("127.0.0.1 localhost\n{}", hosts.collect::<String>()))
             }
-            "/etc/hostname" | "/proc/sys/kernel/hostname" => file(format!("{name}\n")),
+            "/etc/hostname" => file(format!("{}\n", self.machines[here.0].name)),
             "/etc/machine-id" => file(format!("{:032x}\n", here.0)),
-            "/dev/stdin" | "/proc/self/fd/0" => Body::ProcLink(descriptor(0)),
-            "/dev/stdout" | "/proc/self/fd/1" => Body::ProcLink(descriptor(1)),
-            "/dev/stderr" | "/proc/self/fd/2" => Body::ProcLink(descriptor(2)),
-            "/proc/self/exe" => Body::Symlink(image?.executable.clone()),
-            "/proc/self/cmdline" => joined(&image?.arguments),
-            "/proc/self/environ" => joined(&image?.environment),
-            "/proc/self/auxv" => file(image?.auxiliary.clone()),
-            // C libraries read this to find the first thread's stack.
-            "/proc/self/maps" => {
-                let stack = process?.space.stack();
-                file(format!("{:x}-{:x} rw-p 00000000 00:00 0 [stack]\n", stack.start, stack.end))
+            "/dev/stdin" => descriptor(0),
+            "/dev/stdout" => descriptor(1),
+            "/dev/stderr" => descriptor(2),
+            _ if is_etc => file(FIXED.iter().find(|(fixed, _)| *fixed == path)?.1),
+            _ => {
+                let node = self.generate(here, pid, &path)?;
+                return self.add_node(here, slot, node).map(Some);
             }
-            "/proc/self/limits" => {
-                let Limit { soft, hard } = process?.resources.limits[libc::RLIMIT_NOFILE as usize];
-                file(format!(
-                    "Limit                     Soft Limit           Hard Limit           Units\n\
-                     Max open files            {soft:<21}{hard:<21}files\n"
-                ))
-            }
-            path => file(FIXED.iter().find(|(fixed, _)| *fixed == path)?.1),
         };
-        Some(Some(self.fs.add_view(slot, body, 0o444)))
+        Some(Some(self.fs.add_view(here, slot, body, 0o444)))
     }
 
-    /// Returns `/proc/self/task`, with a directory for each thread that has only its name.
-    fn list_threads(&mut self, pid: Pid, slot: &Slot) -> Ino {
-        let empty = || Body::Directory(Directory::default());
-        let all = self.fs.add_view(slot, empty(), 0o555);
-        for thread in self.programs.process(pid).threads.clone() {
-            let task = self.programs.task(thread);
-            let name = task.name.iter().take_while(|byte| **byte != 0).chain(b"\n");
-            let name = file(name.copied().collect::<Vec<_>>());
-            let directory = self.fs.add_view_entry(all, &task.tid.to_string(), empty(), 0o555);
-            let inode = self.fs.add_view_entry(directory, "comm", name, 0o644);
-            self.programs.name_files.insert(inode, thread);
+    /// Gives a generated entry an inode. Returns `None` for a directory that already has one.
+    fn add_node(&mut self, here: Id, slot: &Slot, node: Node) -> Option<Ino> {
+        let thread = if let Node::Name(thread) = node { Some(thread) } else { None };
+        let (body, mode) = match node {
+            Node::Directory(_) if self.fs.entry(slot.directory, &slot.name) != Ok(None) => {
+                return None;
+            }
+            Node::Directory(_) => (Body::Directory(Directory::default()), 0o555),
+            Node::Symlink(target) => (Body::Symlink(target), 0o777),
+            Node::Link(link) => (Body::ProcLink(link), 0o700),
+            Node::File(bytes) => (file(bytes), 0o444),
+            Node::Name(thread) => (file(self.name_line(thread)), 0o644),
+        };
+        let inode = self.fs.add_view(here, slot, body, mode);
+        self.programs.name_files.remove(&inode);
+        self.programs.name_files.extend(thread.map(|thread| (inode, thread)));
+        Some(inode)
+    }
+
+    fn name_line(&self, thread: ThreadId) -> String {
+        self.name(&self.programs.processes[&self.pid_of(thread)], Some(thread)) + "\n"
+    }
+
+    /// Generates an inode of `/proc` or `/sys` again, if the caller is a program.
+    fn generate_again(&mut self, here: Id, inode: Ino) -> Option<Node> {
+        let pid = self.current().filter(|_| self.fs[inode].mount == Mount::System)?;
+        self.generate(here, pid, &String::from_utf8(self.fs.path(inode)).ok()?)
+    }
+
+    /// Returns the entries that a directory has only for programs.
+    pub(super) fn list_views(&mut self, here: Id, directory: Ino) -> Vec<(Vec<u8>, Ino)> {
+        let (Some(Node::Directory(names)), Some(pid)) =
+            (self.generate_again(here, directory), self.current())
+        else {
+            return Vec::new();
+        };
+        let slots = names.into_iter().map(|name| Slot { directory, name: name.into() });
+        slots.filter_map(|slot| Some((slot.name.clone(), self.view(here, pid, &slot)??))).collect()
+    }
+
+    /// Updates a generated file, for a read from its start. Monitors keep such files open.
+    pub(crate) fn refresh_view(&mut self, here: Id, inode: Ino) {
+        if self.fs[inode].names.first().is_some_and(|(link, _)| *link == VIEW) {
+            self.fs[inode].body = match self.generate_again(here, inode) {
+                Some(Node::File(bytes)) => file(bytes),
+                Some(Node::Name(thread)) => file(self.name_line(thread)),
+                _ => return,
+            };
         }
-        all
     }
 }
 
 impl FileSystem {
-    /// Adds an inode that has a name, but that no later lookup finds.
-    fn add_view(&mut self, slot: &Slot, body: Body, mode: u32) -> Ino {
+    /// Adds an inode that has a name, but is in no directory. The last one for the same name is
+    /// reused, unless it is an open file.
+    fn add_view(&mut self, here: Id, slot: &Slot, body: Body, mode: u32) -> Ino {
+        let key = (here, slot.clone());
+        let is_free = |it: &&Ino| self[**it].opens == 0 || self[**it].is_directory();
+        if let Some(&inode) = self.views.get(&key).filter(is_free) {
+            (self[inode].body, self[inode].mode) = (body, mode);
+            return inode;
+        }
         let number = super::overlay::number(&self.slot_path(slot));
         let inode = self.push(body, Mount::System, number, mode, LONG_AGO);
-        self[inode].names.push((super::LinkId(0), slot.clone()));
+        self[inode].names.push((VIEW, slot.clone()));
+        self.views.insert(key, inode);
         inode
     }
 
-    fn add_view_entry(&mut self, directory: Ino, name: &str, body: Body, mode: u32) -> Ino {
-        let inode = self.add_view(&Slot { directory, name: name.into() }, body, mode);
-        if let Ok(directory) = self[directory].directory() {
-            directory.entries.insert(name.into(), inode);
-        }
-        inode
+    /// Returns whether an inode is one of the tables in `/proc` that describe mounts.
+    pub(crate) fn is_mount_table(&self, inode: Ino) -> bool {
+        self[inode].names.first().is_some_and(|(link, slot)| {
+            *link == VIEW && matches!(&slot.name[..], b"mounts" | b"mountinfo" | b"filesystems")
+        })
     }
 
     /// Makes a path absolute, by joining it to the real process's working directory.

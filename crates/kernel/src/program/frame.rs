@@ -47,8 +47,8 @@ impl Kernel {
     pub(crate) fn deliver_signal(&mut self, thread: ThreadId, info: Info) -> SysResult<()> {
         let pid = self.programs.task(thread).pid;
         let fatal = match self.programs.process(pid).effect(info.signal) {
-            Effect::Ignore => return Ok(()),
-            Effect::Stop => return unsupported("a signal that stops a process"),
+            // A stop signal has had its effect when it was taken.
+            Effect::Ignore | Effect::Stop => return Ok(()),
             Effect::Terminate => info.signal,
             Effect::Handle => match self.enter_handler(thread, info) {
                 Ok(()) => return Ok(()),

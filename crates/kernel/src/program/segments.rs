@@ -50,7 +50,9 @@ impl Kernel {
         Ok(segments.iter().filter(|it| it.machine == machine).count() - 1)
     }
 
-    pub(crate) fn remove_segments(&mut self, machine: Id) {
+    /// Removes a machine's segments and semaphores.
+    pub(crate) fn remove_ipc_objects(&mut self, machine: Id) {
+        self.programs.semaphores.sets.retain(|(owner, _), _| *owner != machine);
         let own = self.programs.segments.iter_mut().filter(|it| it.machine == machine);
         own.for_each(|segment| segment.is_removed = true);
     }

@@ -152,7 +152,8 @@ impl Kernel {
         };
 
         let thread = self.spawn(here);
-        self.programs.processes.insert(pid, Process::new(here, pid, image, space));
+        let started = self.machines[here.0].monotonic(self.now);
+        self.programs.processes.insert(pid, Process::new(here, pid, started, image, space));
         self.programs.add_task(thread, Task { name, ..Task::new(pid, pid, real, registers) });
         for file in &streams {
             self.descriptors.duplicate(*file, here, 0, false);

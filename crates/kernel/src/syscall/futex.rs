@@ -43,7 +43,10 @@ pub(super) fn futex(
             let moved = rest.take(timeout.0 as u32 as usize);
             Ok(woken + moved.map(|(channel, _)| *channel = other).count())
         }
-        operation => unsupported(format!("futex operation {operation}")),
+        libc::FUTEX_WAIT_BITSET | libc::FUTEX_WAKE_BITSET => unsupported("futex with a bitset"),
+        libc::FUTEX_WAKE_OP => unsupported("futex(FUTEX_WAKE_OP)"),
+        // The rest inherit priorities. The C library probes for that, and reports `ENOTSUP`.
+        _ => call.without("futex(FUTEX_LOCK_PI)"),
     }
 }
 

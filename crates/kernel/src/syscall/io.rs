@@ -1,10 +1,10 @@
 //! The calls that work on any descriptor.
 
-use super::{Call, files, program, sockets};
+use super::{Call, fcntl, files, program, sockets};
 use crate::descriptor::Kind;
 use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
 use crate::id::FileId;
-use crate::memory::{Addr, Buffers, Plain, SECOND, plain};
+use crate::memory::{Addr, Buffers, Plain, SECOND};
 use crate::net::Socket;
 use crate::payload::Payload;
 use crate::readiness::{IN, OUT};
@@ -12,15 +12,6 @@ use crate::scheduler::Channel;
 
 /// The error of an operation that would have to wait.
 pub(super) const WOULD_BLOCK: Errno = Errno(libc::EAGAIN);
-
-/// The command with which the C library implements `F_GETOWN`, and its code for a process.
-const F_GETOWN_EX: i32 = 16;
-const F_OWNER_PID: i32 = 1;
-
-plain! {
-    /// `struct f_owner_ex`.
-    struct Owner { kind: i32, pid: i32 }
-}
 
 /// Returns whether a descriptor is a closure's standard stream, which belongs to the harness.
 fn is_shared_stream(call: &Call<'_>, fd: i32) -> bool {
@@ -125,6 +116,7 @@ pub(super) fn read_file(call: &mut Call<'_>, file: FileId, buffers: &Buffers) ->
         }
         Kind::TimerFd(_) if buffers.len() >= u64::SIZE => call.kernel.read_timerfd(file).map(word),
         &mut Kind::SignalFd(set) => program::read_signals(call, set, buffers.len()),
+        Kind::Inotify(instance) => instance.read(buffers.len()),
         Kind::EventFd(_) | Kind::TimerFd(_) | Kind::Epoll(_) => fail(libc::EINVAL),
     };
     let bytes = wait.retry(call, result)?;
@@ -157,6 +149,7 @@ fn write_payload(call: &mut Call<'_>, file: FileId, payload: Payload<'_>) -> Sys
             call.kernel.notify(file, IN);
             Ok(u64::SIZE)
         }
+        Kind::Inotify(_) => fail(libc::EBADF),
         _ => fail(libc::EINVAL),
     }
 }
@@ -248,64 +241,9 @@ pub(super) fn dup3(call: &mut Call<'_>, old: i32, new: i32, flags: i32) -> SysRe
     Ok(new as usize)
 }
 
-pub(super) fn fcntl(call: &mut Call<'_>, fd: i32, command: i32, argument: usize) -> SysResult {
-    const STATUS_FLAGS: i32 = libc::O_APPEND | libc::O_NONBLOCK | libc::O_DIRECT | libc::O_NOATIME;
-    let descriptors = &mut call.kernel.descriptors;
-    let (id, value, is_program) =
-        (descriptors.resolve(fd)?, argument as i32, descriptors.current.is_some());
-    let file = descriptors.file(id)?;
-    let is_inode = matches!(file.kind, Kind::Inode(_));
-    let can_signal = is_program && matches!(file.kind, Kind::Socket(_) | Kind::Pipe(_));
-    match (command, &file.kind) {
-        (libc::F_DUPFD | libc::F_DUPFD_CLOEXEC, _) => {
-            if !(0..call.descriptor_bound()).contains(&value) {
-                return fail(libc::EINVAL);
-            }
-            if call.free_descriptors(value) == 0 {
-                return fail(libc::EMFILE);
-            }
-            let cloexec = command != libc::F_DUPFD;
-            Ok(call.kernel.descriptors.duplicate(id, call.here, value, cloexec) as usize)
-        }
-        (libc::F_GETFD, _) => Ok(usize::from(*descriptors.cloexec(fd)?)),
-        (libc::F_SETFD, _) => {
-            *descriptors.cloexec(fd)? = value & libc::FD_CLOEXEC != 0;
-            Ok(0)
-        }
-        (libc::F_GETFL, _) => Ok(file.flags as usize),
-        (libc::F_SETFL, _) if file.flags & libc::O_PATH != 0 => fail(libc::EBADF),
-        (libc::F_SETFL, _) if !is_inode && value & libc::O_DIRECT != 0 => {
-            unsupported("fcntl(F_SETFL) with O_DIRECT")
-        }
-        (libc::F_SETFL, _) if !is_inode && !can_signal && value & libc::O_ASYNC != 0 => {
-            unsupported("fcntl(F_SETFL) with O_ASYNC")
-        }
-        (libc::F_SETFL, _) => {
-            let flags = STATUS_FLAGS | if can_signal { libc::O_ASYNC } else { 0 };
-            file.flags = file.flags & !flags | value & flags;
-            Ok(0)
-        }
-        (libc::F_GETOWN, _) if can_signal => Ok(file.owner as usize),
-        (F_GETOWN_EX, _) if can_signal => {
-            let owner = Owner { kind: F_OWNER_PID * i32::from(file.owner > 0), pid: file.owner };
-            Ok(call.memory.put(Addr(argument), &owner).map(|()| 0)?)
-        }
-        (libc::F_SETOWN, _) if can_signal && value >= 0 => {
-            let owner = if value == 0 { 0 } else { call.process_of(value)? };
-            call.kernel.descriptors.file(id)?.owner = owner;
-            Ok(0)
-        }
-        (libc::F_GETPIPE_SZ, &Kind::Pipe(end)) => Ok(descriptors.pipes[end.pipe].capacity()),
-        (libc::F_SETPIPE_SZ, &Kind::Pipe(end)) => Ok(call.kernel.resize_pipe(end, value as u32)?),
-        (libc::F_GETPIPE_SZ | libc::F_SETPIPE_SZ, _) => fail(libc::EBADF),
-        _ if is_inode => files::fcntl(call, id, command, argument),
-        _ => unsupported(format!("fcntl({command})")),
-    }
-}
-
 pub(super) fn ioctl(call: &mut Call<'_>, fd: i32, request: u32, argument: Addr) -> SysResult {
     let descriptors = &mut call.kernel.descriptors;
-    let (id, is_program) = (descriptors.resolve(fd)?, descriptors.current.is_some());
+    let id = descriptors.resolve(fd)?;
     let file = descriptors.file(id)?;
     match (request.into(), &file.kind) {
         _ if file.flags & libc::O_PATH != 0 => return fail(libc::EBADF),
@@ -315,22 +253,21 @@ pub(super) fn ioctl(call: &mut Call<'_>, fd: i32, request: u32, argument: Addr) 
             0 => file.flags &= !libc::O_NONBLOCK,
             _ => file.flags |= libc::O_NONBLOCK,
         },
-        (libc::FIOASYNC, Kind::Socket(_) | Kind::Pipe(_)) if is_program => {
-            match call.memory.get::<i32>(argument)? {
-                0 => file.flags &= !libc::O_ASYNC,
-                _ => file.flags |= libc::O_ASYNC,
-            }
-        }
+        (libc::FIOASYNC, kind) => match (call.memory.get::<i32>(argument)?, file.flags) {
+            (0, _) => file.flags &= !libc::O_ASYNC,
+            _ if !kind.can_signal() => return fail(libc::ENOTTY),
+            (_, flags) => fcntl::set_status(call, fd, id, flags | libc::O_ASYNC)?,
+        },
         (_, Kind::Socket(_)) => return sockets::ioctl(call, id, request, argument),
         (_, Kind::Inode(_)) => return files::ioctl(call, id, request, argument),
         (libc::FIONREAD, &Kind::Pipe(end)) => {
             call.memory.put(argument, &(descriptors.pipes[end.pipe].unread() as i32))?;
         }
-        (libc::FIONREAD | libc::TCGETS | libc::TIOCGWINSZ, Kind::Epoll(_)) => {
-            return fail(libc::EINVAL);
+        (libc::FIONREAD, Kind::Inotify(instance)) => {
+            call.memory.put(argument, &(instance.unread() as i32))?;
         }
-        (libc::FIONREAD | libc::TCGETS | libc::TIOCGWINSZ, _) => return fail(libc::ENOTTY),
-        _ => return unsupported(format!("ioctl({request:#x})")),
+        (_, Kind::Epoll(_)) => return fail(libc::EINVAL),
+        _ => return fail(libc::ENOTTY),
     }
     Ok(0)
 }

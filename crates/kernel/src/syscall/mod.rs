@@ -1,14 +1,17 @@
 //! System calls: the table, and the handlers that decode arguments and update the model.
 
 mod assumptions;
+mod declined;
 mod describe;
 mod faults;
+mod fcntl;
 mod files;
+mod flags;
 mod futex;
 mod io;
 mod limits;
-mod names;
 mod poll;
+mod privileges;
 mod process;
 mod program;
 mod sched;

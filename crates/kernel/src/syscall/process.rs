@@ -1,6 +1,7 @@
 //! Calls about the process and its machine. Every machine has two cores and 8 GiB of memory.
 
 use super::Call;
+use super::flags::*;
 use crate::errno::{Stop, SysResult, fail, unsupported};
 use crate::id::{Id, Pid};
 use crate::machine::Purpose;
@@ -9,8 +10,6 @@ use crate::resources::Attributes;
 use crate::signal::MAX_SIGNAL;
 
 const MEMORY: u64 = 8 << 30;
-/// Copies the auxiliary vector, as `rustix` does to find the vDSO.
-pub(super) const PR_GET_AUXV: i32 = 0x4155_5856;
 
 pub(super) fn exit(call: &mut Call<'_>, status: i32) -> SysResult {
     if call.here == Id::TEST {
@@ -110,29 +109,51 @@ pub(super) fn sysinfo(call: &mut Call<'_>, buffer: Addr) -> SysResult {
     Ok(0)
 }
 
-pub(super) fn prctl(call: &mut Call<'_>, option: i32, argument: usize) -> SysResult {
-    let slack = &mut call.kernel.scheduler.threads[call.thread].attributes.timer_slack;
-    match option {
-        libc::PR_SET_NAME | libc::PR_GET_NAME | libc::PR_SET_VMA | PR_GET_AUXV => {
-            return Err(Stop::Native);
+/// Handles `prctl`. The table in `flags` has the decision for each option.
+pub(super) fn prctl(call: &mut Call<'_>, option: i32, argument: usize, extra: usize) -> SysResult {
+    const LAST_CAPABILITY: usize = 40;
+    if PRCTL.decide(option)? == Decision::NoEffect {
+        return Ok(0);
+    }
+    let put = |call: &Call<'_>, value: i32| call.memory.put(Addr(argument), &value);
+    let (resources, attributes) =
+        (*call.resources(), &mut call.kernel.scheduler.threads[call.thread].attributes);
+    match (option, argument) {
+        (PR_SET_NAME | PR_GET_NAME | PR_SET_VMA | PR_GET_AUXV, _) => return Err(Stop::Native),
+        (PR_GET_TIMERSLACK, _) => return Ok(attributes.timer_slack),
+        (PR_SET_TIMERSLACK, 0) => attributes.timer_slack = Attributes::default().timer_slack,
+        (PR_SET_TIMERSLACK, _) => attributes.timer_slack = argument,
+        (PR_MCE_KILL_GET, 0) => return Ok(attributes.memory_error_policy),
+        (PR_MCE_KILL, 0) => {
+            attributes.memory_error_policy = Attributes::default().memory_error_policy;
         }
-        libc::PR_GET_TIMERSLACK => return Ok(*slack),
-        libc::PR_SET_TIMERSLACK if argument == 0 => *slack = Attributes::default().timer_slack,
-        libc::PR_SET_TIMERSLACK => *slack = argument,
-        libc::PR_GET_PDEATHSIG => {
-            call.memory.put(Addr(argument), &{ call.resources().death_signal })?
+        (PR_MCE_KILL, 1) if extra <= 2 => attributes.memory_error_policy = extra,
+        (PR_GET_PDEATHSIG, _) => put(call, resources.death_signal)?,
+        (PR_SET_PDEATHSIG, _) if argument <= MAX_SIGNAL as usize => {
+            call.resources().death_signal = argument as i32;
         }
-        libc::PR_SET_PDEATHSIG if argument > MAX_SIGNAL as usize => return fail(libc::EINVAL),
-        libc::PR_SET_PDEATHSIG => call.resources().death_signal = argument as i32,
-        libc::PR_GET_DUMPABLE => return Ok(call.resources().dumpable.into()),
-        libc::PR_SET_DUMPABLE if argument > 1 => return fail(libc::EINVAL),
-        libc::PR_SET_DUMPABLE => call.resources().dumpable = argument == 1,
-        libc::PR_GET_THP_DISABLE => return Ok(call.resources().no_huge_pages.into()),
-        libc::PR_SET_THP_DISABLE => call.resources().no_huge_pages = argument != 0,
-        libc::PR_GET_NO_NEW_PRIVS => return Ok(call.resources().no_new_privileges.into()),
-        libc::PR_SET_NO_NEW_PRIVS if argument != 1 => return fail(libc::EINVAL),
-        libc::PR_SET_NO_NEW_PRIVS => call.resources().no_new_privileges = true,
-        _ => return unsupported(format!("prctl option {option}")),
+        (PR_GET_CHILD_SUBREAPER, _) => put(call, resources.adopts_orphans.into())?,
+        (PR_SET_CHILD_SUBREAPER, _) => call.resources().adopts_orphans = argument != 0,
+        (PR_GET_DUMPABLE, _) => return Ok(resources.dumpable.into()),
+        (PR_SET_DUMPABLE, 0 | 1) => call.resources().dumpable = argument == 1,
+        (PR_GET_KEEPCAPS, _) => return Ok(resources.keeps_capabilities.into()),
+        (PR_SET_KEEPCAPS, 0 | 1) => call.resources().keeps_capabilities = argument == 1,
+        (PR_GET_SECUREBITS, _) => return Ok(usize::from(resources.keeps_capabilities) << 4),
+        (PR_GET_THP_DISABLE, _) => return Ok(resources.no_huge_pages.into()),
+        (PR_SET_THP_DISABLE, _) => call.resources().no_huge_pages = argument != 0,
+        (PR_GET_NO_NEW_PRIVS, _) => return Ok(resources.no_new_privileges.into()),
+        (PR_SET_NO_NEW_PRIVS, 1) => call.resources().no_new_privileges = true,
+        (PR_GET_TSC, _) => put(call, 1)?,
+        (PR_SET_TSC, 1) | (PR_SET_TIMING, 0) => {}
+        (PR_SET_TSC, 2) => return PRCTL.unsupported(option, "with PR_TSC_SIGSEGV"),
+        (PR_CAPBSET_READ, ..=LAST_CAPABILITY) => return Ok(1),
+        (PR_CAP_AMBIENT, _) => match (argument as i32, extra) {
+            (libc::PR_CAP_AMBIENT_CLEAR_ALL, 0) => {}
+            (libc::PR_CAP_AMBIENT_IS_SET | libc::PR_CAP_AMBIENT_LOWER, ..=LAST_CAPABILITY) => {}
+            (libc::PR_CAP_AMBIENT_RAISE, ..=LAST_CAPABILITY) => return fail(libc::EPERM),
+            _ => return fail(libc::EINVAL),
+        },
+        _ => return fail(libc::EINVAL),
     }
     Ok(0)
 }

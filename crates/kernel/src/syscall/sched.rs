@@ -3,7 +3,7 @@
 use super::Call;
 use crate::errno::{SysResult, fail, unsupported};
 use crate::id::Pid;
-use crate::memory::Addr;
+use crate::memory::{Addr, Timespec};
 use crate::resources::{ALL_CORES, Attributes};
 use libc::{SCHED_BATCH, SCHED_FIFO, SCHED_IDLE, SCHED_OTHER, SCHED_RESET_ON_FORK, SCHED_RR};
 
@@ -75,6 +75,17 @@ pub(super) fn getparam(call: &mut Call<'_>, tid: Pid, param: Addr) -> SysResult 
 pub(super) fn setparam(call: &mut Call<'_>, tid: Pid, param: Addr) -> SysResult {
     let policy = getscheduler(call, tid)?;
     setscheduler(call, tid, policy as i32, param)
+}
+
+/// Returns a thread's time slice. A first-in, first-out thread has none.
+pub(super) fn rr_get_interval(call: &mut Call<'_>, tid: Pid, slice: Addr) -> SysResult {
+    let millis = match getscheduler(call, tid)? as i32 & !SCHED_RESET_ON_FORK {
+        SCHED_FIFO => 0,
+        SCHED_RR => 100,
+        _ => 4,
+    };
+    call.memory.put(slice, &Timespec::from_nanos(millis * 1_000_000))?;
+    Ok(0)
 }
 
 /// Checks the kind of target of a priority call, counted from 0: a thread, a group or a user.

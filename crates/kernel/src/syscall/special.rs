@@ -27,13 +27,14 @@ impl From<Setting> for TimerSpec {
     }
 }
 
-/// Opens a file that has no name, for reading and writing.
+/// Opens a file that has no name.
 pub(super) fn open_anonymous(call: &mut Call<'_>, kind: Kind, flags: i32) -> SysResult {
     if flags & !OPEN_FLAGS != 0 {
         return fail(libc::EINVAL);
     }
     call.check_descriptors(1)?;
-    Ok(call.kernel.descriptors.open(call.here, kind, flags | libc::O_RDWR).0 as usize)
+    let mode = if matches!(kind, Kind::Inotify(_)) { libc::O_RDONLY } else { libc::O_RDWR };
+    Ok(call.kernel.descriptors.open(call.here, kind, flags | mode).0 as usize)
 }
 
 #[cfg(target_arch = "x86_64")]

@@ -126,7 +126,7 @@ pub(super) fn find_timer_clock(call: &Call<'_>, id: i32) -> SysResult<Clock> {
     }
 }
 
-fn read(call: &mut Call<'_>, id: i32) -> SysResult<u64> {
+pub(super) fn read(call: &mut Call<'_>, id: i32) -> SysResult<u64> {
     let clock = find_clock(call, id)?;
     if call.here != Id::TEST {
         call.kernel.uses.wall |= clock == Clock::Wall;

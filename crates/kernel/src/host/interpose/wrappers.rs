@@ -177,6 +177,10 @@ wrappers! {
     eventfd(value: u32, flags: Int) -> Int = SYS_eventfd2(value, flags);
     pipe(fds: Ptr) -> Int = SYS_pipe2(fds, 0);
     pipe2(fds: Ptr, flags: Int) -> Int = SYS_pipe2(fds, flags);
+    inotify_init1(flags: Int) -> Int = SYS_inotify_init1(flags);
+    inotify_add_watch(fd: Int, path: Ptr, mask: u32) -> Int = SYS_inotify_add_watch(fd, path, mask);
+    inotify_rm_watch(fd: Int, watch: Int) -> Int = SYS_inotify_rm_watch(fd, watch);
+    mkfifo(path: Ptr, mode: u32) -> Int = SYS_mknodat(AT_FDCWD, path, mode | libc::S_IFIFO);
     timerfd_create(clock: Int, flags: Int) -> Int = SYS_timerfd_create(clock, flags);
     timerfd_settime(fd: Int, flags: Int, new: Ptr, old: Ptr) -> Int =
         SYS_timerfd_settime(fd, flags, new, old);

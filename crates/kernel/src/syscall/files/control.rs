@@ -6,8 +6,8 @@ use crate::fs::{Body, Lock, Owner};
 use crate::id::FileId;
 use crate::memory::{Addr, plain};
 use crate::scheduler::Channel;
+use crate::syscall::flags::*;
 use crate::syscall::io::with_file;
-use libc::{F_GETLK, F_OFD_GETLK, F_OFD_SETLK, F_OFD_SETLKW, F_SETLK, F_SETLKW};
 
 plain! {
     /// `struct flock`.
@@ -21,13 +21,8 @@ pub(crate) fn fcntl(call: &mut Call<'_>, file: FileId, command: i32, argument: u
     let owner = match command {
         F_GETLK | F_SETLK | F_SETLKW => Owner::Process(call.pid()),
         F_OFD_GETLK | F_OFD_SETLK | F_OFD_SETLKW => Owner::Description(file),
-        libc::F_GETPIPE_SZ | libc::F_SETPIPE_SZ => return fail(libc::EBADF),
-        libc::F_ADD_SEALS => return unsupported("fcntl(F_ADD_SEALS)"),
-        libc::F_GET_SEALS => return unsupported("fcntl(F_GET_SEALS)"),
-        libc::F_SETLEASE => return unsupported("fcntl(F_SETLEASE)"),
-        libc::F_GETLEASE => return Ok(libc::F_UNLCK as usize),
-        libc::F_NOTIFY => return unsupported("fcntl(F_NOTIFY)"),
-        _ => return unsupported(format!("fcntl({command}) on a file")),
+        F_ADD_SEALS | F_GET_SEALS => return seal(call, opened, command, argument as i32),
+        _ => return write_hint(call, opened, command, address),
     };
     let request: Flock = call.memory.get(address)?;
     let lock = decode_lock(call, opened, owner, request)?;
@@ -48,6 +43,37 @@ pub(crate) fn fcntl(call: &mut Call<'_>, file: FileId, command: i32, argument: u
         }
         _ => fail(libc::EINVAL),
     }
+}
+
+/// Reads a memory file's seals, or adds to them.
+fn seal(call: &mut Call<'_>, opened: Opened, command: i32, new: i32) -> SysResult {
+    const KNOWN: i32 = 0x1f;
+    let is_mapped = call.kernel.fs.maps.may_store(opened.inode);
+    match call.kernel.fs[opened.inode].file().ok().and_then(|file| file.seals.as_mut()) {
+        Some(seals) if command == F_GET_SEALS => Ok(*seals as usize),
+        _ if command == F_ADD_SEALS && !opened.is_writable() => fail(libc::EPERM),
+        None => fail(libc::EINVAL),
+        Some(_) if new & !KNOWN != 0 => fail(libc::EINVAL),
+        Some(seals) if *seals & libc::F_SEAL_SEAL != 0 => fail(libc::EPERM),
+        Some(seals) if new & !*seals & libc::F_SEAL_WRITE != 0 && is_mapped => fail(libc::EBUSY),
+        Some(seals) => {
+            *seals |= new;
+            Ok(0)
+        }
+    }
+}
+
+fn write_hint(call: &mut Call<'_>, opened: Opened, command: i32, address: Addr) -> SysResult {
+    const RWH_WRITE_LIFE_EXTREME: u64 = 5;
+    let hint = &mut call.kernel.fs[opened.inode].write_hint;
+    if command == F_GET_RW_HINT {
+        return Ok(call.memory.put(address, &u64::from(*hint)).map(|()| 0)?);
+    }
+    let new @ ..=RWH_WRITE_LIFE_EXTREME = call.memory.get::<u64>(address)? else {
+        return fail(libc::EINVAL);
+    };
+    *hint = new as u8;
+    Ok(0)
 }
 
 fn decode_lock(

@@ -3,10 +3,14 @@
 use super::data::store;
 use super::sync::change_file;
 use super::{Call, Opened, unsigned};
+use crate::descriptor::Kind;
 use crate::errno::{Stop, SysResult, fail, unsupported};
 use crate::id::FileId;
-use crate::memory::Addr;
-use crate::syscall::io::write_bytes;
+use crate::memory::{Addr, Buffers};
+use crate::payload::Payload;
+use crate::pipe::PipeEnd;
+use crate::syscall::io::{Wait, write_bytes};
+use world::parts::Syscall;
 
 /// One end of a copy between files.
 struct End {
@@ -116,8 +120,136 @@ fn copy(call: &mut Call<'_>, from: &End, to: &End, len: usize, is_sendfile: bool
     })
 }
 
-/// Always fails, as Linux does for files that do not support splicing. Callers then fall back to
-/// `read` and `write`.
-pub(crate) fn splice(_: &mut Call<'_>) -> SysResult {
-    fail(libc::EINVAL)
+/// Returns a descriptor's file and its end of a pipe, if it is one.
+fn pipe_end(call: &mut Call<'_>, fd: i32) -> SysResult<Option<(FileId, PipeEnd)>> {
+    let file = match call.kernel.descriptors.resolve(fd) {
+        Err(Stop::Native) => return Ok(None),
+        file => file?,
+    };
+    let Kind::Pipe(end) = call.kernel.descriptors.file(file)?.kind else { return Ok(None) };
+    Ok(Some((file, end)))
+}
+
+/// Returns how a call with the flags of `splice` waits for a pipe.
+fn wait_for(call: &mut Call<'_>, file: FileId, flags: u32) -> SysResult<Wait> {
+    let wait = Wait::new(call, file)?;
+    Ok(Wait { blocking: wait.blocking && flags & libc::SPLICE_F_NONBLOCK == 0, ..wait })
+}
+
+/// Waits for data in a pipe, and returns at most `len` bytes without taking them.
+fn peek(
+    call: &mut Call<'_>,
+    (file, end): (FileId, PipeEnd),
+    len: usize,
+    flags: u32,
+) -> SysResult<Vec<u8>> {
+    let result = if end.reads {
+        call.kernel.descriptors.pipes[end.pipe].peek(len)
+    } else {
+        fail(libc::EBADF)
+    };
+    wait_for(call, file, flags)?.retry(call, result)
+}
+
+/// Waits for room in a pipe, and writes as much as fits.
+fn fill(
+    call: &mut Call<'_>,
+    (file, end): (FileId, PipeEnd),
+    bytes: &[u8],
+    flags: u32,
+) -> SysResult {
+    let result = call.kernel.write_pipe(call.here, end, Payload::Bytes(bytes));
+    wait_for(call, file, flags)?.retry(call, result)
+}
+
+/// Moves data between a pipe and a regular file or another pipe. For a socket or a device it fails
+/// with `EINVAL`, so that callers fall back to `read` and `write`.
+pub(crate) fn splice(
+    call: &mut Call<'_>,
+    from: i32,
+    from_offset: Addr,
+    to: i32,
+    to_offset: Addr,
+    len: usize,
+    flags: u32,
+) -> SysResult {
+    const CHUNK: usize = 1 << 20;
+    let regular = |call: &mut Call<'_>, fd, pointer| {
+        let end = End::new(call, fd, pointer)?;
+        let (inode, reports) = (end.opened.inode, &call.kernel.programs.reports);
+        let is_special = reports.feeds.contains_key(&inode) || reports.files.contains_key(&inode);
+        if is_special || call.kernel.fs[inode].file().is_err() {
+            fail::<_, Stop>(libc::EINVAL)
+        } else {
+            Ok(end)
+        }
+    };
+    match (pipe_end(call, from)?, pipe_end(call, to)?) {
+        (None, None) => fail(libc::EINVAL),
+        (Some(_), _) if !from_offset.is_null() => fail(libc::ESPIPE),
+        (_, Some(_)) if !to_offset.is_null() => fail(libc::ESPIPE),
+        (Some((_, source)), Some(_)) => {
+            let count = tee(call, from, to, len, flags)?;
+            Ok(call.kernel.read_pipe(source, count)?.len())
+        }
+        (None, Some(target)) => {
+            let from = regular(call, from, from_offset)?;
+            if !from.opened.is_readable() {
+                return fail(libc::EBADF);
+            }
+            call.enter_disk(Syscall::Read, from.opened.inode)?;
+            let offset = from.offset(call)?;
+            let bytes =
+                call.kernel.fs[from.opened.inode].file()?.read(offset, len.min(CHUNK) as u64)?;
+            let count = fill(call, target, &bytes, flags)?;
+            from.seek(call, offset + count as u64).map(|()| count)
+        }
+        (Some(source), None) => {
+            let to = regular(call, to, to_offset)?;
+            if !to.opened.is_writable() || to.opened.has(libc::O_APPEND) {
+                return fail(if to.opened.is_writable() { libc::EINVAL } else { libc::EBADF });
+            }
+            let bytes = if call.progress.has_written {
+                Vec::new()
+            } else {
+                peek(call, source, len, flags)?
+            };
+            change_file(call, to.opened, |call| {
+                let offset = to.offset(call)?;
+                let count =
+                    if bytes.is_empty() { 0 } else { store(call, to.opened, bytes, Some(offset))? };
+                to.seek(call, offset + count as u64)?;
+                Ok(call.kernel.read_pipe(source.1, count)?.len())
+            })
+        }
+    }
+}
+
+pub(crate) fn tee(call: &mut Call<'_>, from: i32, to: i32, len: usize, flags: u32) -> SysResult {
+    match (pipe_end(call, from)?, pipe_end(call, to)?) {
+        (Some(source), Some(target)) if source.1.pipe != target.1.pipe => {
+            let bytes = peek(call, source, len, flags)?;
+            fill(call, target, &bytes, flags)
+        }
+        _ => fail(libc::EINVAL),
+    }
+}
+
+/// Copies to or from a pipe. Linux may instead lend the caller's pages to the pipe.
+pub(crate) fn vmsplice(
+    call: &mut Call<'_>,
+    fd: i32,
+    array: Addr,
+    count: usize,
+    flags: u32,
+) -> SysResult {
+    let Some(pipe @ (_, end)) = pipe_end(call, fd)? else { return fail(libc::EBADF) };
+    let buffers = Buffers::vector(call.memory, array, count)?;
+    if end.writes {
+        let capacity = call.kernel.descriptors.pipes[end.pipe].capacity();
+        return fill(call, pipe, &buffers.gather(call.memory, 0, capacity)?, flags);
+    }
+    let bytes = peek(call, pipe, buffers.len(), flags)?;
+    let count = buffers.scatter(call.memory, 0, &bytes)?;
+    Ok(call.kernel.read_pipe(end, count)?.len())
 }

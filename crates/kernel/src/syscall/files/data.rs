@@ -143,6 +143,9 @@ fn read_at(call: &mut Call<'_>, opened: Opened, buffers: &Buffers, at: Option<u6
         let bytes = read_device(call, device, len);
         return Ok(buffers.scatter(call.memory, 0, &bytes)?);
     }
+    if offset == 0 {
+        call.kernel.refresh_view(call.here, opened.inode);
+    }
     if offset < call.kernel.fs[opened.inode].file()?.len() {
         check_alignment(opened, offset, len)?;
     }
@@ -158,6 +161,9 @@ fn read_at(call: &mut Call<'_>, opened: Opened, buffers: &Buffers, at: Option<u6
         bytes.truncate(bytes.len() / 2);
     }
     let count = buffers.scatter(call.memory, 0, &bytes)?;
+    if count > 0 {
+        call.kernel.report_use(opened.inode, libc::IN_ACCESS);
+    }
     if at.is_none() {
         call.handle(opened.id)?.offset = offset + count as u64;
     }

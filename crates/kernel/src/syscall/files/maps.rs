@@ -5,12 +5,14 @@
 
 use super::sync::{sync_error, wait_for_sync};
 use super::{Call, check_flags};
-use crate::disk::SyncTarget;
+use crate::disk::{SyncTarget, Write};
 use crate::errno::{Stop, SysResult, fail, unsupported};
+use crate::file::WRITE_SEALS;
 use crate::fs::{Body, Device, Map};
 use crate::id::Ino;
 use crate::memory::{Addr, Mapping};
-use libc::{MAP_ANONYMOUS, MAP_FIXED, MAP_PRIVATE, MAP_SHARED, MAP_SHARED_VALIDATE, PROT_WRITE};
+use crate::syscall::flags::*;
+use libc::{MAP_SHARED_VALIDATE, PROT_WRITE};
 use std::ops::Range;
 use std::os::fd::AsFd as _;
 
@@ -21,6 +23,11 @@ fn pages(call: &Call<'_>, start: Addr, len: usize) -> SysResult<Range<usize>> {
         Some(end) if start.0.is_multiple_of(size) => Ok(start.0..end),
         _ => fail(libc::EINVAL),
     }
+}
+
+/// Returns the flags for the real `mmap`. Whether pages can be locked depends on the host's limits.
+pub(crate) fn host_flags(flags: i32) -> i32 {
+    flags & (MMAP.bits(|it| it == Decision::Modelled) | libc::MAP_TYPE) & !MAP_LOCKED
 }
 
 pub(crate) fn mmap(
@@ -35,6 +42,11 @@ pub(crate) fn mmap(
     if flags & libc::MAP_LOCKED != 0 {
         call.check_lockable(len, libc::EAGAIN)?;
     }
+    if flags & MAP_HUGETLB != 0 {
+        // Only a file of `hugetlbfs` could have huge pages.
+        check_flags(!flags & MAP_ANONYMOUS, 0)?;
+        MMAP.decide(MAP_HUGETLB)?;
+    }
     let file = match flags & MAP_ANONYMOUS {
         0 => call.opened_fd(fd, libc::ENODEV),
         _ => Err(Stop::Native),
@@ -48,22 +60,24 @@ pub(crate) fn mmap(
             return fail(libc::EINVAL);
         }
         MAP_PRIVATE => false,
-        MAP_SHARED_VALIDATE if flags & libc::MAP_SYNC != 0 => return fail(libc::EOPNOTSUPP),
+        MAP_SHARED_VALIDATE if flags & !MMAP.bits(|it| !matches!(it, Decision::Fails(_))) != 0 => {
+            return fail(libc::EOPNOTSUPP);
+        }
         MAP_SHARED | MAP_SHARED_VALIDATE => true,
         _ => return fail(libc::EINVAL),
     };
-    let (inode, may_write) = (opened.inode, opened.is_writable());
-    let stores = shared && protection & PROT_WRITE != 0;
+    let (inode, stores) = (opened.inode, shared && protection & PROT_WRITE != 0);
+    let is_sealed = call.kernel.fs[inode].file().is_ok_and(|file| file.is_sealed(WRITE_SEALS));
+    let may_write = opened.is_writable() && !is_sealed;
     if !opened.is_readable() || stores && !may_write {
-        return fail(libc::EACCES);
+        return fail(if opened.is_readable() && is_sealed { libc::EPERM } else { libc::EACCES });
     }
     let backing = match &mut call.kernel.fs[inode].body {
         Body::File(file) => Some(file.backing(shared && may_write)?),
         Body::Device(Device::Zero) => None,
         _ => return fail(libc::ENODEV),
     };
-    // Whether pages can be locked depends on the host's limits, and nothing here is swapped.
-    let flags = flags & !libc::MAP_LOCKED;
+    let flags = host_flags(flags);
     let file = backing.as_ref().map(|backing| (backing.as_fd(), offset));
     let address = call.memory.map(Mapping { address, len, protection, flags, file })?;
     let addresses = pages(call, address, len)?;
@@ -82,6 +96,7 @@ pub(crate) fn mmap(
 pub(crate) fn munmap(call: &mut Call<'_>, address: Addr, len: usize) -> SysResult {
     if len > 0 {
         let addresses = pages(call, address, len)?;
+        call.set_locked(addresses.clone(), false);
         call.kernel.replace_maps(addresses, None);
     }
     Err(Stop::Native)
@@ -144,14 +159,31 @@ fn shared_files(call: &Call<'_>, addresses: Range<usize>) -> Vec<(Ino, bool)> {
 }
 
 pub(crate) fn madvise(call: &mut Call<'_>, address: Addr, len: usize, advice: i32) -> SysResult {
-    let addresses = pages(call, address, len)?;
-    let of_file = call.kernel.maps_within(addresses).next().is_some();
+    let (addresses, decision) = (pages(call, address, len)?, MADVISE.decide(advice)?);
+    let of_file = call.kernel.maps_within(addresses.clone()).next().is_some();
+    let is_locked = call.is_locked(&addresses);
     match advice {
-        // Linux frees such pages only when memory is short, which never happens here.
-        libc::MADV_FREE if !of_file => call.memory.check_mapped(address, len).map(|()| 0),
-        libc::MADV_REMOVE if of_file => unsupported("madvise(MADV_REMOVE) on a file"),
+        _ if len == 0 => Ok(0),
+        MADV_DONTNEED | MADV_FREE | MADV_REMOVE | MADV_COLD | MADV_PAGEOUT if is_locked => {
+            fail(libc::EINVAL)
+        }
+        MADV_FREE if of_file => fail(libc::EINVAL),
+        MADV_REMOVE if of_file => punch_holes(call, addresses),
+        _ if decision == Decision::NoEffect => call.memory.check_mapped(address, len).map(|()| 0),
         _ => Err(Stop::Native),
     }
+}
+
+/// Frees the parts of files that a range maps.
+fn punch_holes(call: &mut Call<'_>, addresses: Range<usize>) -> SysResult {
+    let maps: Vec<Map> = call.kernel.maps_within(addresses.clone()).cloned().collect();
+    for map in maps {
+        if !map.shared || !map.may_write {
+            return fail(libc::EACCES);
+        }
+        call.kernel.write_file(call.here, map.inode, Write::Hole(map.offsets(&addresses)))?;
+    }
+    call.memory.check_mapped(Addr(addresses.start), addresses.len()).map(|()| 0)
 }
 
 /// `MS_SYNC` is an `fdatasync` of the range. The other flags do nothing on Linux.
@@ -191,12 +223,32 @@ pub(crate) fn mincore(call: &mut Call<'_>, address: Addr, len: usize, vector: Ad
     Ok(0)
 }
 
-/// Nothing is ever swapped out, so locking and unlocking memory only check their arguments.
-pub(crate) fn munlock(call: &mut Call<'_>, address: Addr, len: usize) -> SysResult {
+impl Call<'_> {
+    pub(in crate::syscall) fn is_locked(&mut self, addresses: &Range<usize>) -> bool {
+        self.kernel
+            .fs
+            .maps
+            .locked(self.kernel.pid(self.here))
+            .is_some_and(|it| it.overlaps(addresses))
+    }
+
+    pub(in crate::syscall) fn set_locked(&mut self, addresses: Range<usize>, is_locked: bool) {
+        if is_locked || self.is_locked(&addresses) {
+            self.kernel.fs.maps.lock(self.kernel.pid(self.here)).set(addresses, is_locked);
+        }
+    }
+}
+
+fn lock_pages(call: &mut Call<'_>, address: Addr, len: usize, is_locked: bool) -> SysResult {
     let skew = address.0 % call.memory.page_size();
     let range = pages(call, Addr(address.0 - skew), len.saturating_add(skew))?;
     call.memory.check_mapped(Addr(range.start), range.len())?;
+    call.set_locked(range, is_locked);
     Ok(0)
+}
+
+pub(crate) fn munlock(call: &mut Call<'_>, address: Addr, len: usize) -> SysResult {
+    lock_pages(call, address, len, false)
 }
 
 pub(crate) fn mlock(call: &mut Call<'_>, address: Addr, len: usize) -> SysResult {
@@ -206,7 +258,7 @@ pub(crate) fn mlock(call: &mut Call<'_>, address: Addr, len: usize) -> SysResult
 pub(crate) fn mlock2(call: &mut Call<'_>, address: Addr, len: usize, flags: i32) -> SysResult {
     check_flags(flags, libc::MLOCK_ONFAULT as i32)?;
     call.check_lockable(len, libc::ENOMEM)?;
-    munlock(call, address, len)
+    lock_pages(call, address, len, true)
 }
 
 pub(crate) fn mlockall(call: &mut Call<'_>, flags: i32) -> SysResult {
@@ -214,5 +266,18 @@ pub(crate) fn mlockall(call: &mut Call<'_>, flags: i32) -> SysResult {
     if flags & !libc::MCL_ONFAULT == 0 {
         return fail(libc::EINVAL);
     }
-    call.check_lockable(0, libc::ENOMEM).map(|()| 0)
+    call.check_lockable(0, libc::ENOMEM)?;
+    // A closure shares its address space with the other machines.
+    if let Some(pid) = call.kernel.current() {
+        call.kernel.fs.maps.lock(pid).future = flags & libc::MCL_FUTURE != 0;
+        if flags & libc::MCL_CURRENT != 0 {
+            call.set_locked(0..usize::MAX, true);
+        }
+    }
+    Ok(0)
+}
+
+pub(crate) fn munlockall(call: &mut Call<'_>) -> SysResult {
+    *call.kernel.fs.maps.lock(call.kernel.pid(call.here)) = Default::default();
+    Ok(0)
 }

@@ -12,6 +12,7 @@ mod names;
 mod open;
 mod status;
 mod sync;
+mod watch;
 
 pub(super) use control::*;
 pub(super) use copy::*;
@@ -21,6 +22,7 @@ pub(super) use names::*;
 pub(super) use open::*;
 pub(super) use status::*;
 pub(super) use sync::*;
+pub(super) use watch::*;
 
 use super::Call;
 use crate::descriptor::{Kind, OpenFile};
@@ -107,7 +109,7 @@ impl Call<'_> {
     }
 
     /// Resolves a path, subject to `AT_SYMLINK_NOFOLLOW` and `AT_EMPTY_PATH`.
-    fn inode_at(&mut self, directory: i32, path: Addr, flags: i32) -> SysResult<Ino> {
+    pub(super) fn inode_at(&mut self, directory: i32, path: Addr, flags: i32) -> SysResult<Ino> {
         if self.names_descriptor(path, flags)? {
             return self.start(directory, b"");
         }

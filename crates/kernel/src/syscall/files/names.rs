@@ -18,7 +18,7 @@ pub(crate) fn mknodat(call: &mut Call<'_>, directory: i32, path: Addr, mode: u32
     let body = match mode & libc::S_IFMT {
         0 | libc::S_IFREG => Body::File(File::default()),
         libc::S_IFSOCK => Body::Socket,
-        libc::S_IFIFO => return unsupported("a named pipe (mkfifo)"),
+        libc::S_IFIFO => Body::Fifo,
         libc::S_IFCHR | libc::S_IFBLK | libc::S_IFDIR => return fail(libc::EPERM),
         _ => return fail(libc::EINVAL),
     };
@@ -135,7 +135,17 @@ plain! {
     struct Dirent { inode: u64, next: u64, len: u16, kind: u8 }
 }
 
+#[cfg(target_arch = "x86_64")]
+pub(crate) fn getdents(call: &mut Call<'_>, fd: i32, buffer: Addr, size: u32) -> SysResult {
+    list(call, fd, buffer, size, true)
+}
+
 pub(crate) fn getdents64(call: &mut Call<'_>, fd: i32, buffer: Addr, size: u32) -> SysResult {
+    list(call, fd, buffer, size, false)
+}
+
+/// Reads directory entries. In the legacy format, an entry's type is its last byte.
+fn list(call: &mut Call<'_>, fd: i32, buffer: Addr, size: u32, is_legacy: bool) -> SysResult {
     let opened = call.opened_fd(fd, libc::ENOTDIR)?;
     call.kernel.fs[opened.inode].directory()?;
     if call.kernel.fs.is_removed(opened.inode) {
@@ -159,7 +169,11 @@ pub(crate) fn getdents64(call: &mut Call<'_>, fd: i32, buffer: Addr, size: u32) 
         Dirent { inode: inode.number, next, len: len as u16, kind }.encode(&mut bytes[start..]);
         bytes.extend(name);
         bytes.resize(start + len, 0);
+        if is_legacy {
+            bytes[start + Dirent::SIZE - 1..].rotate_left(1);
+        }
     }
+    call.kernel.report_use(opened.inode, libc::IN_ACCESS);
     call.memory.write(buffer, &bytes)?;
     call.handle(opened.id)?.offset = next;
     Ok(bytes.len())

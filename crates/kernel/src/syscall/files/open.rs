@@ -8,6 +8,7 @@ use crate::file::File;
 use crate::fs::{Body, Parent};
 use crate::id::Ino;
 use crate::memory::Addr;
+use crate::scheduler::Channel;
 use libc::{
     O_ACCMODE, O_CLOEXEC, O_CREAT, O_DIRECTORY, O_EXCL, O_NOFOLLOW, O_PATH, O_RDONLY, O_TRUNC,
     O_WRONLY,
@@ -43,16 +44,16 @@ pub(crate) fn openat(
         0 => flags & (KEPT_FLAGS | O_CREAT | O_EXCL | O_TRUNC) | O_LARGEFILE,
         _ => flags & (O_PATH | O_CLOEXEC | O_DIRECTORY | O_NOFOLLOW),
     };
-    let has = |flag| flags & flag != 0;
+    if call.kernel.descriptors.held.contains_key(&call.thread) {
+        return finish_fifo(call, flags);
+    }
+    let has = move |flag| flags & flag != 0;
     let read_only = flags & O_ACCMODE == O_RDONLY;
     if has(O_CREAT) && has(O_DIRECTORY) || has(O_UNNAMED) && (read_only || !has(O_DIRECTORY)) {
         return fail(libc::EINVAL);
     }
     let (path, mode, here) = (call.path(path)?, mode & 0o7777, call.here);
     call.check_descriptors(1)?;
-    if let Some(fd) = reopen_pipe(call, &path, flags) {
-        return Ok(fd as usize);
-    }
     let start = call.start(directory, &path)?;
     let follow = !(has(O_NOFOLLOW) || has(O_CREAT) && has(O_EXCL));
     let (at, found) = call.kernel.find_entry(here, start, &path, follow, has(O_CREAT))?;
@@ -72,23 +73,32 @@ pub(crate) fn openat(
         }
         Some(inode) => open_existing(call, inode, flags)?,
     };
-    Ok(install(call, inode, Some(&at), flags & !(O_CREAT | O_EXCL | O_TRUNC)))
+    let flags = flags & !(O_CREAT | O_EXCL | O_TRUNC);
+    if !has(O_PATH) && matches!(call.kernel.fs[inode].body, Body::Fifo) {
+        let file = call.kernel.open_fifo(here, inode, flags)?;
+        call.kernel.descriptors.retain(file);
+        call.kernel.descriptors.held.insert(call.thread, file);
+        return finish_fifo(call, flags);
+    } else if !has(O_PATH) {
+        call.kernel.report_use(inode, libc::IN_OPEN);
+    }
+    Ok(install(call, inode, Some(&at), flags))
 }
 
-/// Opens one of a program's pipes by a path such as `/dev/stdin` or `/dev/fd/63`, as shells do.
-/// This is modelled as a `dup`, so it returns `None` unless `flags` match those of the pipe's end.
-fn reopen_pipe(call: &mut Call<'_>, path: &[u8], flags: i32) -> Option<i32> {
-    call.kernel.current()?;
-    let path = str::from_utf8(path).ok()?;
-    let stream = ["/dev/stdin", "/dev/stdout", "/dev/stderr"].iter().position(|it| *it == path);
-    let number = path.strip_prefix("/dev/fd/").or(path.strip_prefix("/proc/self/fd/"));
-    let fd = stream.map(|fd| fd as i32).or_else(|| number?.parse().ok())?;
+/// Gives an end of a pipe its descriptor. That of a named pipe first waits for the other end.
+fn finish_fifo(call: &mut Call<'_>, flags: i32) -> SysResult {
     let descriptors = &mut call.kernel.descriptors;
-    let id = descriptors.resolve(fd).ok()?;
-    let file = descriptors.file(id).ok()?;
-    let differences = (file.flags ^ flags) & (O_ACCMODE | libc::O_NONBLOCK | O_EXCL | O_PATH);
-    (matches!(file.kind, Kind::Pipe(_)) && differences == 0)
-        .then(|| descriptors.duplicate(id, call.here, 0, flags & O_CLOEXEC != 0))
+    let file = descriptors.held[&call.thread];
+    if let Kind::Pipe(end) = descriptors.file(file)?.kind
+        && flags & libc::O_NONBLOCK == 0
+        && !descriptors.pipes[end.pipe].has_met_partner(end)
+    {
+        return call.block(&[Channel::File(file)], None);
+    }
+    let fd = descriptors.duplicate(file, call.here, 0, flags & O_CLOEXEC != 0);
+    descriptors.held.remove(&call.thread);
+    call.kernel.release(file);
+    Ok(fd as usize)
 }
 
 /// Checks that an inode can be opened, and applies `O_TRUNC`.
@@ -132,7 +142,8 @@ fn install(call: &mut Call<'_>, inode: Ino, at: Option<&Parent>, flags: i32) -> 
 pub(crate) fn memfd_create(call: &mut Call<'_>, name: Addr, flags: u32) -> SysResult {
     const MAX_NAME: usize = 249;
     if flags & libc::MFD_HUGETLB != 0 {
-        return unsupported("memfd_create(MFD_HUGETLB)");
+        // The kernel has no `hugetlbfs`.
+        return fail(libc::ENOSYS);
     }
     let known =
         libc::MFD_CLOEXEC | libc::MFD_ALLOW_SEALING | libc::MFD_NOEXEC_SEAL | libc::MFD_EXEC;
@@ -143,9 +154,12 @@ pub(crate) fn memfd_create(call: &mut Call<'_>, name: Addr, flags: u32) -> SysRe
     }
     call.check_descriptors(1)?;
     let inode = call.kernel.create_anonymous(call.here, &name);
+    let mut seals = if flags & libc::MFD_ALLOW_SEALING == 0 { libc::F_SEAL_SEAL } else { 0 };
     if flags & libc::MFD_NOEXEC_SEAL != 0 {
         call.kernel.fs[inode].mode &= !0o111;
+        seals = libc::F_SEAL_EXEC;
     }
+    call.kernel.fs[inode].file()?.seals = Some(seals);
     let cloexec = if flags & libc::MFD_CLOEXEC == 0 { 0 } else { O_CLOEXEC };
     Ok(install(call, inode, None, libc::O_RDWR | O_LARGEFILE | cloexec))
 }

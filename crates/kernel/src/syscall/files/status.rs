@@ -82,7 +82,7 @@ fn anonymous_status(mode: u32, inode: u64) -> Statx {
         created: LONG_AGO,
         changed: LONG_AGO,
         modified: LONG_AGO,
-        minor: 1,
+        minor: 2,
         ..Statx::default()
     }
 }
@@ -109,7 +109,7 @@ fn inode_status(call: &Call<'_>, inode: Ino) -> Statx {
         Body::Directory(_) => (PAGE, PAGE, (0, 0)),
         Body::Symlink(target) => (target.len() as u64, 0, (0, 0)),
         Body::Device(device) => (0, 0, device.numbers()),
-        Body::ProcLink(_) | Body::Socket => (0, 0, (0, 0)),
+        Body::ProcLink(_) | Body::Socket | Body::Fifo => (0, 0, (0, 0)),
     };
     let (major, minor) = device_numbers(call, inode.mount);
     Statx {
@@ -130,9 +130,12 @@ fn inode_status(call: &Call<'_>, inode: Ino) -> Statx {
 
 fn descriptor_status(call: &mut Call<'_>, fd: i32) -> SysResult<Statx> {
     let file = call.kernel.descriptors.resolve(fd)?;
+    if let Some(inode) = call.kernel.fifo_of(file) {
+        return Ok(inode_status(call, inode));
+    }
     Ok(match &call.kernel.descriptors.file(file)?.kind {
         &Kind::Inode(handle) => inode_status(call, handle.inode),
-        kind => anonymous_status(kind.mode(), fd as u64),
+        kind => anonymous_status(kind.mode() | 0o600, kind.inode_number(file)),
     })
 }
 
@@ -247,21 +250,22 @@ pub(crate) fn faccessat2(
     Ok(0)
 }
 
-/// Returns the inode of a descriptor whose metadata is to be changed. Sockets and pipes have none.
+/// Returns the inode of a descriptor whose metadata is to be changed. A socket has none.
 fn changeable(call: &mut Call<'_>, fd: i32) -> SysResult<Option<Ino>> {
     let file = call.kernel.descriptors.resolve(fd)?;
     if call.handle(file).is_err() {
-        return Ok(None);
+        return Ok(call.kernel.fifo_of(file));
     }
     Ok(Some(call.opened(file, libc::EBADF)?.inode))
 }
 
 fn set_mode(call: &mut Call<'_>, inode: Ino, mode: u32) -> SysResult {
     let now = call.kernel.timestamp(call.here);
-    let inode = &mut call.kernel.fs[inode];
-    if inode.is_symlink() {
+    if call.kernel.fs[inode].is_symlink() {
         return fail(libc::EOPNOTSUPP);
     }
+    call.kernel.report_use(inode, libc::IN_ATTRIB);
+    let inode = &mut call.kernel.fs[inode];
     (inode.mode, inode.changed) = (mode & 0o7777, now);
     Ok(0)
 }
@@ -292,6 +296,9 @@ fn set_owner(call: &mut Call<'_>, inode: Option<Ino>, user: u32, group: u32) -> 
         return fail(libc::EPERM);
     }
     if let Some(inode) = inode {
+        if user & group != u32::MAX {
+            call.kernel.report_use(inode, libc::IN_ATTRIB);
+        }
         let now = call.kernel.timestamp(call.here);
         let inode = &mut call.kernel.fs[inode];
         inode.changed = now;
@@ -358,7 +365,7 @@ pub(super) fn set_times(
         check_flags(flags, AT_SYMLINK_NOFOLLOW | AT_EMPTY_PATH)?;
         Some(call.inode_at(directory, path, flags)?)
     };
-    let Some(inode) = inode.map(|inode| &mut call.kernel.fs[inode]) else { return Ok(0) };
+    let Some((id, inode)) = inode.map(|id| (id, &mut call.kernel.fs[id])) else { return Ok(0) };
     let choose = |time: Timespec, old| match time.nanos {
         libc::UTIME_OMIT => Ok(old),
         libc::UTIME_NOW => Ok(now),
@@ -367,6 +374,12 @@ pub(super) fn set_times(
     };
     (inode.accessed, inode.modified, inode.changed) =
         (choose(times[0], inode.accessed)?, choose(times[1], inode.modified)?, now);
+    let event = match times.map(|time| time.nanos) {
+        [libc::UTIME_OMIT, _] => libc::IN_MODIFY,
+        [_, libc::UTIME_OMIT] => libc::IN_ACCESS,
+        _ => libc::IN_ATTRIB,
+    };
+    call.kernel.report_use(id, event);
     Ok(0)
 }
 

@@ -7,19 +7,22 @@ use crate::syscall::Call;
 use crate::syscall::table::numbers as nr;
 use libc::{EINTR, MSG_NOSIGNAL, SA_RESTART, TIMER_ABSTIME};
 
-/// The calls that a handler always interrupts, whatever its flags.
-const NEVER_RESTARTED: [i64; 10] = [
+/// The calls that a handler always interrupts, besides those that [`ends_at_stop`] lists.
+const NEVER_RESTARTED: [i64; 6] = [
     nr::SYS_poll,
     nr::SYS_ppoll,
     nr::SYS_select,
     nr::SYS_pselect6,
-    nr::SYS_epoll_wait,
-    nr::SYS_epoll_pwait,
-    nr::SYS_epoll_pwait2,
     nr::SYS_pause,
     nr::SYS_rt_sigsuspend,
-    nr::SYS_rt_sigtimedwait,
 ];
+
+/// Returns whether a call fails with `EINTR` after its process has been stopped and continued.
+pub(crate) fn ends_at_stop(number: i64) -> bool {
+    let epoll = [nr::SYS_epoll_wait, nr::SYS_epoll_pwait, nr::SYS_epoll_pwait2];
+    epoll.contains(&number)
+        || matches!(number, nr::SYS_rt_sigtimedwait | nr::SYS_semop | nr::SYS_semtimedop)
+}
 
 /// Returns the temporary signal mask that a call such as `ppoll` uses until it returns, if any.
 pub(crate) fn temporary_mask(
@@ -55,7 +58,8 @@ pub(crate) fn cancel(
         return Ok(call.progress.done);
     }
     let Some(nanos) = call.remaining() else {
-        if NEVER_RESTARTED.contains(&number) || !call.process().action(signal).has(SA_RESTART) {
+        let is_final = ends_at_stop(number) || NEVER_RESTARTED.contains(&number);
+        if is_final || !call.process().action(signal).has(SA_RESTART) {
             return fail(EINTR);
         }
         call.task().registers[Register::Rip] -= SYSCALL_LEN;

@@ -2,6 +2,7 @@
 
 use crate::errno::{Stop, SysResult};
 use crate::memory::{Addr, Mapping};
+use crate::space::PAGE;
 use crate::syscall::{Call, files};
 
 pub(crate) fn mmap(
@@ -13,13 +14,20 @@ pub(crate) fn mmap(
     fd: i32,
     offset: u64,
 ) -> SysResult {
-    match files::mmap(call, address, len, protection, flags, fd, offset) {
+    let start = match files::mmap(call, address, len, protection, flags, fd, offset) {
         Err(Stop::Native) => {
-            let flags = flags & !libc::MAP_LOCKED;
-            Ok(call.memory.map(Mapping { address, len, protection, flags, file: None })?.0)
+            let flags = files::host_flags(flags);
+            call.memory.map(Mapping { address, len, protection, flags, file: None })?.0
         }
-        result => result,
-    }
+        result => result?,
+    };
+    let is_locked = flags & libc::MAP_LOCKED != 0 || locks_new_maps(call);
+    call.set_locked(start..start + len.next_multiple_of(PAGE), is_locked);
+    Ok(start)
+}
+
+fn locks_new_maps(call: &mut Call<'_>) -> bool {
+    call.kernel.fs.maps.locked(call.kernel.pid(call.here)).is_some_and(|it| it.future)
 }
 
 pub(crate) fn mremap(
@@ -30,24 +38,23 @@ pub(crate) fn mremap(
     flags: i32,
     target: Addr,
 ) -> SysResult {
-    match files::mremap(call, address, old_len, len, flags, target) {
-        Err(Stop::Native) => Ok(call.memory.remap(address, old_len, len, flags, target)?.0),
-        result => result,
-    }
-}
-
-pub(crate) fn madvise(call: &mut Call<'_>, address: Addr, len: usize, advice: i32) -> SysResult {
-    match advice {
-        // The real kernel's answers to these hints depend on its configuration.
-        libc::MADV_HUGEPAGE | libc::MADV_NOHUGEPAGE | libc::MADV_MERGEABLE => {
-            call.memory.check_mapped(address, len).map(|()| 0)
-        }
-        _ => files::madvise(call, address, len, advice),
-    }
+    let is_locked = call.is_locked(&(address.0..address.0.saturating_add(1)));
+    let start = match files::mremap(call, address, old_len, len, flags, target) {
+        Err(Stop::Native) => call.memory.remap(address, old_len, len, flags, target)?.0,
+        result => result?,
+    };
+    call.set_locked(start..start + len.next_multiple_of(PAGE), is_locked);
+    Ok(start)
 }
 
 pub(crate) fn brk(call: &mut Call<'_>, end: Addr) -> SysResult {
-    call.kernel.programs.memory(call.thread).set_break(end)
+    let memory = call.kernel.programs.memory(call.thread);
+    let (old, new) = (memory.set_break(Addr(0))?, memory.set_break(end)?);
+    if new > old {
+        let is_locked = locks_new_maps(call);
+        call.set_locked(old.next_multiple_of(PAGE)..new.next_multiple_of(PAGE), is_locked);
+    }
+    Ok(new)
 }
 
 /// Gets or sets the thread pointers. Like an older kernel, this supports neither AMX nor shadow

@@ -11,6 +11,9 @@ use std::os::fd::AsFd as _;
 
 /// The mode bit of a segment that has been removed.
 const SHM_DEST: u32 = 0o1000;
+/// The first and the last of the commands that list segments.
+const SHM_STAT: i32 = 13;
+const SHM_STAT_ANY: i32 = 15;
 /// The largest segment: the machine's memory.
 const MAX_LEN: usize = 8 << 30;
 
@@ -84,7 +87,19 @@ pub(crate) fn shmctl(call: &mut Call<'_>, id: i32, command: i32, buffer: Addr) -
                 Status { uid, gid: uid, creator_uid: uid, creator_gid: uid, ..Status::default() };
             call.memory.put(buffer, &Status { key, mode, len, creator, attachments, ..owned })?;
         }
-        _ => return unsupported(format!("shmctl({command})")),
+        libc::IPC_SET => {
+            let (new, uid) = (call.memory.get::<Status>(buffer)?, process::getuid(call)? as u32);
+            if [new.uid, new.gid] != [uid; 2] {
+                return unsupported("shmctl(IPC_SET) with another owner");
+            }
+            find(call, id)?.mode = new.mode & 0o777;
+        }
+        // Nothing is ever swapped out.
+        libc::SHM_LOCK | libc::SHM_UNLOCK => _ = find(call, id)?,
+        libc::IPC_INFO | SHM_STAT..=SHM_STAT_ANY => {
+            return unsupported("shmctl(IPC_INFO, SHM_INFO or SHM_STAT)");
+        }
+        _ => return fail(libc::EINVAL),
     }
     Ok(0)
 }

@@ -27,6 +27,7 @@ impl From<Info> for Record {
         match code {
             libc::SI_TIMER => Self { timer: low, overruns: high, int, pointer: value, ..base },
             1.. if signal == libc::SIGCHLD => Self { pid: low, uid: high, status: int, ..base },
+            1..libc::SI_KERNEL => Self { band: low, fd: int, ..base },
             _ => Self { pid: low, uid: high, int, pointer: value, ..base },
         }
     }

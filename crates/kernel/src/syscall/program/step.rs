@@ -1,6 +1,7 @@
 //! Runs a program's thread, from one trap to the next.
 
 use super::interrupts;
+use crate::descriptor::Kind;
 use crate::errno::{Errno, Stop, SysResult, unsupported};
 use crate::id::ThreadId;
 use crate::memory::Memory;
@@ -14,7 +15,7 @@ use crate::signal::bit;
 use crate::space::LINKER;
 use crate::state::Kernel;
 use crate::syscall::describe::{describe, describe_result, signal_name};
-use crate::syscall::{self, Call};
+use crate::syscall::{self, Call, flags};
 use std::fmt;
 
 impl fmt::Display for ProgramCall {
@@ -42,6 +43,10 @@ impl Kernel {
         (self.descriptors.current, self.programs.caller) = (None, None);
         match result {
             Err(Stop::Exit) => Ok(false),
+            Ok(true) if self.scheduler.threads[thread].is_stopped => {
+                self.yield_thread(thread);
+                Ok(false)
+            }
             result => result,
         }
     }
@@ -56,6 +61,9 @@ impl Kernel {
         }
         while let Some(info) = self.take_due_signal(thread) {
             self.deliver_traced(thread, info)?;
+        }
+        if self.scheduler.threads[thread].is_stopped {
+            return Ok(true);
         }
         let machine = &self.machines[self.scheduler.threads[thread].machine.0];
         let clocks = [machine.monotonic(self.now), machine.clock.wall(self.now)];
@@ -84,7 +92,8 @@ impl Kernel {
             _ => return self.handle_fault(thread, &trap).map(|()| true),
         }
         let (number, arguments) = (registers[Rax] as i64, registers.arguments());
-        let preemptible = !is_linking && self.begin_call(thread, number, arguments);
+        let is_free = is_linking || self.reads_mount_table(number, arguments[0] as i32);
+        let preemptible = !is_free && self.begin_call(thread, number, arguments);
         let progress = Progress::default();
         let call = Box::new(Pending { number, arguments, progress, preemptible, is_linking });
         if preemptible && self.preempt(thread, false) {
@@ -92,6 +101,15 @@ impl Kernel {
             return Ok(false);
         }
         self.attempt_call(thread, call)
+    }
+
+    /// Returns whether a call reads or closes a table of mounts. Libraries read those as they
+    /// start. That takes no time, so that saved cases from kernels without the tables still fit.
+    fn reads_mount_table(&mut self, number: i64, fd: i32) -> bool {
+        let calls = [libc::SYS_read, libc::SYS_fstat, libc::SYS_newfstatat, libc::SYS_close];
+        let file = calls.contains(&number).then(|| self.descriptors.resolve(fd).ok()).flatten();
+        let kind = file.and_then(|file| self.descriptors.file(file).ok()).map(|file| &file.kind);
+        matches!(kind, Some(Kind::Inode(handle)) if self.fs.is_mount_table(handle.inode))
     }
 
     /// Suspends a spinning thread so that others can run. The delay doubles while it keeps
@@ -162,8 +180,11 @@ impl Kernel {
         if matches!(result, Err(Stop::Block)) && call.progress.interruptible {
             signal = call.kernel.take_due_signal(thread);
         }
+        let was_stopped = std::mem::take(&mut call.task().was_stopped);
         if let Some(info) = signal {
             result = interrupts::cancel(call, number, arguments, info.signal);
+        } else if was_stopped && result == Err(Stop::Block) && interrupts::ends_at_stop(number) {
+            result = interrupts::cancel(call, number, arguments, libc::SIGCONT);
         }
         let value = match result {
             Ok(value) => value as i64,
@@ -183,7 +204,7 @@ impl Kernel {
             Err(stop) => return Err(stop),
         };
         if let Some((tracer, mut text)) = traced {
-            if number != libc::SYS_execve {
+            if ![libc::SYS_execve, libc::SYS_execveat].contains(&number) {
                 text = describe(memory, number, arguments, Some(value));
             }
             tracer.print(format_args!("{text} = {}", describe_result(value)));
@@ -232,6 +253,11 @@ impl Kernel {
             && !constants.contains(&number)
         {
             return unsupported(format!("this use of {}", syscall::name(number)));
+        }
+        let mut args = args;
+        // The host may be too old for this advice, and its pages are never locked.
+        if number == SYS_madvise && args[2] as i32 == flags::MADV_DONTNEED_LOCKED {
+            args[2] = flags::MADV_DONTNEED as usize;
         }
         match self.programs.task(thread).real.call(number, args) {
             Err(Stop::Error(Errno(errno))) => Ok(-i64::from(errno)),

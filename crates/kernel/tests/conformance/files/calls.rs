@@ -393,16 +393,6 @@ fn the_files_of_the_host_can_be_read() {
 
 #[test]
 fn known_gaps() {
-    known_gap("named pipes are not simulated", |root| {
-        c!(mkfifo(c_path(root.join("pipe")).as_ptr(), 0o600))
-    });
-    known_gap("changes to files cannot be watched", |_| {
-        c!(inotify_init1(0)).map(|fd| c!(close(fd as i32)))
-    });
-    known_gap("memory files cannot be sealed", |_| {
-        let fd = c!(memfd_create(c"name".as_ptr(), MFD_ALLOW_SEALING)).unwrap() as i32;
-        (c!(fcntl(fd, F_ADD_SEALS, F_SEAL_GROW)), c!(close(fd)))
-    });
     known_gap("an existing map of a host file does not show later writes", |_| {
         let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join("mapped-host-file");
         if kernel::here().is_none() {
@@ -417,10 +407,11 @@ fn known_gaps() {
             map.read_volatile() - before
         }
     });
-    known_gap("most of /proc is missing", |_| Path::new("/proc/self/maps").exists());
-    known_gap("splice refuses, so that callers fall back to read and write", |root| {
-        let ((_reader, writer), file) =
-            (std::io::pipe().unwrap(), create(root.join("file"), "text"));
-        c!(splice(file.as_raw_fd(), &mut 0, writer.as_raw_fd(), null_mut(), 4, 0))
+    known_gap("a closure lacks most of /proc", |_| Path::new("/proc/self/maps").exists());
+    known_gap("splice refuses sockets, so that callers fall back to read and write", |_| {
+        let (_reader, writer) = std::io::pipe().unwrap();
+        let (socket, mut peer) = UnixStream::pair().unwrap();
+        peer.write_all(b"text").unwrap();
+        c!(splice(socket.as_raw_fd(), null_mut(), writer.as_raw_fd(), null_mut(), 4, 0))
     });
 }

@@ -9,6 +9,7 @@ mod operations;
 mod paths;
 mod sequences;
 mod simulated;
+mod watches;
 
 use crate::harness::{compare_transcripts, see};
 use std::ffi::CString;

@@ -16,7 +16,7 @@ fn lower(resource: u32, soft: u64) -> Result<i64, i32> {
 }
 
 /// Gives up root, which some limits do not apply to.
-fn become_a_user() {
+pub(super) fn become_a_user() {
     if c!(getuid()) == Ok(0) {
         c!(setuid(65534)).unwrap();
     }

@@ -88,3 +88,42 @@ fn a_store_through_a_map_changes_the_modification_time() {
         file.metadata().unwrap().modified().unwrap() != std::time::UNIX_EPOCH
     });
 }
+
+#[test]
+fn locked_pages_are_not_discarded() {
+    compare(|_| {
+        let (mut seen, flags) = (Vec::new(), MAP_PRIVATE | MAP_ANONYMOUS);
+        let (page, locked) = (map(flags, -1), map(flags | libc::MAP_LOCKED, -1));
+        let advise = |word: &AtomicU32, advice| c!(madvise(word.as_ptr().cast(), 4096, advice));
+        let discard = |word: &AtomicU32| {
+            (word.swap(1, SeqCst), advise(word, libc::MADV_DONTNEED), word.load(SeqCst))
+        };
+        see!(seen, c!(mlock(page.as_ptr().cast(), 1)), discard(page), discard(locked));
+        see!(seen, wait(spawn(|| discard(page).2 as i32)), advise(page, libc::MADV_FREE));
+        see!(seen, advise(locked, libc::MADV_DONTNEED_LOCKED), locked.load(SeqCst));
+        see!(seen, c!(munlock(page.as_ptr().cast(), 1)), discard(page), advise(page, 999));
+        see!(seen, c!(mlockall(libc::MCL_FUTURE)), discard(page), discard(map(flags, -1)));
+        see!(seen, c!(munlockall()), discard(locked));
+        seen
+    });
+}
+
+#[test]
+fn maps_can_be_low_and_can_lose_their_data() {
+    compare(|_| {
+        let (mut seen, flags) = (Vec::new(), MAP_PRIVATE | MAP_ANONYMOUS);
+        for len in [300 << 20, 300 << 20, 300 << 20, 300 << 20, 2 << 30] {
+            let start = c!(mmap(null_mut(), len, PROT_READ, flags | libc::MAP_32BIT, -1, 0));
+            see!(seen, start.map(|it| (it >> 30, c!(munmap(it as *mut libc::c_void, len)))));
+        }
+        see!(seen, map(flags | libc::MAP_GROWSDOWN, -1).swap(1, SeqCst));
+        let fd = c!(memfd_create(c"name".as_ptr(), 0)).unwrap() as i32;
+        c!(ftruncate(fd, 4096)).unwrap();
+        let (kept, other, mut byte) = (map(MAP_SHARED, fd), map(MAP_SHARED, fd), 0_u8);
+        see!(seen, other.swap(7, SeqCst), c!(munmap(other.as_ptr().cast(), 4096)));
+        see!(seen, c!(pread(fd, (&raw mut byte).cast(), 1, 0)), byte);
+        see!(seen, c!(madvise(kept.as_ptr().cast(), 4096, libc::MADV_REMOVE)), kept.load(SeqCst));
+        see!(seen, c!(mmap(null_mut(), 1, PROT_READ, libc::MAP_SHARED_VALIDATE | 1 << 9, fd, 0)));
+        seen
+    });
+}

@@ -1,9 +1,12 @@
 //! What only programs can do: processes, signals, timers and their own address spaces.
 
 mod children;
+mod jobs;
 mod limits;
 mod locks;
 mod memory;
+mod privileges;
+mod semaphores;
 mod servers;
 mod signals;
 mod timers;

@@ -1,0 +1,58 @@
+//! The entries of `/proc` and `/sys` that only programs see. They are generated at each lookup.
+
+mod machine;
+mod process;
+
+use super::inode::ProcLink;
+use crate::id::{Id, Pid};
+use crate::state::Kernel;
+
+/// The length of the clock tick in which `/proc` counts time, in nanoseconds.
+const TICK: u64 = 10_000_000;
+
+/// A generated entry.
+pub(super) enum Node {
+    File(Vec<u8>),
+    /// The name of this thread, which can be written.
+    Name(crate::id::ThreadId),
+    Symlink(Vec<u8>),
+    Link(ProcLink),
+    /// A directory with these names, besides those that closures see too.
+    Directory(Vec<String>),
+}
+
+fn text(text: impl Into<String>) -> Node {
+    Node::File(text.into().into_bytes())
+}
+
+fn directory<T: ToString>(names: impl IntoIterator<Item = T>) -> Node {
+    Node::Directory(names.into_iter().map(|name| name.to_string()).collect())
+}
+
+impl Kernel {
+    /// Generates the entry at an absolute path, for the process `caller`.
+    pub(super) fn generate(&mut self, here: Id, caller: Pid, path: &str) -> Option<Node> {
+        let names: Vec<&str> = path.split('/').skip(1).collect();
+        match names[..] {
+            ["proc", "self"] => Some(Node::Symlink(caller.to_string().into())),
+            ["proc", "thread-self"] => {
+                let tid = self.programs.find(self.programs.caller?)?.tid;
+                Some(Node::Symlink(format!("{caller}/task/{tid}").into()))
+            }
+            ["proc", id, ref rest @ ..] if id.starts_with(|c: char| c.is_ascii_digit()) => {
+                let id = id.parse().ok()?;
+                let is_process =
+                    self.programs.processes.get(&id).is_some_and(|it| it.machine == here);
+                let thread = || self.programs.find(self.find_thread(here, id)?);
+                self.process_entry(if is_process { id } else { thread()?.pid }, None, rest)
+            }
+            ["proc"] => {
+                let own = self.programs.processes.iter().filter(|(_, it)| it.machine == here);
+                let names = machine::names_in(path).into_iter().chain(["self", "thread-self"]);
+                Some(directory(names.map(str::to_owned).chain(own.map(|(pid, _)| pid.to_string()))))
+            }
+            ["proc" | "sys", ..] => self.machine_entry(here, path),
+            _ => None,
+        }
+    }
+}

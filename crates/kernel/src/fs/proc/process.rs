@@ -1,0 +1,175 @@
+//! The directory of a process or a thread in `/proc`. Its figures for memory and I/O are fixed.
+
+use super::{Node, TICK, directory, text};
+use crate::descriptor::Kind;
+use crate::fs::inode::ProcLink;
+use crate::id::{Pid, ThreadId};
+use crate::program::Process;
+use crate::resources::Limit;
+use crate::scheduler::Status;
+use crate::signal::bit;
+use crate::state::Kernel;
+
+const ENTRIES: &str = "auxv cgroup cmdline comm cwd environ exe fd fdinfo io limits maps \
+    mountinfo mounts net root smaps stat statm status";
+
+/// The name and the unit of each resource limit.
+const LIMITS: &str = "cpu time:seconds,file size:bytes,data size:bytes,stack size:bytes,\
+    core file size:bytes,resident set:bytes,processes:processes,open files:files,\
+    locked memory:bytes,address space:bytes,file locks:locks,pending signals:signals,\
+    msgqueue size:bytes,nice priority:,realtime priority:,realtime timeout:us";
+
+fn joined(strings: &[Vec<u8>]) -> Node {
+    Node::File(strings.iter().flat_map(|string| string.iter().chain(&[0])).copied().collect())
+}
+
+fn limits(process: &Process) -> Node {
+    let row = |name: &str, soft: &str, hard: &str, unit: &str| {
+        let unit = if unit.is_empty() { String::new() } else { format!("{unit:<10}") };
+        format!("{name:<26}{soft:<21}{hard:<21}{unit}\n")
+    };
+    let show = |it| if it == libc::RLIM_INFINITY { "unlimited".into() } else { format!("{it}") };
+    let names = LIMITS.split(',').filter_map(|pair| pair.split_once(':'));
+    let rows = names.zip(process.resources.limits).map(|((name, unit), Limit { soft, hard })| {
+        row(&format!("Max {name}"), &show(soft), &show(hard), unit)
+    });
+    text(row("Limit", "Soft Limit", "Hard Limit", "Units") + &rows.collect::<String>())
+}
+
+impl Kernel {
+    /// Generates an entry below the directory of a process, or of one of its threads.
+    pub(super) fn process_entry(
+        &mut self,
+        pid: Pid,
+        thread: Option<ThreadId>,
+        path: &[&str],
+    ) -> Option<Node> {
+        let process = self.programs.processes.get(&pid)?;
+        let (here, image) = (process.machine, &process.image);
+        let first = thread.or(process.threads.first().copied());
+        let tids = process.threads.iter().filter_map(|it| Some(self.programs.find(*it)?.tid));
+        Some(match *path {
+            [] => directory(ENTRIES.split(' ').chain(thread.is_none().then_some("task"))),
+            ["task"] if thread.is_none() => directory(tids),
+            ["task", tid, ref rest @ ..] if thread.is_none() => {
+                let thread = self.find_thread(here, tid.parse().ok()?);
+                let thread = thread.filter(|it| process.threads.contains(it))?;
+                return self.process_entry(pid, Some(thread), rest);
+            }
+            ["stat"] => self.stat(pid, thread)?,
+            ["status"] => self.status(pid, thread)?,
+            ["comm"] => first.map_or_else(|| text(self.name(process, None) + "\n"), Node::Name),
+            ["limits"] => limits(process),
+            ["cgroup"] => text("0::/\n"),
+            ["fd" | "fdinfo"] => directory(self.descriptors.of_process(pid).map(|(fd, ..)| fd)),
+            [kind @ ("fd" | "fdinfo"), fd] => {
+                let fd = fd.parse().ok()?;
+                let (_, id, cloexec) = self.descriptors.of_process(pid).find(|it| it.0 == fd)?;
+                let file = self.descriptors.file(id).ok()?;
+                let offset = if let Kind::Inode(handle) = file.kind { handle.offset } else { 0 };
+                let flags = file.flags | if cloexec { libc::O_CLOEXEC } else { 0 };
+                match kind {
+                    "fd" => Node::Link(ProcLink::File(id)),
+                    _ => text(format!("pos:\t{offset}\nflags:\t0{flags:o}\nmnt_id:\t1\n")),
+                }
+            }
+            ["smaps"] => text(""),
+            // A zombie has no memory.
+            ["cmdline" | "environ" | "auxv" | "maps"] if first.is_none() => text(""),
+            ["statm"] if first.is_none() => text("0 0 0 0 0 0 0\n"),
+            ["statm"] => text("65536 4096 0 0 0 0 0\n"),
+            ["io"] => text(
+                "rchar: 0\nwchar: 0\nsyscr: 0\nsyscw: 0\nread_bytes: 0\nwrite_bytes: 0\n\
+                 cancelled_write_bytes: 0\n",
+            ),
+            _ if first.is_none() => return None,
+            ["cmdline"] => joined(&image.arguments),
+            ["environ"] => joined(&image.environment),
+            ["auxv"] => Node::File(image.auxiliary.clone()),
+            ["exe"] => Node::Symlink(image.executable.clone()),
+            ["cwd"] => Node::Link(ProcLink::Inode(self.fs.settings.get(&pid)?.working_directory?)),
+            ["root"] => Node::Symlink("/".into()),
+            ["net"] => Node::Symlink("/proc/net".into()),
+            // C libraries read this to find the first thread's stack.
+            ["maps"] => {
+                let stack = process.space.stack();
+                text(format!("{:x}-{:x} rw-p 00000000 00:00 0 [stack]\n", stack.start, stack.end))
+            }
+            [table @ ("mounts" | "mountinfo")] => self.mounts(here, table == "mountinfo"),
+            _ => return None,
+        })
+    }
+
+    /// Returns the name of a thread, or else that of its process.
+    pub(in crate::fs) fn name(&self, process: &Process, thread: Option<ThreadId>) -> String {
+        let task =
+            thread.or(process.threads.first().copied()).and_then(|it| self.programs.find(it));
+        let name = task.map_or(&process.last_name, |task| &task.name);
+        String::from_utf8_lossy(name.split(|byte| *byte == 0).next().unwrap_or_default()).into()
+    }
+
+    fn state(&self, process: &Process, thread: Option<ThreadId>) -> &'static str {
+        match thread.map(|it| self.scheduler.threads[it].status) {
+            None => "Z (zombie)",
+            Some(_) if process.is_stopped => "T (stopped)",
+            Some(Status::Blocked) => "S (sleeping)",
+            Some(_) => "R (running)",
+        }
+    }
+
+    fn stat(&self, pid: Pid, thread: Option<ThreadId>) -> Option<Node> {
+        let process @ Process { parent, group, session, resources, .. } =
+            self.programs.processes.get(&pid)?;
+        let first = thread.or(process.threads.first().copied());
+        let id = thread.and_then(|it| self.programs.find(it)).map_or(pid, |task| task.tid);
+        let (name, state) = (self.name(process, thread), &self.state(process, first)[..1]);
+        let cpu = thread.map_or(resources.cpu, |it| self.scheduler.threads[it].cpu) / TICK;
+        let (children, start) = (resources.children_cpu / TICK, process.started / TICK);
+        let attributes = first.map(|it| self.scheduler.threads[it].attributes).unwrap_or_default();
+        let (nice, core, threads) =
+            (attributes.nice, attributes.core(), process.threads.len().max(1));
+        let (priority, memory) = (20 + nice, first.map_or("0 0", |_| "268435456 4096"));
+        Some(text(format!(
+            "{id} ({name}) {state} {parent} {group} {session} 0 -1 0 0 0 0 0 {cpu} 0 {children} 0 \
+             {priority} {nice} {threads} 0 {start} {memory} 0 0 0 0 0 0 0 0 0 0 0 0 0 17 {core} \
+             0 0 0 0 0 0 0 0 0 0 0 0 {}\n",
+            process.status.unwrap_or(0)
+        )))
+    }
+
+    fn status(&self, pid: Pid, thread: Option<ThreadId>) -> Option<Node> {
+        let process = self.programs.processes.get(&pid)?;
+        let first = thread.or(process.threads.first().copied());
+        let task = first.and_then(|it| self.programs.find(it));
+        let id = task.filter(|_| thread.is_some()).map_or(pid, |task| task.tid);
+        let (name, state) = (self.name(process, thread), self.state(process, first));
+        let (parent, threads) = (process.parent, process.threads.len().max(1));
+        let umask = self.fs.settings.get(&pid).map_or(0o22, |it| it.umask);
+        let memory = first.map_or("", |_| {
+            "VmPeak:\t  262144 kB\nVmSize:\t  262144 kB\nVmLck:\t       0 kB\nVmHWM:\t   16384 kB\n\
+             VmRSS:\t   16384 kB\nRssAnon:\t   16384 kB\nRssFile:\t       0 kB\n\
+             RssShmem:\t       0 kB\nVmData:\t   16384 kB\nVmSwap:\t       0 kB\n"
+        });
+        let [own, shared] = [task.map_or(&[][..], |it| &it.pending), &process.pending]
+            .map(|queue| queue.iter().fold(0, |set, info| set | bit(info.signal)));
+        let [ignored, caught] = [libc::SIG_IGN..=libc::SIG_IGN, 2..=usize::MAX].map(|handlers| {
+            let actions = process.actions.iter().filter(|(_, it)| handlers.contains(&it.handler));
+            actions.fold(0, |set, (signal, _)| set | bit(*signal))
+        });
+        let (blocked, none) = (first.map_or(0, |it| self.signals.mask(it)), "0".repeat(16));
+        let attributes = first.map(|it| self.scheduler.threads[it].attributes).unwrap_or_default();
+        let (cores, confined) =
+            (attributes.affinity, u8::from(process.resources.no_new_privileges));
+        let list = ["", "0", "1", "0-1"][usize::from(cores)];
+        Some(text(format!(
+            "Name:\t{name}\nUmask:\t{umask:04o}\nState:\t{state}\nTgid:\t{pid}\nPid:\t{id}\n\
+             PPid:\t{parent}\nTracerPid:\t0\nUid:\t1000\t1000\t1000\t1000\n\
+             Gid:\t1000\t1000\t1000\t1000\nGroups:\t \n{memory}Threads:\t{threads}\n\
+             SigPnd:\t{own:016x}\nShdPnd:\t{shared:016x}\nSigBlk:\t{blocked:016x}\n\
+             SigIgn:\t{ignored:016x}\nSigCgt:\t{caught:016x}\nCapInh:\t{none}\nCapPrm:\t{none}\n\
+             CapEff:\t{none}\nCapBnd:\t000001ffffffffff\nCapAmb:\t{none}\nNoNewPrivs:\t{confined}\n\
+             Cpus_allowed:\t{cores:x}\nCpus_allowed_list:\t{list}\nvoluntary_ctxt_switches:\t0\n\
+             nonvoluntary_ctxt_switches:\t0\n"
+        )))
+    }
+}

@@ -1,0 +1,163 @@
+//! The calls on System V semaphores.
+
+use crate::errno::{SysResult, fail, unsupported};
+use crate::memory::{Addr, Plain as _, Timespec, plain};
+use crate::program::semaphores::{MAX_VALUE, Operation, Semaphore, Set};
+use crate::scheduler::Channel;
+use crate::syscall::{Call, process};
+use libc::{EINVAL, ERANGE, IPC_CREAT, IPC_EXCL, IPC_PRIVATE};
+
+/// `SEMMSL`, the size of the largest set.
+const MAX_SEMAPHORES: i32 = 32_000;
+/// `SEMOPM`, the most operations in one call.
+const MAX_OPERATIONS: u32 = 500;
+
+plain! {
+    /// `struct semid64_ds`.
+    struct Status {
+        key: i32, uid: u32, gid: u32, creator_uid: u32, creator_gid: u32, mode: u32,
+        sequence: [u8; 24], operated: i64, padding: u64, changed: i64, more_padding: u64,
+        count: usize, unused: [u8; 16],
+    }
+}
+
+/// Returns a set, and checks the owner's permission to read or to alter it.
+fn find<'a>(call: &'a mut Call<'_>, id: i32, alters: bool) -> SysResult<&'a mut Set> {
+    let set = call.kernel.semaphore_set(call.here, id)?;
+    if set.mode & if alters { 0o200 } else { 0o400 } == 0 { fail(libc::EACCES) } else { Ok(set) }
+}
+
+pub(crate) fn semget(call: &mut Call<'_>, key: i32, count: i32, flags: i32) -> SysResult {
+    let (has, mode) = (|wanted| flags & wanted == wanted, flags as u32 & 0o777);
+    let (changed, all) =
+        (call.kernel.timestamp(call.here).seconds, &mut call.kernel.programs.semaphores);
+    let mut own = all.sets.range((call.here, 0)..=(call.here, i32::MAX));
+    match own.find(|(_, set)| set.key == key && key != IPC_PRIVATE) {
+        _ if !(0..=MAX_SEMAPHORES).contains(&count) => fail(EINVAL),
+        Some(_) if has(IPC_CREAT | IPC_EXCL) => fail(libc::EEXIST),
+        Some((_, set)) if count as usize > set.semaphores.len() => fail(EINVAL),
+        Some((_, set)) if (mode | mode << 3 | mode << 6) & !set.mode & 0o700 != 0 => {
+            fail(libc::EACCES)
+        }
+        Some(((_, id), _)) => Ok(*id as usize),
+        None if key != IPC_PRIVATE && !has(IPC_CREAT) => fail(libc::ENOENT),
+        None if count == 0 => fail(EINVAL),
+        None => {
+            let created = all.created.entry(call.here).or_default();
+            let (id, semaphores) = (*created, vec![Semaphore::default(); count as usize]);
+            *created += 1;
+            all.sets
+                .insert((call.here, id), Set { key, mode, semaphores, changed, ..Set::default() });
+            Ok(id as usize)
+        }
+    }
+}
+
+pub(crate) fn semop(call: &mut Call<'_>, id: i32, array: Addr, count: u32) -> SysResult {
+    semtimedop(call, id, array, count, Addr(0))
+}
+
+pub(crate) fn semtimedop(
+    call: &mut Call<'_>,
+    id: i32,
+    array: Addr,
+    count: u32,
+    timeout: Addr,
+) -> SysResult {
+    if let Some(result) = call.kernel.programs.semaphores.results.remove(&call.thread) {
+        return Ok(result.map(|()| 0)?);
+    }
+    if !(1..=MAX_OPERATIONS).contains(&count) {
+        return fail(if count == 0 { EINVAL } else { libc::E2BIG });
+    }
+    let read = |index| call.memory.get(array.offset(index * Operation::SIZE));
+    let operations = (0..count as usize).map(read).collect::<Result<Vec<Operation>, _>>()?;
+    let timeout = call.memory.get_optional(timeout)?.map(Timespec::to_nanos).transpose()?;
+    let (pid, thread, now) = (call.pid(), call.thread, call.kernel.timestamp(call.here).seconds);
+    let gives_up = timeout == Some(0) || call.timed_out();
+    let set = find(call, id, operations.iter().any(|it| it.change != 0))?;
+    if operations.iter().any(|it| usize::from(it.index) >= set.semaphores.len()) {
+        return fail(libc::EFBIG);
+    }
+    if set.apply(pid, &operations, now)?.is_none() {
+        call.kernel.complete_waiters(call.here, id);
+        return Ok(0);
+    } else if gives_up {
+        return fail(libc::EAGAIN);
+    }
+    set.waiters.push((thread, operations));
+    call.block(&[Channel::Semaphores(id)], timeout.map(|nanos| call.after(nanos)))
+}
+
+pub(crate) fn semctl(
+    call: &mut Call<'_>,
+    id: i32,
+    index: i32,
+    command: i32,
+    argument: Addr,
+) -> SysResult {
+    let (memory, pid, uid) = (call.memory, call.pid(), process::getuid(call)? as u32);
+    let element = |index: usize| argument.offset(index * u16::SIZE);
+    match command {
+        libc::IPC_RMID => call.kernel.remove_semaphore_set(call.here, id)?,
+        libc::IPC_STAT => {
+            let &mut Set { key, mode, operated, changed, ref semaphores, .. } =
+                find(call, id, false)?;
+            let owned =
+                Status { uid, gid: uid, creator_uid: uid, creator_gid: uid, ..Status::default() };
+            let count = semaphores.len();
+            memory.put(argument, &Status { key, mode, operated, changed, count, ..owned })?;
+        }
+        libc::IPC_SET => {
+            let new: Status = memory.get(argument)?;
+            if [new.uid, new.gid] != [uid; 2] {
+                return unsupported("semctl(IPC_SET) with another owner");
+            }
+            call.kernel.semaphore_set(call.here, id)?.mode = new.mode & 0o777;
+        }
+        libc::GETALL => {
+            for (index, semaphore) in find(call, id, false)?.semaphores.iter().enumerate() {
+                memory.put(element(index), &(semaphore.value as u16))?;
+            }
+        }
+        libc::SETALL => {
+            let set = find(call, id, true)?;
+            let read = |index| checked(memory.get::<u16>(element(index))?.into(), pid);
+            set.semaphores = (0..set.semaphores.len()).map(read).collect::<SysResult<_>>()?;
+        }
+        libc::SETVAL => {
+            let new = checked(argument.0 as i32, pid)?;
+            let old = find(call, id, true)?.semaphores.get_mut(index as usize);
+            old.map_or(fail::<_, crate::errno::Errno>(EINVAL), Ok).map(|old| *old = new)?;
+        }
+        libc::GETVAL | libc::GETPID | libc::GETNCNT | libc::GETZCNT => {
+            return inspect(find(call, id, false)?, index as usize, command);
+        }
+        libc::IPC_INFO | libc::SEM_INFO | libc::SEM_STAT | libc::SEM_STAT_ANY => {
+            return unsupported("semctl(IPC_INFO, SEM_INFO or SEM_STAT)");
+        }
+        _ => return fail(EINVAL),
+    }
+    if matches!(command, libc::IPC_SET | libc::SETALL | libc::SETVAL) {
+        let now = call.kernel.timestamp(call.here).seconds;
+        call.kernel.semaphore_set(call.here, id)?.changed = now;
+        call.kernel.complete_waiters(call.here, id);
+    }
+    Ok(0)
+}
+
+fn checked(value: i32, pid: i32) -> SysResult<Semaphore> {
+    if (0..=MAX_VALUE).contains(&value) { Ok(Semaphore::new(value, pid)) } else { fail(ERANGE) }
+}
+
+/// Answers a question about one semaphore.
+fn inspect(set: &Set, index: usize, command: i32) -> SysResult {
+    let Some(semaphore) = set.semaphores.get(index) else { return fail(EINVAL) };
+    let blocked = set.waiters.iter().filter_map(|(_, all)| set.first_blocked(all).ok()?);
+    let blocked = blocked.filter(|it| usize::from(it.index) == index);
+    Ok(match command {
+        libc::GETVAL => semaphore.value as usize,
+        libc::GETPID => semaphore.user as usize,
+        _ => blocked.filter(|it| (it.change == 0) == (command == libc::GETZCNT)).count(),
+    })
+}
