@@ -63,7 +63,7 @@ impl Kernel {
             ["cgroup"] => text("0::/\n"),
             ["fd" | "fdinfo"] => directory(self.descriptors.of_process(pid).map(|(fd, ..)| fd)),
             [kind @ ("fd" | "fdinfo"), fd] => {
-                let fd = fd.parse().ok()?;
+                let fd: i32 = fd.parse().ok()?;
                 let (_, id, cloexec) = self.descriptors.of_process(pid).find(|it| it.0 == fd)?;
                 let file = self.descriptors.file(id).ok()?;
                 let offset = if let Kind::Inode(handle) = file.kind { handle.offset } else { 0 };
