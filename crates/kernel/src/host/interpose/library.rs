@@ -118,8 +118,18 @@ replace! {
         refuse(&inside, "starting another process (posix_spawnp)")
     }
 
-    fn getifaddrs(inside, _list: *mut c_void) -> c_int {
-        refuse(&inside, "listing network interfaces (getifaddrs)")
+    /// The original makes its system calls directly, so only traps keep it from the real kernel.
+    fn getifaddrs(inside, list: *mut *mut libc::ifaddrs) -> c_int {
+        #[cfg(target_arch = "x86_64")]
+        let is_trapped = crate::host::traps::are_enabled();
+        #[cfg(not(target_arch = "x86_64"))]
+        let is_trapped = false;
+        if !is_trapped {
+            refuse(&inside, "listing network interfaces (getifaddrs)");
+        }
+        drop(inside);
+        // SAFETY: the caller keeps the contract of `getifaddrs`.
+        unsafe { real!(getifaddrs(list => *mut *mut libc::ifaddrs) -> c_int) }
     }
 
     /// Hides the real CPU number, which the original reads from memory without a system call.
