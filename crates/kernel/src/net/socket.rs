@@ -3,7 +3,7 @@
 use super::Net;
 use super::inet::canonical;
 use super::netlink::{KERNEL, Netlink};
-use super::options::Options;
+use super::options::{Opt, Options};
 use super::tcp::Tcp;
 use super::udp::Udp;
 use super::unix::{Unix, UnixKey, UnixName};
@@ -168,7 +168,10 @@ impl Net {
 
     /// Creates a socket that has no descriptor yet. The family and the type must be supported.
     pub(crate) fn create(&mut self, machine: Id, pid: Pid, family: i32, kind: i32) -> Socket {
-        let common = Common::new(machine, pid, family, kind);
+        let mut common = Common::new(machine, pid, family, kind);
+        if family == libc::AF_INET6 {
+            common.options.store(Opt::IP_MULTICAST_ALL, 0);
+        }
         if family == libc::AF_UNIX {
             self.unix.push(Unix::new(common));
             Socket::Unix(self.unix.len() - 1)

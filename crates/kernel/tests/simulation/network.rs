@@ -102,6 +102,42 @@ fn a_stream_survives_faults_and_repeats_with_its_seed() {
 }
 
 #[test]
+fn corks_and_water_marks_lose_nothing_under_faults() {
+    for seed in 0..8 {
+        run_on(seed, faulty(), |server| {
+            let (stream, sent) = (connect(server, echo), b"0123456789ab\n".repeat(30_000));
+            set(&stream, IPPROTO_TCP, libc::TCP_CORK, 1);
+            set(&stream, IPPROTO_TCP, libc::TCP_NOTSENT_LOWAT, 5000);
+            set(&stream, SOL_SOCKET, libc::SO_RCVLOWAT, 100_000);
+            let mut received = Vec::new();
+            thread::scope(|scope| {
+                scope.spawn(|| {
+                    sent.chunks(999).for_each(|chunk| (&stream).write_all(chunk).unwrap());
+                    stream.shutdown(Shutdown::Write)
+                });
+                (&stream).read_to_end(&mut received).unwrap();
+            });
+            assert!(received == sent);
+        });
+    }
+}
+
+#[test]
+fn a_cork_sends_full_segments_at_once_and_the_rest_after_200_ms() {
+    run(|server| {
+        let mut stream = connect(server, echo);
+        set(&stream, IPPROTO_TCP, libc::TCP_CORK, 1);
+        let start = now();
+        stream.write_all(&[0; 1500]).unwrap();
+        let fifths = [1448, 52].map(|len| {
+            stream.read_exact(&mut vec![0; len]).unwrap();
+            (now() - start) / 200_000_000
+        });
+        assert_eq!(fifths, [0, 1]);
+    });
+}
+
+#[test]
 fn some_writes_arrive_in_two_parts() {
     run(|server| {
         let mut stream = connect(server, echo);

@@ -108,9 +108,13 @@ impl Options {
             }
             Rule::Permitted(max, errno) => within(0, max, errno)?,
         };
+        self.store(option, value);
+        Ok(())
+    }
+
+    pub(crate) fn store(&mut self, option: Opt, value: i32) {
         self.reset(option);
         self.values.push((option, value));
-        Ok(())
     }
 
     /// Restores an option's default.

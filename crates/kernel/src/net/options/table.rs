@@ -219,13 +219,13 @@ table! {
     }
     IPPROTO_IPV6 {
         1 IPV6_ADDRFORM Unknown, "Changes a socket's family, and every Linux has it.";
-        2 IPV6_2292PKTINFO Unknown, "Adds an obsolete control message, and every Linux has it.";
+        2 IPV6_2292PKTINFO MODELLED_FLAG, "The obsolete form of `IPV6_RECVPKTINFO`.";
         3 IPV6_2292HOPOPTS STORED_FLAG, "No packet has extension headers.";
         4 IPV6_2292DSTOPTS STORED_FLAG, "No packet has extension headers.";
         5 IPV6_2292RTHDR STORED_FLAG, "No packet has extension headers.";
         6 IPV6_2292PKTOPTIONS Custom, "Empty, unless an option has asked for a control message.";
         7 IPV6_CHECKSUM ABSENT, "Only for raw sockets.";
-        8 IPV6_2292HOPLIMIT Unknown, "Adds an obsolete control message, and every Linux has it.";
+        8 IPV6_2292HOPLIMIT MODELLED_FLAG, "The obsolete form of `IPV6_RECVHOPLIMIT`.";
         9 IPV6_NEXTHOP ABSENT, "Linux never implemented it.";
         10 IPV6_AUTHHDR ABSENT, "Linux never implemented it.";
         11 IPV6_FLOWINFO Unknown, "Delivers flow labels, which are not modelled.";

@@ -188,7 +188,7 @@ impl Tcp {
     }
 
     fn unsent(&self) -> usize {
-        let in_flight = self.sender.next - self.sender.acknowledged;
+        let in_flight = self.sender.next.saturating_sub(self.sender.acknowledged);
         self.unacknowledged().saturating_sub(in_flight as usize)
     }
 

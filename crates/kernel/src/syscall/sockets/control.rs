@@ -77,14 +77,17 @@ fn decode(
         (IPPROTO_IPV6, ..) if open.family != libc::AF_INET6 => {}
         (IPPROTO_IP, libc::IP_TOS, 1) => ancillary.tos = Some(data[0]),
         (IPPROTO_IP, libc::IP_TOS, 4) => ancillary.tos = Some(byte()?),
-        (IPPROTO_IPV6, libc::IPV6_TCLASS | libc::IPV6_HOPLIMIT, 4) if i32::decode(data) == -1 => {}
+        (IPPROTO_IPV6, libc::IPV6_TCLASS | libc::IPV6_HOPLIMIT | libc::IPV6_2292HOPLIMIT, 4)
+            if i32::decode(data) == -1 => {}
         (IPPROTO_IPV6, libc::IPV6_TCLASS, 4) => ancillary.class = Some(byte()?),
         (IPPROTO_IP, libc::IP_TTL, 4) if i32::decode(data) != 0 => ancillary.ttl = Some(byte()?),
-        (IPPROTO_IPV6, libc::IPV6_HOPLIMIT, 4) => ancillary.hop_limit = Some(byte()?),
+        (IPPROTO_IPV6, libc::IPV6_HOPLIMIT | libc::IPV6_2292HOPLIMIT, 4) => {
+            ancillary.hop_limit = Some(byte()?)
+        }
         (IPPROTO_IP, libc::IP_PKTINFO, 12) => {
             ancillary.local = Some(<[u8; 4]>::decode(&data[4..8]).into());
         }
-        (IPPROTO_IPV6, libc::IPV6_PKTINFO, 20..) => {
+        (IPPROTO_IPV6, libc::IPV6_PKTINFO | libc::IPV6_2292PKTINFO, 20..) => {
             ancillary.local = Some(IpAddr::from(<[u8; 16]>::decode(&data[..16])).to_canonical());
         }
         (IPPROTO_UDP, libc::UDP_SEGMENT, 2) => ancillary.segment_size = Some(u16::decode(data)),
@@ -96,8 +99,8 @@ fn decode(
                     | IPV6_2292DSTOPTS,
                 ) => fail(libc::EPERM),
                 Some(
-                    option @ (IP_RETOPTS | IPV6_2292PKTINFO | IPV6_2292HOPLIMIT | IPV6_2292RTHDR
-                    | IPV6_RTHDR | IPV6_FLOWINFO | IPV6_DONTFRAG),
+                    option @ (IP_RETOPTS | IPV6_2292RTHDR | IPV6_RTHDR | IPV6_FLOWINFO
+                    | IPV6_DONTFRAG),
                 ) => unsupported(format!("sendmsg({})", option.name())),
                 _ => fail(libc::EINVAL),
             };
@@ -194,6 +197,8 @@ impl Writer {
         });
         add(IPV6_RECVHOPLIMIT, IPPROTO_IPV6, libc::IPV6_HOPLIMIT, &|| int(hop_limit));
         add(IPV6_RECVTCLASS, IPPROTO_IPV6, libc::IPV6_TCLASS, &|| int(class));
+        add(IPV6_2292PKTINFO, IPPROTO_IPV6, libc::IPV6_2292PKTINFO, &|| class.and(info()));
+        add(IPV6_2292HOPLIMIT, IPPROTO_IPV6, libc::IPV6_2292HOPLIMIT, &|| int(hop_limit));
         let to_v6 = || local.is_ipv6().then(|| to(libc::AF_INET6));
         add(IPV6_RECVORIGDSTADDR, IPPROTO_IPV6, libc::IPV6_ORIGDSTADDR, &to_v6);
         if call.here != Id::TEST && (options.is_set(SO_TIMESTAMP) || options.is_set(SO_TIMESTAMPNS))

@@ -89,6 +89,7 @@ fn check_type(family: i32, kind: i32, protocol: i32) -> Result<(i32, i32), Errno
     const SOCK_PACKET: i32 = 10;
     let (kind, flags) = (kind & !OPEN_FLAGS, kind & OPEN_FLAGS);
     match (family, kind, protocol) {
+        (..=-1 | 46.., ..) => fail(libc::EAFNOSUPPORT),
         _ if !(0..=SOCK_PACKET).contains(&kind) => fail(libc::EINVAL),
         (AF_INET | AF_INET6, SOCK_STREAM, 0 | libc::IPPROTO_TCP)
         | (AF_INET | AF_INET6, SOCK_DGRAM, 0 | libc::IPPROTO_UDP)

@@ -85,6 +85,17 @@ fn check_send_flags(socket: Socket, flags: i32) -> SysResult<()> {
     }
 }
 
+/// Connects for `MSG_FASTOPEN`. No server hands out a cookie, so the data waits for the handshake.
+fn fast_open(call: &mut Call<'_>, open: Open, to: &Address, wait: Wait) -> SysResult<()> {
+    match call.kernel.connect(open.socket, to) {
+        // Over loopback, the handshake is already complete.
+        Err(Errno(libc::EINPROGRESS)) if wait.blocking => fast_open(call, open, to, wait),
+        Err(Errno(libc::EALREADY)) if wait.blocking => wait.retry(call, Err(WOULD_BLOCK)),
+        Err(Errno(libc::EISCONN)) if call.progress.restarted => Ok(()),
+        result => Ok(result?),
+    }
+}
+
 fn send(
     call: &mut Call<'_>,
     open: Open,
@@ -111,12 +122,8 @@ fn send(
         let result = call.kernel.send(open.socket, payload, to.as_ref(), &ancillary);
         return wait.retry(call, result);
     }
-    // No server hands out a cookie, so Fast Open sends its data after an ordinary handshake.
-    if let Some(to) = to.filter(|_| !call.progress.restarted) {
-        match call.kernel.connect(open.socket, &to) {
-            Err(Errno(libc::EINPROGRESS | libc::EALREADY)) if wait.blocking => {}
-            result => result?,
-        }
+    if let Some(to) = to {
+        fast_open(call, open, &to, wait)?;
     }
     write_all(call, wait, payload, |call, rest| match call.progress.done {
         0 => call.kernel.send(open.socket, rest, None, &ancillary),

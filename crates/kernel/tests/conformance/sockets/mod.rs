@@ -4,6 +4,8 @@
 
 #![expect(clippy::disallowed_methods, reason = "the tests use threads and clocks as programs do")]
 
+mod effects;
+mod netlink;
 mod options;
 mod polling;
 mod sequences;

@@ -101,7 +101,11 @@ pub fn own(fd: usize) -> Fd {
 }
 
 pub fn socket(family: i32, kind: i32) -> Result<Fd> {
-    call!(SYS_socket, family, kind, 0).map(own)
+    socket_with(family, kind, 0)
+}
+
+pub fn socket_with(family: i32, kind: i32, protocol: i32) -> Result<Fd> {
+    call!(SYS_socket, family, kind, protocol).map(own)
 }
 
 /// Returns a socket that is bound to a loopback address, on a port that the kernel picks.

@@ -9,13 +9,13 @@ use std::thread::scope;
 /// How long a test waits for an event that it expects, in milliseconds.
 const SOON: u64 = 10_000;
 
-fn listener(ip: &str) -> Fd {
+pub fn listener(ip: &str) -> Fd {
     let listener = bound(ip, SOCK_STREAM);
     listener.listen(8).unwrap();
     listener
 }
 
-fn pair() -> (Fd, Fd) {
+pub fn pair() -> (Fd, Fd) {
     let (listener, client) = (listener("127.0.0.1"), socket(AF_INET, SOCK_STREAM).unwrap());
     client.connect(&listener.name()).unwrap();
     (client, listener.accept(0).unwrap().0)
