@@ -15,8 +15,6 @@ pub const STACK_SIZE: usize = 32 << 10;
 /// The number of words in a thread's saved context: those of `gregset_t`, followed by one for the
 /// address of the vector registers.
 pub const CONTEXT_WORDS: usize = 24;
-/// The virtual time that reading a clock takes, in nanoseconds.
-pub const READ_TIME: u64 = 100;
 /// The real signal that makes a running thread trap: `SIGURG`.
 pub const INTERRUPT: usize = 23;
 
@@ -46,6 +44,8 @@ pub struct Shared {
     pub clocks: [AtomicU64; 2],
     /// The number of times that the thread has read each clock since it was resumed.
     pub reads: [AtomicU64; 2],
+    /// The virtual time that each of those reads takes, in nanoseconds.
+    pub read_time: AtomicU64,
     /// The core on which the running thread appears to run.
     pub core: AtomicU32,
     /// The NUL-terminated path of the file for [`MAP`].

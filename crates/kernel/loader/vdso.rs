@@ -1,6 +1,5 @@
 //! The vDSO that programs get in place of Linux's. It reads the virtual clocks without a trap.
 
-use crate::protocol::READ_TIME;
 use crate::shared;
 use core::arch::{asm, global_asm};
 use core::sync::atomic::Ordering::Relaxed;
@@ -74,7 +73,7 @@ fn read(clock: usize) -> u64 {
         // SAFETY: the call has no arguments.
         unsafe { trap(SCHED_YIELD, 0, 0) };
     }
-    let reading = clocks[clock].load(Relaxed) + total() * READ_TIME;
+    let reading = clocks[clock].load(Relaxed) + total() * shared().read_time.load(Relaxed);
     reads[clock].store(reads[clock].load(Relaxed) + 1, Relaxed);
     reading
 }

@@ -4,13 +4,21 @@ use super::Call;
 use crate::errno::{SysResult, fail, unsupported};
 use crate::id::Pid;
 use crate::memory::{Addr, Timespec};
+use crate::program::INIT;
 use crate::resources::{ALL_CORES, Attributes};
 use libc::{SCHED_BATCH, SCHED_FIFO, SCHED_IDLE, SCHED_OTHER, SCHED_RESET_ON_FORK, SCHED_RR};
+
+/// Reads the attributes of a thread, or of the machine's `init`.
+fn inspect(call: &mut Call<'_>, tid: Pid) -> SysResult<Attributes> {
+    if tid == INIT { Ok(Attributes::default()) } else { attributes(call, tid).copied() }
+}
 
 /// Returns the attributes of a thread on the caller's machine. Zero stands for the caller.
 fn attributes<'a>(call: &'a mut Call<'_>, tid: Pid) -> SysResult<&'a mut Attributes> {
     let thread = if tid == 0 { Some(call.thread) } else { call.kernel.find_thread(call.here, tid) };
-    let Some(thread) = thread else { return fail(libc::ESRCH) };
+    let Some(thread) = thread else {
+        return fail(if tid == INIT { libc::EPERM } else { libc::ESRCH });
+    };
     Ok(&mut call.kernel.scheduler.threads[thread].attributes)
 }
 
@@ -18,7 +26,7 @@ pub(super) fn getaffinity(call: &mut Call<'_>, tid: Pid, len: u32, mask: Addr) -
     if len == 0 || !len.is_multiple_of(8) {
         return fail(libc::EINVAL);
     }
-    let affinity = u64::from(attributes(call, tid)?.affinity);
+    let affinity = u64::from(inspect(call, tid)?.affinity);
     call.memory.put(mask, &affinity)?;
     Ok(8)
 }
@@ -41,7 +49,7 @@ pub(super) fn getcpu(call: &mut Call<'_>, cpu: Addr, node: Addr) -> SysResult {
 }
 
 pub(super) fn getscheduler(call: &mut Call<'_>, tid: Pid) -> SysResult {
-    if tid < 0 { fail(libc::EINVAL) } else { Ok(attributes(call, tid)?.policy as usize) }
+    if tid < 0 { fail(libc::EINVAL) } else { Ok(inspect(call, tid)?.policy as usize) }
 }
 
 pub(super) fn setscheduler(call: &mut Call<'_>, tid: Pid, policy: i32, param: Addr) -> SysResult {
@@ -67,7 +75,7 @@ pub(super) fn getparam(call: &mut Call<'_>, tid: Pid, param: Addr) -> SysResult 
     if tid < 0 || param.is_null() {
         return fail(libc::EINVAL);
     }
-    let priority = attributes(call, tid)?.priority;
+    let priority = inspect(call, tid)?.priority;
     call.memory.put(param, &priority)?;
     Ok(0)
 }
@@ -105,7 +113,7 @@ pub(super) fn getpriority(call: &mut Call<'_>, kind: i32, id: Pid) -> SysResult 
     if !(matches!(kind, 1 | 2) && id == 0 && all_default) {
         check_target(kind, "getpriority")?;
     }
-    Ok((20 - attributes(call, id)?.nice) as usize)
+    Ok((20 - inspect(call, id)?.nice) as usize)
 }
 
 pub(super) fn setpriority(call: &mut Call<'_>, kind: i32, id: Pid, nice: i32) -> SysResult {
@@ -121,7 +129,7 @@ pub(super) fn setpriority(call: &mut Call<'_>, kind: i32, id: Pid, nice: i32) ->
 
 pub(super) fn ioprio_get(call: &mut Call<'_>, kind: i32, id: Pid) -> SysResult {
     check_target(kind.wrapping_sub(1), "ioprio_get")?;
-    Ok(attributes(call, id)?.io_priority as usize)
+    Ok(inspect(call, id)?.io_priority as usize)
 }
 
 pub(super) fn ioprio_set(call: &mut Call<'_>, kind: i32, id: Pid, priority: i32) -> SysResult {

@@ -10,7 +10,7 @@ use node::Rng;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 
-const FIXED: [(&str, &str); 36] = [
+const FIXED: [(&str, &str); 39] = [
     ("/proc/cmdline", "root=/dev/vda\n"),
     ("/proc/diskstats", " 254       0 vda 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0\n"),
     // libselinux reads the mount table if this lists its file system, just as if this were absent.
@@ -21,6 +21,24 @@ const FIXED: [(&str, &str); 36] = [
          face |bytes    packets errs drop fifo frame compressed multicast|\
          bytes    packets errs drop fifo colls carrier compressed\n    \
          lo: 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0\n  eth0: 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0\n",
+    ),
+    (
+        "/proc/net/netstat",
+        "TcpExt: SyncookiesSent ListenOverflows ListenDrops TCPTimeouts\nTcpExt: 0 0 0 0\n\
+         IpExt: InNoRoutes InOctets OutOctets\nIpExt: 0 0 0\n",
+    ),
+    (
+        "/proc/net/snmp",
+        "Ip: Forwarding DefaultTTL InReceives InDelivers OutRequests\nIp: 2 64 0 0 0\n\
+         Tcp: RtoAlgorithm RtoMin RtoMax MaxConn ActiveOpens PassiveOpens AttemptFails \
+         EstabResets CurrEstab InSegs OutSegs RetransSegs InErrs OutRsts InCsumErrors\n\
+         Tcp: 1 200 120000 -1 0 0 0 0 0 0 0 0 0 0 0\n\
+         Udp: InDatagrams NoPorts InErrors OutDatagrams RcvbufErrors SndbufErrors\n\
+         Udp: 0 0 0 0 0 0\n",
+    ),
+    (
+        "/proc/net/sockstat",
+        "sockets: used 0\nTCP: inuse 0 orphan 0 tw 0 alloc 0 mem 0\nUDP: inuse 0 mem 0\n",
     ),
     ("/proc/partitions", "major minor  #blocks  name\n\n 254        0  268435456 vda\n"),
     ("/proc/swaps", "Filename\t\t\t\tType\t\tSize\t\tUsed\t\tPriority\n"),
@@ -62,7 +80,7 @@ const FIXED: [(&str, &str); 36] = [
 
 /// The entries that depend on the machine.
 const VARYING: &str = "/proc/mounts /proc/net/tcp /proc/net/tcp6 /proc/net/udp /proc/net/udp6 \
-    /proc/net/unix /proc/sys/kernel/hostname /proc/sys/kernel/random/boot_id \
+    /proc/net/route /proc/net/unix /proc/sys/kernel/hostname /proc/sys/kernel/random/boot_id \
     /proc/sys/kernel/random/uuid /proc/uptime";
 
 /// Returns the names of the generated entries in a directory.
@@ -104,6 +122,14 @@ impl Kernel {
             "/proc/mounts" => Node::Symlink("self/mounts".into()),
             "/proc/net/tcp" | "/proc/net/tcp6" | "/proc/net/udp" | "/proc/net/udp6" => {
                 self.inet_sockets(here, path.contains("tcp"), path.ends_with('6'))
+            }
+            "/proc/net/route" => {
+                let subnet = u32::from_le_bytes(machine.ip.octets()) & 0xffff;
+                text(format!(
+                    "Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\t\
+                     Window\tIRTT\neth0\t00000000\t00000000\t0001\t0\t0\t0\t00000000\t0\t0\t0\n\
+                     eth0\t{subnet:08X}\t00000000\t0001\t0\t0\t0\t0000FFFF\t0\t0\t0\n"
+                ))
             }
             "/proc/net/unix" => self.unix_sockets(here),
             "/proc/sys/kernel/hostname" => text(format!("{}\n", machine.name)),

@@ -7,7 +7,7 @@
 mod protocol;
 mod spin;
 
-pub(crate) use protocol::{CONTEXT_WORDS, READ_TIME, VDSO};
+pub(crate) use protocol::{CONTEXT_WORDS, VDSO};
 
 use super::files::MemoryFile;
 use super::{is_out_of_time, raw};
@@ -234,14 +234,16 @@ impl Thread {
     }
 
     /// Runs the thread until its next trap. `clocks` has the monotonic time and the wall time,
-    /// and `core` is the result of `getcpu`.
+    /// `read_time` is how long a read of one takes, and `core` is the result of `getcpu`.
     pub(crate) fn resume(
         &self,
         context: &mut Context,
         clocks: [u64; 2],
+        read_time: u64,
         core: u32,
     ) -> SysResult<Trap> {
         let shared = self.family.shared();
+        shared.read_time.store(read_time, Relaxed);
         shared.core.store(core, Relaxed);
         for (clock, reading) in clocks.into_iter().enumerate() {
             shared.clocks[clock].store(reading, Relaxed);

@@ -5,7 +5,7 @@ use crate::descriptor::Kind;
 use crate::errno::{Errno, Stop, SysResult, unsupported};
 use crate::id::ThreadId;
 use crate::memory::Memory;
-use crate::os::child::{READ_TIME, Trap};
+use crate::os::child::Trap;
 use crate::program::registers::Register::{Rax, Rcx, Rdx, Rip};
 use crate::program::signals::{Effect, Info};
 use crate::program::{Pending, ProgramCall, State};
@@ -69,14 +69,15 @@ impl Kernel {
         let clocks = [machine.monotonic(self.now), machine.clock.wall(self.now)];
         let task = self.programs.task(thread);
         let core = self.scheduler.threads[thread].attributes.core();
-        let trap = task.real.resume(&mut task.registers.0, clocks, core)?;
+        let read_time = task.clock_read_time();
+        let trap = task.real.resume(&mut task.registers.0, clocks, read_time, core)?;
         let registers = task.registers;
         let [monotonic, wall] = trap.clock_reads.map(|reads| reads.min(u32::MAX.into()));
         if monotonic + wall > 0 {
             self.uses.clock |= monotonic > 0;
             self.uses.wall |= wall > 0;
-            self.now = machine.after(self.now, (monotonic + wall) * READ_TIME);
-            self.use_cpu(thread, (monotonic + wall) * READ_TIME);
+            self.now = machine.after(self.now, (monotonic + wall) * read_time);
+            self.use_cpu(thread, (monotonic + wall) * read_time);
         }
         if trap.spins {
             return self.suspend_spinner(thread);

@@ -205,6 +205,11 @@ fn the_machine_is_described_in_proc() {
         );
         see!(seen, read(boot) == read(boot), read(random) == read(random), read(boot).len());
         see!(seen, read("/sys/class/net/lo/mtu"), read("/proc/vmstat").contains("\npswpin "));
+        for table in ["/proc/net/snmp", "/proc/net/netstat"] {
+            let widths: Vec<_> = read(table).lines().map(|it| it.split(' ').count()).collect();
+            see!(seen, widths.chunks(2).all(|pair| pair[0] == pair[1]));
+        }
+        see!(seen, read("/proc/net/route").lines().next().map(str::trim_end));
         seen
     });
 }
