@@ -17,7 +17,7 @@ fn arrived(fd: &Fd, millis: u64) -> Option<usize> {
 #[test]
 fn a_cork_holds_a_partial_segment_until_it_is_pushed() {
     compare(|log, _| {
-        let pushes: [fn(&Fd) -> Result<usize, i32>; 4] = [
+        let pushes: [fn(&Fd) -> _; 4] = [
             |fd| fd.set(IPPROTO_TCP, TCP_CORK, &[0]),
             |fd| fd.set(IPPROTO_TCP, TCP_NODELAY, &[1]),
             |fd| fd.shutdown(SHUT_WR),

@@ -102,7 +102,9 @@ fn priorities_and_algorithms_read_back() {
         }
         see!(log: fd.set(IPPROTO_TCP, TCP_CONGESTION, &[i32::from_ne_bytes(*b"reno")]));
         see!(log: fd.get_words(IPPROTO_TCP, TCP_CONGESTION), fd.get_words(IPPROTO_IP, IP_OPTIONS));
-        see!(log: [5, -1].map(|it| (fd.set(IPPROTO_TCP, TCP_FASTOPEN, &[it]), fd.get(IPPROTO_TCP, TCP_FASTOPEN))));
+        for len in [5, -1] {
+            see!(log: fd.set(IPPROTO_TCP, TCP_FASTOPEN, &[len]), fd.get(IPPROTO_TCP, TCP_FASTOPEN));
+        }
     });
 }
 
