@@ -20,6 +20,14 @@ plain! {
     struct List { len: i32, padding: u32, buffer: Addr }
 }
 
+plain! {
+    /// `struct arpreq`.
+    struct Neighbor {
+        address: [u8; 16], kind: u16, hardware: [u8; 6], padding: [u8; 8], flags: i32,
+        mask: [u8; 16], device: [u8; 16],
+    }
+}
+
 #[derive(Clone, Copy)]
 pub(super) struct Interface {
     pub(super) index: i32,
@@ -118,6 +126,27 @@ pub(super) fn ioctl(call: &mut Call<'_>, request: u64, argument: Addr) -> SysRes
     let Some(interface) = found else { return fail(libc::ENODEV) };
     call.memory.put(argument, &interface.answer(request, asked)?)?;
     Ok(0)
+}
+
+/// Looks up a hardware address. The ARP cache of `eth0` always has all the other machines.
+pub(super) fn neighbor(call: &mut Call<'_>, argument: Addr) -> SysResult {
+    let asked: Neighbor = call.memory.get(argument)?;
+    if i32::from(u16::decode(&asked.address[..2])) != libc::AF_INET {
+        return fail(libc::EPFNOSUPPORT);
+    }
+    let ip = Ipv4Addr::from(<[u8; 4]>::decode(&asked.address[4..8]));
+    let is_neighbor = ip != call.machine().ip && call.kernel.machines.iter().any(|it| it.ip == ip);
+    let (name, all) = (asked.device.split(|byte| *byte == 0).next(), Interface::all(ip));
+    match all.iter().find(|it| name == Some(it.name.as_bytes())) {
+        None => fail(libc::ENODEV),
+        Some(interface) if is_neighbor && interface.address == ip => {
+            let (kind, hardware) = interface.hardware();
+            call.memory
+                .put(argument, &Neighbor { kind, hardware, flags: libc::ATF_COM, ..asked })?;
+            Ok(0)
+        }
+        Some(_) => fail(libc::ENXIO),
+    }
 }
 
 /// Lists the interfaces that fit into the caller's buffer, or without one, returns their size.

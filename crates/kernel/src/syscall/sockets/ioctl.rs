@@ -21,7 +21,7 @@ pub(in crate::syscall) fn ioctl(
     request: u32,
     argument: Addr,
 ) -> SysResult {
-    let socket = Open::new(call, file)?.socket;
+    let Open { socket, family, .. } = Open::new(call, file)?;
     let net = &call.kernel.net;
     let value = match (request.into(), socket) {
         (FIONREAD, _) => net.unread(socket)?,
@@ -30,7 +30,8 @@ pub(in crate::syscall) fn ioctl(
         (SIOCOUTQNSD, Socket::Tcp(id)) => net.unsent(id),
         // There is never urgent data.
         (SIOCATMARK, Socket::Tcp(_) | Socket::Unix(_)) => 0,
-        (FIOASYNC | FIOSETOWN..=SIOCGPGRP | SIOCGSTAMP | SIOCGSTAMPNS | SIOCGARP, _) => {
+        (SIOCGARP, _) if family == AF_INET => return interfaces::neighbor(call, argument),
+        (FIOASYNC | FIOSETOWN..=SIOCGPGRP | SIOCGSTAMP | SIOCGSTAMPNS, _) => {
             return unsupported(format!("ioctl({})", ioctl_name(request)));
         }
         (

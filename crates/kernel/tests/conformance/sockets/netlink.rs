@@ -1,4 +1,4 @@
-//! Routing netlink, and the families that do not exist. Only loopback is the same on every host.
+//! Interfaces, routing netlink, and missing families. Only loopback is the same on every host.
 
 use super::sys::{Fd, Name, socket, socket_with};
 use super::{compare, see};
@@ -109,6 +109,21 @@ fn getifaddrs_lists_the_machines_own_interfaces() {
         let expected = [("lo".to_owned(), [127, 0, 0, 1]), ("eth0".to_owned(), [10, 1, 0, 0])];
         assert_eq!(crate::harness::simulated(|_| interfaces()).unwrap(), expected);
     }
+}
+
+#[test]
+fn only_other_machines_are_neighbors() {
+    compare(|log, _| {
+        let fd = socket(AF_INET, SOCK_DGRAM).unwrap();
+        for ip in ["127.0.0.1", "::1"] {
+            see!(log: ["lo", "", "missing"].map(|device| fd.neighbor(&Name::inet(ip, 0), device)));
+        }
+    });
+    let found = crate::harness::simulated(|_| {
+        let fd = socket(AF_INET, SOCK_DGRAM).unwrap();
+        ["10.1.255.255", "10.1.0.0", "10.1.0.9"].map(|ip| fd.neighbor(&Name::inet(ip, 0), "eth0"))
+    });
+    assert_eq!(found.unwrap(), [Ok(vec![2, 0, 10, 1, 255, 255]), Err(ENXIO), Err(ENXIO)]);
 }
 
 #[test]

@@ -214,6 +214,13 @@ impl Fd {
         call!(SYS_ioctl, self.raw(), request, &raw mut value).map(|_| value)
     }
 
+    /// Calls `SIOCGARP`, and returns the hardware address.
+    pub fn neighbor(&self, name: &Name, device: &str) -> Result<Vec<u8>> {
+        let mut request = [&name.0[..16], &[0; 36], device.as_bytes(), &[0; 16]].concat();
+        call!(SYS_ioctl, self.raw(), libc::SIOCGARP, request.as_mut_ptr())?;
+        Ok(request[18..24].to_vec())
+    }
+
     pub fn bind(&self, name: &Name) -> Result<usize> {
         call!(SYS_bind, self.raw(), name.0.as_ptr(), name.0.len())
     }
