@@ -138,7 +138,7 @@ impl Kernel {
         process.actions.values_mut().for_each(|action| *action = ignore);
         (process.has_executed, process.resources.dumpable, process.resources.barriers) =
             (true, true, 0);
-        process.resources.keeps_capabilities = false;
+        (process.resources.keeps_capabilities, process.read_time) = (false, super::READ_TIME);
         let parent = process.parent;
         self.delete_timers(pid, |id| id >= 0);
         self.close_on_exec(pid);

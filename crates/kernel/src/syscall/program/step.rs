@@ -67,9 +67,9 @@ impl Kernel {
         }
         let machine = &self.machines[self.scheduler.threads[thread].machine.0];
         let clocks = [machine.monotonic(self.now), machine.clock.wall(self.now)];
+        let read_time = self.programs.process(self.pid_of(thread)).read_time;
         let task = self.programs.task(thread);
         let core = self.scheduler.threads[thread].attributes.core();
-        let read_time = task.clock_read_time();
         let trap = task.real.resume(&mut task.registers.0, clocks, read_time, core)?;
         let registers = task.registers;
         let [monotonic, wall] = trap.clock_reads.map(|reads| reads.min(u32::MAX.into()));

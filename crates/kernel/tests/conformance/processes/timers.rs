@@ -188,3 +188,15 @@ fn absolute_waits_follow_the_wall_clock_and_relative_ones_do_not() {
     });
     assert_eq!(seen, Some(format!("{:#?}", [125, 125, 125, 125, 100, 100, 100, 125])));
 }
+
+#[test]
+fn dotnet_can_time_a_loop() {
+    compare(|_| {
+        c!(prctl(libc::PR_SET_NAME, c".NET Finalizer".as_ptr())).unwrap();
+        (4..24).any(|power| {
+            let start = std::time::Instant::now();
+            (0..1 << power).for_each(|_| std::hint::spin_loop());
+            start.elapsed().as_nanos() > 1000
+        })
+    });
+}
