@@ -29,8 +29,12 @@ const GENERATED: [&str; 2] = ["target", "tests"];
 const FIXED: [(&str, &str); 4] = [
     ("/etc/nsswitch.conf", "passwd: files\ngroup: files\nhosts: files\nservices: files\n"),
     ("/etc/resolv.conf", "nameserver 127.0.0.1\n"),
-    ("/etc/passwd", "root:x:0:0::/root:/bin/sh\nuser:x:1000:1000::/:/bin/sh\n"),
-    ("/etc/group", "root:x:0:\nuser:x:1000:\n"),
+    (
+        "/etc/passwd",
+        "root:x:0:0::/root:/bin/sh\nuser:x:1000:1000::/:/bin/sh\n\
+         nobody:x:65534:65534::/nonexistent:/usr/sbin/nologin\n",
+    ),
+    ("/etc/group", "root:x:0:\nuser:x:1000:\nnogroup:x:65534:\n"),
 ];
 
 fn file(bytes: impl Into<Vec<u8>>) -> Body {

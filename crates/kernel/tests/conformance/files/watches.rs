@@ -94,11 +94,10 @@ fn a_named_pipe_connects_its_readers_and_writers() {
         see!(seen, readiness(&reader), drop(second), readiness(&reader), reader.read(&mut bytes));
         let mut both = open(true, true).unwrap();
         see!(seen, bytes, both.write(b"lost"), readiness(&both), drop((both, reader)));
-        let writer = std::thread::spawn({
-            let path = path.clone();
-            || fs::write(path, "text")
+        std::thread::scope(|scope| {
+            let writer = scope.spawn(|| fs::write(&path, "text"));
+            see!(seen, fs::read_to_string(&path), writer.join().unwrap());
         });
-        see!(seen, fs::read_to_string(&path), writer.join().unwrap());
         seen
     });
 }

@@ -190,6 +190,7 @@ fn absolute_waits_follow_the_wall_clock_and_relative_ones_do_not() {
 }
 
 #[test]
+#[expect(clippy::disallowed_methods, reason = "the clock is what is tested")]
 fn dotnet_can_time_a_loop() {
     compare(|_| {
         c!(prctl(libc::PR_SET_NAME, c".NET Finalizer".as_ptr())).unwrap();
