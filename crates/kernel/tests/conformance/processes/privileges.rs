@@ -38,7 +38,7 @@ fn privileged_calls_fail() {
                 c!(clock_settime(libc::CLOCK_MONOTONIC, &zeroed()))
             );
             see!(seen, c!(prctl(libc::PR_CAPBSET_DROP, 0_usize)), c!(syscall(libc::SYS_tuxcall)));
-            see!(seen, c!(sched_getscheduler(1)), c!(sched_getparam(1, &mut zeroed())));
+            see!(seen, c!(sched_getscheduler(1)).map(drop), c!(sched_getparam(1, &mut zeroed())));
             for sets in [[0_u32; 6], [1; 6]] {
                 see!(seen, c!(syscall(libc::SYS_capset, &mut [0x2008_0522_u32, 0], &sets)));
             }
