@@ -6,6 +6,7 @@ output: `@@ NUMBER EVENT [DETAIL]`, where the number is the test's position in t
 
 import importlib
 import os
+import resource
 import sys
 import unittest
 from collections.abc import Iterator
@@ -61,6 +62,8 @@ class Result(unittest.TestResult):
 def main() -> None:
     file, *names = sys.argv[1:]
     del sys.argv[1:]
+    # Some tests probe every possible descriptor, which takes minutes if there are a million.
+    resource.setrlimit(resource.RLIMIT_NOFILE, (1024, 4096))
     support: Any = importlib.import_module("test.support")
     support.use_resources, support.verbose = [], 0
     suite = unittest.defaultTestLoader.loadTestsFromModule(importlib.import_module(file))
