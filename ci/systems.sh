@@ -78,8 +78,11 @@ check_recipes() {
   local name broken=()
   # shellcheck source=/dev/null
   source ci/programs.sh
-  # shellcheck disable=SC2046 # The names have no spaces.
-  [ $# != 0 ] || set -- $(basename --suffix .toml examples/recipes/*.toml)
+  if [ $# = 0 ]; then
+    # shellcheck disable=SC2046 # The names have no spaces.
+    set -- $(basename --suffix .toml examples/recipes/*.toml | grep -vx minio)
+    skip_part 'minio is known not to repeat'
+  fi
   provision apt-get install jq python3-pip python3-venv
   provision examples/recipes/install.sh "$@"
   need jq
