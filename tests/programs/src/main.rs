@@ -52,7 +52,7 @@ async fn main() -> std::io::Result<()> {
         },
         // It does not need these calls, but its verdict must not count.
         "unmodelled" => {
-            let _failed = (std::os::unix::fs::chroot("/"), std::fs::read("/proc/vmstat"));
+            let _failed = (std::fs::File::open("/dev/ptmx"), std::fs::read("/proc/net/arp"));
             serve(address, folder, durable()).await
         }
         #[cfg(target_arch = "x86_64")]

@@ -61,9 +61,9 @@ fn one_run_lists_every_unmodelled_call() {
         &report,
         &[
             "UNKNOWN",
-            "not simulated: chroot; `vmstat` in /proc",
-            "tickets, thread 0, in /tribunal/.target/tickets: chroot(\"/\")",
-            "openat(AT_FDCWD, \"/proc/vmstat\", O_RDONLY|O_CLOEXEC",
+            "not simulated: a pseudo-terminal (/dev/ptmx); `arp` in /proc",
+            "tickets, thread 0, in /tribunal/.target/tickets: openat(AT_FDCWD, \"/dev/ptmx\"",
+            "openat(AT_FDCWD, \"/proc/net/arp\", O_RDONLY|O_CLOEXEC",
         ],
     );
 }

@@ -13,19 +13,15 @@ type Known = (&'static str, bool, &'static str);
 
 const RING: &str =
     "io_uring is not simulated, so the verdict is unknown: use tokio's files and sockets";
-const WATCH: &str = "inotify is not simulated: watching a file makes the verdict unknown";
-const INTERFACES: &str = "listing network interfaces makes the verdict unknown";
 const RDRAND: &str = "RDRAND is not simulated, so runs that use it differ: use getrandom";
 const POOL: &str = "its global pool does not survive a simulated crash: build a ThreadPool";
 const SIMULATOR: &str = "trials run the real tokio: depend on it directly, without cfg(madsim)";
 
-const KNOWN: [Known; 9] = [
+const KNOWN: [Known; 7] = [
     ("io-uring", true, RING),
     ("glommio", true, RING),
     ("monoio", true, RING),
     ("compio", true, RING),
-    ("inotify", false, WATCH),
-    ("if-addrs", false, INTERFACES),
     ("rdrand", false, RDRAND),
     ("rayon-core", false, POOL),
     ("madsim-tokio", false, SIMULATOR),

@@ -14,17 +14,14 @@ const PROCESS: &str = "a closure cannot start a process, so the verdict is unkno
 const TIMER: &str = "a closure cannot make this call, so the verdict is unknown: use tokio's \
                      timers, or start the service's binary with `machine.run`";
 const SIGNAL: &str = "this call is not simulated, so the verdict is unknown: use tokio's signals";
-const INTERFACES: &str =
-    "this call is not simulated, so the verdict is unknown: pass the address to the service";
 const RDRAND: &str = "this instruction is not simulated, so runs differ: use getrandom";
 const RUNTIME: &str = "this needs `flavor = \"multi_thread\"` in `#[tribunal::test]`";
 const STATIC: &str = "closures share this between machines, and it survives a crash: start the \
                       service's binary with `machine.run`, or keep state in values that it creates";
 
 /// The APIs that are a problem in any trial.
-const NAMES: [Name; 7] = [
+const NAMES: [Name; 6] = [
     ("signalfd", true, SIGNAL),
-    ("getifaddrs", true, INTERFACES),
     ("_rdrand32_step", true, RDRAND),
     ("_rdrand64_step", true, RDRAND),
     ("_rdseed32_step", true, RDRAND),
