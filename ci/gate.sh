@@ -10,7 +10,7 @@ check_lint() {
   shellcheck .ci/run ci/check ci/*.sh examples/{workflows,python-workers,recipes}/*.sh
 
   # The Python programs, against the types of their packages.
-  local programs=(examples/{own-programs,python-workers,maelstrom} tests/{antithesis,syscalls} ci/*.py)
+  local programs=(examples/{own-programs,python-workers,maelstrom} tests/{antithesis,speed,syscalls} ci/*.py)
   local tools=$target/python
   [ -x "$tools/bin/pip" ] || python3 -m venv "$tools"
   "$tools/bin/pip" install --quiet ruff==0.17.8 mypy==2.5.0 -r examples/python-workers/requirements.txt

@@ -34,13 +34,14 @@ jobs:
       matrix:
         check: [engines, mutants, observe, page, platforms, msrv, policy, packages, documents,
           tokio, syscalls, like-linux, power-cut, programs, stack, known-bugs, systems, recipes,
-          crates, stores, fuzz-canary, search, aimed, power, benchmarks, turmoil, stateright]
+          snapshots, crates, stores, fuzz-canary, search, aimed, power, benchmarks, turmoil,
+          stateright]
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-          # `aimed` builds an earlier commit, so it needs the whole history.
-          fetch-depth: ${{ matrix.check == 'aimed' && '0' || '1' }}
+          # These build an earlier commit, so they need the whole history.
+          fetch-depth: ${{ (matrix.check == 'aimed' || matrix.check == 'snapshots') && '0' || '1' }}
       - name: Install the toolchain
         run: |
           rustup toolchain install "$TOOLCHAIN" --profile minimal --component clippy,rustfmt

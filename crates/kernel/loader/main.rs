@@ -17,13 +17,14 @@ mod vdso;
 
 use core::arch::{asm, global_asm};
 use core::sync::atomic::Ordering::{Acquire, Relaxed, Release};
-use protocol::{CALL, CLONE, EXIT, HOST, MAP, PROGRAM, RESUME};
-use protocol::{CONTEXT_WORDS, INTERRUPT, SLOTS, STACK_SIZE, Shared, Slot, VDSO};
+use protocol::{CALL, CLONE, EXIT, FORK, HOST, MAP, PROGRAM, RESUME, REVIVE};
+use protocol::{CONTEXT_WORDS, INTERRUPT, SHARED, SLOTS, STACK_SIZE, Shared, Slot, VDSO};
 
-/// The address of the shared memory.
-const SHARED: usize = VDSO + 0x1000_0000;
 /// The address of the stacks on which traps are handled. Each slot has one.
 const STACKS: usize = VDSO + 0x2000_0000;
+
+const READ_WRITE: usize = 3;
+const SHARED_FIXED: usize = 0x11;
 
 /// System call numbers.
 mod nr {
@@ -33,8 +34,11 @@ mod nr {
     pub const MMAP: usize = 9;
     pub const SIGACTION: usize = 13;
     pub const SIGPROCMASK: usize = 14;
+    pub const DUP2: usize = 33;
     pub const GETPID: usize = 39;
+    pub const CLONE: usize = 56;
     pub const FCNTL: usize = 72;
+    pub const SETPGID: usize = 109;
     pub const SIGALTSTACK: usize = 131;
     pub const PRCTL: usize = 157;
     pub const FUTEX: usize = 202;
@@ -101,8 +105,6 @@ fn shared() -> &'static Shared {
 }
 
 extern "C" fn start() -> ! {
-    const READ_WRITE: usize = 3;
-    const SHARED_FIXED: usize = 0x11;
     const PRIVATE_FIXED_ANONYMOUS_NORESERVE: usize = 0x4032;
     const SIGINFO_RESTORER_ONSTACK: usize = 0x0c00_0004;
     const SIG_SETMASK: usize = 2;
@@ -160,14 +162,43 @@ fn die_with_host() {
 /// Enables Syscall User Dispatch for this thread, and makes its slot's stack the signal stack.
 /// Every new thread and fork must call this again.
 fn trap_this_thread(slot: usize) {
-    const PR_SET_SYSCALL_USER_DISPATCH: usize = 59;
     let stack = [STACKS + slot * STACK_SIZE, 0, STACK_SIZE];
+    // SAFETY: the stack is mapped, and belongs to this thread's slot.
+    check(unsafe { call!(nr::SIGALTSTACK, stack.as_ptr()) });
+    enable_dispatch();
+}
+
+fn enable_dispatch() {
+    const PR_SET_SYSCALL_USER_DISPATCH: usize = 59;
     let (start, end) = (gate_start as *const () as usize, gate_end as *const () as usize);
-    // SAFETY: the stack is mapped, and belongs to this thread's slot. The other call takes no
-    // pointer that is ever followed.
+    // SAFETY: the call takes no pointer that is ever followed.
+    check(unsafe { call!(nr::PRCTL, PR_SET_SYSCALL_USER_DISPATCH, 1, start, end - start) });
+}
+
+/// Carries out [`FORK`]. Returns 0 in the child, and otherwise its id or the negated error.
+fn fork() -> isize {
+    const O_RDWR_NONBLOCK: usize = 0o4002;
+    const O_RDONLY_NONBLOCK: usize = 0o4000;
+    const CLONE_PARENT: usize = 0x8000;
+    let [memory, lifeline] = &shared().paths;
+    // SAFETY: the paths are only read. The child has its own copy of this stack. It replaces the
+    // shared memory by a file of the same size, and every bit pattern is valid for those atomics.
     unsafe {
-        check(call!(nr::SIGALTSTACK, stack.as_ptr()));
-        check(call!(nr::PRCTL, PR_SET_SYSCALL_USER_DISPATCH, 1, start, end - start));
+        let memory = call!(nr::OPEN, memory.as_ptr(), O_RDWR_NONBLOCK);
+        let lifeline = call!(nr::OPEN, lifeline.as_ptr(), O_RDONLY_NONBLOCK);
+        let result = match memory.min(lifeline) {
+            error @ ..0 => error,
+            _ => call!(nr::CLONE, CLONE_PARENT),
+        };
+        if result == 0 {
+            check(call!(nr::MMAP, SHARED, size_of::<Shared>(), READ_WRITE, SHARED_FIXED, memory));
+            check(call!(nr::DUP2, lifeline, 0));
+            check(call!(nr::SETPGID, 0, 0));
+            die_with_host();
+            enable_dispatch();
+        }
+        call!(nr::CLOSE_RANGE, 1, u32::MAX);
+        result
     }
 }
 
@@ -216,6 +247,7 @@ unsafe fn serve(slot: &Slot, context: *mut Context) {
     const FUTEX_WAIT: usize = 0;
     /// The general registers, the instruction pointer and the flags.
     const WRITABLE_WORDS: usize = 18;
+    slot.frame.store(context as u64, Relaxed);
     loop {
         while slot.turn.load(Acquire) != PROGRAM {
             // SAFETY: a wait only reads the word.
@@ -224,8 +256,8 @@ unsafe fn serve(slot: &Slot, context: *mut Context) {
         let word = |index: usize| slot.words[index].load(Relaxed) as usize;
         let mut words = [word(0), word(1), word(2), word(3), word(4), word(5), word(6)];
         // SAFETY: the simulation orders only what the program has asked Linux for, and what `exec`
-        // would do. So the program is responsible for the effects, which are confined to its
-        // process.
+        // or a snapshot would do. So the program is responsible for the effects, which are
+        // confined to its process.
         let result = unsafe {
             match slot.order.load(Relaxed) {
                 RESUME => {
@@ -235,7 +267,7 @@ unsafe fn serve(slot: &Slot, context: *mut Context) {
                 }
                 CALL => real_call(&words),
                 MAP => {
-                    let file = call!(nr::OPEN, shared().path.as_ptr(), words[5]);
+                    let file = call!(nr::OPEN, shared().paths[0].as_ptr(), words[5]);
                     check(file);
                     words[5] = file as usize;
                     let address = real_call(&words);
@@ -244,6 +276,15 @@ unsafe fn serve(slot: &Slot, context: *mut Context) {
                 }
                 CLONE => real_clone(words[0], copy_frame(context, words[1] % SLOTS), words[2]),
                 EXIT => real_exit(slot.turn.as_ptr()),
+                FORK => match fork() {
+                    0 => continue,
+                    result => result,
+                },
+                // A fork has the frames of all its parent's threads, at the same addresses.
+                REVIVE => {
+                    let frame = shared().slots[words[1] % SLOTS].frame.load(Relaxed);
+                    real_clone(words[0], frame as *mut Context, words[2])
+                }
                 _ => -1,
             }
         };

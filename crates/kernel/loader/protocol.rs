@@ -8,6 +8,8 @@ use core::sync::atomic::{AtomicU8, AtomicU32, AtomicU64};
 
 /// The address of the vDSO. The rest of the loader follows it.
 pub const VDSO: usize = 0x6e00_0000_0000;
+/// The address of the shared memory.
+pub const SHARED: usize = VDSO + 0x1000_0000;
 /// The number of threads that a process and its forks can have at once.
 pub const SLOTS: usize = 2048;
 /// The size of the stack on which a thread handles its traps.
@@ -29,13 +31,18 @@ pub const RESUME: u32 = 0;
 /// Orders the thread to make the real system call whose number and arguments are in `words`. Like
 /// `MAP` and `CLONE`, it leaves its result in the first word.
 pub const CALL: u32 = 1;
-/// Orders the thread to open [`Shared::path`], and map it with the `mmap` call in `words`. The
+/// Orders the thread to open the first of [`Shared::paths`], and map it with the `mmap` call in `words`. The
 /// call's descriptor argument holds the flags for `open`.
 pub const MAP: u32 = 2;
 /// Orders a real `clone`. `words` holds the flags, the child's slot and its thread pointer.
 pub const CLONE: u32 = 3;
 /// Orders the thread to exit.
 pub const EXIT: u32 = 4;
+/// Orders the thread to fork for another simulation. [`Shared::paths`] names that simulation's copy
+/// of this memory, and its lifeline. The child waits for orders in the same slot of the copy.
+pub const FORK: u32 = 5;
+/// Orders such a child to start the thread of another slot again. `words` is as for [`CLONE`].
+pub const REVIVE: u32 = 6;
 
 /// The layout of the shared memory. A forked child uses the same memory as its parent.
 #[repr(C)]
@@ -48,8 +55,8 @@ pub struct Shared {
     pub read_time: AtomicU64,
     /// The core on which the running thread appears to run.
     pub core: AtomicU32,
-    /// The NUL-terminated path of the file for [`MAP`].
-    pub path: [AtomicU8; 64],
+    /// The NUL-terminated paths of the files for [`MAP`] and [`FORK`].
+    pub paths: [[AtomicU8; 64]; 2],
     /// One slot per thread. The main thread uses slot 0.
     pub slots: [Slot; SLOTS],
 }
@@ -63,6 +70,8 @@ pub struct Slot {
     pub order: AtomicU32,
     /// The order's arguments and results.
     pub words: [AtomicU64; 7],
+    /// The address of the thread's signal frame.
+    pub frame: AtomicU64,
     /// The thread's registers at its last trap.
     pub context: [AtomicU64; CONTEXT_WORDS],
 }

@@ -25,6 +25,8 @@ pub(crate) struct Machine {
     pub(crate) powered: bool,
     pub(crate) power_losses: u32,
     pub(crate) paused: bool,
+    /// Whether it pauses as soon as one of its programs tries to reach another machine.
+    pub(crate) is_gated: bool,
     pub(crate) clock: Clock,
     pub(crate) schedule: Schedule,
     /// The resources of its closure. A program's processes have their own.
@@ -82,6 +84,7 @@ impl Machine {
             powered: true,
             power_losses: 0,
             paused: false,
+            is_gated: false,
             clock: Clock::default(),
             schedule: Schedule::default(),
             resources: Resources::default(),

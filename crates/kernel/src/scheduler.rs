@@ -256,16 +256,33 @@ impl Kernel {
     pub(crate) fn next_thread(&mut self) -> Option<ThreadId> {
         loop {
             self.fire_timers();
-            let Scheduler { threads, ready, .. } = &mut self.scheduler;
-            let can_run = |&id: &ThreadId| {
-                let is_paused = self.machines[threads[id].machine.0].paused;
-                threads[id].interrupted || !is_paused && !threads[id].is_stopped
-            };
-            if let Some(position) = ready.iter().position(can_run) {
+            if let Some(position) = self.first_runnable() {
                 self.scheduler.last_readied = None;
                 return self.scheduler.ready.remove(position);
             }
             self.now = self.now.max(self.next_timer()?);
+        }
+    }
+
+    /// Returns the position in the ready queue of the first thread that can run.
+    fn first_runnable(&self) -> Option<usize> {
+        self.scheduler.ready.iter().map(|id| &self.scheduler.threads[*id]).position(|thread| {
+            thread.interrupted || !self.machines[thread.machine.0].paused && !thread.is_stopped
+        })
+    }
+
+    /// Returns the time of the next timer, if nothing can happen until then.
+    pub(crate) fn idle_until(&self) -> Option<u64> {
+        self.next_timer().filter(|at| *at > self.now && self.first_runnable().is_none())
+    }
+
+    /// Changes the deadline of the current call of [`next_stop`](crate::next_stop).
+    pub(crate) fn move_next_stop(&mut self, at: u64) {
+        self.triggers.deadline = Some(at);
+        let waiter = self.scheduler.waiters.iter().find(|(channel, _)| *channel == Channel::Stop);
+        if let Some(&(_, thread)) = waiter {
+            let timer = self.scheduler.threads[thread].timer;
+            self.scheduler.threads[thread].timer = timer.map(|timer| self.move_timer(timer, at));
         }
     }
 

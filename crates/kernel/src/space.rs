@@ -3,10 +3,12 @@
 use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
 use crate::memory::{Addr, AddressSpace, Mapping, Memory};
 use crate::os::child;
+use crate::os::files::MemoryFile;
 use crate::resources::Resources;
 use libc::{MAP_FIXED, MAP_FIXED_NOREPLACE, MAP_NORESERVE, MAP_PRIVATE, PROT_READ, PROT_WRITE};
 use std::cell::RefCell;
 use std::ops::Range;
+use std::os::fd::AsFd as _;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 pub(crate) const PAGE: usize = 4096;
@@ -50,6 +52,8 @@ struct Layout {
     is_limited: bool,
     /// The anonymous shared maps, each with the id of the space that made it.
     shared: Vec<(Range<usize>, u64)>,
+    /// The files behind those maps, through which a snapshot can copy them.
+    shared_files: Vec<Arc<MemoryFile>>,
 }
 
 impl Space {
@@ -62,6 +66,7 @@ impl Space {
             stack: STACK.start,
             is_limited: false,
             shared: Vec::new(),
+            shared_files: Vec::new(),
         };
         Self { id, layout: Mutex::new(layout) }
     }
@@ -84,6 +89,17 @@ impl Space {
     /// Returns the addresses of the first thread's stack.
     pub(crate) fn stack(&self) -> Range<usize> {
         self.layout().stack..STACK.end
+    }
+
+    /// Creates the file for an anonymous shared map. A file lasts as long as its process, so only
+    /// the first few maps get one.
+    fn back_shared_map(&self, mapping: &Mapping<'_>) -> Option<Arc<MemoryFile>> {
+        const MAX_FILES: usize = 32;
+        let is_plain = mapping.flags & libc::MAP_TYPE == libc::MAP_SHARED && mapping.len < HUGE;
+        let has_room = self.layout().shared_files.len() < MAX_FILES;
+        let file = (is_plain && has_room).then(MemoryFile::new)?.ok()?;
+        file.set_len(mapping.len.next_multiple_of(PAGE) as u64);
+        Some(Arc::new(file))
     }
 
     /// Keeps `allocate` from handing out addresses that the program has chosen itself.
@@ -183,8 +199,15 @@ impl Remote {
         Ok(())
     }
 
-    fn place(&self, mapping: &Mapping<'_>) -> SysResult {
+    /// Maps at the address that the program asks for, or else at a new one. `memory` backs an
+    /// anonymous map.
+    fn place(&self, mapping: &Mapping<'_>, memory: Option<&MemoryFile>) -> SysResult {
         let Mapping { address: Addr(hint), len, flags, file, .. } = *mapping;
+        let (flags, backing) = match memory {
+            Some(memory) => (flags & !libc::MAP_ANONYMOUS, Some((memory.as_fd(), 0))),
+            None => (flags, file),
+        };
+        let mapping = &Mapping { flags, file: backing, ..*mapping };
         if flags & (MAP_FIXED | MAP_FIXED_NOREPLACE) != 0 {
             return self.thread.map(mapping).map(|start| self.space.claim(start, len));
         }
@@ -263,7 +286,9 @@ impl AddressSpace for Remote {
     fn map(&self, mapping: Mapping<'_>) -> SysResult<Addr> {
         /// If a map below this size fails, blame the host's lack of memory, not the program.
         const PLAUSIBLE_LEN: usize = 1 << 30;
-        let start = match self.place(&mapping) {
+        let is_shared = mapping.file.is_none() && mapping.flags & libc::MAP_SHARED != 0;
+        let memory = is_shared.then(|| self.space.back_shared_map(&mapping)).flatten();
+        let start = match self.place(&mapping, memory.as_deref()) {
             Err(Stop::Error(Errno(libc::ENOMEM)))
                 if mapping.len < PLAUSIBLE_LEN
                     && mapping.flags & MAP_32BIT == 0
@@ -273,8 +298,10 @@ impl AddressSpace for Remote {
             }
             result => result?,
         };
-        if mapping.file.is_none() && mapping.flags & libc::MAP_SHARED != 0 {
-            self.space.layout().shared.push((start..start + mapping.len, self.space.id));
+        if is_shared {
+            let mut layout = self.space.layout();
+            layout.shared.push((start..start + mapping.len, self.space.id));
+            layout.shared_files.extend(memory);
         }
         Ok(Addr(start))
     }

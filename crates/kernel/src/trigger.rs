@@ -49,6 +49,8 @@ pub(crate) struct Triggers {
     pub(crate) packets: Vec<PacketTrigger>,
     /// Whether [`next_stop`](crate::next_stop) is to return early.
     pub(crate) is_interrupted: bool,
+    /// When it returns at the latest.
+    pub(crate) deadline: Option<u64>,
     /// Whether each line of a program's output interrupts it.
     pub(crate) watches_output: bool,
     /// The stops that the harness has not handled yet.

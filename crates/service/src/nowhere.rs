@@ -2,11 +2,11 @@
 
 use crate::connections::close_idle;
 use crate::data::Data;
-use crate::engine::{Course, Detail, Ran, Shown};
+use crate::engine::{Job, Ran, Server, Shown};
+use crate::scenario::Service;
 use crate::scenario::config::Choices;
 use crate::scenario::event::EventData;
 use crate::scenario::timing::recovery_time;
-use crate::scenario::{Service, ServiceCase};
 use crate::script::{LinkAction, MachineAction};
 use crate::trial::{Answered, Body, Life, Lines, Trial, Workload};
 use explorer::Outcome;
@@ -60,14 +60,9 @@ pub(crate) fn declare(
     Err(WHY.to_owned())
 }
 
-pub(crate) fn run(
-    body: Body<'_>,
-    _: ServiceCase,
-    _: Course,
-    _: Detail,
-    _: Option<Duration>,
-    shown: Shown,
-) -> Ran {
+pub(crate) fn run(body: Body<'_>, job: Job, shown: Shown, _: Option<&Server>) -> Ran {
+    let _never = (job.case, job.course, job.detail, job.deadline, job.snapshots);
+    let _never = (Server::next_job, crate::scenario::starts::prefix);
     let _never = |stage: SharedRun| body(Trial::on(stage));
     let _never = (EventData::store, Choices::fires, recovery_time, close_idle, shown.echo);
     Outcome::unknown(WHY.to_owned()).into()

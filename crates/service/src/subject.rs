@@ -11,6 +11,7 @@ use explorer::{
     Replay, Replayed, Report, Rerun, Scenario as _, SeedToken, Shard, Share, Why,
 };
 use std::path::Path;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use world::Seed;
 
@@ -171,7 +172,12 @@ impl Subject for Trials<'_> {
             lines.extend(campaign.checked());
         }
         lines.extend(campaign.coverage());
+        if let runs @ 1.. = self.service.ledger.verified.load(Ordering::Relaxed) {
+            lines
+                .push(format!("  verified {runs} runs from snapshots, by running each again cold"));
+        }
         let mut warnings = campaign.warnings();
+        warnings.extend(self.service.ledger.warning());
         lines.extend(warnings.iter().map(|warning| format!("  warning  {warning}")));
         warnings.retain(|_| report.expected == Expected::Holds);
         if report.findings.is_empty() {
@@ -207,7 +213,11 @@ impl Cases for Trials<'_> {
     }
 
     fn shrink(&self, case: &SavedCase, effort: &Effort) -> Result<Option<Counterexample>, Error> {
-        self.on.shrink(&self.fitted(case), effort)
+        let mut shrunk = self.on.shrink(&self.fitted(case), effort)?;
+        if let Some((shrunk, warning)) = shrunk.as_mut().zip(self.service.ledger.warning()) {
+            shrunk.story.push(format!("  warning  {warning}"));
+        }
+        Ok(shrunk)
     }
 
     fn refit(&self, case: &SavedCase) -> Result<String, Error> {

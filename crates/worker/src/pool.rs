@@ -6,13 +6,15 @@ use serde::de::DeserializeOwned;
 use std::fmt;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::thread::{ThreadId, current};
 use std::time::Duration;
 
 /// Workers of one kind. A worker that fails to answer is killed, and the next request gets a new
 /// one.
 pub struct Pool {
     start: Box<dyn Fn() -> Result<Worker, Exit> + Send + Sync>,
-    idle: Mutex<Vec<Worker>>,
+    /// Each idle worker, and the thread that has used it last.
+    idle: Mutex<Vec<(Worker, ThreadId)>>,
 }
 
 impl Pool {
@@ -26,7 +28,7 @@ impl Pool {
     /// # Errors
     /// If it does not start.
     pub fn warm_up(&self) -> Result<(), Exit> {
-        (self.start)().map(|worker| self.idle().push(worker))
+        (self.start)().map(|worker| self.idle().push((worker, current().id())))
     }
 
     /// Sends a request and its attachment to an idle worker. Returns the answer and its attachment.
@@ -39,15 +41,20 @@ impl Pool {
         attachment: &[u8],
         timeout: Duration,
     ) -> Result<(T, Vec<u8>), Exit> {
-        let idle = self.idle().pop();
+        let idle = {
+            // A worker may have kept something for its thread's next request.
+            let mut idle = self.idle();
+            let own = idle.iter().position(|(_, thread)| *thread == current().id());
+            own.or(idle.len().checked_sub(1)).map(|index| idle.remove(index).0)
+        };
         let mut worker = idle.map_or_else(&self.start, Ok)?;
         worker.send(request, attachment)?;
         let answer = worker.receive(timeout)?;
-        self.idle().push(worker);
+        self.idle().push((worker, current().id()));
         Ok(answer)
     }
 
-    fn idle(&self) -> MutexGuard<'_, Vec<Worker>> {
+    fn idle(&self) -> MutexGuard<'_, Vec<(Worker, ThreadId)>> {
         self.idle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

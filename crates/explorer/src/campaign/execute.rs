@@ -6,7 +6,7 @@ use super::stats::{Merged, Stats};
 use crate::case::erased::{AnyCase, Erased};
 use crate::case::runner::{RERUN_EVERY, Runner, runs_twice};
 use crate::case::{repeat, text};
-use crate::generate::seeds::POOL_CASES;
+use crate::generate::seeds::{BATCH_CASES, POOL_CASES};
 use crate::run::engine::Counted;
 use crate::run::outcome::Outcome;
 use crate::run::scenario::Scenario;
@@ -54,6 +54,8 @@ pub(super) fn execute(
     // of the last block cannot overflow.
     let seeds = if sweep.is_some() { seeds.min(u64::MAX / 2) } else { seeds };
     let blocks = match engine {
+        // A thread that runs a whole batch needs only one snapshot for it.
+        Some(_) if runner.has_snapshots() => Blocks { size: BATCH_CASES, large_from: u64::MAX },
         Some(_) => Blocks { size: 1, large_from: u64::MAX },
         None => Blocks { size: BLOCK, large_from: budget.effective_strategy().random_prefix() },
     };
@@ -184,22 +186,23 @@ impl Workers<'_> {
         is_over(self.progress, self.deadline)
     }
 
-    fn run_case(&self, search: &mut Search<'_>, index: u64) -> (AnyCase, Outcome) {
+    /// Returns the same as [`Search::run`].
+    fn run_case(&self, search: &mut Search<'_>, index: u64) -> (AnyCase, Outcome, bool) {
         let Some(sweep) = &self.sweep else {
             let seed = self.budget.effective_strategy().seed(self.runner, self.campaign, index);
             return search.run(self.budget.only.unwrap_or(seed), runs_twice(self.runner, index));
         };
         let case = search.swept(sweep, index);
         let outcome = self.runner.judge(&case);
-        (case, outcome)
+        (case, outcome, false)
     }
 
     fn block(&self, search: &mut Search<'_>, first: u64, end: u64) -> Stats {
         let mut stats = Stats::starting_at(first);
-        let is_large = first >= self.blocks.large_from;
+        let is_large = first >= self.blocks.large_from || self.runner.has_snapshots();
         for index in first..end {
             let is_random = self.budget.effective_strategy().is_random(index);
-            let (case, mut outcome) = self.run_case(search, index);
+            let (case, mut outcome, is_confirmed) = self.run_case(search, index);
             stats.end = index + 1;
             self.progress.cases.fetch_add(1, Ordering::Relaxed);
             self.progress.steps.fetch_add(outcome.steps, Ordering::Relaxed);
@@ -214,7 +217,7 @@ impl Workers<'_> {
                 false => Ok(String::new()),
             };
             let is_sampled = is_random && (is_new || index.is_multiple_of(RERUN_EVERY));
-            if text.is_ok() && (is_new || runs_twice(self.runner, index)) {
+            if text.is_ok() && !is_confirmed && (is_new || runs_twice(self.runner, index)) {
                 match self.check_determinism(&case, &outcome) {
                     Ok(Some(again)) if is_sampled => outcome.samples = again.samples,
                     Ok(_) => {}

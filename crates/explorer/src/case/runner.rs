@@ -20,8 +20,12 @@ pub(crate) const RERUN_EVERY: u64 = 20;
 /// Returns whether a campaign runs the case with this index twice. The first cases all do, because
 /// a short campaign would otherwise check only one or two. A real server's can take seconds each.
 pub(crate) fn runs_twice(runner: Runner<'_>, index: u64) -> bool {
-    index < if runner.sees_syscalls() { 4 } else { RERUN_EVERY }
-        || index.is_multiple_of(RERUN_EVERY)
+    let first = match (runner.has_snapshots(), runner.sees_syscalls()) {
+        (true, _) => 2,
+        (false, true) => 4,
+        (false, false) => RERUN_EVERY,
+    };
+    index < first || index.is_multiple_of(RERUN_EVERY)
 }
 
 /// Runs the cases of one scenario on one engine.
@@ -37,10 +41,12 @@ pub(crate) struct Runner<'a> {
     purpose: Purpose,
 }
 
-/// The purpose of a recorded run, which determines how much detail it needs.
+/// The purpose of a run, which determines how much detail it needs, and whether it may start from a
+/// snapshot.
 #[derive(Clone, Copy, PartialEq)]
 enum Purpose {
     Story,
+    Search,
     Shrinking,
     Comparing,
 }
@@ -58,7 +64,12 @@ impl<'a> Runner<'a> {
         Self { logs: logs::is_enabled(), ..self }
     }
 
-    /// Lets the engine omit from recorded runs the details that are only for display.
+    /// Lets the engine start runs from a snapshot.
+    pub(crate) fn for_search(self) -> Self {
+        Self { purpose: Purpose::Search, ..self }
+    }
+
+    /// Lets the engine reuse earlier runs, and omit the details that are only for display.
     pub(crate) fn for_shrinking(self) -> Self {
         Self { purpose: Purpose::Shrinking, ..self }
     }
@@ -186,6 +197,19 @@ impl<'a> Runner<'a> {
         self.engine.is_some_and(|engine| engine.sees_syscalls())
     }
 
+    /// Returns whether the engine [has snapshots](Engine::has_snapshots).
+    pub(crate) fn has_snapshots(&self) -> bool {
+        self.engine.is_some_and(|engine| engine.has_snapshots())
+    }
+
+    /// Returns the result of [`Engine::blame_snapshots`].
+    pub(crate) fn blame_snapshots(&self, case: &AnyCase) -> bool {
+        let blame = |engine: &Arc<dyn Engine>| {
+            text::to_toml(case).is_ok_and(|it| engine.blame_snapshots(&it))
+        };
+        self.engine.is_some_and(blame)
+    }
+
     /// Returns whether a case always runs the same way.
     pub(crate) fn is_deterministic(&self) -> bool {
         self.engine.is_none_or(|engine| engine.is_deterministic())
@@ -213,6 +237,12 @@ impl<'a> Runner<'a> {
             }
             Ok(text) if recording && self.purpose == Purpose::Comparing => {
                 engine.record_for_comparing(&self.scenario, &text)
+            }
+            Ok(text) if self.purpose == Purpose::Shrinking => {
+                (engine.judge_for_shrinking(&self.scenario, &text), Record::default())
+            }
+            Ok(text) if !recording && self.purpose == Purpose::Search => {
+                (engine.judge_for_search(&self.scenario, &text), Record::default())
             }
             Ok(text) if recording && self.logs => engine.record_with_logs(&self.scenario, &text),
             Ok(text) => engine.judge_scenario(&self.scenario, &text, recording),

@@ -35,7 +35,8 @@ pub(crate) const DISKS: Faults = Faults::of(&[
     FaultKind::FullDisk,
     FaultKind::SlowSync,
 ]);
-const CLOCKS: Faults = Faults::of(&[FaultKind::Rate, FaultKind::WallOffset, FaultKind::WallDrift]);
+pub(super) const CLOCKS: Faults =
+    Faults::of(&[FaultKind::Rate, FaultKind::WallOffset, FaultKind::WallDrift]);
 const FATES: Faults = Faults::of(&[
     FaultKind::Loss,
     FaultKind::Duplicate,

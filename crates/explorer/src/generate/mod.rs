@@ -109,7 +109,11 @@ fn generate(
     let mut shape = narrow.runner(scenario).shape();
     let timed = narrow.engine.as_ref().is_some_and(|engine| !engine.sees_effects());
     shape.calls = shape.calls.min(narrow.max_calls.unwrap_or(u16::MAX));
-    let nodes = expect_value(scenario.cluster(&shape, c.runner()));
+    let is_batched = narrow.runner(scenario).has_snapshots();
+    let nodes = expect_value(match is_batched {
+        true => scenario.cluster(&shape, SeededChoices::new(seeds::batch_of(seed)).runner()),
+        false => scenario.cluster(&shape, c.runner()),
+    });
     let kinds = narrow.faults.unwrap_or(Faults::ALL).only(narrow.runner(scenario).kinds());
     let allowed = shape.kinds().only(kinds);
     let mut kinds = swarm(allowed, c);
@@ -153,20 +157,25 @@ fn generate(
         Some(most) => faults.add_few(&case, most, c),
     }
     case.faults = std::mem::take(&mut faults.plan);
-    if timed {
-        scenario.vary_case(&mut case);
-    }
-    if let Some(kind) = certain.filter(|_| narrow.max_faults.is_none()) {
+    let mut certain = certain.filter(|_| narrow.max_faults.is_none());
+    let mut add_certain = |case: &mut AnyCase, kind: Option<FaultKind>| {
+        let Some(kind) = kind else { return };
         // The call may go to a machine that does not allow this kind.
         for _ in 0..RETARGET_TRIES {
             let others = case.faults.clone();
-            faults.add_during_call(&mut case, kind, c);
-            if scenario.admits_faults(&case) {
+            faults.add_during_call(case, kind, c);
+            if scenario.admits_faults(case) {
                 break;
             }
             case.faults = others;
         }
+    };
+    // A wrong clock decides whether the case can start from a snapshot.
+    add_certain(&mut case, certain.take_if(|kind| is_batched && faults::CLOCKS.has(*kind)));
+    if timed {
+        scenario.vary_case(&mut case);
     }
+    add_certain(&mut case, certain);
     trim_until_valid(scenario, &mut case);
     case
 }

@@ -1,13 +1,17 @@
 //! Seeds. Each one identifies a case, whether it is random or scheduled.
 //!
 //! A scheduled case's seed has a tag in its top 16 bits. The next 41 bits select its pool of
-//! operations, and the last 7 distinguish the cases that share the pool.
+//! operations, and the last 7 distinguish the cases that share the pool. On an engine with
+//! snapshots, every seed has that layout below the tag, so that it also identifies a batch.
 
 use node::mix;
 use world::Seed;
 
 /// The number of consecutive cases that share a pool of operations.
 pub(crate) const POOL_CASES: u64 = 128;
+
+/// The number of consecutive cases that start the same way, on an engine with snapshots.
+pub(crate) const BATCH_CASES: u64 = 8;
 
 const TAG: u64 = 0x5ced << 48;
 const TAG_MASK: u64 = 0xffff << 48;
@@ -29,10 +33,28 @@ pub(crate) fn scheduled_seed(campaign: u64, index: u64) -> Seed {
     Seed(TAG | pool | (index % POOL_CASES))
 }
 
+/// Returns the seed of the random case with this index, on an engine with snapshots.
+pub(crate) fn batched_seed(campaign: u64, index: u64) -> Seed {
+    Seed(seed_of(campaign, index).0 & TAG_MASK | scheduled_seed(campaign, index).0 & !TAG_MASK)
+}
+
+/// Returns the number that the seeds of one batch have in common.
+#[doc(hidden)]
+pub fn batch_of(Seed(seed): Seed) -> u64 {
+    (seed & !TAG_MASK) / BATCH_CASES
+}
+
 /// Returns the key of the pool from which a scheduled case selects its operations, or `None` for
 /// the seed of a random case.
 pub(crate) fn pool_of(Seed(seed): Seed) -> Option<u64> {
     (seed & TAG_MASK == TAG).then_some(seed / POOL_CASES)
+}
+
+#[test]
+fn random_and_scheduled_cases_share_their_batch() {
+    assert_eq!(batch_of(batched_seed(7, 8)), batch_of(scheduled_seed(7, 15)));
+    assert_ne!(batch_of(batched_seed(7, 8)), batch_of(batched_seed(7, 7)));
+    assert_eq!(pool_of(batched_seed(7, 8)), None);
 }
 
 #[test]

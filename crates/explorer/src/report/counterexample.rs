@@ -157,19 +157,33 @@ pub(crate) fn exhibit_case(
         let mut runs = (0..tries).map(|_| runner.with_logs().record(case));
         runs.find(|(outcome, _)| outcome.verdict.is_violated())
     };
-    let Some((first, record)) = failing(&case) else { return Ok(None) };
-    repeat::check(runner, &case, &first).map_err(unrepeatable)?;
+    // On the simulated kernel every run is expensive, so each one here is also one that the
+    // shrinker needs. Only the result is then checked with another.
+    let is_thrifty = runner.sees_syscalls() && effort.is_some();
+    let reused = is_thrifty.then(|| runner.for_shrinking().record(&case));
+    let reused = reused.filter(|(outcome, _)| outcome.verdict.is_violated());
+    let Some((first, record)) = reused.or_else(|| failing(&case)) else { return Ok(None) };
+    if !is_thrifty {
+        repeat::check(runner, &case, &first).map_err(unrepeatable)?;
+    }
     // Shrinking needs a deterministic engine. On any other, a candidate might pass by chance.
     let effort = effort.filter(|_| runner.is_deterministic());
     let (Some(effort), Some(anomaly)) = (effort, first.verdict.anomaly()) else {
         return Ok(describe(runner, unshrunk(case), &first, record));
     };
-    let shrunk = shrink_case(runner, case, &anomaly.signature(), Deadline::new(effort));
+    let shrunk = shrink_case(runner, case.clone(), &anomaly.signature(), Deadline::new(effort));
     let (outcome, record) = runner.with_logs().record(&shrunk.case);
+    let is_confirmed =
+        is_thrifty && repeat::agree(&outcome, &runner.for_shrinking().judge(&shrunk.case));
+    if !is_confirmed && runner.blame_snapshots(&shrunk.case) {
+        return exhibit_case(runner, case, Some(effort));
+    }
     if !outcome.verdict.is_violated() {
         return Err(unrepeatable(repeat::explain(runner, &shrunk.case, &first, &outcome)));
     }
-    repeat::check(runner, &shrunk.case, &outcome).map_err(unrepeatable)?;
+    if !is_confirmed {
+        repeat::check(runner, &shrunk.case, &outcome).map_err(unrepeatable)?;
+    }
     let exhibit = describe(runner, shrunk, &outcome, record);
     Ok(exhibit.map(|exhibit| Counterexample { seed, digest: first.digest, ..exhibit }))
 }

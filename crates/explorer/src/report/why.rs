@@ -258,7 +258,7 @@ impl Probe<'_> {
         if !self.runner.scenario().can_run(case) {
             return Without::Impossible;
         }
-        match self.runner.judge(case).verdict {
+        match self.runner.for_shrinking().judge(case).verdict {
             Verdict::Holds => Without::Passes,
             Verdict::Unknown(why) => Without::Otherwise(why),
             Verdict::Violated(anomaly) if anomaly.signature() == self.signature => Without::Same,

@@ -140,6 +140,32 @@ pub trait Engine: Debug + Send + Sync {
         false
     }
 
+    /// Returns whether some runs may start from a snapshot: those of [`Engine::schedule`],
+    /// [`Engine::branch`] and the methods for searching and shrinking. All others start cold.
+    #[doc(hidden)]
+    fn has_snapshots(&self) -> bool {
+        false
+    }
+
+    /// Runs a case that a campaign has drawn.
+    #[doc(hidden)]
+    fn judge_for_search(&self, scenario: &dyn AnyScenario, case: &str) -> Outcome {
+        self.judge_scenario(scenario, case, false).0
+    }
+
+    /// Runs a variant of a failing case. The outcome may be that of an earlier run.
+    #[doc(hidden)]
+    fn judge_for_shrinking(&self, scenario: &dyn AnyScenario, case: &str) -> Outcome {
+        self.judge_scenario(scenario, case, false).0
+    }
+
+    /// Finds out whether snapshots are why a case has had two different outcomes. If so, the engine
+    /// stops using them, and returns `true`.
+    #[doc(hidden)]
+    fn blame_snapshots(&self, _case: &str) -> bool {
+        false
+    }
+
     /// Runs a case with times and faults that the engine chooses during the run. The case's calls
     /// only supply operations. Returns `None` if the engine cannot do that with this `brief`.
     #[doc(hidden)]

@@ -24,8 +24,9 @@ pub use sweep::Swept;
 pub(crate) use sweep::Sweep;
 
 use crate::case::erased::{AnyCase, Erased};
+use crate::case::repeat;
 use crate::case::runner::Runner;
-use crate::generate::seeds::{POOL_CASES, pool_of, scheduled_seed, seed_of};
+use crate::generate::seeds::{POOL_CASES, batched_seed, pool_of, scheduled_seed, seed_of};
 use crate::generate::{CaseOptions, DISKS, SeededChoices, from_seed};
 use crate::run::outcome::Outcome;
 use checkers::Verdict;
@@ -140,7 +141,8 @@ impl Strategy {
     pub(crate) fn seed(self, runner: Runner<'_>, campaign: u64, index: u64) -> Seed {
         let skips = self != Self::Random && runner.sees_syscalls();
         let index = index.saturating_add(if skips { RANDOM_PREFIX } else { 0 });
-        let seed = if self.is_random(index) { seed_of } else { scheduled_seed };
+        let random = if runner.has_snapshots() { batched_seed } else { seed_of };
+        let seed = if self.is_random(index) { random } else { scheduled_seed };
         seed(campaign, index)
     }
 }
@@ -166,24 +168,31 @@ impl<'a> Search<'a> {
         Self { runner, space, pool: None, cursor: sweep::Cursor::default() }
     }
 
-    /// Generates and runs the case of a seed. A scheduled case is run again without the scheduler
-    /// if it does not pass, or if `replays` is set.
-    pub(crate) fn run(&mut self, seed: Seed, replays: bool) -> (AnyCase, Outcome) {
-        let (case, scheduled) = self.generate(seed);
-        let anomaly = scheduled.as_ref().and_then(|outcome| outcome.verdict.anomaly().cloned());
-        let passed = scheduled.filter(|outcome| outcome.verdict.holds() && !replays);
-        let mut outcome = passed.unwrap_or_else(|| self.runner.judge(&case));
-        if let Some(anomaly) = anomaly.filter(|_| self.runner.sees_syscalls())
-            && outcome.verdict.holds()
-        {
-            let why = format!("seed {seed} failed ({anomaly}), but not when it was replayed");
-            outcome.verdict = Verdict::Unknown(why);
+    /// Generates and runs the case of a seed. A run under the scheduler or from a snapshot is
+    /// replayed without either if it does not pass, or if `replays` is set. Also returns whether
+    /// those two runs have shown that the case is deterministic.
+    pub(crate) fn run(&mut self, seed: Seed, replays: bool) -> (AnyCase, Outcome, bool) {
+        let (runner, (case, scheduled)) = (self.runner, self.generate(seed));
+        let first =
+            scheduled.or_else(|| runner.has_snapshots().then(|| runner.for_search().judge(&case)));
+        let passed = first.clone().filter(|outcome| outcome.verdict.holds() && !replays);
+        let (is_replayed, mut is_confirmed) = (passed.is_none(), false);
+        let mut outcome = passed.unwrap_or_else(|| runner.judge(&case));
+        if let Some(first) = first.filter(|_| is_replayed && runner.sees_syscalls()) {
+            is_confirmed = repeat::agree(&first, &outcome);
+            if !is_confirmed
+                && !runner.blame_snapshots(&case)
+                && let Some(anomaly) = first.verdict.anomaly().filter(|_| outcome.verdict.holds())
+            {
+                let why = format!("seed {seed} failed ({anomaly}), but not when it was replayed");
+                outcome.verdict = Verdict::Unknown(why);
+            }
         }
         // Metrics should describe ordinary runs, not those that the scheduler has prolonged.
         if pool_of(seed).is_some() {
             outcome.samples.clear();
         }
-        (case, outcome)
+        (case, outcome, is_confirmed)
     }
 
     /// Returns the case with this index in a sweep.

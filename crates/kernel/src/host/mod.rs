@@ -9,14 +9,19 @@
 //!   those that glibc makes internally, as in `pthread_mutex_lock`. It needs x86-64.
 //! - `vdso` turns the clock reads that would bypass the kernel into system calls.
 //!
+//! `snapshot` forks a running simulation, and `parked` starts its threads again in the fork.
+//!
 //! While the simulated kernel itself runs, a thread's calls go to the real kernel.
 
 #![expect(unsafe_code, reason = "this module is the boundary with the C library")]
 
 mod entry;
 mod interpose;
+#[cfg(target_arch = "x86_64")]
+mod parked;
 mod process;
 mod simulation;
+mod snapshot;
 mod stacks;
 mod threads;
 #[cfg(target_arch = "x86_64")]
@@ -25,10 +30,11 @@ mod traps;
 mod vdso;
 
 pub use process::{disable_aslr, exit, fork_each, gaps};
-pub use simulation::{Halt, simulate};
+pub use simulation::{Halt, simulate, simulate_with_snapshots};
+pub use snapshot::{Forked, Paused};
 pub use stacks::{call_site, source_lines, thread_dump};
 pub use threads::{
-    exited, here, is_stuck_on_static, next_stop, now, on_thread_start, sleep_until, start,
-    uninterrupted,
+    exited, here, is_stuck_on_static, next_stop, now, offer_snapshot, on_thread_start, sleep_until,
+    start, uninterrupted,
 };
 pub(crate) use threads::{settle, with_kernel};

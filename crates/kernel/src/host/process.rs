@@ -8,6 +8,9 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::{Command, ExitStatus};
 use std::sync::mpsc;
 
+/// The exit status of a child of [`fork_each`] after which another job may follow.
+pub(super) const MORE: i32 = 100;
+
 /// The argument with which `personality` only returns the current value.
 const QUERY: libc::c_ulong = 0xffff_ffff;
 
@@ -74,7 +77,6 @@ pub fn exit(status: i32) -> ! {
 /// # Errors
 /// If a child cannot be created.
 pub fn fork_each(job: impl Fn() -> bool) -> io::Result<ExitStatus> {
-    const MORE: i32 = 100;
     io::stdout().flush()?;
     super::simulation::prepare(&crate::state::Config::default());
     loop {

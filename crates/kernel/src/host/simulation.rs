@@ -1,15 +1,17 @@
 //! Starts a simulation, watches it, and ends it when it cannot go on.
 
+use super::snapshot::Paused;
 use super::threads::{Locked, RUNNING, Routine, SIMULATION, run_first};
 use super::{interpose, stacks};
-use crate::os::{OUT_OF_TIME, raw};
+use crate::id::ThreadId;
+use crate::os::{OUT_OF_TIME, is_out_of_time, raw};
 use crate::state::{Config, Kernel};
 use libc::c_void;
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::Ordering;
 use std::sync::{Condvar, Mutex, MutexGuard, Once, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// The time that the running thread is given to make a system call after the deadline has passed.
 /// If it makes none, it counts as stuck.
@@ -49,11 +51,17 @@ pub(super) enum Reason {
     Stuck,
 }
 
+/// What a simulated thread tells the thread that has started the simulation.
+pub(super) enum Event {
+    End(Result<(), Reason>),
+    /// This thread waits at its gate, so that a snapshot can be taken.
+    Offer(ThreadId),
+}
+
 /// Held for the duration of a simulation, since a process runs one at a time.
 static EXCLUSIVE: Mutex<()> = Mutex::new(());
-/// How the simulation has ended, once it has.
-static END: Mutex<Option<Result<(), Reason>>> = Mutex::new(None);
-static ENDED: Condvar = Condvar::new();
+static EVENT: Mutex<Option<Event>> = Mutex::new(None);
+static HAS_EVENT: Condvar = Condvar::new();
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
@@ -65,6 +73,19 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 /// # Errors
 /// If the program makes a call that is not modelled, deadlocks, or exceeds the deadline.
 pub fn simulate<T: Send>(config: Config, body: impl FnOnce() -> T + Send) -> Result<T, Halt> {
+    simulate_with_snapshots(config, body, &mut |_| {})
+}
+
+/// Like [`simulate`], but calls `on_offer` on this thread whenever the simulation offers a
+/// snapshot. If that forks, this returns in each fork.
+///
+/// # Errors
+/// As for [`simulate`].
+pub fn simulate_with_snapshots<T: Send>(
+    config: Config,
+    body: impl FnOnce() -> T + Send,
+    on_offer: &mut dyn FnMut(&mut Paused),
+) -> Result<T, Halt> {
     let _exclusive = lock(&EXCLUSIVE);
     prepare(&config);
     let (mut body, mut result) = (Some(body), None);
@@ -74,12 +95,13 @@ pub fn simulate<T: Send>(config: Config, body: impl FnOnce() -> T + Send) -> Res
         // The kernel is built on this thread, so that it shares no allocation with the caller.
         let kernel = Kernel::new(config.clone());
         result = Some(run_first(kernel, || catch_unwind(AssertUnwindSafe(body))));
-        report(Ok(()));
+        report(Event::End(Ok(())));
     };
     // SAFETY: `main` outlives the thread's use of it. Below, the thread is either joined, or known
     // to be parked for good.
     let thread = unsafe { spawn(&mut main) }?;
-    let end = watch(config.deadline).map_err(|reason| describe(reason, config.deadline));
+    let mut deadline = config.deadline;
+    let end = watch(&mut deadline, on_offer).map_err(|reason| describe(reason, deadline));
     if end.is_ok() {
         // SAFETY: the thread is joinable, and nothing else joins it.
         unsafe { libc::pthread_join(thread, std::ptr::null_mut()) };
@@ -146,7 +168,7 @@ unsafe fn spawn(main: &mut &mut (dyn FnMut() + Send)) -> Result<libc::pthread_t,
 /// Pins this thread and its descendants to one core, to make context switches cheap. A switch costs
 /// several times more across cores. It also costs twice as much if the woken thread preempts the
 /// waker before the waker has parked.
-fn stay_on_this_core() {
+pub(super) fn stay_on_this_core() {
     // SAFETY: all zeros is valid for both structs, and the calls only read them. Failure is
     // harmless.
     unsafe {
@@ -159,29 +181,46 @@ fn stay_on_this_core() {
     }
 }
 
-fn report(end: Result<(), Reason>) {
-    *lock(&END) = Some(end);
-    ENDED.notify_one();
+pub(super) fn report(event: Event) {
+    *lock(&EVENT) = Some(event);
+    HAS_EVENT.notify_one();
 }
 
 /// Ends the simulation from the running thread.
 pub(super) fn halt(simulation: Locked, reason: Reason) -> ! {
     drop(simulation);
-    report(Err(reason));
+    report(Event::End(Err(reason)));
     raw::park_forever()
 }
 
 /// Waits for the simulation to end. When this returns an error, no simulated thread runs again.
-fn watch(deadline: Option<Duration>) -> Result<(), Reason> {
+#[expect(clippy::disallowed_methods, reason = "the deadline is in real time")]
+fn watch(
+    deadline: &mut Option<Duration>,
+    on_offer: &mut dyn FnMut(&mut Paused),
+) -> Result<(), Reason> {
     let wait = |time| {
-        let waited = ENDED.wait_timeout_while(lock(&END), time, |end| end.is_none());
+        let waited = HAS_EVENT.wait_timeout_while(lock(&EVENT), time, |event| event.is_none());
         waited.unwrap_or_else(PoisonError::into_inner).0.take()
     };
-    if let Some(end) = wait(deadline.unwrap_or(Duration::MAX)) {
-        return end;
+    let mut started = Instant::now();
+    loop {
+        let event = wait(deadline.map_or(Duration::MAX, |it| it.saturating_sub(started.elapsed())));
+        let event = event.or_else(|| {
+            OUT_OF_TIME.store(true, Ordering::Relaxed);
+            wait(GRACE)
+        });
+        let mut paused = match event.ok_or(Reason::Stuck)? {
+            Event::End(end) => return end,
+            Event::Offer(thread) => Paused::new(thread),
+        };
+        if !is_out_of_time() {
+            on_offer(&mut paused);
+        }
+        if let Some(renewed) = paused.resume() {
+            (*deadline, started) = (Some(renewed), Instant::now());
+        }
     }
-    OUT_OF_TIME.store(true, Ordering::Relaxed);
-    wait(GRACE).unwrap_or(Err(Reason::Stuck))
 }
 
 fn describe(reason: Reason, deadline: Option<Duration>) -> Halt {

@@ -1,6 +1,6 @@
 //! Runs simulated threads on real ones. The running thread wakes its successor and parks itself.
 
-use super::simulation::{Reason, halt};
+use super::simulation::{Event, Reason, halt, report};
 use super::stacks::{self, object_at};
 use crate::errno::Stop;
 use crate::id::{Id, ThreadId};
@@ -41,7 +41,7 @@ pub(super) struct Simulation {
 
 #[derive(Default)]
 pub(super) struct RealThread {
-    gate: Arc<Gate>,
+    pub(super) gate: Arc<Gate>,
     /// Its handle, until it is joined.
     handle: Option<pthread_t>,
     /// Its real id, or 0 before it first runs.
@@ -107,7 +107,7 @@ pub(super) fn current() -> ThreadId {
 }
 
 impl Locked {
-    fn new() -> Self {
+    pub(super) fn new() -> Self {
         Self(SIMULATION.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
@@ -169,7 +169,11 @@ impl Locked {
     fn pick(mut self) -> (Self, ThreadId) {
         // A thread outside the simulation may hold a lock, such as one of the allocator's.
         for _ in 0..20 {
-            while let Some(next) = self.kernel.next_thread() {
+            loop {
+                if self.kernel.is_snapshot_due() {
+                    self = self.offer_snapshot();
+                }
+                let Some(next) = self.kernel.next_thread() else { break };
                 if self.kernel.programs.find(next).is_none() {
                     return (self, next);
                 }
@@ -185,6 +189,15 @@ impl Locked {
             });
         }
         halt(self, Reason::Deadlock)
+    }
+
+    /// Stops the simulation while the thread that has started it decides about a snapshot.
+    fn offer_snapshot(mut self) -> Self {
+        self.kernel.programs.offers.calls = self.kernel.programs.calls.len();
+        let gate = self.threads[current()].gate.clone();
+        drop(self);
+        report(Event::Offer(current()));
+        resume(&gate)
     }
 
     /// Blocks this thread until a channel is woken, or until the deadline.
@@ -434,6 +447,16 @@ pub fn sleep_until(time: u64) {
     }
 }
 
+/// Passes the simulation to the handler of
+/// [`simulate_with_snapshots`](crate::simulate_with_snapshots), without changing its course.
+pub fn offer_snapshot() {
+    let Some(inside) = InKernel::enter() else { return };
+    let simulation = inside.lock();
+    if simulation.kernel.config.snapshots {
+        drop(simulation.offer_snapshot());
+    }
+}
+
 /// Starts a thread on a machine, and restores the machine's power.
 ///
 /// # Panics
@@ -448,31 +471,36 @@ pub fn start(machine: Id, main: impl FnOnce() + Send + 'static) {
 /// Waits for a process to exit. Returns its machine, and its status if that is known. Returns
 /// `None` once [`now`] has reached the deadline.
 pub fn exited(deadline: Option<u64>) -> Option<(Id, Option<i32>)> {
-    wait_for(Channel::Exit, deadline, |kernel| kernel.exits.pop_front())
+    wait_for(Channel::Exit, |_| deadline, |kernel| kernel.exits.pop_front())
 }
 
 /// Waits until a thread stops at a trigger, and returns the number in the trigger's `Action::Stop`.
 /// Stopped threads resume when a later call finds no more stops to report. Returns `None` once
 /// [`now`] has reached the deadline, or after an [`interrupt`](crate::control::interrupt).
 pub fn next_stop(deadline: impl Into<Option<u64>>) -> Option<usize> {
-    wait_for(Channel::Stop, deadline.into(), |kernel| {
-        let stop = kernel.triggers.stops.pop_front();
-        if stop.is_none() {
-            kernel.wake_all(Channel::Resume);
-        }
-        (stop.is_some() || std::mem::take(&mut kernel.triggers.is_interrupted)).then_some(stop)
-    })?
+    InKernel::enter()?.lock().kernel.triggers.deadline = deadline.into();
+    wait_for(
+        Channel::Stop,
+        |kernel| kernel.triggers.deadline,
+        |kernel| {
+            let stop = kernel.triggers.stops.pop_front();
+            if stop.is_none() {
+                kernel.wake_all(Channel::Resume);
+            }
+            (stop.is_some() || std::mem::take(&mut kernel.triggers.is_interrupted)).then_some(stop)
+        },
+    )?
 }
 
 fn wait_for<T>(
     channel: Channel,
-    deadline: Option<u64>,
+    deadline: impl Fn(&Kernel) -> Option<u64>,
     poll: impl Fn(&mut Kernel) -> Option<T>,
 ) -> Option<T> {
     let inside = InKernel::enter()?;
     let mut simulation = inside.lock();
     loop {
-        let result = poll(&mut simulation.kernel);
+        let (result, deadline) = (poll(&mut simulation.kernel), deadline(&simulation.kernel));
         if result.is_some() || deadline.is_some_and(|deadline| simulation.kernel.now >= deadline) {
             return result;
         }

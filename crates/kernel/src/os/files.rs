@@ -3,12 +3,12 @@
 //! The simulated kernel calls these functions while it handles a system call, so their own calls
 //! are not intercepted, and reach the real kernel.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io;
 use std::ops::Range;
-use std::os::fd::{AsFd, AsRawFd as _, BorrowedFd, FromRawFd as _, OwnedFd};
+use std::os::fd::{AsFd, AsRawFd as _, BorrowedFd, FromRawFd as _, OwnedFd, RawFd};
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
@@ -102,6 +102,9 @@ pub(crate) fn write_stream(fd: i32, mut bytes: &[u8]) {
 pub(crate) struct MemoryFile(File);
 
 impl MemoryFile {
+    /// The name of such a file in `/proc`.
+    pub(crate) const PATH: &str = "/memfd:tribunal (deleted)";
+
     pub(crate) fn new() -> io::Result<Self> {
         // SAFETY: the name has a terminating zero, and the call takes no other pointer.
         let fd = unsafe { libc::memfd_create(c"tribunal".as_ptr(), libc::MFD_CLOEXEC) };
@@ -110,6 +113,46 @@ impl MemoryFile {
         }
         // SAFETY: the descriptor has just been opened, and nothing else owns it.
         Ok(Self(unsafe { File::from_raw_fd(fd) }))
+    }
+
+    /// Returns this process's descriptors of such files, by inode, and the memory that they use.
+    pub(crate) fn list() -> io::Result<(BTreeMap<u64, Vec<RawFd>>, u64)> {
+        let (mut files, mut size) = (BTreeMap::<_, Vec<_>>::new(), 0);
+        for entry in fs::read_dir("/proc/self/fd")? {
+            let (path, name) = entry.map(|entry| (entry.path(), entry.file_name()))?;
+            if fs::read_link(&path).is_ok_and(|target| target == Path::new(Self::PATH)) {
+                let (metadata, fd) = (fs::metadata(path)?, name.to_string_lossy().parse());
+                files.entry(metadata.ino()).or_default().push(fd.map_err(io::Error::other)?);
+                size += 512 * metadata.blocks();
+            }
+        }
+        Ok((files, size))
+    }
+
+    /// Copies the file with this descriptor, and keeps its holes.
+    pub(crate) fn copy_of(fd: RawFd) -> io::Result<Self> {
+        const CHUNK: u64 = 1 << 18;
+        let (original, copy) = (Self(File::open(format!("/proc/self/fd/{fd}"))?), Self::new()?);
+        copy.0.set_len(original.0.metadata()?.len())?;
+        let mut end = 0;
+        while let Some(start) = original.next_data(end) {
+            end = original.seek(start, libc::SEEK_HOLE).ok_or_else(io::Error::last_os_error)?;
+            for offset in (start..end).step_by(CHUNK as usize) {
+                copy.0.write_all_at(&original.read(offset, CHUNK.min(end - offset)), offset)?;
+            }
+        }
+        Ok(copy)
+    }
+
+    /// Makes another memory file's descriptor refer to this one.
+    pub(crate) fn replace(&self, fd: RawFd) -> io::Result<()> {
+        // SAFETY: the call takes no pointers. The descriptor stays open for its owner throughout.
+        let result = unsafe { libc::dup3(self.0.as_raw_fd(), fd, libc::O_CLOEXEC) };
+        if result < 0 { Err(io::Error::last_os_error()) } else { Ok(()) }
+    }
+
+    pub(crate) fn inode(&self) -> io::Result<u64> {
+        Ok(self.0.metadata()?.ino())
     }
 
     /// Returns another descriptor for the file.
@@ -142,9 +185,12 @@ impl MemoryFile {
 
     /// Returns the first offset from `offset` that is in a page that has been touched.
     pub(crate) fn next_data(&self, offset: u64) -> Option<u64> {
+        self.seek(offset, libc::SEEK_DATA)
+    }
+
+    fn seek(&self, offset: u64, whence: i32) -> Option<u64> {
         // SAFETY: the call takes no pointers, and the descriptor is ours.
-        u64::try_from(unsafe { libc::lseek(self.0.as_raw_fd(), offset as i64, libc::SEEK_DATA) })
-            .ok()
+        u64::try_from(unsafe { libc::lseek(self.0.as_raw_fd(), offset as i64, whence) }).ok()
     }
 }
 

@@ -2,6 +2,7 @@
 
 #![expect(unsafe_code, reason = "this module calls the C library and the real kernel")]
 
+pub(crate) mod areas;
 pub(crate) mod child;
 pub(crate) mod files;
 pub(crate) mod hidden;

@@ -98,6 +98,10 @@ pub(crate) unsafe fn install(signal: i32, handler: SignalHandler, flags: i32) ->
 pub(crate) struct Gate(AtomicU32);
 
 impl Gate {
+    pub(crate) const fn new() -> Self {
+        Self(AtomicU32::new(0))
+    }
+
     pub(crate) fn open(&self) {
         self.0.store(1, Ordering::Release);
         self.futex(libc::FUTEX_WAKE, 1);
@@ -120,6 +124,6 @@ impl Gate {
 /// Blocks this thread until the process exits.
 pub(crate) fn park_forever() -> ! {
     loop {
-        Gate::default().pass();
+        Gate::new().pass();
     }
 }

@@ -41,6 +41,10 @@ pub(crate) struct Reports {
 }
 
 impl Reports {
+    pub(super) fn has_unread(&self, machine: Id) -> bool {
+        self.unread.iter().any(|report| report.machine == machine)
+    }
+
     /// Takes the oldest report in a file, from one machine or from any.
     pub(crate) fn take(&mut self, file: &str, from: Option<Id>) -> Option<Report> {
         let is_it = |it: &Report| it.file == file && from.is_none_or(|from| from == it.machine);

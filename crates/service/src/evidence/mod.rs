@@ -9,7 +9,8 @@ use checkers::Verdict;
 use explorer::engine::Counted;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::atomic::AtomicU64;
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use world::{FaultKind, Seed};
 
 /// The record of one case.
@@ -189,7 +190,13 @@ impl Totals {
 
 /// Adds up a campaign's evidence in the order of its cases, whichever thread has run them.
 #[derive(Debug, Default)]
-pub(crate) struct Ledger(Mutex<Merging>);
+pub(crate) struct Ledger {
+    merging: Mutex<Merging>,
+    /// Why the engine has stopped using snapshots.
+    warning: OnceLock<String>,
+    /// The number of runs from snapshots that `TRIBUNAL_SNAPSHOTS=verify` has repeated cold.
+    pub(crate) verified: AtomicU64,
+}
 
 #[derive(Debug, Default)]
 struct Merging {
@@ -205,7 +212,15 @@ pub(crate) type Entries = BTreeMap<u64, (Seed, Evidence, bool)>;
 
 impl Ledger {
     fn lock(&self) -> MutexGuard<'_, Merging> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.merging.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn warn(&self, warning: String) {
+        self.warning.get_or_init(|| warning);
+    }
+
+    pub(crate) fn warning(&self) -> Option<String> {
+        self.warning.get().cloned()
     }
 
     /// Starts a new campaign.

@@ -71,6 +71,21 @@ pub(crate) struct Choices {
     /// machine's value counts.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) unpaced: bool,
+    /// Without this, the case's seed and faults apply from the first moment. Only the first
+    /// machine's value counts.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) start: Option<Start>,
+}
+
+/// The part of a run that several cases share: the machines start, and the client programs load.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Start {
+    /// The seed of that part, if it is not the case's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) seed: Option<u64>,
+    /// When the clients start, unless the machines take longer.
+    pub(crate) clients_at_us: u32,
 }
 
 /// An unsynced write that a power loss discards.

@@ -1,4 +1,4 @@
-//! What a trace event means to the shrinker and the engine, as opposed to a reader.
+//! What a trace event means to the shrinker, as opposed to a reader.
 
 use super::config::{Firing, LostWrite, Preemption};
 use serde::{Deserialize, Serialize};
@@ -15,11 +15,6 @@ pub(crate) enum EventData {
     Preempt(Preemption),
     Buggify(Firing),
     LostWrite(LostWrite),
-    /// A file of the host that a program has read.
-    Input {
-        path: String,
-        hash: u64,
-    },
 }
 
 impl EventData {

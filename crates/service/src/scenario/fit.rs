@@ -61,5 +61,6 @@ fn rearrange(case: &mut ServiceCase, sources: &[Option<usize>], names: &[Name]) 
     if let (Some(first), Some(Config { choices, .. })) = (case.nodes.first_mut(), old.first()) {
         first.choices.exact_calls = choices.exact_calls;
         first.choices.unpaced = choices.unpaced;
+        first.choices.start = choices.start;
     }
 }

@@ -7,6 +7,7 @@ pub(crate) mod places;
 mod programs;
 mod shrink;
 mod spared;
+pub(crate) mod starts;
 pub(crate) mod timing;
 
 pub use config::{Config, Name};
@@ -148,8 +149,9 @@ impl Scenario for Service {
         if left < usize::from(*self.group(name)?.count.start()) {
             return None;
         }
-        let mut nodes = nodes.to_vec();
+        let (start, mut nodes) = (nodes[0].choices.start, nodes.to_vec());
         nodes.remove(node.index());
+        nodes.iter_mut().take(1).for_each(|first| first.choices.start = start);
         Some(nodes)
     }
 
@@ -169,10 +171,13 @@ impl Scenario for Service {
 
     fn vary_case(&self, case: &mut ServiceCase) {
         spared::retarget(case, self);
+        if self.shares_starts() {
+            starts::draw(case, self, &options::current());
+        }
         if options::current().quota().is_some() {
             programs::vary(case, self);
         } else {
-            timing::vary(case, &options::current(), self.setup);
+            timing::vary(case, &options::current(), self);
             if let Some(length) = self.script_length.filter(|_| self.workload.clients == 0) {
                 timing::fit_to_script(case, length);
             }
@@ -203,7 +208,9 @@ impl Scenario for Service {
     }
 
     fn shrink_configs(&self, nodes: &[Config], with: ConfigShrinker<'_, Config>) {
-        shrink::shrink(nodes, with);
+        let shared = self.shares_starts().then(|| starts::added(nodes, self, &options::current()));
+        let shared = shared.flatten().filter(|shared| (with.offer)(shared.clone()));
+        shrink::shrink(shared.as_deref().unwrap_or(nodes), with);
     }
 
     /// Checks that each operation has the test's type, and that each group's size is in range.
@@ -214,6 +221,7 @@ impl Scenario for Service {
         };
         self.groups.iter().all(fits)
             && (options::current().quota().is_none() || !case.calls.is_empty())
+            && (starts::of(case).is_none() || !case.faults.iter().any(starts::is_wrong_rate))
             && case.nodes.iter().all(|node| self.group(&node.name).is_some())
             && case.calls.iter().all(|call| (self.workload.show)(&call.op).is_ok())
     }

@@ -28,7 +28,7 @@ pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
         return;
     };
     deal_calls(case, operations, rng);
-    timing::vary(case, &options, service.setup);
+    timing::vary(case, &options, service);
     if !may_pace || !has_history || service.faults.is_empty() || rng.below(3) == 0 {
         unpace(case, service.setup, service.calm_length, rng);
     }

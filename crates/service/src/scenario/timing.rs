@@ -4,7 +4,7 @@
 //! fault then outlasts a lease or a session timeout. So some cases are stretched, either by scaling
 //! all their times or by lengthening one fault.
 
-use super::ServiceCase;
+use super::{Service, ServiceCase, starts};
 use crate::options::Options;
 use node::{Rng, mix};
 use std::time::Duration;
@@ -20,9 +20,8 @@ pub(crate) const FINISH_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 /// The salt that makes this module's random choices independent of other uses of the case's seed.
 const KEY: u64 = u64::from_be_bytes(*b"timescal");
 
-/// Randomly varies a case's timing, except for durations that the test's options fix. `setup` is
-/// how long the test runs before it starts its clients.
-pub(super) fn vary(case: &mut ServiceCase, options: &Options, setup: Duration) {
+/// Randomly varies a case's timing, except for durations that the test's options fix.
+pub(super) fn vary(case: &mut ServiceCase, options: &Options, service: &Service) {
     let rng = &mut Rng::new(mix(case.seed.0, KEY));
     // Usually shorten the gap between the heal and the calls that follow it. The time saved offsets
     // the cost of stretched cases.
@@ -45,13 +44,19 @@ pub(super) fn vary(case: &mut ServiceCase, options: &Options, setup: Duration) {
     // A node that is down until the heal must have time to start before the last calls.
     let (startup, heal_at) = (options.startup_time.unwrap_or_default(), case.heal_at);
     case.calls.iter_mut().filter(|call| call.at > heal_at).for_each(|call| call.at += startup);
-    let setup = if options.system.is_some() { setup } else { setup.max(startup) };
+    let setup = setup_time(options, service.setup);
     case.end_at = case.heal_at + setup + startup + options.finish_timeout.unwrap_or(FINISH_TIMEOUT);
-    // In three quarters of the cases, calls and faults wait until the setup is done. In the rest,
-    // faults can also hit the service's startup.
-    if rng.below(4) > 0 || options.system.is_some() {
+    // In most cases, calls and faults wait until the setup is done. In the rest, faults can also
+    // hit the service's startup.
+    let waits = if service.shares_starts() { starts::of(case).is_some() } else { rng.below(4) > 0 };
+    if waits || options.system.is_some() {
         postpone(case, setup);
     }
+}
+
+/// Returns when the calls can begin, if the test starts its clients after `setup`.
+pub(super) fn setup_time(options: &Options, setup: Duration) -> Duration {
+    setup.max(options.startup_time.filter(|_| options.system.is_none()).unwrap_or_default())
 }
 
 /// Removes the calls of a case whose test makes only scripted ones, and moves its faults into the

@@ -9,6 +9,7 @@ use super::evidence::STOPPING;
 use super::scheduler::Scheduling;
 use super::state::{Code, SharedRun, State};
 use crate::options::{self, System};
+use crate::scenario::starts::is_wrong_clock;
 use checkers::Verdict;
 use kernel::{Loss, control};
 use node::NodeId;
@@ -49,13 +50,16 @@ pub(super) enum MachineAction {
 /// Performs the scheduled actions in order. Between actions, a thread may stop at a system call
 /// that has a fault placed on it. This function then injects that fault. It also polls the
 /// scheduler, if there is one, whenever it has woken up.
-pub(super) fn drive(stage: &SharedRun, mut scheduling: Option<Scheduling>) {
+pub(super) fn drive(stage: &SharedRun) {
+    let mut scheduling: Option<Scheduling> = None;
     loop {
+        let draft = stage.state().binding.draft.take();
+        scheduling = scheduling.or(draft.map(|draft| draft.start(stage.clone())));
         let cx = &mut Context::from_waker(Waker::noop());
         scheduling.take_if(|scheduler| scheduler.as_mut().poll(cx).is_ready());
         let next = {
             let mut state = stage.state();
-            if scheduling.is_none() {
+            if scheduling.is_none() && !state.binding.is_pending {
                 state.dismiss_idle_clients();
             }
             state.agenda.first_key_value().map(|((at, _), _)| *at)
@@ -305,6 +309,7 @@ impl Cluster for State {
     fn kill(&mut self, node: NodeId, origin: OriginId) {
         let cause = self.origins.get(origin);
         self.set_down(node);
+        self.binding.has_lost_power |= self.machines[node.index()].power.is_some();
         let machine = &mut self.machines[node.index()];
         machine.scripted.is_paused = false;
         let grace = machine.grace.filter(|_| matches!(machine.code, Some(Code::Program(_))));
@@ -399,11 +404,6 @@ impl Cluster for State {
     fn is_healed(&self) -> bool {
         self.healed
     }
-}
-
-/// Returns whether a fault makes a clock wrong from the start.
-pub(super) fn is_wrong_clock(fault: &Fault) -> bool {
-    matches!(fault.kind, Kind::Rate { .. } | Kind::WallOffset { .. } | Kind::WallDrift { .. })
 }
 
 /// The kinds of faults that affect every later call.

@@ -45,6 +45,22 @@ impl Queues {
         self.calls.get_mut(&client)?.pop_front()
     }
 
+    pub(super) fn queued(&self) -> impl Iterator<Item = &Call<Data>> {
+        self.calls.values().flatten()
+    }
+
+    /// Replaces the calls that no client has taken yet.
+    pub(super) fn replace<'a>(&mut self, calls: impl Iterator<Item = &'a Call<Data>>) {
+        self.unfinished -= self.queued().count();
+        self.calls.clear();
+        calls.cloned().for_each(|call| self.push(call));
+    }
+
+    fn push(&mut self, call: Call<Data>) {
+        self.unfinished += 1;
+        self.calls.entry(call.client).or_default().push_back(call);
+    }
+
     /// Records the end of one of the case's calls.
     pub(super) fn finish(&mut self, call: u32, is_answered: bool) {
         self.unfinished -= 1;
@@ -65,6 +81,9 @@ impl SharedRun {
 
     /// Runs the clients until all have finished.
     pub(crate) async fn work(&self, workload: Workload) {
+        if self.state().binding.is_pending && self.await_clients().await {
+            self.bind();
+        }
         let clients = {
             let mut state = self.state();
             assert!(
@@ -249,8 +268,7 @@ impl State {
         if self.has_exact_calls() {
             self.schedule(nanos(call.at), Due::Call(call.client));
         }
-        self.queues.unfinished += 1;
-        self.queues.calls.entry(call.client).or_default().push_back(call);
+        self.queues.push(call);
     }
 
     /// Lets the clients end, if all calls have.

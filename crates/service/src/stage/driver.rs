@@ -35,13 +35,14 @@ pub const PLAN: &str = "/dev/tribunal/plan";
 /// The number of system calls that a case may spend on a long outage.
 const IDLE_CALLS: u32 = 60_000;
 
+/// The longest wait for the clients of a shared start to load their programs.
+const MAX_LOAD_TIME: Duration = Duration::from_millis(200);
+
 /// What a [`Driver`] has told its run.
 #[derive(Default)]
 pub(super) struct Driven {
     /// The machines whose programs may exit: with any status, or with those listed.
     pub(super) supervised: BTreeMap<NodeId, Option<Vec<i32>>>,
-    /// Whether a scheduler adds the calls during the run.
-    pub(super) is_scheduled: bool,
     /// How long the clients have taken in the first run.
     pub(super) calm_length: Duration,
     /// The clients whose commands have not ended.
@@ -121,6 +122,11 @@ impl Operation {
 fn workload() -> Workload {
     let unused = async |_, _: String| Ok(());
     Workload { show: Arc::new(|op| op.to::<String>()), ..Workload::new(unused) }
+}
+
+/// Returns that workload with the calls of this many clients.
+fn generated(clients: u16) -> Workload {
+    workload().generating(clients, || sequence(|_| Just("another operation".to_owned())))
 }
 
 impl Driver {
@@ -417,8 +423,7 @@ impl Driver {
     /// Lets the faults begin, and calls `run` with the number of operations of each client.
     /// Returns that list. The first run measures `run` with `most` clients, and ends here.
     pub async fn clients(&self, most: u16, run: impl AsyncFnOnce(&[u16])) -> Vec<u16> {
-        let workload =
-            workload().generating(most, || sequence(|_| Just("another operation".to_owned())));
+        let workload = generated(most);
         let (quota, began) = (options::current().quota().unwrap_or(0), kernel::now());
         self.0.state().driven.setup_end = Some(began);
         if self.seed().is_none() {
@@ -435,15 +440,57 @@ impl Driver {
             }
             return std::future::pending().await;
         }
-        let quotas: Vec<u16> = {
-            let mut state = self.0.state();
-            state.start_workload(workload);
-            let of =
-                |it| if state.driven.is_scheduled { quota } else { state.calls_of(it).min(quota) };
-            (0..state.clients.len() as u16).map(of).collect()
-        };
+        match self.0.await_clients().await {
+            true => self.0.offer_before_clients(),
+            false => self.0.state().start_workload(workload),
+        }
+        let quotas = self.0.state().tell_quotas(quota);
         run(&quotas).await;
         quotas
+    }
+
+    /// Ends a shared start, once each client has exited or needs its case. The function that
+    /// [`clients`](Self::clients) calls must await this beside them.
+    pub async fn end_start(&self) {
+        if !self.is_loading() {
+            return;
+        }
+        let is_loading = |client: &u16| {
+            let is_running = self.0.state().driven.running.contains(&Some(*client));
+            is_running && !control::awaits_harness(self.machine(Some(*client)))
+        };
+        for _ in 0..MAX_LOAD_TIME.as_millis() {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+            if !(0..self.client_count()).any(|client| is_loading(&client)) {
+                break;
+            }
+        }
+        self.0.bind();
+        let workload = generated(self.client_count());
+        self.0.state().start_workload(workload);
+    }
+
+    /// Returns whether the case has a shared start that is not over. The clients then load their
+    /// programs, but must report nothing until [`bound`](Self::bound).
+    pub fn is_loading(&self) -> bool {
+        self.0.state().binding.is_pending
+    }
+
+    /// Waits for the end of a shared start.
+    pub async fn bound(&self) {
+        self.0.until(|state| !state.binding.is_pending).await;
+    }
+
+    /// Makes a client's program stop before it first reaches another machine, or lets it go on.
+    pub fn gate(&self, client: u16, is_closed: bool) {
+        control::gate(self.machine(Some(client)), is_closed);
+    }
+
+    /// Like [`Trial::heal`], for a test that checks nothing afterwards but exits. After a shared
+    /// start, it does not wait for delayed retries.
+    pub async fn heal_briefly(&self) {
+        let has_loaded = self.0.state().has_loaded();
+        self.0.await_recovery(!has_loaded).await;
     }
 
     /// Lets the machines idle, and returns for how long they could do so within [`IDLE_CALLS`].

@@ -2,6 +2,8 @@
 //!
 //! - `run`: from the first event to the verdict
 //! - `state`: the run's machines and its trace
+//! - `binding`: when a run learns its case, and which other cases it could still become
+//! - `snapshots`: serves further cases from a frozen run
 //! - `adversary`: injects the faults, and ends them at the heal
 //! - `disks`: faults at system calls and on packets, and what power losses discard
 //! - `clients`: makes the calls, and records the history
@@ -28,6 +30,7 @@
 mod adversary;
 mod annotations;
 mod attempts;
+mod binding;
 mod brief;
 mod causes;
 mod clients;
@@ -49,6 +52,7 @@ mod run;
 mod scheduler;
 mod script;
 mod setup;
+mod snapshots;
 mod state;
 mod trace;
 

@@ -1,13 +1,14 @@
 //! One run, from the first event to the verdict.
 
-use super::adversary::{Due, drive};
+use super::adversary::drive;
+use super::binding::{Order, SharedOrder};
 use super::block_on;
 use super::state::{SharedRun, State};
-use super::{logs, panics, probes, programs, scheduler, setup};
-use crate::engine::{Course, Detail, Ran, Shown};
+use super::{logs, panics, probes, setup, snapshots};
+use crate::engine::{Detail, Job, Ran, Server, Shown};
 use crate::evidence::Fact;
 use crate::options;
-use crate::scenario::{FirstRun, Service, ServiceCase};
+use crate::scenario::{FirstRun, Service, starts};
 use crate::trial::{Body, Trial};
 use checkers::{Anomaly, Verdict};
 use explorer::{Expected, Outcome, Record};
@@ -46,7 +47,7 @@ pub(crate) fn declare(
     let config = Config { deadline, strace, unsimulated, ..Config::default() };
     let declared = kernel::simulate(config, || {
         let stage = SharedRun::new(None);
-        let verdict = play(&stage, body, None, |stage| {
+        let verdict = play(&stage, body, |stage| {
             let state = stage.state();
             state.workload.is_some() || matches!(state.wrong, Some(Verdict::Unknown(_)))
         });
@@ -112,59 +113,50 @@ pub(crate) fn declare(
     }
 }
 
-/// Runs a case and judges it.
-pub(crate) fn run(
-    body: Body<'_>,
-    mut case: ServiceCase,
-    course: Course,
-    detail: Detail,
-    deadline: Option<Duration>,
-    Shown { echo, strace, disk }: Shown,
-) -> Ran {
-    let sources = detail == Detail::Sources;
-    let draft = match course {
-        Course::Scheduled(brief, steps) => Some(scheduler::Draft::new(&mut case, brief, steps)),
-        _ => None,
-    };
-    let (seed, unsimulated) = (case.seed.0, options::current().unsimulated);
-    let (network, sync) = match options::current().system {
-        None => (case.network.clone(), case.sync),
-        Some(_) => Default::default(),
-    };
-    let config = Config { seed, network, sync, deadline, echo, strace, ..Config::default() };
-    let ran = kernel::simulate(Config { backtraces: sources, unsimulated, ..config }, || {
-        let stage = SharedRun::new(Some(&case));
-        if let Course::Branched(at, seed) = course {
-            stage.state().branch = Some((at, seed));
-            stage.state().schedule(at, Due::Wake);
-        }
-        stage.state().export = disk.clone().map(|disk| (disk, None));
-        let verdict = play(&stage, body, draft.clone(), |stage| stage.state().wrong.is_some());
+/// Runs a case and judges it. If the job leaves snapshots, this returns in a fork of the process for
+/// each further job that `server` has for them.
+pub(crate) fn run(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>) -> Ran {
+    let (order, mut refusal) = (SharedOrder::new(Order::new(job)), None);
+    let config = configure(&order.lock().job, &shown);
+    let (sources, is_cold) = (config.backtraces, !config.snapshots);
+    let simulation = || {
+        let stage = SharedRun::of_order(&order);
+        stage.state().export = shown.disk.clone().map(|disk| (disk, None));
+        let verdict = play(&stage, body, |stage| stage.state().wrong.is_some());
         let (calls, inputs) = (control::program_calls(), control::program_inputs());
         calls.iter().for_each(|call| call.hash(&mut stage.state().trace.digest));
         let outcome = conclude(&mut stage.state(), verdict, sources);
         let evidence = stage.state().take_evidence();
         stage.state().keep_disk(None);
         (stage, outcome, evidence, calls, inputs, control::lookups())
+    };
+    let ran = kernel::simulate_with_snapshots(config, simulation, &mut |paused| {
+        let served = server.map(|server| snapshots::serve(paused, &order, server));
+        refusal = refusal.take().or(served.and_then(Result::err));
     });
+    let (draft, detail) = {
+        let order = order.lock();
+        (order.draft.clone(), order.job.detail)
+    };
+    let finish = |state: &mut State| {
+        state.bind_for_report();
+        draft.as_ref()?.finish(state)
+    };
     let (stage, outcome, evidence, calls, inputs, lookups) = match ran {
         Ok(ran) => ran,
         Err(halt) => {
-            let run = draft.zip(SharedRun::current());
-            let scheduled = run.and_then(|(draft, stage)| draft.finish(&*stage.try_state()?));
+            let scheduled = SharedRun::current().and_then(|it| finish(&mut *it.try_state()?));
             return Ran { scheduled, ..Outcome::unknown(halt.to_string()).into() };
         }
     };
     let state = &mut *stage.state();
-    let scheduled = draft.and_then(|draft| draft.finish(state));
+    let scheduled = finish(state);
     let mut record = Record::default();
     if detail != Detail::Outcome {
         record.missed = state.plan.missed().cloned().collect();
         record.drawn = std::mem::take(&mut state.drawn);
     }
-    if detail == Detail::Inputs {
-        record.events = programs::fingerprints(&inputs);
-    } else if detail == Detail::Data {
+    if detail == Detail::Data {
         record.events = state.take_data();
     } else if detail != Detail::Outcome {
         // Tests run in the folder of their package.
@@ -180,7 +172,30 @@ pub(crate) fn run(
             state.annotate(&mut record.events, &outcome.verdict, &lookups);
         }
     }
-    Ran { outcome, evidence, record, scheduled, exported: state.export_disk() }
+    let inputs = inputs.into_iter().filter(|_| is_cold && (sources || !outcome.verdict.holds()));
+    let inputs = inputs.map(|(path, host)| (path, host.to_string_lossy().into_owned())).collect();
+    Ran { outcome, evidence, record, scheduled, inputs, refusal, exported: state.export_disk() }
+}
+
+/// Returns the settings with which the kernel starts a job.
+fn configure(Job { case, detail, deadline, snapshots, .. }: &Job, shown: &Shown) -> Config {
+    let (options, start) = (options::current(), starts::of(case));
+    let (network, sync) = match options.system.is_some() || start.is_some() {
+        true => Default::default(),
+        false => (case.network.clone(), case.sync),
+    };
+    Config {
+        seed: start.and_then(|start| start.seed).unwrap_or(case.seed.0),
+        network,
+        sync,
+        deadline: *deadline,
+        backtraces: *detail == Detail::Sources,
+        snapshots: snapshots.is_some(),
+        echo: shown.echo,
+        strace: shown.strace.clone(),
+        unsimulated: options.unsimulated,
+        ..Config::default()
+    }
 }
 
 /// Returns the outcome of a run whose body has ended with `verdict`.
@@ -238,19 +253,12 @@ fn conclude(state: &mut State, verdict: Verdict, stacks: bool) -> Outcome {
 }
 
 /// Runs the test's body and the adversary until the body ends, or `enough` returns true.
-fn play(
-    stage: &SharedRun,
-    body: Body<'_>,
-    draft: Option<scheduler::Draft>,
-    enough: fn(&SharedRun) -> bool,
-) -> Verdict {
+fn play(stage: &SharedRun, body: Body<'_>, enough: fn(&SharedRun) -> bool) -> Verdict {
     SharedRun::set_current(Some(stage.clone()));
     panics::install();
     probes::install();
     let adversary = stage.clone();
-    kernel::start(kernel::Id(0), move || {
-        drive(&adversary, draft.map(|draft| draft.start(adversary.clone())));
-    });
+    kernel::start(kernel::Id(0), move || drive(&adversary));
     let supervisor = stage.clone();
     kernel::start(kernel::Id(0), move || supervisor.supervise());
     let watched = stage.clone();

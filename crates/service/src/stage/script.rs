@@ -7,8 +7,8 @@ use super::state::{SharedRun, State};
 use crate::data::Data;
 use crate::evidence::Fact;
 use crate::options;
-use crate::scenario::ServiceCase;
 use crate::scenario::timing::CALL_TIMEOUT;
+use crate::scenario::{ServiceCase, starts};
 use crate::script::{LinkAction, MachineAction};
 use crate::trial::{Answered, Failure, Workload};
 use kernel::{Loss, control};
@@ -49,7 +49,9 @@ impl Script {
     pub(super) fn new(case: Option<&ServiceCase>) -> Self {
         let calls = case.iter().flat_map(|case| &case.calls).map(|call| call.id);
         let faults = case.iter().flat_map(|case| &case.faults).map(|fault| fault.id);
-        let highest = calls.chain(faults).max().unwrap_or(0);
+        // A shared start cannot depend on the case's calls and faults.
+        let least = if case.and_then(starts::of).is_some() { u16::MAX.into() } else { 0 };
+        let highest = calls.chain(faults).fold(least, u32::max);
         Self { next_id: (highest / ID_BLOCK + 1).saturating_mul(ID_BLOCK), ..Self::default() }
     }
 

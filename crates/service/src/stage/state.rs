@@ -1,6 +1,7 @@
 //! The state of a run: its case, its machines and its events.
 
-use super::adversary::{Due, MachineAction, is_wrong_clock};
+use super::adversary::{Due, MachineAction};
+use super::binding::{Binding, LATER_RANKS};
 use super::block_on;
 use super::causes::Transfer;
 use super::clients::Queues;
@@ -14,6 +15,7 @@ use super::setup::Setups;
 use crate::evidence::Fact;
 use crate::options;
 use crate::scenario::event::EventData;
+use crate::scenario::starts::{self, is_wrong_clock};
 use crate::scenario::timing::{FINISH_TIMEOUT, recovery_time};
 use crate::scenario::{Group, Name, ServiceCase, names, role, script_names};
 use crate::trial::{Life, Lines, Workload};
@@ -85,6 +87,7 @@ pub(super) struct Machine {
 pub(super) struct State {
     /// The case. `None` in the run that only collects the body's declarations.
     pub(super) case: Option<ServiceCase>,
+    pub(super) binding: Binding,
     pub(super) groups: Vec<Group>,
     pub(super) names: Vec<Name>,
     pub(super) machines: Vec<Machine>,
@@ -156,7 +159,7 @@ pub(super) struct State {
     pub(super) setups: Setups,
     /// The number of unfinished waits for a machine to get ready.
     pub(super) awaits_readiness: u32,
-    /// Whether a system is still starting, so that faults have to wait.
+    /// Whether a system or a shared start is still starting, so that faults have to wait.
     pub(super) is_starting: bool,
     /// Whether the run has ended because of a mistake in the test.
     pub(super) is_refused: bool,
@@ -192,8 +195,10 @@ impl SharedRun {
         let plan = Plan::new(case.map_or(&[], |case| &case.faults), &mut origins);
         let network = case.map(|case| case.network.clone()).unwrap_or_default();
         let machines = nodes + case.map_or(0, |case| case.clients.count.into());
+        let has_start = case.and_then(starts::of).is_some();
         let mut state = State {
             case: case.cloned(),
+            binding: Binding::default(),
             groups: Vec::new(),
             names: case.map_or_else(Vec::new, |case| names(&case.nodes)),
             machines: Vec::new(),
@@ -212,7 +217,7 @@ impl SharedRun {
             overtime: None,
             next_process: case.map_or(0, |case| case.clients.count.into()),
             agenda: BTreeMap::new(),
-            scheduled: 0,
+            scheduled: LATER_RANKS,
             deferred: Vec::new(),
             plan,
             origins,
@@ -239,7 +244,7 @@ impl SharedRun {
             has_branched: false,
             setups: Setups::default(),
             awaits_readiness: 0,
-            is_starting: options::current().system.is_some(),
+            is_starting: has_start || options::current().system.is_some(),
             is_refused: false,
             driven: Driven::default(),
             export: None,
@@ -367,6 +372,12 @@ impl SharedRun {
     }
 
     pub(crate) async fn healed(&self) {
+        self.await_recovery(true).await;
+    }
+
+    /// Waits until the faults have ended and the machines have started. With `awaits_backoff`, also
+    /// waits for the retries that long faults have delayed.
+    pub(super) async fn await_recovery(&self, awaits_backoff: bool) {
         self.end_scripted_faults();
         if self.state().case.is_none() && self.state().script.workload.is_some() {
             self.state().healed = true;
@@ -378,6 +389,7 @@ impl SharedRun {
         }
         self.until(|state| state.healed && state.machines.iter().all(Machine::is_started)).await;
         let recovered = self.state().case_as_run().map(|case| case.heal_at + recovery_time(&case));
+        let recovered = recovered.filter(|_| awaits_backoff);
         let ready = self.state().machines.iter().map(|machine| machine.ready_at).max();
         self.recover_until(recovered.map(nanos).max(ready).unwrap_or(0)).await;
         while let Some(at) = control::network_backlog() {

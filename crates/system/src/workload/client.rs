@@ -4,11 +4,12 @@ use super::turns::Turns;
 use super::{HISTORY, Role, Run};
 use crate::history::Entry;
 use crate::json;
+use futures_util::future::{FutureExt as _, join, maybe_done};
 use serde_json::Value;
 use service::Failure;
 use service::driver::{Operation, one_line};
 use std::collections::BTreeMap;
-use std::pin::pin;
+use std::future::pending;
 use std::process::{Command, Output};
 
 pub(super) struct Client<'a> {
@@ -48,7 +49,11 @@ impl<'a> Client<'a> {
     /// Runs the program, and records what it reports. Returns `None` if a fault has killed it.
     pub(super) async fn run(&mut self, command: &Command) -> Option<Output> {
         let (driver, client, turns) = (self.run.driver, self.role.client(), self.turns);
-        turns.start().await;
+        let mut program = Box::pin(maybe_done(driver.exec(client, command)));
+        match client.filter(|_| driver.is_loading()) {
+            Some(client) => self.load(client, program.as_mut()).await,
+            None => turns.start(true).await,
+        }
         let whole = match self.role {
             _ if self.run.workload.check.is_some() => None,
             Role::Setup => None,
@@ -64,18 +69,19 @@ impl<'a> Client<'a> {
         };
         let run = self.run;
         let follow = async {
-            let mut program = pin!(driver.exec(client, command));
+            // Dropping this future must kill the program.
+            let mut program = program;
             loop {
                 tokio::select! {
                     biased;
                     written = driver.read_from(client, HISTORY) => self.read(&written.text).await,
-                    output = &mut program => break output,
+                    () = &mut program => break program.as_mut().take_output(),
                 }
             }
         };
         let output = tokio::select! {
             biased;
-            output = follow => Some(output),
+            output = follow => output,
             never = turns.serve_plan() => never,
             never = run.repeat_requests(client, turns) => never,
             () = turns.crash() => None,
@@ -91,6 +97,20 @@ impl<'a> Client<'a> {
             driver.end(whole, result);
         }
         output
+    }
+
+    /// Runs the program during a shared start, and then waits until it may go on.
+    async fn load(&self, client: u16, program: impl Future) {
+        let driver = self.run.driver;
+        // A program that writes a history stops by itself, at its first line.
+        driver.gate(client, self.run.workload.check.is_none());
+        tokio::select! {
+            biased;
+            ((), never) = join(program.map(drop), pending()) => never,
+            () = driver.bound() => {}
+        }
+        self.turns.start(driver.is_paced()).await;
+        driver.gate(client, false);
     }
 
     /// Handles the lines of one write.

@@ -13,7 +13,7 @@ use crate::machines::Machines;
 use crate::shell;
 use client::Client;
 use explorer::{Anomaly, Verdict};
-use futures_util::future::{join, join_all};
+use futures_util::future::{join_all, join3};
 use service::Trial;
 use service::driver::{self, Check, Driver, Fact, PLAN, describe_output, gist};
 use std::cell::RefCell;
@@ -63,7 +63,10 @@ pub(crate) async fn run(
     let (began, setup_entries) = (driver.now(), run.history.borrow().entries.len());
     assertions.clients_began.set(Some(began));
     let quotas = driver.clients(workload.clients(), async |quotas| run.clients(quotas).await).await;
-    trial.heal().await;
+    match workload.r#final {
+        Some(_) => trial.heal().await,
+        None => driver.heal_briefly().await,
+    }
     machines.recover().await;
     let is_idle = run.history.borrow().entries.len() == setup_entries;
     if let Some(last) = &workload.r#final {
@@ -108,7 +111,7 @@ impl Run<'_> {
         let busy = (0..).zip(quotas).filter(|(_, quota)| **quota > 0);
         let client = self.workload.run.as_ref().map_or("true", |it| it.get_ref());
         let all = join_all(busy.map(|(id, quota)| self.exec(Role::Client(id), client, *quota)));
-        let all = join(all, self.script());
+        let all = join3(all, self.script(), self.driver.end_start());
         if self.driver.seed().is_some() {
             all.await;
             return;
@@ -129,6 +132,7 @@ impl Run<'_> {
 
     async fn script(&self) {
         let Some(script) = &self.workload.script else { return };
+        self.driver.bound().await;
         self.install_fault();
         // Events are given to the setup or to the script by their time.
         tokio::time::sleep(Duration::from_millis(1)).await;

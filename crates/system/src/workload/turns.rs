@@ -1,6 +1,6 @@
 //! Hands the calls of a case to one client program.
 //!
-//! The client starts at the time of its first call. It then takes each call either by reading a
+//! The client goes on at the time of its first call. It takes each call either by reading a
 //! line of the plan, or by writing an invocation. In a paced case, that returns only when the call
 //! is due.
 
@@ -94,9 +94,9 @@ impl<'a> Turns<'a> {
         self.taken.get() < self.count
     }
 
-    /// Waits until the client may start.
-    pub(super) async fn start(&self) {
-        self.first.set(self.advance(true).await);
+    /// Takes the first call. With `waits`, first waits for its time.
+    pub(super) async fn start(&self, waits: bool) {
+        self.first.set(self.advance(waits).await);
     }
 
     /// Returns the call of an operation that starts. `is_busy` is whether another one is open.

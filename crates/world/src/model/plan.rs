@@ -74,6 +74,15 @@ impl Plan {
         self.canceled
     }
 
+    /// Continues with another list of faults. It must have each injected one at the same index.
+    pub fn revise(&mut self, faults: &[Fault], origins: &mut Origins) {
+        let mut revised = Self::new(faults, origins);
+        for index in (0..self.len()).filter(|index| self.injected[*index]) {
+            (revised.injected[index], revised.origins[index]) = (true, self.origins[index]);
+        }
+        *self = Self { last: self.last, effective: self.effective, ..revised };
+    }
+
     /// Returns whether a fault was replaced before it was injected.
     pub fn is_called_off(&self, index: usize) -> bool {
         index < self.canceled && !self.injected[index]

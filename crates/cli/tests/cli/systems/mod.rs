@@ -10,10 +10,12 @@ mod maelstrom;
 mod mistakes;
 mod reports;
 mod saved;
+mod snapshots;
 
 use crate::common::{Ran, copy, files, json, run, tribunal};
 use std::fs;
 use std::path::PathBuf;
+use std::process::Command;
 use tempfile::TempDir;
 
 /// A machine that does nothing.
@@ -113,7 +115,13 @@ impl Project {
     }
 
     fn run(&self, line: &str) -> Ran {
-        run(tribunal(&[]).args(line.split(' ')).env_clear().env("PATH", "").current_dir(&self.0))
+        run(&mut self.command(line))
+    }
+
+    fn command(&self, line: &str) -> Command {
+        let mut command = tribunal(&[]);
+        command.args(line.split(' ')).env_clear().env("PATH", "").current_dir(&self.0);
+        command
     }
 
     /// Asserts a command's exit code, and some words of its output or its errors.

@@ -3,23 +3,28 @@
 //! A program can overwrite the memory that it shares with us. So we access that memory only through
 //! atomics, and use nothing in it as an index or as an address in this process.
 
+mod frozen;
+mod process;
 #[path = "../../../loader/protocol.rs"]
 mod protocol;
 mod spin;
 
+pub(crate) use frozen::Frozen;
 pub(crate) use protocol::{CONTEXT_WORDS, VDSO};
 
 use super::files::MemoryFile;
 use super::{is_out_of_time, raw};
 use crate::errno::{Errno, Stop, SysResult, fail};
 use crate::memory::{Addr, Mapping};
+use process::Child;
 use protocol::{CALL, CLONE, EXIT, HOST, MAP, PROGRAM, SLOTS, STACK_SIZE, Shared, Slot};
 use spin::Watch;
 use std::io::{self, PipeWriter};
-use std::os::fd::{AsFd as _, AsRawFd as _};
-use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
-use std::process::{Command, ExitStatus, Stdio};
+use std::os::fd::{AsFd as _, AsRawFd as _, BorrowedFd};
+use std::os::unix::process::CommandExt as _;
+use std::process::{Command, Stdio};
 use std::ptr::{null_mut, without_provenance_mut};
+use std::sync::atomic::AtomicI32;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
@@ -29,6 +34,10 @@ static LOADER: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/loader"));
 const POLL_INTERVAL: libc::timespec = libc::timespec { tv_sec: 0, tv_nsec: 10_000_000 };
 /// The minimum number of poll intervals to wait for a thread, even after the deadline.
 const MIN_POLLS: u32 = 30;
+
+/// The flags of `clone` for a thread, besides those for its memory.
+const THREAD_FLAGS: i32 =
+    libc::CLONE_THREAD | libc::CLONE_SIGHAND | libc::CLONE_FILES | libc::CLONE_FS;
 
 /// Checks that programs can run on this host.
 ///
@@ -46,6 +55,8 @@ pub fn programs_are_supported() -> Result<(), &'static str> {
 struct Family {
     /// The address of the shared memory.
     shared: usize,
+    /// The file behind it, which a snapshot copies.
+    memory: MemoryFile,
     /// Whether each slot is in use.
     used: Mutex<Vec<bool>>,
     /// The write end of a pipe. When it closes, the real kernel kills the family, so no program
@@ -75,43 +86,14 @@ impl Drop for Family {
     }
 }
 
-/// A child of our process. Only `drop` kills and reaps it, so its pid is not reused until then.
-struct Child(i32);
-
-impl Child {
-    /// Returns how the process has ended, if it has, without reaping it.
-    fn status(&self) -> Option<ExitStatus> {
-        let flags = libc::WEXITED | libc::WNOHANG | libc::WNOWAIT | libc::__WALL;
-        // SAFETY: all zeros is a valid `siginfo_t`, which the call fills in if the child has ended.
-        let (pid, code, status) = unsafe {
-            let mut info: libc::siginfo_t = std::mem::zeroed();
-            libc::waitid(libc::P_PID, self.0 as u32, &raw mut info, flags);
-            (info.si_pid(), info.si_code, info.si_status())
-        };
-        let shift = if code == libc::CLD_EXITED { 8 } else { 0 };
-        (pid != 0).then(|| ExitStatus::from_raw(status << shift))
-    }
-}
-
-impl Drop for Child {
-    fn drop(&mut self) {
-        // SAFETY: neither call is given any memory.
-        unsafe {
-            libc::kill(self.0, libc::SIGKILL);
-            while libc::waitpid(self.0, null_mut(), libc::__WALL) < 0 && raw::errno() == libc::EINTR
-            {
-            }
-        }
-    }
-}
-
 /// A real thread of a program. It runs only during a call of one of the methods that send it an
 /// order. Its process is killed when the last `Thread` of that process is dropped.
 pub(crate) struct Thread {
     process: Arc<Child>,
     family: Arc<Family>,
     slot: usize,
-    id: i32,
+    /// Its real id, which changes when a snapshot is forked.
+    id: AtomicI32,
 }
 
 /// A thread's registers, in the order of `gregset_t`, and the address of its vector registers.
@@ -166,14 +148,27 @@ impl Thread {
             return Err(io::Error::last_os_error());
         }
         let used = Mutex::new((0..SLOTS).map(|slot| slot == 0).collect());
-        let family = Family { shared: shared.expose_provenance(), used, _lifeline: lifeline };
+        let family =
+            Family { shared: shared.expose_provenance(), memory, used, _lifeline: lifeline };
         family.shared().slots[0].turn.store(PROGRAM, Release);
         let mut command = Command::new(format!("/proc/self/fd/{}", executable.as_fd().as_raw_fd()));
         // In a process group of its own, it does not get the terminal's Ctrl-C.
         command.arg0("tribunal-program").env_clear().process_group(0);
-        command.stdin(pipe).stdout(memory.share()?).stderr(Stdio::null());
+        command.stdin(pipe).stdout(family.memory.share()?).stderr(Stdio::null());
         let id = command.spawn()?.id() as i32;
-        Ok(Self { process: Arc::new(Child(id)), family: Arc::new(family), slot: 0, id })
+        let (process, family) = (Arc::new(Child::new(id)), Arc::new(family));
+        Ok(Self { process, family, slot: 0, id: id.into() })
+    }
+
+    fn id(&self) -> usize {
+        self.id.load(Relaxed) as usize
+    }
+
+    /// Lets the next order open one of our descriptors.
+    fn set_path(&self, index: usize, file: BorrowedFd<'_>) {
+        let path = format!("/proc/{}/fd/{}\0", std::process::id(), file.as_raw_fd());
+        let shared = &self.family.shared().paths[index];
+        shared.iter().zip(path.bytes()).for_each(|(to, byte)| to.store(byte, Relaxed));
     }
 
     fn slot(&self) -> &Slot {
@@ -283,9 +278,7 @@ impl Thread {
             let flags = flags | libc::MAP_ANONYMOUS as usize;
             return self.call(libc::SYS_mmap, [address, len, protection, flags, usize::MAX, 0]);
         };
-        let path = format!("/proc/{}/fd/{}\0", std::process::id(), file.as_raw_fd());
-        let shared = &self.family.shared().path;
-        shared.iter().zip(path.bytes()).for_each(|(to, byte)| to.store(byte, Relaxed));
+        self.set_path(0, file);
         // SAFETY: the call takes no pointers.
         let mode = unsafe { libc::fcntl(file.as_raw_fd(), libc::F_GETFL) } & libc::O_ACCMODE;
         let (number, mode, offset) = (libc::SYS_mmap as usize, mode as usize, offset as usize);
@@ -299,25 +292,26 @@ impl Thread {
             return Err(Stop::Unsupported(format!("more than {SLOTS} threads at once")));
         };
         let is_thread = flags & libc::CLONE_THREAD != 0;
-        let kind = match is_thread {
-            true => libc::CLONE_THREAD | libc::CLONE_SIGHAND | libc::CLONE_FILES | libc::CLONE_FS,
-            false => libc::CLONE_PARENT,
-        };
+        let kind = if is_thread { THREAD_FLAGS } else { libc::CLONE_PARENT };
         let flags = kind | flags & (libc::CLONE_VM | libc::CLONE_SETTLS);
         self.family.shared().slots[slot].turn.store(HOST, Release);
         let id = match self.order(CLONE, &[flags as usize, slot, thread_pointer.0])? as i32 {
             id @ 1.. => id,
             errno => return Err(refused("clone", &io::Error::from_raw_os_error(-errno))),
         };
-        let process = if is_thread { self.process.clone() } else { Arc::new(Child(id)) };
-        Ok(Self { process, family: self.family.clone(), slot, id })
+        let process = if is_thread { self.process.clone() } else { Arc::new(Child::new(id)) };
+        let thread = Self { process, family: self.family.clone(), slot, id: id.into() };
+        if !is_thread && self.process.is_adopted() {
+            thread.adopt(id).map_err(|error| refused("adopt a process", &error))?;
+        }
+        Ok(thread)
     }
 
     /// Sets the soft `RLIMIT_AS` or `RLIMIT_DATA` of the real process, to `bytes` more than the
     /// loader needs, or as near to that as the host allows.
     pub(crate) fn limit_memory(&self, resource: u32, bytes: u64) -> SysResult<()> {
         let prlimit = |new: *const [u64; 2], old: *mut [u64; 2]| {
-            let arguments = [self.id as usize, resource as usize, new as usize, old as usize, 0, 0];
+            let arguments = [self.id(), resource as usize, new as usize, old as usize, 0, 0];
             // SAFETY: each pointer is null, or to a local with the layout of `struct rlimit`.
             match unsafe { raw::syscall(libc::SYS_prlimit64, arguments) } {
                 0 => Ok(()),
@@ -365,7 +359,7 @@ impl Thread {
         let (local, remote) = (local.as_ptr() as usize, remote.as_ptr() as usize);
         // SAFETY: both vectors are alive, and the caller vouches for the local range. The real
         // kernel checks the remote one.
-        match unsafe { raw::syscall(number, [self.id as usize, local, 1, remote, 1, 0]) } {
+        match unsafe { raw::syscall(number, [self.id(), local, 1, remote, 1, 0]) } {
             count if count == len as isize => Ok(()),
             0.. => fail(libc::EFAULT),
             errno => fail(-errno as i32),

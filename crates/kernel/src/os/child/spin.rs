@@ -13,6 +13,9 @@ use crate::os::raw;
 
 /// The length of the longest cycle that is recognised, in instructions.
 const MAX_CYCLE: usize = 2000;
+/// The longest cycle that the first interrupt looks for. Most threads that run long are computing,
+/// and a step costs as much as a system call. Each further interrupt looks four times as far.
+const FIRST_CYCLE: usize = 64;
 /// The CPU time after which a thread is first interrupted, in nanoseconds.
 const PATIENCE: u64 = 30_000_000;
 
@@ -32,7 +35,7 @@ pub(super) struct Watch {
 
 impl Watch {
     pub(super) fn check(&mut self, thread: &Thread) {
-        let (process, mut time) = (thread.process.0, [0_u64; 2]);
+        let (process, mut time) = (thread.process.id(), [0_u64; 2]);
         // This is what `clock_getcpuclockid` returns.
         let clock = (!process << 3 | 2) as usize;
         // SAFETY: the call writes one `timespec`, which `time` has room for.
@@ -42,7 +45,7 @@ impl Watch {
         let now = time[0] * 1_000_000_000 + time[1];
         if now.saturating_sub(*self.start.get_or_insert(now)) >> self.interrupts >= PATIENCE {
             self.interrupts += 1;
-            let arguments = [process as usize, thread.id as usize, INTERRUPT, 0, 0, 0];
+            let arguments = [process as usize, thread.id(), INTERRUPT, 0, 0, 0];
             // SAFETY: the call takes no pointers.
             unsafe { raw::syscall(libc::SYS_tgkill, arguments) };
         }
@@ -73,12 +76,12 @@ impl Thread {
     }
 
     /// Like [`run`](Self::run), but single-steps, and returns `None` if the thread neither traps
-    /// nor repeats a state within `MAX_CYCLE` instructions.
+    /// nor repeats a state soon.
     fn find_cycle(&self, context: &mut Context, watch: &mut Watch) -> SysResult<Option<bool>> {
         let state = |context: &Context| context[..=FLAGS].to_vec();
         let (first, vectors) = (state(context), self.vector_registers(context));
         let (mut least, mut steps_to_least) = (first.clone(), 0);
-        for steps in 1..=MAX_CYCLE {
+        for steps in 1..=MAX_CYCLE.min(FIRST_CYCLE << (2 * watch.interrupts.min(4) - 2)) {
             if !self.step(context, watch)? {
                 return Ok(Some(false));
             }

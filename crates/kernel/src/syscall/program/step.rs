@@ -97,7 +97,11 @@ impl Kernel {
         let preemptible = !is_free && self.begin_call(thread, number, arguments);
         let progress = Progress::default();
         let call = Box::new(Pending { number, arguments, progress, preemptible, is_linking });
-        if preemptible && self.preempt(thread, false) {
+        let is_gated = self.stop_at_gate(thread, &call);
+        if is_gated {
+            self.yield_thread(thread);
+        }
+        if is_gated || preemptible && self.preempt(thread, false) {
             self.programs.task(thread).state = State::Calling(call);
             return Ok(false);
         }

@@ -20,12 +20,13 @@ mod rounds;
 mod sample;
 mod style;
 
-use super::adversary::{Due, is_wrong_clock};
+use super::adversary::Due;
 use super::state::{SharedRun, State};
 use crate::data::Data;
 use crate::engine::CUT_SHORT;
 use crate::options;
 use crate::scenario::ServiceCase;
+use crate::scenario::starts::is_wrong_clock;
 use checkers::Verdict;
 use explorer::engine::{Brief, Scheduled};
 use faults::Outage;
@@ -78,7 +79,6 @@ impl Draft {
 
     /// Starts the scheduler.
     pub(super) fn start(self, stage: SharedRun) -> Scheduling {
-        stage.state().driven.is_scheduled = true;
         Box::pin(async move { Scheduler::new(self, stage).run().await })
     }
 

@@ -16,7 +16,9 @@ const READS: usize = 3;
 impl Scheduler {
     pub(super) async fn run(mut self) {
         self.until(u64::MAX / 2, |state| state.workload.is_some()).await;
-        self.sleep(options::current().startup_time.map_or(0, nanos)).await;
+        if !self.stage.state().has_loaded() {
+            self.sleep(options::current().startup_time.map_or(0, nanos)).await;
+        }
         self.limit = self.limit.min(kernel::now() + nanos(period()));
         self.style.patience = self.style.patience.min(period().as_millis() as u64 / 4);
         self.settle().await;

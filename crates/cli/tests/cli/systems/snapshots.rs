@@ -1,0 +1,114 @@
+//! Snapshots save time, and change nothing else.
+
+use super::Project;
+use crate::common::{Ran, run};
+use std::fs;
+use std::process::Stdio;
+use std::thread::sleep;
+use std::time::Duration;
+
+/// A server whose threads and forks count the requests in each kind of memory that a plain `fork`
+/// would not copy. A count from another case would make an answer too high.
+const COUNTER: &str = r#"
+import _thread, mmap, os, socket, time
+file = os.open("count", os.O_RDWR | os.O_CREAT)
+os.ftruncate(file, 8192)
+maps = [mmap.mmap(-1, 4096), mmap.mmap(file, 4096)]
+maps += [mmap.mmap(-1, 4096, flags=mmap.MAP_PRIVATE) for _ in range(2)]
+listener = socket.create_server(("", 7000))
+def serve():
+    while True:
+        with listener.accept()[0] as connection:
+            connection.recv(99)
+            for counter in maps: counter[0] += 1
+            connection.sendall(b"ok %d\n" % sum(counter[0] for counter in maps))
+if os.fork() == 0:
+    while True: time.sleep(0.05); print(maps[0][0], maps[1][0])
+maps[2].madvise(mmap.MADV_DONTFORK)
+maps[3].madvise(18)  # MADV_WIPEONFORK
+for counter in maps: counter[0] = 1
+_thread.start_new_thread(serve, ())
+time.sleep(9999)
+"#;
+
+fn counter() -> Project {
+    let client = "for n in 2 3 4; do ask read; [ $value = $((4 * n)) ] || exit 1; done; checked";
+    Project::of_server("", client, "").with("server.py", COUNTER)
+}
+
+fn with_snapshots(project: &Project, mode: &str, line: &str) -> Ran {
+    run(project.command(line).env("TRIBUNAL_SNAPSHOTS", mode))
+}
+
+#[test]
+fn each_case_gets_its_own_threads_and_shared_memory() {
+    let project = counter();
+    let ran = with_snapshots(&project, "verify", "test --seeds 8").exits(0);
+    assert!(ran.out.contains("  verified ") && !ran.out.contains("warning"), "{}", ran.out);
+    let digest = |mode| {
+        let report = with_snapshots(&project, mode, "test --seeds 8 --json").exits(0).out;
+        report.split("\"digest\":").nth(1).map(|rest| rest[..18].to_owned()).expect("a digest")
+    };
+    assert_eq!(digest("on"), digest("off"));
+    with_snapshots(&project, "never", "test").mentions(&["expected on, off or verify"]);
+}
+
+#[test]
+fn shrinking_and_why_get_the_same_runs_from_snapshots() {
+    let project = Project::empty();
+    project.expect("init --programs .", 0, &[]);
+    project.edit("tribunal.toml", "python3 ", "python3 -S ");
+    let ran = with_snapshots(&project, "verify", "test --seeds 200").exits(1);
+    assert!(ran.out.contains("  verified ") && !ran.out.contains("warning"), "{}", ran.out);
+}
+
+#[test]
+fn a_run_that_differs_from_its_snapshot_is_our_bug() {
+    // A private map with a written page keeps showing the snapshot's copy of its file.
+    let project = counter();
+    let stale = "stale = mmap.mmap(file, 8192, flags=mmap.MAP_PRIVATE)\nlistener = ";
+    project.edit("server.py", "listener = ", stale);
+    project.edit("server.py", "sum(counter[0] for counter in maps)", "(4 * stale[0])");
+    assert!(!with_snapshots(&project, "verify", "test").exits(0).out.contains("warning"));
+    project.edit("server.py", "listener = ", "stale[4096] = 1\nlistener = ");
+    project.expect("test --seeds 8", 0, &["bug in Tribunal", "went on without snapshots"]);
+}
+
+#[test]
+fn a_program_that_cannot_be_copied_runs_without_snapshots() {
+    let project = counter();
+    let many = "many = [mmap.mmap(-1, 4096) for _ in range(40)]\nlistener = ";
+    project.edit("server.py", "listener = ", many);
+    project.expect("test --seeds 8", 0, &["without snapshots", "memory that cannot be copied"]);
+}
+
+#[test]
+fn clients_that_draw_their_operations_at_their_start_still_vary() {
+    let client = "drawn=$(od -An -N1 -tu1 /dev/urandom); ask read; checked
+        assert sometimes true true true drawn-$((drawn % 4))";
+    let project = Project::of_server("'ok 1'", client, "");
+    project.set("marks = ['drawn-0', 'drawn-1', 'drawn-2', 'drawn-3']");
+    project.expect("test --seeds 96", 0, &[]);
+}
+
+#[test]
+fn no_snapshot_outlives_a_command_that_is_killed() {
+    let project = counter();
+    let directory = project.path("").canonicalize().expect("a directory");
+    let programs = || {
+        let all = fs::read_dir("/proc").expect("/proc").flatten();
+        all.filter(|it| fs::read_link(it.path().join("cwd")).is_ok_and(|cwd| cwd == directory))
+            .count()
+    };
+    let waits_for = |is_done: &dyn Fn() -> bool| {
+        (0..3000).any(|_| {
+            sleep(Duration::from_millis(10));
+            is_done()
+        })
+    };
+    let mut command = project.command("test --seeds 100000 --jobs 1");
+    let mut test = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("a process");
+    assert!(waits_for(&|| programs() >= 12), "a snapshot and its fork");
+    test.kill().and_then(|()| test.wait()).expect("it is alive");
+    assert!(waits_for(&|| programs() == 0));
+}

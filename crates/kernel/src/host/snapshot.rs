@@ -1,0 +1,226 @@
+//! Freezes a simulation, and continues it any number of times in forks of its process.
+
+#[cfg(target_arch = "x86_64")]
+use super::parked::{self, Parked};
+use super::process::MORE;
+use super::simulation::stay_on_this_core;
+use super::threads::{Locked, SIMULATION};
+use crate::id::ThreadId;
+use crate::os::areas::available_memory;
+use crate::os::child::Frozen;
+use crate::os::raw;
+use crate::scheduler::Status;
+use std::io;
+use std::sync::PoisonError;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+/// The most memory that a snapshot and those from which it descends may occupy, in bytes.
+const MEMORY_LIMIT: u64 = 2 << 30;
+
+/// The memory of the snapshots from which this process descends.
+static INHERITED: AtomicU64 = AtomicU64::new(0);
+
+/// A simulation in which no thread runs. It goes on when the handler that has got this returns.
+pub struct Paused {
+    /// The thread that has made the offer.
+    thread: ThreadId,
+    frozen: Option<Frozen>,
+    parked: Vec<(ThreadId, Parked)>,
+    deadline: Option<Duration>,
+}
+
+/// The result of [`Paused::fork`].
+pub enum Forked {
+    /// This is the fork, in which the simulation can go on.
+    Child,
+    /// The fork has ended, and says whether another job of [`fork_each`](crate::fork_each) may
+    /// follow.
+    Done(bool),
+    /// The fork has crashed or was killed.
+    Died,
+}
+
+impl Paused {
+    pub(super) fn new(thread: ThreadId) -> Self {
+        Self { thread, frozen: None, parked: Vec::new(), deadline: None }
+    }
+
+    /// Lets the simulation go on, and returns its new deadline if it has one.
+    pub(super) fn resume(self) -> Option<Duration> {
+        let Self { thread, frozen, deadline, .. } = self;
+        // This has references to the programs' threads, whose last one ends the process.
+        drop(frozen);
+        let gate = Locked::new().threads[thread].gate.clone();
+        gate.open();
+        deadline
+    }
+
+    /// Returns the nanoseconds since the simulation started.
+    pub fn now(&self) -> u64 {
+        Locked::new().kernel.now
+    }
+
+    /// Gives the simulation this much real time from when it goes on.
+    pub fn set_deadline(&mut self, deadline: Duration) {
+        self.deadline = Some(deadline);
+    }
+
+    /// Makes the simulation offer further snapshots while it is idle before this time.
+    pub fn offer_until(&mut self, time: u64) {
+        Locked::new().kernel.programs.offers.until = time;
+    }
+
+    /// Changes the deadline of the current call of [`next_stop`](crate::next_stop).
+    pub fn move_next_stop(&mut self, time: u64) {
+        Locked::new().kernel.move_next_stop(time);
+    }
+
+    /// Prepares for [`fork`](Self::fork). Returns `false` if a later moment may be better.
+    ///
+    /// # Errors
+    /// If the host, a program or the memory limit allows no snapshot. The simulation can go on.
+    pub fn prepare(&mut self) -> io::Result<bool> {
+        if !parked::is_supported() {
+            return Err(io::Error::other("they need glibc 2.34 or later"));
+        }
+        let Some(processes) = Locked::new().kernel.real_threads() else { return Ok(false) };
+        let frozen = Frozen::new(processes)?;
+        // A fork may come to need as much again.
+        if INHERITED.load(Ordering::Relaxed) + frozen.size > MEMORY_LIMIT
+            || available_memory().is_some_and(|available| available < 2 * frozen.size)
+        {
+            let size = frozen.size >> 20;
+            return Err(io::Error::other(format!("{size} MiB exceed the limit on their memory")));
+        }
+        self.frozen = Some(frozen);
+        Ok(true)
+    }
+
+    /// Forks the simulation, and waits until the fork has ended. From now on, the handler may
+    /// return only in a fork. This process must end with [`exit`](Self::exit).
+    ///
+    /// # Errors
+    /// If the fork cannot be made. Whichever process gets the error must end at once, with
+    /// [`abort`](Self::abort).
+    ///
+    /// # Panics
+    /// If [`prepare`](Self::prepare) has not returned `true`.
+    pub fn fork(&mut self) -> io::Result<Forked> {
+        if self.parked.is_empty() {
+            self.freeze()?;
+        }
+        let parent = std::process::id();
+        // SAFETY: every other thread is parked, where it holds no lock that this one needs. The C
+        // library's `fork` is not used, because it would free their stacks.
+        match unsafe { raw::syscall(libc::SYS_clone, [libc::SIGCHLD as usize, 0, 0, 0, 0, 0]) } {
+            0 => self.thaw(parent).map(|()| Forked::Child),
+            errno @ ..0 => Err(io::Error::from_raw_os_error(-errno as i32)),
+            child => Ok(match reap_until(child as i32) {
+                Some(0) => Forked::Done(false),
+                Some(MORE) => Forked::Done(true),
+                _ => Forked::Died,
+            }),
+        }
+    }
+
+    fn freeze(&mut self) -> io::Result<()> {
+        let (frozen, simulation) = (self.frozen.as_ref().expect("it is prepared"), Locked::new());
+        frozen.seal()?;
+        INHERITED.fetch_add(frozen.size, Ordering::Relaxed);
+        let threads = simulation.kernel.scheduler.threads.iter().zip(&simulation.threads);
+        for (index, (thread, real)) in threads.enumerate() {
+            // A thread that is exiting picks its successor first, and can make an offer then.
+            let is_alive = matches!(thread.status, Status::Runnable | Status::Blocked);
+            let id = if real.id == 0 { thread.host_id } else { real.id };
+            if id != 0 && is_alive || index == self.thread {
+                self.parked.push((index, Parked::new(id)?));
+            }
+        }
+        Ok(())
+    }
+
+    fn thaw(&mut self, parent: u32) -> io::Result<()> {
+        // SAFETY: this only requests a signal for when the parent dies.
+        unsafe { libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL) };
+        if std::os::unix::process::parent_id() != parent {
+            Self::abort();
+        }
+        let all_cores = cores();
+        stay_on_this_core();
+        // SAFETY: this is the only thread of a new fork, and `fork` documents what an error needs.
+        unsafe { self.frozen.as_ref().expect("it is prepared").thaw(&cores()) }?;
+        let mut simulation = Locked::new();
+        simulation.threads.iter_mut().for_each(|thread| thread.id = 0);
+        for (index, parked) in &self.parked {
+            // SAFETY: this is a new fork, and each thread is listed once.
+            simulation.threads[*index].id = unsafe { parked.revive() }?;
+        }
+        // SAFETY: the call only reads the set. Failure is harmless.
+        unsafe { libc::sched_setaffinity(0, size_of_val(&all_cores), &raw const all_cores) };
+        Ok(())
+    }
+
+    /// Ends a frozen simulation and its process, as a job of [`fork_each`](crate::fork_each).
+    pub fn exit(&mut self, has_more: bool) -> ! {
+        self.frozen = None;
+        drop(SIMULATION.lock().unwrap_or_else(PoisonError::into_inner).take());
+        reap_until(0);
+        // SAFETY: `_exit` has no preconditions.
+        unsafe { libc::_exit(if has_more { MORE } else { 0 }) }
+    }
+
+    /// Ends this process, and leaves its programs to their lifelines.
+    pub fn abort() -> ! {
+        // SAFETY: `_exit` has no preconditions.
+        unsafe { libc::_exit(MORE) }
+    }
+}
+
+/// Returns the cores on which this thread may run.
+fn cores() -> libc::cpu_set_t {
+    // SAFETY: all zeros is a valid set, and the call writes no more than its size.
+    unsafe {
+        let mut cores = std::mem::zeroed();
+        libc::sched_getaffinity(0, size_of_val(&cores), &raw mut cores);
+        cores
+    }
+}
+
+/// Reaps children until this one has ended, or none is left. Returns its exit status. The others
+/// are the programs of forks, which have the same parent as their originals.
+fn reap_until(child: i32) -> Option<i32> {
+    let mut status = 0;
+    loop {
+        // SAFETY: the pointer is to a local.
+        match unsafe { libc::waitpid(-1, &raw mut status, libc::__WALL) } {
+            id if id == child => return libc::WIFEXITED(status).then(|| libc::WEXITSTATUS(status)),
+            ..0 if raw::errno() != libc::EINTR => return None,
+            _ => {}
+        }
+    }
+}
+
+/// Programs run only on x86-64, so no other simulation is ever frozen.
+#[cfg(not(target_arch = "x86_64"))]
+mod parked {
+    use std::io;
+
+    pub(super) enum Parked {}
+
+    pub(super) fn is_supported() -> bool {
+        false
+    }
+
+    impl Parked {
+        pub(super) fn new(_: i32) -> io::Result<Self> {
+            Err(io::ErrorKind::Unsupported.into())
+        }
+
+        pub(super) unsafe fn revive(&self) -> io::Result<i32> {
+            match *self {}
+        }
+    }
+}
+#[cfg(not(target_arch = "x86_64"))]
+use parked::Parked;

@@ -1,0 +1,83 @@
+//! The memory maps of real processes, as `/proc` lists them.
+
+use super::files::MemoryFile;
+use std::io;
+use std::ops::Range;
+
+/// One map.
+#[derive(Default)]
+pub(crate) struct Area {
+    pub(crate) addresses: Range<usize>,
+    pub(crate) protection: i32,
+    pub(crate) sharing: Sharing,
+    /// Its `MADV_DONTFORK` and `MADV_WIPEONFORK`, each with the advice that undoes it.
+    pub(crate) fork_advice: Vec<(i32, i32)>,
+    /// The size of the pages that the process has written, in bytes.
+    pub(crate) anonymous: u64,
+}
+
+/// What a map shares with a fork of its process.
+#[derive(Default, PartialEq)]
+pub(crate) enum Sharing {
+    /// Nothing that can change.
+    #[default]
+    Private,
+    /// The [`MemoryFile`] with this inode, from this offset. A private map shows its changes too,
+    /// in the pages that the process has not written.
+    Memory { inode: u64, offset: u64, is_shared: bool },
+    /// Memory for which we have no descriptor.
+    Unknown,
+}
+
+/// Lists the maps of a thread's process.
+pub(crate) fn areas(thread: usize) -> io::Result<Vec<Area>> {
+    const ADVICE: [(&str, (i32, i32)); 2] = [
+        ("dc", (libc::MADV_DONTFORK, libc::MADV_DOFORK)),
+        ("wf", (libc::MADV_WIPEONFORK, libc::MADV_KEEPONFORK)),
+    ];
+    let bytes = std::fs::read(format!("/proc/{thread}/smaps"))?;
+    let mut areas: Vec<Area> = Vec::new();
+    for line in String::from_utf8_lossy(&bytes).lines() {
+        if line.starts_with(|c: char| !c.is_ascii_uppercase()) {
+            areas.push(parse(line).ok_or(io::ErrorKind::InvalidData)?);
+        } else if let Some((area, size)) = areas.last_mut().zip(line.strip_prefix("Anonymous:")) {
+            area.anonymous = kilobytes(size).unwrap_or(0);
+        } else if let Some((area, flags)) = areas.last_mut().zip(line.strip_prefix("VmFlags:")) {
+            let set = ADVICE.iter().filter(|(name, _)| flags.split(' ').any(|it| it == *name));
+            area.fork_advice = set.map(|(_, advice)| *advice).collect();
+        }
+    }
+    Ok(areas)
+}
+
+/// Parses a line such as `1000-3000 rw-s 00000000 00:01 17 /memfd:tribunal (deleted)`.
+fn parse(line: &str) -> Option<Area> {
+    let hex = |text| usize::from_str_radix(text, 16).ok();
+    let mut words = line.splitn(6, ' ');
+    let [addresses, mode, offset, _device, inode] = [(); 5].map(|()| words.next().unwrap_or(""));
+    let ((start, end), path) = (addresses.split_once('-')?, words.next().unwrap_or("").trim());
+    let rights = [('r', libc::PROT_READ), ('w', libc::PROT_WRITE), ('x', libc::PROT_EXEC)];
+    let protection = rights.iter().filter(|it| mode.contains(it.0)).map(|it| it.1).sum();
+    let sharing = match path {
+        MemoryFile::PATH => {
+            let (inode, offset) = (inode.parse().ok()?, hex(offset)? as u64);
+            Sharing::Memory { inode, offset, is_shared: mode.contains('s') }
+        }
+        _ if !mode.contains('s') => Sharing::Private,
+        // A simulation never writes to a file of the host.
+        _ if !path.ends_with("(deleted)") && !mode.contains('w') => Sharing::Private,
+        _ => Sharing::Unknown,
+    };
+    Some(Area { addresses: hex(start)?..hex(end)?, protection, sharing, ..Area::default() })
+}
+
+/// Returns the memory that the host can still give out, in bytes.
+pub(crate) fn available_memory() -> Option<u64> {
+    let text = std::fs::read_to_string("/proc/meminfo").ok()?;
+    kilobytes(text.lines().find_map(|line| line.strip_prefix("MemAvailable:"))?)
+}
+
+/// Converts a text such as `12 kB` to bytes.
+fn kilobytes(text: &str) -> Option<u64> {
+    Some(text.strip_suffix("kB")?.trim().parse::<u64>().ok()? << 10)
+}

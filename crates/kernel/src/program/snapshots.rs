@@ -1,0 +1,72 @@
+//! Decides when a snapshot of a simulation is worth its cost, and holds clients back for one.
+
+use super::Pending;
+use crate::id::{Id, ThreadId};
+use crate::memory::{Addr, Memory};
+use crate::os::child;
+use crate::state::Kernel;
+use std::sync::Arc;
+
+/// The number of calls that take about as long as forking a simulation, and as forking a process.
+const CALLS_PER_SNAPSHOT: usize = 100;
+const CALLS_PER_PROCESS: usize = 30;
+/// Before the last moment, a snapshot must save this many times its cost.
+const MIN_GAIN: usize = 3;
+
+/// The period in which an idle simulation offers snapshots.
+#[derive(Default)]
+pub(crate) struct Offers {
+    pub(crate) until: u64,
+    /// The number of programs' calls at the previous offer.
+    pub(crate) calls: usize,
+}
+
+impl Kernel {
+    /// Returns whether to offer a snapshot now. Time is then about to pass, so the offer cannot
+    /// change the order of any threads.
+    pub(crate) fn is_snapshot_due(&self) -> bool {
+        let Offers { until, calls } = self.programs.offers;
+        let Some(next) = (self.now < until).then(|| self.idle_until()).flatten() else {
+            return false;
+        };
+        let cost = CALLS_PER_SNAPSHOT + CALLS_PER_PROCESS * self.programs.processes.len();
+        let saving = self.programs.calls.len().saturating_sub(calls);
+        saving >= if next >= until { cost } else { MIN_GAIN * cost }
+    }
+
+    /// Returns the real threads of each live process, or `None` if two processes share their whole
+    /// memory, as after `vfork`.
+    pub(crate) fn real_threads(&self) -> Option<Vec<Vec<Arc<child::Thread>>>> {
+        let live = || self.programs.processes.values().filter(|it| !it.threads.is_empty());
+        let is_alone = |id| live().filter(|other| other.space.id == id).count() == 1;
+        let real = |thread: &ThreadId| Some(self.programs.find(*thread)?.real.clone());
+        live()
+            .map(|it| is_alone(it.space.id).then(|| it.threads.iter().map(real).collect())?)
+            .collect()
+    }
+
+    /// Pauses a gated machine if a call may reach another machine. Returns whether it has.
+    pub(crate) fn stop_at_gate(&mut self, thread: ThreadId, call: &Pending) -> bool {
+        let machine = self.scheduler.threads[thread].machine.0;
+        if !self.machines[machine].is_gated {
+            return false;
+        }
+        let memory: &dyn Memory = &self.programs.memory(thread);
+        let is_remote = |index: usize| {
+            let family = memory.get::<u16>(Addr(call.arguments[index])).map(i32::from);
+            matches!(family, Ok(libc::AF_INET | libc::AF_INET6))
+        };
+        let stops = match call.number {
+            libc::SYS_connect => is_remote(1),
+            libc::SYS_sendto => is_remote(4),
+            number => [libc::SYS_sendmsg, libc::SYS_sendmmsg].contains(&number),
+        };
+        self.machines[machine].paused |= stops;
+        stops
+    }
+
+    /// Returns whether a machine has stopped at its gate, or waits for the harness to read a report.
+    pub(crate) fn awaits_harness(&self, machine: Id) -> bool {
+        self.machines[machine.0].paused || self.programs.reports.has_unread(machine)
+    }
+}

@@ -1,0 +1,276 @@
+//! The engine for services. It generates cases from what the test's body declares, and runs each in
+//! a new process, forked from a fork server that runs the same test binary.
+
+mod processes;
+mod protocol;
+mod server;
+
+pub(crate) use protocol::{Course, Detail, Ran, Reply, Shown, Snapshots};
+pub use server::answer;
+pub(crate) use server::{Job, Server};
+
+use crate::scenario::{AnyService, ServiceCase};
+use crate::trial::Body;
+use crate::{AIMED_KINDS, KINDS, NAME, options, stage};
+use checkers::Verdict;
+use explorer::engine::{Brief, Counted, Disk, Scheduled};
+use explorer::{AnyScenario, Engine, Outcome, Record};
+use processes::{EVIDENCE, Mode, Pools, Processes, ask};
+use protocol::{Opening, Request};
+use std::collections::BTreeMap;
+use std::hash::Hasher as _;
+use std::path::Path;
+use std::process::Stdio;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+use worker::Pool;
+use worker::test_program::{Role, TestProgram, outputs};
+use world::{Digest, Faults, Place, TraceEvent};
+
+pub use crate::scenario::Service;
+
+/// How long a case's process may take after its deadline, to collect stacks or source lines.
+const REPORT_TIME: Duration = Duration::from_secs(60);
+/// How long a debugger's process waits for the disks to be prepared.
+const SETUP_TIME: Duration = Duration::from_secs(3600);
+/// The maximum time limit of a case, as a multiple of the deadline.
+const MAX_DEADLINES: u32 = 10;
+/// The dynamic linker's index, which changes whenever any library is installed.
+const LINKER_CACHE: &str = "/etc/ld.so.cache";
+
+/// The scheduler needs this many calls for one round of faults.
+const MIN_SCHEDULED_CALLS: u16 = 4;
+/// The most decisions of the scheduler to recover after a case's process has died.
+const MAX_DECISIONS: u32 = 1000;
+/// The reason why a run that [`Course::Scheduled`] limits has no verdict.
+pub(crate) const CUT_SHORT: &str = "the run was cut short";
+
+/// The settings for a case's process.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Limits {
+    /// The wall-clock time limit. Most cases take a few milliseconds.
+    pub deadline: Duration,
+    /// Whether to show the nodes' output.
+    pub loud: bool,
+    /// The machine whose programs' system calls are printed: in the run that collects the body's
+    /// declarations, and in the first case.
+    pub strace: Option<String>,
+}
+
+/// Returns the service that a test's body declares, and the engine for its cases.
+///
+/// # Errors
+/// If the body never starts its clients.
+pub fn campaign(
+    name: &str,
+    body: Body<'_>,
+    limits: Limits,
+) -> Result<(Service, Arc<dyn Engine>), String> {
+    // A released command line changes the directory later.
+    let test = TestProgram { package: std::env::current_dir().ok(), ..TestProgram::own(name) };
+    let mode = Mode::from_env()?;
+    stage::hide_outputs(outputs());
+    let service = declare(name, body, &limits).map_err(|why| format!("{name}: {why}"))?;
+    let disks = Arc::new(stage::export_disks());
+    let [quiet, loud, warm] = [Stdio::null, Stdio::inherit, Stdio::null].map(|stderr| {
+        let (test, disks) = (test.clone(), disks.clone());
+        Pool::new(move || {
+            let mut server =
+                test.start(Role::ForkServer, |it| stage::disable_aslr(it.stderr(stderr())))?;
+            server.send(&Opening::Serve(disks.0.clone()), &disks.1)?;
+            server.receive::<()>(REPORT_TIME).map(|_| server)
+        })
+    });
+    let engine = Processes::new(limits, Pools { quiet, loud, warm }, &service, mode);
+    Ok((service, Arc::new(engine)))
+}
+
+fn declare(name: &str, body: Body<'_>, limits: &Limits) -> Result<Service, String> {
+    let service = stage::declare(name, body, Some(limits.deadline), limits.strace.as_deref())?;
+    let Some(traced) = limits.strace.as_deref() else { return Ok(service) };
+    let groups = service.groups.iter().map(|group| &*group.name);
+    let names: Vec<_> = groups.chain(["client"]).collect();
+    let group = traced.rsplit_once('-').map_or(traced, |(group, _)| group);
+    if !names.contains(&traced) && !names.contains(&group) {
+        return Err(format!("cannot trace {traced:?}: expected one of {}", names.join(", ")));
+    }
+    Ok(service)
+}
+
+/// Runs a saved case in this process, with no time limit, and returns its verdict. This is for
+/// debuggers.
+///
+/// # Errors
+/// If the file is not a saved case of a service.
+pub fn run_in_process(name: &str, body: Body<'_>, path: &Path) -> Result<Verdict, String> {
+    let text = explorer::repro::read(path).map_err(|error| error.to_string())?;
+    let saved = explorer::repro::parse(&AnyService, path, &text);
+    let saved = saved.map_err(|error| error.to_string())?;
+    // Statics such as tokio's would carry over from one run to the next, so another process
+    // prepares the disks.
+    let prepare = || {
+        let mut helper = TestProgram::own(name).start(Role::ForkServer, |_| {})?;
+        helper.send(&Opening::Prepare, &[])?;
+        helper.receive::<Result<_, String>>(SETUP_TIME)
+    };
+    let (names, images) = prepare().map_err(|exit| format!("the setup's process {exit}"))?;
+    stage::import_disks(names?, &images);
+    stage::hide_outputs(outputs());
+    let shown = Shown { echo: true, strace: None, disk: None };
+    let (course, detail) = (Course::Planned, Detail::Outcome);
+    let job = Job { case: saved.case, course, detail, deadline: None, snapshots: None };
+    Ok(stage::run(body, job, shown, None).outcome.verdict)
+}
+
+impl Ran {
+    fn into_pair(self) -> (Outcome, Record) {
+        (self.outcome, self.record)
+    }
+}
+
+impl Engine for Processes {
+    fn name(&self) -> &'static str {
+        NAME
+    }
+
+    fn kinds(&self) -> Faults {
+        KINDS
+    }
+
+    fn is_deterministic(&self) -> bool {
+        true
+    }
+
+    /// Returns false, so that the generator places faults only at points in time.
+    /// `Scenario::vary_case` then moves some of them to system calls.
+    fn sees_effects(&self) -> bool {
+        false
+    }
+
+    fn sees_syscalls(&self) -> bool {
+        true
+    }
+
+    fn schedule(&self, case: &str, brief: Brief) -> Option<(Scheduled, Outcome)> {
+        if brief.calls < MIN_SCHEDULED_CALLS || brief.kinds.only(AIMED_KINDS).is_empty() {
+            return None;
+        }
+        // Unpaced clients would not wait for the scheduler's calls.
+        let is_unpaced = |case: ServiceCase| case.nodes.iter().any(|node| node.choices.unpaced);
+        if options::current().quota().is_some() && toml::from_str(case).is_ok_and(is_unpaced) {
+            return None;
+        }
+        let run = |steps| self.run_drawn(case, Course::Scheduled(brief, steps));
+        let Ran { outcome, scheduled, .. } = run(u32::MAX);
+        if let Some(scheduled) = scheduled {
+            return Some((scheduled, outcome));
+        }
+        // A process that has died took the decisions with it. So bisect for the longest run that
+        // ends in time: its decisions lead to the same death.
+        let (mut untried, mut longest) = (0..MAX_DECISIONS, None);
+        // A process that was killed from outside will probably get through a second time.
+        let mut steps = if outcome.verdict.is_violated() { MAX_DECISIONS / 2 } else { u32::MAX };
+        while !untried.is_empty() {
+            let ran = run(steps);
+            match ran.scheduled {
+                None => untried.end = untried.end.min(steps),
+                Some(whole) if ran.outcome.verdict != Verdict::Unknown(CUT_SHORT.into()) => {
+                    return Some((whole, ran.outcome));
+                }
+                part => (untried.start, longest) = (steps + 1, part),
+            }
+            steps = untried.start.midpoint(untried.end);
+        }
+        Some((longest?, outcome))
+    }
+
+    fn count(&self, case: Counted<'_>) {
+        self.ledger.add(case, EVIDENCE.take());
+    }
+
+    fn branch(&self, case: &str, at: u64, seed: u64) -> Outcome {
+        self.run_variant(case, Course::Branched(at, seed), Detail::Outcome).outcome
+    }
+
+    fn has_snapshots(&self) -> bool {
+        self.shares_starts
+    }
+
+    fn blame_snapshots(&self, case: &str) -> bool {
+        self.audit(case)
+    }
+
+    fn judge_for_search(&self, _: &dyn AnyScenario, case: &str) -> Outcome {
+        self.run_drawn(case, Course::Planned).outcome
+    }
+
+    fn judge_for_shrinking(&self, _: &dyn AnyScenario, case: &str) -> Outcome {
+        let run = || self.run_variant(case, Course::Planned, Detail::Outcome).outcome;
+        self.known_outcome(case).unwrap_or_else(run)
+    }
+
+    fn places_near(&self, events: &[TraceEvent], index: usize) -> Option<Vec<Place>> {
+        Some(crate::scenario::places::near(events, index))
+    }
+
+    fn judge(&self, _: &str, case: &str, recording: bool) -> (Outcome, Record) {
+        match recording {
+            true => self.recorded(case, Detail::Sources, || self.run_cold(case, Detail::Sources)),
+            false => self.run_cold(case, Detail::Outcome),
+        }
+        .into_pair()
+    }
+
+    fn record_for_shrinking(&self, _: &dyn AnyScenario, case: &str) -> (Outcome, Record) {
+        let run = || self.run_variant(case, Course::Planned, Detail::Data);
+        self.recorded(case, Detail::Data, run).into_pair()
+    }
+
+    fn record_for_comparing(&self, _: &dyn AnyScenario, case: &str) -> (Outcome, Record) {
+        let has_programs = self.has_programs.load(Ordering::Relaxed);
+        self.run_cold(case, if has_programs { Detail::Calls } else { Detail::Sources }).into_pair()
+    }
+
+    fn inputs(&self, case: &str) -> BTreeMap<String, String> {
+        let mut inputs = stage::disk_hashes();
+        for (name, value) in options::current().variables {
+            // With 16 bits, a change is noticed but a secret cannot be guessed.
+            let hash = value.bytes().fold(0, |hash, byte| node::mix(hash, byte.into())) >> 48;
+            inputs.push((format!("the variable {name}"), hash));
+        }
+        if self.has_programs.load(Ordering::Relaxed) {
+            let paths = self.input_paths(case).into_iter().filter(|(path, _)| path != LINKER_CACHE);
+            inputs.extend(paths.filter_map(|(path, host)| {
+                let mut digest = Digest::default();
+                digest.write(&std::fs::read(host).ok()?);
+                Some((path, digest.value()))
+            }));
+        }
+        inputs.into_iter().map(|(name, hash)| (name, format!("{hash:016x}"))).collect()
+    }
+
+    fn export(&self, case: &str, disk: &Disk) -> Result<(), String> {
+        let mut request = self.request(case, Course::Planned, Detail::Outcome);
+        request.shown.disk = Some(disk.clone());
+        let Ran { exported, outcome, .. } = ask(&self.pools.quiet, &request)?;
+        exported.unwrap_or_else(|| Err(outcome.verdict.to_string()))
+    }
+
+    /// Captures the logs in a second run. Capturing hides events from the service's own subscriber,
+    /// which can change the run, so the logs are used only if both runs have the same digest.
+    fn record_with_logs(&self, _: &dyn AnyScenario, case: &str) -> (Outcome, Record) {
+        let (outcome, mut record) = self.judge(NAME, case, true);
+        let Some(mut note) = record.events.first().cloned() else { return (outcome, record) };
+        let request =
+            Request { logs: true, ..self.request(case, Course::Planned, Detail::Sources) };
+        match self.run(request).into_pair() {
+            (again, logged) if again.digest == outcome.digest => record = logged,
+            _ => {
+                note.set_log("log lines are left out: capturing them changes this run".to_owned());
+                record.events.insert(0, note);
+            }
+        }
+        (outcome, record)
+    }
+}

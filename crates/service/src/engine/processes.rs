@@ -1,0 +1,301 @@
+//! Sends runs to fork servers. It decides which may use snapshots, and remembers recent results.
+
+use super::protocol::{Course, Detail, Ran, Reply, Request, Shown, Snapshots};
+use super::{Limits, MAX_DEADLINES, REPORT_TIME};
+use crate::evidence::{Evidence, Fact, Ledger};
+use crate::scenario::{ServiceCase, starts};
+use checkers::{Anomaly, Verdict};
+use explorer::Outcome;
+use std::cell::Cell;
+use std::collections::BTreeMap;
+use std::hash::Hasher as _;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use worker::Pool;
+use world::Digest;
+use world::parts::nanos;
+
+/// After this many consecutive halts, the remaining cases are skipped, because halts are slow. A
+/// halt is a run that is aborted without a verdict, for example by a timeout.
+const MAX_HALTS: u32 = 3;
+
+thread_local! {
+    /// The evidence of the run that this thread has asked for last.
+    pub(super) static EVIDENCE: Cell<Evidence> = Cell::default();
+}
+
+/// The value of `TRIBUNAL_SNAPSHOTS`.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Mode {
+    On,
+    Off,
+    /// Every run from a snapshot is repeated cold.
+    Verify,
+}
+
+impl Mode {
+    #[expect(clippy::disallowed_methods, reason = "snapshots do not affect any result")]
+    pub(super) fn from_env() -> Result<Self, String> {
+        match std::env::var("TRIBUNAL_SNAPSHOTS").as_deref().unwrap_or("") {
+            "" | "on" => Ok(Self::On),
+            "off" => Ok(Self::Off),
+            "verify" => Ok(Self::Verify),
+            other => Err(format!("TRIBUNAL_SNAPSHOTS={other:?}: expected on, off or verify")),
+        }
+    }
+}
+
+/// The fork servers, one of each kind for each concurrently running case.
+#[derive(Debug)]
+pub(super) struct Pools {
+    /// Those whose output is discarded.
+    pub(super) quiet: Pool,
+    /// Those whose output is shown.
+    pub(super) loud: Pool,
+    /// Those that keep snapshots, which a cold run would discard.
+    pub(super) warm: Pool,
+}
+
+/// The engine for services.
+#[derive(Debug)]
+pub(super) struct Processes {
+    pub(super) limits: Limits,
+    pub(super) pools: Pools,
+    pub(super) ledger: Arc<Ledger>,
+    /// Whether the cases share their starts. This does not depend on the mode.
+    pub(super) shares_starts: bool,
+    /// Whether a case has run a program.
+    pub(super) has_programs: AtomicBool,
+    memory: Mutex<Memory>,
+}
+
+/// What the engine remembers of earlier runs. Cases are known by the hashes of their texts.
+#[derive(Debug)]
+struct Memory {
+    mode: Mode,
+    /// The number of consecutive cases that have halted, and the last one's outcome.
+    halts: (u32, Option<Outcome>),
+    /// Whether a case has failed. If so, halts are not counted, so that shrinking can continue.
+    has_failed: bool,
+    /// Whether a case has been sent to a fork server.
+    has_run: bool,
+    /// The outcomes of the shrinker's candidates.
+    outcomes: BTreeMap<u64, Outcome>,
+    /// The latest runs with [`Detail::Data`] and with [`Detail::Sources`].
+    records: Vec<(u64, Detail, Ran)>,
+    /// The inputs of the latest cold run.
+    inputs: Option<(u64, BTreeMap<String, String>)>,
+    /// The latest variant that has failed. The next ones will probably be similar.
+    failing: Option<ServiceCase>,
+}
+
+fn hash(case: &str) -> u64 {
+    let mut digest = Digest::default();
+    digest.write(case.as_bytes());
+    digest.value()
+}
+
+fn agree(one: &Outcome, other: &Outcome) -> bool {
+    let signature = |outcome: &Outcome| outcome.verdict.anomaly().map(Anomaly::signature);
+    one.digest == other.digest && signature(one) == signature(other)
+}
+
+/// Sends a request to one of these fork servers.
+///
+/// # Errors
+/// If it cannot be served from a snapshot.
+pub(super) fn ask(servers: &Pool, request: &Request) -> Result<Ran, String> {
+    let timeout = request.deadline.saturating_mul(MAX_DEADLINES).saturating_add(REPORT_TIME);
+    loop {
+        match servers.ask(request, &[], timeout) {
+            Ok((Reply::Ran(ran), _)) => return Ok(*ran),
+            Ok((Reply::Retry, _)) => {}
+            Ok((Reply::NoSnapshot(why), _)) => return Err(why),
+            Err(exit) => return Ok(Outcome::unknown(format!("the fork server {exit}")).into()),
+        }
+    }
+}
+
+impl Processes {
+    pub(super) fn new(limits: Limits, pools: Pools, service: &super::Service, mode: Mode) -> Self {
+        let (halts, has_failed, has_run, outcomes, records, inputs, failing) = Default::default();
+        let memory =
+            Memory { mode, halts, has_failed, has_run, outcomes, records, inputs, failing };
+        Self {
+            limits,
+            pools,
+            ledger: service.ledger.clone(),
+            shares_starts: service.shares_starts(),
+            has_programs: false.into(),
+            memory: Mutex::new(memory),
+        }
+    }
+
+    fn memory(&self) -> MutexGuard<'_, Memory> {
+        self.memory.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns the request for a cold run.
+    pub(super) fn request(&self, case: &str, course: Course, detail: Detail) -> Request {
+        let (case, deadline, shown) = (case.to_owned(), self.limits.deadline, Shown::default());
+        Request { case, course, deadline, detail, snapshots: None, logs: false, shown }
+    }
+
+    /// Runs a case from its beginning.
+    pub(super) fn run_cold(&self, case: &str, detail: Detail) -> Ran {
+        self.run(self.request(case, Course::Planned, detail))
+    }
+
+    /// Runs a case that a campaign has drawn.
+    pub(super) fn run_drawn(&self, case: &str, course: Course) -> Ran {
+        let snapshots = self.with_start(case).map(|_| Snapshots::Start);
+        self.run(Request { snapshots, ..self.request(case, course, Detail::Outcome) })
+    }
+
+    /// Runs a variant of a failing case, and leaves snapshots of what they have in common.
+    pub(super) fn run_variant(&self, text: &str, course: Course, detail: Detail) -> Ran {
+        let case = self.with_start(text);
+        let snapshots = case.as_ref().map(|case| match (course, &self.memory().failing) {
+            (Course::Branched(at, _), _) => Snapshots::Until(at),
+            (_, Some(failing)) => Snapshots::Until(nanos(starts::divergence(failing, case))),
+            (_, None) => Snapshots::Until(u64::MAX),
+        });
+        let ran = self.run(Request { snapshots, ..self.request(text, course, detail) });
+        if ran.outcome.verdict.is_violated() && course == Course::Planned {
+            self.memory().failing = case;
+        }
+        // A halt may be due to a busy host.
+        if course == Course::Planned && !matches!(ran.outcome.verdict, Verdict::Unknown(_)) {
+            self.memory().outcomes.insert(hash(text), ran.outcome.clone());
+        }
+        ran
+    }
+
+    /// Returns the outcome of an earlier call of [`run_variant`](Self::run_variant).
+    pub(super) fn known_outcome(&self, case: &str) -> Option<Outcome> {
+        self.memory().outcomes.get(&hash(case)).cloned()
+    }
+
+    /// Returns the latest run with this detail if it was of this case, and otherwise calls `run`.
+    pub(super) fn recorded(&self, case: &str, detail: Detail, run: impl FnOnce() -> Ran) -> Ran {
+        let key = (hash(case), detail);
+        if let Some((.., ran)) = self.memory().records.iter().find(|it| (it.0, it.1) == key) {
+            EVIDENCE.set(ran.evidence.clone());
+            return ran.clone();
+        }
+        let (ran, mut memory) = (run(), self.memory());
+        memory.records.retain(|(_, other, _)| *other != detail);
+        memory
+            .records
+            .extend(ran.outcome.verdict.is_violated().then(|| (key.0, detail, ran.clone())));
+        ran
+    }
+
+    /// Returns the host's path of each file that a case's programs read.
+    pub(super) fn input_paths(&self, case: &str) -> BTreeMap<String, String> {
+        let known = self.memory().inputs.clone().filter(|(of, _)| *of == hash(case));
+        known.map_or_else(|| self.run_cold(case, Detail::Outcome).inputs, |(_, inputs)| inputs)
+    }
+
+    /// Parses a case, if it can use snapshots.
+    fn with_start(&self, case: &str) -> Option<ServiceCase> {
+        let is_allowed = self.shares_starts && self.memory().mode != Mode::Off;
+        toml::from_str(Some(case).filter(|_| is_allowed)?)
+            .ok()
+            .filter(|it| starts::of(it).is_some())
+    }
+
+    /// Implements `Engine::blame_snapshots`.
+    pub(super) fn audit(&self, case: &str) -> bool {
+        if self.with_start(case).is_none() {
+            return false;
+        }
+        let warm = self.known_outcome(case);
+        let warm = warm.unwrap_or_else(|| self.run_drawn(case, Course::Planned).outcome);
+        self.compare(&self.request(case, Course::Planned, Detail::Outcome), &warm).is_some()
+    }
+
+    /// Runs a request cold. If only the run from a snapshot differs, stops using snapshots, and
+    /// returns the cold one.
+    fn compare(&self, cold: &Request, warm: &Outcome) -> Option<Ran> {
+        let ran = self.run(cold.clone());
+        // A halt has no digest.
+        if agree(&ran.outcome, warm)
+            || ran.outcome.steps.min(warm.steps) == 0
+            || !agree(&ran.outcome, &self.run(cold.clone()).outcome)
+        {
+            return None;
+        }
+        let seed = toml::from_str::<ServiceCase>(&cold.case).ok()?.seed;
+        self.disable(format!(
+            "a run of seed {seed} from a snapshot differed from its cold run. That is a bug in \
+             Tribunal: please report it. The test went on without snapshots"
+        ));
+        Some(ran)
+    }
+
+    fn disable(&self, warning: String) {
+        let memory = &mut *self.memory();
+        (memory.mode, memory.outcomes, memory.records) = (Mode::Off, BTreeMap::new(), Vec::new());
+        self.ledger.warn(warning);
+    }
+
+    /// Serves a request from a snapshot. Returns `None` if it must run cold.
+    fn run_warm(&self, request: &Request) -> Option<Ran> {
+        let ran = ask(&self.pools.warm, request);
+        if let Some(why) = ran.as_ref().map_or_else(Some, |ran| ran.refusal.as_ref()) {
+            self.disable(format!("the cases ran without snapshots, which is slower: {why}"));
+        }
+        let ran = ran.ok()?;
+        if self.memory().mode != Mode::Verify {
+            return Some(ran);
+        }
+        self.ledger.verified.fetch_add(1, Ordering::Relaxed);
+        self.compare(&Request { snapshots: None, ..request.clone() }, &ran.outcome).or(Some(ran))
+    }
+
+    pub(super) fn run(&self, mut request: Request) -> Ran {
+        let is_first = {
+            let mut memory = self.memory();
+            if let (MAX_HALTS.., Some(outcome)) = &memory.halts {
+                return outcome.clone().into();
+            }
+            !std::mem::replace(&mut memory.has_run, true)
+        };
+        request.shown.echo = self.limits.loud && request.detail == Detail::Sources;
+        request.shown.strace = self.limits.strace.clone().filter(|_| is_first);
+        let is_planned = request.course == Course::Planned;
+        // A run that captures logs is a rerun, so its output has already been shown.
+        let is_loud =
+            self.limits.loud && !request.logs && is_planned || request.shown.strace.is_some();
+        request.snapshots.take_if(|_| request.shown.strace.is_some());
+        let ran = request.snapshots.and_then(|_| self.run_warm(&request)).unwrap_or_else(|| {
+            request.snapshots = None;
+            let pool = if is_loud { &self.pools.loud } else { &self.pools.quiet };
+            let ran = ask(pool, &request).unwrap_or_else(|why| Outcome::unknown(why).into());
+            if is_planned && !ran.inputs.is_empty() {
+                self.memory().inputs = Some((hash(&request.case), ran.inputs.clone()));
+            }
+            ran
+        });
+        EVIDENCE.set(ran.evidence.clone());
+        if is_planned || ran.outcome.verdict.holds() {
+            self.count(&ran, request.snapshots.is_some());
+        }
+        ran
+    }
+
+    fn count(&self, Ran { outcome, evidence, .. }: &Ran, is_warm: bool) {
+        self.has_programs.fetch_or(evidence.facts.contains(&Fact::Program), Ordering::Relaxed);
+        let memory = &mut *self.memory();
+        match outcome.verdict {
+            // The cold run that follows counts instead.
+            Verdict::Unknown(_) if is_warm => {}
+            Verdict::Unknown(_) if outcome.steps == 0 && !memory.has_failed => {
+                memory.halts = (memory.halts.0 + 1, Some(outcome.clone()));
+            }
+            _ => memory.halts = (0, None),
+        }
+        memory.has_failed |= outcome.verdict.is_violated();
+    }
+}

@@ -1,0 +1,109 @@
+//! The messages between the engine and its fork servers.
+
+use crate::evidence::Evidence;
+use explorer::engine::{Brief, Disk, Scheduled};
+use explorer::{Outcome, Record};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// What a run prints or writes as it goes.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Shown {
+    /// Whether it prints the output of programs.
+    pub(crate) echo: bool,
+    /// The machine whose programs' system calls it prints.
+    pub(crate) strace: Option<String>,
+    /// The disk that it exports.
+    pub(crate) disk: Option<Disk>,
+}
+
+/// How much detail a run returns, besides its outcome.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) enum Detail {
+    Outcome,
+    /// Every trace event, with its [`EventData`] in place of its text.
+    Data,
+    /// The events, with source lines and stacks. Resolving their symbols takes longer than running
+    /// most cases.
+    Sources,
+    /// The events, plus one for every system call that a program node makes.
+    Calls,
+}
+
+/// What decides the course of a run.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) enum Course {
+    /// The case.
+    Planned,
+    /// The scheduler. The run ends after this many of its decisions, if it gets that far.
+    Scheduled(Brief, u32),
+    /// The case up to this time, and then this seed.
+    Branched(u64, u64),
+}
+
+/// The snapshots that a run leaves for later ones. Such a run may also start from one.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) enum Snapshots {
+    /// One, at the end of the shared start.
+    Start,
+    /// As many as are worth their cost, before this time.
+    Until(u64),
+}
+
+/// The result of a run.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Ran {
+    pub(crate) outcome: Outcome,
+    pub(crate) evidence: Evidence,
+    pub(crate) record: Record,
+    /// The scheduler's decisions, unless the run's process has died.
+    pub(crate) scheduled: Option<Scheduled>,
+    /// The host's path of each file that programs have read, unless a snapshot was allowed.
+    pub(crate) inputs: BTreeMap<String, String>,
+    /// Why the run could not leave a snapshot at its start.
+    pub(crate) refusal: Option<String>,
+    /// The result of writing [`Shown::disk`].
+    pub(crate) exported: Option<Result<(), String>>,
+}
+
+impl From<Outcome> for Ran {
+    fn from(outcome: Outcome) -> Self {
+        let (evidence, record, scheduled, inputs, refusal, exported) = Default::default();
+        Self { outcome, evidence, record, scheduled, inputs, refusal, exported }
+    }
+}
+
+/// The first message to a fork server.
+#[derive(Serialize, Deserialize)]
+pub(super) enum Opening {
+    /// Cases will follow. The attachment has the prepared disks with these names.
+    Serve(Vec<String>),
+    /// Asks only for the prepared disks.
+    Prepare,
+}
+
+/// A case to run.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Request {
+    /// The case, as TOML.
+    pub(super) case: String,
+    pub(super) course: Course,
+    pub(super) deadline: Duration,
+    pub(super) detail: Detail,
+    pub(super) snapshots: Option<Snapshots>,
+    /// Whether to capture the service's `tracing` events.
+    pub(super) logs: bool,
+    pub(super) shown: Shown,
+}
+
+/// A fork server's answer to a [`Request`].
+#[derive(Serialize, Deserialize)]
+pub(crate) enum Reply {
+    Ran(Box<Ran>),
+    /// The latest snapshot does not fit the case, and is gone now. An earlier one may fit.
+    Retry,
+    /// The case has to run without a snapshot, for this reason.
+    NoSnapshot(String),
+}

@@ -1,0 +1,109 @@
+//! A fork server, which runs each case in a new process.
+
+use super::protocol::{Course, Detail, Opening, Ran, Reply, Request, Snapshots};
+use super::{MAX_DEADLINES, REPORT_TIME};
+use crate::scenario::ServiceCase;
+use crate::trial::Body;
+use crate::{NAME, stage};
+use explorer::Outcome;
+use std::io;
+use std::time::Duration;
+use worker::Exit;
+use worker::child::Host;
+use worker::test_program::{Role, outputs};
+
+/// A case's wall-clock time limit is `Limits::deadline` for each period of this length in which it
+/// injects faults, measured in virtual time.
+const VIRTUAL_TIME_PER_DEADLINE: Duration = Duration::from_secs(4);
+
+/// A case, and how to run it.
+#[derive(Clone)]
+pub(crate) struct Job {
+    pub(crate) case: ServiceCase,
+    pub(crate) course: Course,
+    pub(crate) detail: Detail,
+    pub(crate) deadline: Option<Duration>,
+    pub(crate) snapshots: Option<Snapshots>,
+}
+
+/// The connection to the engine. The newest process that has it serves the next request.
+pub(crate) struct Server(Host);
+
+/// Reads cases from the parent process until it hangs up, and runs each in a forked process.
+///
+/// # Errors
+/// If a process cannot be forked, or a result cannot be sent.
+pub fn answer(body: Body<'_>) -> io::Result<()> {
+    let server = Server(Role::ForkServer.connect()?);
+    stage::hide_outputs(outputs());
+    match server.0.receive()? {
+        None => return Ok(()),
+        Some((Opening::Serve(names), images)) => stage::import_disks(names, &images),
+        Some((Opening::Prepare, _)) => {
+            let declared = stage::declare(NAME, body, None, None);
+            let (names, images) = stage::export_disks();
+            return server.0.send(&declared.map(|_| names), &images);
+        }
+    }
+    // The host waits for this. Otherwise this process could buffer a request meant for a child.
+    server.0.send(&(), &[])?;
+    let answer_one = || {
+        let (job, Request { logs, shown, .. }) = server.receive()?;
+        if logs {
+            stage::capture_logs();
+        }
+        server.send_result(stage::run(body, job, shown, Some(&server))).ok()
+    };
+    loop {
+        let status = stage::fork_each(|| answer_one().is_some())?;
+        if status.success() {
+            return Ok(());
+        }
+        server.send_result(Exit::from(status).outcome().into())?;
+    }
+}
+
+impl Server {
+    /// Waits for the next valid request. Returns `None` once the engine has hung up.
+    fn receive(&self) -> Option<(Job, Request)> {
+        loop {
+            let (request, _) = self.0.receive::<Request>().ok()??;
+            match toml::from_str(&request.case) {
+                Ok(case) => return Some((Job::new(case, &request), request)),
+                Err(error) => {
+                    let why = format!("the case cannot be read: {}", error.message());
+                    self.send_result(Outcome::unknown(why).into()).ok()?;
+                }
+            }
+        }
+    }
+
+    /// Waits for the next job of a snapshot. Returns `None` once the engine has hung up.
+    pub(crate) fn next_job(&self) -> Option<Job> {
+        self.receive().map(|(job, _)| job)
+    }
+
+    fn send_result(&self, ran: Ran) -> io::Result<()> {
+        self.send(&Reply::Ran(Box::new(ran)))
+    }
+
+    pub(crate) fn send(&self, reply: &Reply) -> io::Result<()> {
+        self.0.send(reply, &[])
+    }
+}
+
+impl Job {
+    fn new(case: ServiceCase, request: &Request) -> Self {
+        let Request { course, detail, snapshots, .. } = *request;
+        // A long fault period needs more time, because more of the service's timers fire during it.
+        // A scheduled case's length is not known yet. If it is too slow, it runs again as planned.
+        let spans = match course {
+            Course::Scheduled(..) => 1,
+            _ => case.heal_at.as_secs() / VIRTUAL_TIME_PER_DEADLINE.as_secs(),
+        };
+        let deadline = request.deadline.saturating_mul(spans.clamp(1, MAX_DEADLINES.into()) as u32);
+        // Allow extra time to collect stacks, because a timeout would make the failure look flaky.
+        let extra = if detail == Detail::Sources { REPORT_TIME / 2 } else { Duration::ZERO };
+        Self { case, course, detail, deadline: Some(deadline.saturating_add(extra)), snapshots }
+    }
+}

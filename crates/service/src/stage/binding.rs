@@ -1,0 +1,274 @@
+//! When a run learns its case, and which other cases it could still become.
+//!
+//! A case with a [`Start`] runs on its [`prefix`](starts::prefix) until the clients have loaded,
+//! and is only then *bound* to the run. So nothing earlier can depend on the rest of the case. A
+//! snapshot of a bound run can be *rebound* to a case that differs only in the future.
+//!
+//! [`Start`]: crate::scenario::config::Start
+
+use super::adversary::Due;
+use super::scheduler::Draft;
+use super::state::{SharedRun, State};
+use crate::engine::{Course, Job, Snapshots};
+use crate::scenario::timing::recovery_time;
+use crate::scenario::{ServiceCase, starts};
+use kernel::control;
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use world::parts::{Act, Links, nanos};
+use world::{Fault, Origin, Place};
+
+/// The ranks of the case's faults and calls among simultaneous actions. They come before all
+/// others, so that their order is the same whenever they are bound.
+const FAULT_RANKS: u64 = 0;
+const CALL_RANKS: u64 = 1 << 32;
+pub(super) const LATER_RANKS: u64 = 2 << 32;
+
+/// A job, with the draft that the scheduler needs for it.
+#[derive(Clone)]
+pub(super) struct Order {
+    pub(super) job: Job,
+    pub(super) draft: Option<Draft>,
+}
+
+impl Order {
+    pub(super) fn new(mut job: Job) -> Self {
+        let draft = match job.course {
+            Course::Scheduled(brief, steps) => Some(Draft::new(&mut job.case, brief, steps)),
+            _ => None,
+        };
+        Self { job, draft }
+    }
+
+    /// Returns the number of operations of each client program, which is at most `most`.
+    fn quotas(&self, most: u16) -> Vec<u16> {
+        let case = &self.job.case;
+        let count = |client| case.calls.iter().filter(|call| call.client == client).count() as u16;
+        let quota = |client| if self.draft.is_some() { most } else { count(client).min(most) };
+        (0..case.clients.count).map(quota).collect()
+    }
+}
+
+/// The order that a process serves. A fork of a snapshot replaces it.
+#[derive(Clone)]
+pub(super) struct SharedOrder(Arc<Mutex<Order>>);
+
+impl SharedOrder {
+    pub(super) fn new(order: Order) -> Self {
+        Self(Arc::new(Mutex::new(order)))
+    }
+
+    pub(super) fn lock(&self) -> MutexGuard<'_, Order> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// What a run has learned of its order.
+#[derive(Default)]
+pub(super) struct Binding {
+    /// `None` in the run that only collects declarations.
+    order: Option<SharedOrder>,
+    /// Whether the run knows only the prefix of its case.
+    pub(super) is_pending: bool,
+    has_loaded: bool,
+    /// The limit and the numbers of operations that client programs have been told.
+    quotas: Option<(u16, Vec<u16>)>,
+    /// The draft for a scheduler that has not started yet.
+    pub(super) draft: Option<Draft>,
+    /// Whether the case has chosen the writes that a power loss discards.
+    pub(super) has_lost_power: bool,
+}
+
+impl SharedRun {
+    /// Creates the run of an order.
+    pub(super) fn of_order(order: &SharedOrder) -> Self {
+        let prefix = starts::prefix(&order.lock().job.case);
+        let stage = match &prefix {
+            Some(prefix) => Self::new(Some(prefix)),
+            None => Self::new(Some(&order.lock().job.case)),
+        };
+        let mut state = stage.state();
+        (state.binding.order, state.binding.is_pending) = (Some(order.clone()), prefix.is_some());
+        if prefix.is_none() {
+            state.set_course(&order.lock());
+        }
+        drop(state);
+        stage
+    }
+
+    /// Waits until the clients of a shared start are due. Returns whether the run has one.
+    pub(super) async fn await_clients(&self) -> bool {
+        let Some(start) = self.state().case.as_ref().and_then(starts::of) else { return false };
+        let at = Duration::from_micros(start.clients_at_us.into());
+        tokio::time::sleep(at.saturating_sub(Duration::from_nanos(kernel::now()))).await;
+        true
+    }
+
+    /// Ends a shared start, with an offer of a snapshot.
+    pub(super) fn bind(&self) {
+        self.state().binding.has_loaded = true;
+        kernel::offer_snapshot();
+        self.state().bind();
+    }
+
+    /// Offers a snapshot from which clients with other numbers of operations can start. A search
+    /// never changes those.
+    pub(super) fn offer_before_clients(&self) {
+        let order = self.state().binding.order.clone();
+        if order.is_some_and(|it| matches!(it.lock().job.snapshots, Some(Snapshots::Until(_)))) {
+            kernel::offer_snapshot();
+        }
+    }
+}
+
+impl State {
+    fn set_course(&mut self, Order { job, draft }: &Order) {
+        self.binding.draft.clone_from(draft);
+        self.branch =
+            if let Course::Branched(at, seed) = job.course { Some((at, seed)) } else { None };
+        if let Some((at, _)) = self.branch {
+            self.schedule(at, Due::Wake);
+        }
+    }
+
+    /// Returns the number of operations of each client program, which is at most `most`.
+    pub(super) fn tell_quotas(&mut self, most: u16) -> Vec<u16> {
+        let quotas = self.binding.order.iter().flat_map(|it| it.lock().quotas(most)).collect();
+        self.binding.quotas.insert((most, quotas)).1.clone()
+    }
+
+    /// Returns whether the start is over, so that the case is bound or is about to be.
+    pub(super) fn has_loaded(&self) -> bool {
+        self.binding.has_loaded
+    }
+
+    fn bind(&mut self) {
+        let Some(order) = self.binding.order.as_ref().map(|it| it.lock().clone()) else { return };
+        let case = &order.job.case;
+        control::reseed(case.seed.0);
+        control::set_conditions(case.network.clone(), case.sync);
+        self.links = Links::new(&case.network, 0, self.machines.len() + self.clients.len());
+        (self.binding.is_pending, self.is_starting) = (false, false);
+        self.take_over(&order, None);
+        self.set_disks();
+        self.set_schedules();
+        self.arm(None, None);
+        self.plan_end();
+    }
+
+    /// Gives a run that has ended during its shared start the case that it was meant for.
+    pub(super) fn bind_for_report(&mut self) {
+        if let Some(order) = self.binding.order.clone().filter(|_| self.binding.is_pending) {
+            self.take_over(&order.lock(), None);
+        }
+    }
+
+    /// Returns whether a cold run of this order would be in this state at the time `now`.
+    pub(super) fn fits(&self, order: &Order, now: u64) -> bool {
+        let (Some(old), new) = (&self.case, &order.job.case) else { return false };
+        if self.binding.quotas.as_ref().is_some_and(|(most, told)| order.quotas(*most) != *told) {
+            return false;
+        }
+        if self.binding.is_pending {
+            return starts::prefix(new).as_ref() == Some(old);
+        }
+        let is_on_course = match order.job.course {
+            Course::Planned => true,
+            Course::Branched(at, _) => at > now,
+            Course::Scheduled(..) => false,
+        };
+        let settings = |case| starts::settings(case, self.binding.has_lost_power);
+        let taken = self.taken_calls();
+        is_on_course
+            && !self.has_branched
+            && settings(old) == settings(new)
+            && self.has_same_past_faults(old, new, &taken, now)
+            && self.has_same_past_calls(old, new, &taken, now)
+            && (!self.healed || recovery_time(old) == recovery_time(new))
+    }
+
+    /// Returns the ids of the calls that clients have taken.
+    fn taken_calls(&self) -> BTreeSet<u32> {
+        let queued: BTreeSet<u32> = self.queues.queued().map(|call| call.id).collect();
+        let all = self.case.iter().flat_map(|case| &case.calls).map(|call| call.id);
+        all.filter(|id| !queued.contains(id)).collect()
+    }
+
+    fn has_same_past_faults(
+        &self,
+        old: &ServiceCase,
+        new: &ServiceCase,
+        taken: &BTreeSet<u32>,
+        now: u64,
+    ) -> bool {
+        let is_ahead = |origin| match origin {
+            Origin::Call(id) => !taken.contains(&id),
+            Origin::Fault(id) => {
+                let index = old.faults.iter().position(|fault| fault.id == id);
+                index.is_some_and(|index| !self.plan.was_injected(index))
+            }
+            Origin::Boot(_) | Origin::Heal => false,
+        };
+        let is_future = |fault: &Fault| match fault.place {
+            Place::At(at) => nanos(at) > now,
+            Place::Call(id) => is_ahead(Origin::Call(id)),
+            Place::Effect { origin, .. } => origin.is_some_and(is_ahead),
+            Place::Message(address) => is_ahead(address.origin),
+        };
+        (0..old.faults.len().max(new.faults.len())).all(|index| {
+            let pair = [old.faults.get(index), new.faults.get(index)];
+            pair[0] == pair[1] || pair.into_iter().flatten().all(is_future)
+        })
+    }
+
+    fn has_same_past_calls(
+        &self,
+        old: &ServiceCase,
+        new: &ServiceCase,
+        taken: &BTreeSet<u32>,
+        now: u64,
+    ) -> bool {
+        // A client takes its calls in order, so each call before one that is due belongs here too.
+        let past = |case: &ServiceCase| {
+            let is_past = |it: &world::Call<_>| taken.contains(&it.id) || nanos(it.at) <= now;
+            let last =
+                |client| case.calls.iter().rposition(|it| it.client == client && is_past(it));
+            let ends: Vec<_> = (0..case.clients.count).map(last).collect();
+            let is_before = |index, client: u16| Some(index) <= ends[usize::from(client)];
+            let calls = case.calls.iter().enumerate().filter(|(at, it)| is_before(*at, it.client));
+            calls.map(|(_, call)| call.clone()).collect::<Vec<_>>()
+        };
+        // The clients are dismissed as soon as no call is left.
+        let goes_on = |case: &ServiceCase| case.calls.len() > self.queues.ends.len();
+        goes_on(old) == goes_on(new) && past(old) == past(new)
+    }
+
+    /// Continues with an order that [`fits`](Self::fits). Returns the time of the next action, if
+    /// that may have changed. This makes no call of the simulation.
+    pub(super) fn rebind(&mut self, order: &Order, now: u64) -> Option<u64> {
+        if self.binding.is_pending {
+            return None;
+        }
+        self.agenda.retain(|_, due| !matches!(due, Due::Wake));
+        self.take_over(order, Some(now));
+        self.agenda.first_key_value().map(|((at, _), _)| *at)
+    }
+
+    /// Replaces the case, and schedules its faults and calls: all, or those `after` a time.
+    fn take_over(&mut self, order: &Order, after: Option<u64>) {
+        let (case, taken) = (&order.job.case, self.taken_calls());
+        self.plan.revise(&case.faults, &mut self.origins);
+        self.queues.replace(case.calls.iter().filter(|call| !taken.contains(&call.id)));
+        let faults = (0..case.faults.len()).filter_map(|index| {
+            let key = (self.plan.time(index)?, FAULT_RANKS + index as u64);
+            Some((key, Due::Act(Act::Strike(index))))
+        });
+        let calls = (CALL_RANKS..).zip(&case.calls);
+        let calls = calls.map(|(rank, call)| ((nanos(call.at), rank), Due::Call(call.client)));
+        self.agenda.retain(|(_, rank), _| *rank >= LATER_RANKS);
+        self.agenda.extend(faults.chain(calls).filter(|((at, _), _)| Some(*at) > after));
+        self.case = Some(case.clone());
+        self.set_course(order);
+    }
+}
