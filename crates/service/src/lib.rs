@@ -45,7 +45,7 @@ pub mod data {
 
 pub use connections::keep_connection;
 pub use engine::{Limits, Service, answer, campaign, run_in_process};
-pub use options::{Options, System, configure};
+pub use options::{ClientKind, Options, configure};
 pub use request::Request;
 pub use script::Script;
 pub use sequence::sequence;

@@ -3,6 +3,7 @@
 use crate::connections::close_idle;
 use crate::data::Data;
 use crate::engine::{Job, Ran, Server, Shown};
+use crate::options::{ClientKind, Options};
 use crate::scenario::Service;
 use crate::scenario::config::Choices;
 use crate::scenario::event::EventData;
@@ -54,6 +55,7 @@ pub(crate) fn fork_each(_: impl Fn() -> bool) -> std::io::Result<ExitStatus> {
 pub(crate) fn declare(
     _: &str,
     _: Body<'_>,
+    _: Options,
     _: Option<Duration>,
     _: Option<&str>,
 ) -> Result<Service, String> {
@@ -62,6 +64,7 @@ pub(crate) fn declare(
 
 pub(crate) fn run(body: Body<'_>, job: Job, shown: Shown, _: Option<&Server>) -> Ran {
     let _never = (job.case, job.course, job.detail, job.deadline, job.snapshots);
+    let _never = (job.options, ClientKind::can_be_partitioned);
     let _never = (Server::next_job, crate::scenario::starts::prefix);
     let _never = |stage: SharedRun| body(Trial::on(stage));
     let _never = (EventData::store, Choices::fires, recovery_time, close_idle, shown.echo);

@@ -44,18 +44,20 @@ pub struct Options {
     pub unsimulated: &'static [(&'static str, &'static str)],
     /// The start of the signature of the failure that the test expects.
     pub expected: Option<&'static str>,
-    /// The kind of workload, if the trial comes from a `tribunal.toml`. Its machines then start
-    /// without faults.
+    /// The kind of clients. Only a `tribunal.toml` has other ones than closures.
     #[doc(hidden)]
-    pub system: Option<System>,
+    pub client_kind: ClientKind,
     /// The names and values of the shell's variables that a system gets.
     #[doc(hidden)]
     pub variables: &'static [(&'static str, &'static str)],
 }
 
-/// The kind of workload in a `tribunal.toml`.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum System {
+/// The kind of a trial's clients.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum ClientKind {
+    /// Each client is a closure of a Rust test.
+    #[default]
+    Closures,
     /// Each client is a program, and a call stands for its next operation, whatever that is.
     Programs {
         /// The number of calls of each client in a generated case.
@@ -71,13 +73,47 @@ pub enum System {
     Maelstrom,
 }
 
-impl Options {
-    /// Returns the number of calls of each client, if clients are programs.
-    pub(crate) fn quota(&self) -> Option<u16> {
-        let System::Programs { operations, .. } = self.system? else { return None };
-        Some(operations)
+impl ClientKind {
+    /// Returns whether the trial comes from a `tribunal.toml`. It then has no Rust code of the
+    /// user's, and its machines start without faults.
+    pub(crate) fn is_system(self) -> bool {
+        self != Self::Closures
     }
 
+    /// Returns whether each client is a program, which chooses its own operations and servers.
+    pub(crate) fn is_program(self) -> bool {
+        self.quota().is_some()
+    }
+
+    /// Returns the number of calls of each client, if clients are programs.
+    pub(crate) fn quota(self) -> Option<u16> {
+        if let Self::Programs { operations, .. } = self { Some(operations) } else { None }
+    }
+
+    /// Returns whether a partition can cut a client off.
+    pub(crate) fn can_be_partitioned(self) -> bool {
+        self != Self::Maelstrom
+    }
+
+    /// Returns the plural by which a report counts calls.
+    pub(crate) fn call_unit(self) -> &'static str {
+        match self {
+            Self::Programs { has_history: false, .. } => "commands",
+            _ => "operations",
+        }
+    }
+
+    /// Returns the names of the columns for the body's own machine.
+    pub(crate) fn script_names(self) -> &'static [&'static str] {
+        match self {
+            Self::Closures => &["client (script)"],
+            Self::Programs { has_script: true, .. } => &["final", "setup", "script"],
+            _ => &["final", "setup", "proxy"],
+        }
+    }
+}
+
+impl Options {
     /// Returns the disk model that `disk` and `posix` select.
     pub(crate) fn disk_model(&self) -> DiskModel {
         if self.posix { DiskModel::Posix } else { self.disk }
@@ -92,7 +128,8 @@ pub fn configure(options: Options) {
     CURRENT.get_or_init(|| options);
 }
 
-/// Returns the options of this process's trial.
+/// Returns the options of this process's trial. Only the crate's entry points call this, and they
+/// pass the result on.
 pub(crate) fn current() -> Options {
     CURRENT.get().copied().unwrap_or_default()
 }

@@ -2,7 +2,7 @@
 
 use crate::evidence::rules::{Campaign, NETWORK_FAULTS, NO_TRAFFIC};
 use crate::evidence::{Check, Count, Fact, Hit};
-use crate::{DiskModel, NOT_EXERCISED, System, options, stage};
+use crate::{ClientKind, DiskModel, NOT_EXERCISED, stage};
 use explorer::story::plural;
 use explorer::{Counterexample, Report};
 use serde_json::{Value, json};
@@ -32,9 +32,10 @@ pub(crate) fn advise(report: &mut Report) {
 /// A system's machines are meant to leave notes in `/tmp`, so that counts only `with_notes`.
 pub(crate) fn stray_warning<'a>(
     facts: impl IntoIterator<Item = &'a Fact>,
+    client_kind: ClientKind,
     with_notes: bool,
 ) -> Option<String> {
-    let is_system = options::current().system.is_some();
+    let is_system = client_kind.is_system();
     let mut paths = facts.into_iter().filter_map(|fact| match fact {
         Fact::StrayWrite(path) if with_notes || !is_system || !path.starts_with("/tmp/") => {
             Some(format!("{path:?}"))
@@ -59,10 +60,7 @@ impl Campaign<'_> {
         let faults: Vec<String> =
             faults.map(|(kind, it)| format!("{kind} {}/{}", it.effective, it.drawn)).collect();
         let (begun, ok) = self.report.operations;
-        let unit = match self.options.system {
-            Some(System::Programs { has_history: false, .. }) => "commands",
-            _ => "operations",
-        };
+        let unit = self.options.client_kind.call_unit();
         let fault = match self.totals.cases(&Fact::ScriptedFault) {
             0 => "a fault",
             cases => &format!("scripted faults in {cases}, a generated fault"),
@@ -106,7 +104,7 @@ impl Campaign<'_> {
         if !checks.is_empty() {
             lines.push(format!("  checked  (cases): {}", checks.join(", ")));
         }
-        if totals.faults_end > 0 && self.options.system.is_some() {
+        if totals.faults_end > 0 && self.options.client_kind.is_system() {
             let end = totals.faults_end as f64 / 1e9;
             lines.push(format!(
                 "  faults   went on for at most {end:.1} s; `fault_period` sets that"
@@ -195,7 +193,7 @@ impl Campaign<'_> {
 
     /// Returns the warnings about mistakes that may have weakened the test.
     pub(crate) fn warnings(&self) -> Vec<String> {
-        let stray = stray_warning(self.totals.facts.keys(), false);
+        let stray = stray_warning(self.totals.facts.keys(), self.options.client_kind, false);
         let mut warnings = Vec::from_iter(stray.map(|warning| format!("nodes wrote {warning}")));
         for fact in self.totals.facts.keys() {
             if let Fact::Unreachable(what) = fact {
@@ -242,22 +240,22 @@ impl Campaign<'_> {
 
 /// Returns a warning to print with a violation that may be an artifact: of shrinking a client
 /// program's operations, or of closures, which share their statics and keep them across restarts.
-pub(crate) fn note(exhibit: &Counterexample) -> Option<String> {
-    if options::current().quota().is_some() && exhibit.after == (1, 0) && exhibit.before.0 > 1 {
+pub(crate) fn note(failure: &Counterexample, client_kind: ClientKind) -> Option<String> {
+    if client_kind.is_program() && failure.after == (1, 0) && failure.before.0 > 1 {
         return Some(
             "  note     one operation fails without faults. If your check assumes more \
              operations, see the original failure with --no-shrink"
                 .to_owned(),
         );
     }
-    let boots = exhibit.events.iter().filter(|event| event.what == EventKind::Boot);
+    let boots = failure.events.iter().filter(|event| event.what == EventKind::Boot);
     let boots: Vec<_> = boots.filter(|event| event.tag() != Some(Tag::Program)).collect();
     let (cause, effect) = match boots.iter().any(|event| event.incarnation > 1) {
         true => ("a node restarted", "its statics kept their values, unlike in a new process"),
         false if boots.len() > 1 => ("several nodes ran", "they shared all statics"),
         false => return None,
     };
-    let suspect = match &*exhibit.anomaly.checker {
+    let suspect = match &*failure.anomaly.checker {
         "progress" => "A static async mutex, semaphore or channel can then hang a correct service",
         _ => "A global lock, cache, thread pool or logger can then fail in a correct service",
     };

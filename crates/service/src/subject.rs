@@ -2,8 +2,8 @@
 
 use crate::evidence::rules::{Campaign, Reason};
 use crate::evidence::{Count, Entries, Fact, Totals};
+use crate::report;
 use crate::scenario::Service;
-use crate::{options, report};
 use explorer::page::Inside;
 use explorer::subject::{Cases, Error, Export, OnEngine, SavedCase, Subject, Summary};
 use explorer::{
@@ -46,7 +46,8 @@ impl<'a> Trials<'a> {
             // Runs that were cut short explain any lack of evidence.
             report.vacuous.clear();
         } else if report.findings.is_empty() && !report.interrupted && report.cases > 0 {
-            let campaign = Campaign { report, totals: &self.totals(), options: options::current() };
+            let campaign =
+                Campaign { report, totals: &self.totals(), options: self.service.options };
             let reasons = rules(&campaign).into_iter().map(|reason| reason.text);
             // If every operation has failed, the reason with their most common error comes first.
             let at = if matches!(report.operations, (1.., 0)) { report.vacuous.len() } else { 0 };
@@ -58,7 +59,7 @@ impl<'a> Trials<'a> {
     /// Judges a whole campaign.
     fn conclude(&self, mut report: Report) -> Report {
         // No case runs a machine's setup, so only the first run can satisfy its assertions.
-        if options::current().system.is_some() {
+        if self.service.options.client_kind.is_system() {
             for mark in &self.service.first_run.marks {
                 report.marks.entry(mark.clone()).or_insert(1);
             }
@@ -160,8 +161,9 @@ impl Subject for Trials<'_> {
 
     fn summary(&self, report: &Report, failure: Option<&Counterexample>) -> Summary {
         let totals = &self.totals();
-        let campaign = Campaign { report, totals, options: options::current() };
-        let mut lines = Vec::from_iter(failure.and_then(report::note));
+        let campaign = Campaign { report, totals, options: self.service.options };
+        let mut lines =
+            Vec::from_iter(failure.and_then(|it| report::note(it, campaign.options.client_kind)));
         if self.service.has_counted_calls()
             && failure.is_some_and(|it| it.runs > 0 && it.after.0 > 2)
         {

@@ -7,7 +7,7 @@ use explorer::subject::{Error, Subject};
 use explorer::{Budget, CaseOptions, Verdict, signature};
 use runner::Settings;
 use service::driver::{Driver, Fact};
-use service::{Limits, Options, System, Trial, Trials};
+use service::{ClientKind, Limits, Options, Trial, Trials};
 use std::io;
 use std::path::Path;
 use std::time::Duration;
@@ -44,13 +44,13 @@ fn options(file: &File) -> Options {
     options.unsimulated = errors.collect::<Vec<_>>().leak();
     let variables = file.passed.iter().map(|(name, value)| (leak(name), leak(value)));
     options.variables = variables.collect::<Vec<_>>().leak();
-    options.system =
-        Some(file.workload.as_ref().map_or(System::Maelstrom, |it| System::Programs {
+    options.client_kind =
+        file.workload.as_ref().map_or(ClientKind::Maelstrom, |it| ClientKind::Programs {
             operations: it.operations(file),
             has_history: it.check.is_some(),
             may_pace: it.pace.unwrap_or(true),
             has_script: it.script.is_some(),
-        }));
+        });
     options
 }
 

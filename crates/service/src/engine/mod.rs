@@ -11,7 +11,7 @@ pub(crate) use server::{Job, Server};
 
 use crate::scenario::{AnyService, ServiceCase};
 use crate::trial::Body;
-use crate::{AIMED_KINDS, KINDS, NAME, options, stage};
+use crate::{AIMED_KINDS, KINDS, NAME, Options, options, stage};
 use checkers::Verdict;
 use explorer::engine::{Brief, Counted, Disk, Scheduled};
 use explorer::{AnyScenario, Engine, Outcome, Record};
@@ -71,7 +71,8 @@ pub fn campaign(
     let test = TestProgram { package: std::env::current_dir().ok(), ..TestProgram::own(name) };
     let mode = Mode::from_env()?;
     stage::hide_outputs(outputs());
-    let service = declare(name, body, &limits).map_err(|why| format!("{name}: {why}"))?;
+    let service =
+        declare(name, body, options::current(), &limits).map_err(|why| format!("{name}: {why}"))?;
     let disks = Arc::new(stage::export_disks());
     let [quiet, loud, warm] = [Stdio::null, Stdio::inherit, Stdio::null].map(|stderr| {
         let (test, disks) = (test.clone(), disks.clone());
@@ -86,8 +87,14 @@ pub fn campaign(
     Ok((service, Arc::new(engine)))
 }
 
-fn declare(name: &str, body: Body<'_>, limits: &Limits) -> Result<Service, String> {
-    let service = stage::declare(name, body, Some(limits.deadline), limits.strace.as_deref())?;
+fn declare(
+    name: &str,
+    body: Body<'_>,
+    options: Options,
+    limits: &Limits,
+) -> Result<Service, String> {
+    let service =
+        stage::declare(name, body, options, Some(limits.deadline), limits.strace.as_deref())?;
     let Some(traced) = limits.strace.as_deref() else { return Ok(service) };
     let groups = service.groups.iter().map(|group| &*group.name);
     let names: Vec<_> = groups.chain(["client"]).collect();
@@ -118,8 +125,8 @@ pub fn run_in_process(name: &str, body: Body<'_>, path: &Path) -> Result<Verdict
     stage::import_disks(names?, &images);
     stage::hide_outputs(outputs());
     let shown = Shown { echo: true, strace: None, disk: None };
-    let (course, detail) = (Course::Planned, Detail::Outcome);
-    let job = Job { case: saved.case, course, detail, deadline: None, snapshots: None };
+    let (options, course, detail) = (options::current(), Course::Planned, Detail::Outcome);
+    let job = Job { case: saved.case, options, course, detail, deadline: None, snapshots: None };
     Ok(stage::run(body, job, shown, None).outcome.verdict)
 }
 
@@ -152,16 +159,16 @@ impl Engine for Processes {
         true
     }
 
-    fn schedule(&self, case: &str, brief: Brief) -> Option<(Scheduled, Outcome)> {
-        if brief.calls < MIN_SCHEDULED_CALLS || brief.kinds.only(AIMED_KINDS).is_empty() {
+    fn schedule(&self, case: &str, bounds: Brief) -> Option<(Scheduled, Outcome)> {
+        if bounds.calls < MIN_SCHEDULED_CALLS || bounds.kinds.only(AIMED_KINDS).is_empty() {
             return None;
         }
         // Unpaced clients would not wait for the scheduler's calls.
         let is_unpaced = |case: ServiceCase| case.nodes.iter().any(|node| node.choices.unpaced);
-        if options::current().quota().is_some() && toml::from_str(case).is_ok_and(is_unpaced) {
+        if self.options.client_kind.is_program() && toml::from_str(case).is_ok_and(is_unpaced) {
             return None;
         }
-        let run = |steps| self.run_drawn(case, Course::Scheduled(brief, steps));
+        let run = |steps| self.run_drawn(case, Course::Scheduled(bounds, steps));
         let Ran { outcome, scheduled, .. } = run(u32::MAX);
         if let Some(scheduled) = scheduled {
             return Some((scheduled, outcome));
@@ -234,7 +241,7 @@ impl Engine for Processes {
 
     fn inputs(&self, case: &str) -> BTreeMap<String, String> {
         let mut inputs = stage::disk_hashes();
-        for (name, value) in options::current().variables {
+        for (name, value) in self.options.variables {
             // With 16 bits, a change is noticed but a secret cannot be guessed.
             let hash = value.bytes().fold(0, |hash, byte| node::mix(hash, byte.into())) >> 48;
             inputs.push((format!("the variable {name}"), hash));

@@ -3,6 +3,7 @@
 use super::protocol::{Course, Detail, Ran, Reply, Request, Shown, Snapshots};
 use super::{Limits, MAX_DEADLINES, REPORT_TIME};
 use crate::evidence::{Evidence, Fact, Ledger};
+use crate::options::Options;
 use crate::scenario::{ServiceCase, starts};
 use checkers::{Anomaly, Verdict};
 use explorer::Outcome;
@@ -59,6 +60,7 @@ pub(super) struct Pools {
 /// The engine for services.
 #[derive(Debug)]
 pub(super) struct Processes {
+    pub(super) options: Options,
     pub(super) limits: Limits,
     pub(super) pools: Pools,
     pub(super) ledger: Arc<Ledger>,
@@ -122,6 +124,7 @@ impl Processes {
         let memory =
             Memory { mode, halts, has_failed, has_run, outcomes, records, inputs, failing };
         Self {
+            options: service.options,
             limits,
             pools,
             ledger: service.ledger.clone(),

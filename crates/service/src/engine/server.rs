@@ -4,7 +4,7 @@ use super::protocol::{Course, Detail, Opening, Ran, Reply, Request, Snapshots};
 use super::{MAX_DEADLINES, REPORT_TIME};
 use crate::scenario::ServiceCase;
 use crate::trial::Body;
-use crate::{NAME, stage};
+use crate::{NAME, Options, options, stage};
 use explorer::Outcome;
 use std::io;
 use std::time::Duration;
@@ -20,6 +20,7 @@ const VIRTUAL_TIME_PER_DEADLINE: Duration = Duration::from_secs(4);
 #[derive(Clone)]
 pub(crate) struct Job {
     pub(crate) case: ServiceCase,
+    pub(crate) options: Options,
     pub(crate) course: Course,
     pub(crate) detail: Detail,
     pub(crate) deadline: Option<Duration>,
@@ -27,26 +28,29 @@ pub(crate) struct Job {
 }
 
 /// The connection to the engine. The newest process that has it serves the next request.
-pub(crate) struct Server(Host);
+pub(crate) struct Server {
+    host: Host,
+    options: Options,
+}
 
 /// Reads cases from the parent process until it hangs up, and runs each in a forked process.
 ///
 /// # Errors
 /// If a process cannot be forked, or a result cannot be sent.
 pub fn answer(body: Body<'_>) -> io::Result<()> {
-    let server = Server(Role::ForkServer.connect()?);
+    let server = Server { host: Role::ForkServer.connect()?, options: options::current() };
     stage::hide_outputs(outputs());
-    match server.0.receive()? {
+    match server.host.receive()? {
         None => return Ok(()),
         Some((Opening::Serve(names), images)) => stage::import_disks(names, &images),
         Some((Opening::Prepare, _)) => {
-            let declared = stage::declare(NAME, body, None, None);
+            let declared = stage::declare(NAME, body, server.options, None, None);
             let (names, images) = stage::export_disks();
-            return server.0.send(&declared.map(|_| names), &images);
+            return server.host.send(&declared.map(|_| names), &images);
         }
     }
     // The host waits for this. Otherwise this process could buffer a request meant for a child.
-    server.0.send(&(), &[])?;
+    server.host.send(&(), &[])?;
     let answer_one = || {
         let (job, Request { logs, shown, .. }) = server.receive()?;
         if logs {
@@ -67,9 +71,9 @@ impl Server {
     /// Waits for the next valid request. Returns `None` once the engine has hung up.
     fn receive(&self) -> Option<(Job, Request)> {
         loop {
-            let (request, _) = self.0.receive::<Request>().ok()??;
+            let (request, _) = self.host.receive::<Request>().ok()??;
             match toml::from_str(&request.case) {
-                Ok(case) => return Some((Job::new(case, &request), request)),
+                Ok(case) => return Some((Job::new(case, self.options, &request), request)),
                 Err(error) => {
                     let why = format!("the case cannot be read: {}", error.message());
                     self.send_result(Outcome::unknown(why).into()).ok()?;
@@ -88,12 +92,12 @@ impl Server {
     }
 
     pub(crate) fn send(&self, reply: &Reply) -> io::Result<()> {
-        self.0.send(reply, &[])
+        self.host.send(reply, &[])
     }
 }
 
 impl Job {
-    fn new(case: ServiceCase, request: &Request) -> Self {
+    fn new(case: ServiceCase, options: Options, request: &Request) -> Self {
         let Request { course, detail, snapshots, .. } = *request;
         // A long fault period needs more time, because more of the service's timers fire during it.
         // A scheduled case's length is not known yet. If it is too slow, it runs again as planned.
@@ -104,6 +108,7 @@ impl Job {
         let deadline = request.deadline.saturating_mul(spans.clamp(1, MAX_DEADLINES.into()) as u32);
         // Allow extra time to collect stacks, because a timeout would make the failure look flaky.
         let extra = if detail == Detail::Sources { REPORT_TIME / 2 } else { Duration::ZERO };
-        Self { case, course, detail, deadline: Some(deadline.saturating_add(extra)), snapshots }
+        let deadline = Some(deadline.saturating_add(extra));
+        Self { case, options, course, detail, deadline, snapshots }
     }
 }

@@ -133,9 +133,9 @@ impl Campaign<'_> {
     fn unchecked_faults(&self) -> Vec<Reason> {
         let is_allowed =
             |kind| self.options.allow_unchecked.iter().any(|it| it.parse() == Ok(kind));
-        let advice = match self.options.system {
-            Some(_) => "Read the state in `final`, and check that machines and clients recover",
-            None => {
+        let advice = match self.options.client_kind.is_system() {
+            true => "Read the state in `final`, and check that machines and clients recover",
+            false => {
                 "Read the state after `heal`. If a node is slow to start, set `startup_time`. \
                  Check that clients reconnect, and that a restarted node does not wait for a \
                  stale lock file or a lock in a static"
@@ -175,7 +175,7 @@ impl Campaign<'_> {
 
     /// Returns a reason if disk faults could not hit any of the service's files.
     fn unused_disks(&self) -> Option<String> {
-        let warning = stray_warning(self.totals.facts.keys(), true)?;
+        let warning = stray_warning(self.totals.facts.keys(), self.options.client_kind, true)?;
         let has_faults = DISK_FAULTS.iter().any(|it| self.report.faults.contains_key(it.name()));
         (has_faults && !self.totals.has(&Fact::DiskWrite)).then(|| {
             format!(
@@ -190,9 +190,9 @@ impl Campaign<'_> {
         let Self { report, totals, options } = self;
         let tally = |kind: FaultKind| report.faults.get(kind.name()).copied().unwrap_or_default();
         let mut reasons = Vec::new();
-        let advice = match options.system {
-            Some(_) => "make the clients run longer",
-            None => "call `serve` before `clients`, set a longer `fault_period`",
+        let advice = match options.client_kind.is_system() {
+            true => "make the clients run longer",
+            false => "call `serve` before `clients`, set a longer `fault_period`",
         };
         for (kind, enough) in MUST_HIT {
             if tally(kind).drawn >= enough && tally(kind).effective == 0 {

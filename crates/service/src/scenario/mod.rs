@@ -16,7 +16,7 @@ pub use spared::machine_kinds;
 use crate::data::Data;
 use crate::evidence::{Fact, Ledger};
 use crate::trial::Workload;
-use crate::{KINDS, System, options, sequence};
+use crate::{KINDS, Options, sequence};
 use checkers::{Anomaly, Verdict};
 use explorer::scenario::ConfigShrinker;
 use explorer::{Expected, Run, Scenario, Shape};
@@ -64,6 +64,7 @@ pub(crate) struct Group {
 /// A service, as its test declares it.
 pub struct Service {
     pub(crate) name: String,
+    pub(crate) options: Options,
     pub(crate) groups: Vec<Group>,
     pub(crate) workload: Workload,
     /// How long the body runs before it starts its clients, without faults.
@@ -115,7 +116,7 @@ impl Scenario for Service {
     }
 
     fn shape(&self) -> Shape {
-        let options = options::current();
+        let options = &self.options;
         Shape {
             nodes: self.groups.iter().map(|group| *group.count.end()).sum(),
             clients: self.workload.clients.max(1),
@@ -172,19 +173,19 @@ impl Scenario for Service {
     fn vary_case(&self, case: &mut ServiceCase) {
         spared::retarget(case, self);
         if self.shares_starts() {
-            starts::draw(case, self, &options::current());
+            starts::draw(case, self);
         }
-        if options::current().quota().is_some() {
+        if self.options.client_kind.is_program() {
             programs::vary(case, self);
         } else {
-            timing::vary(case, &options::current(), self);
+            timing::vary(case, self);
             if let Some(length) = self.script_length.filter(|_| self.workload.clients == 0) {
                 timing::fit_to_script(case, length);
             }
             places::draw(case, self.runs_programs);
         }
         config::draw_choices(&mut case.nodes, case.seed.0);
-        config::draw_disks(case, &options::current());
+        config::draw_disks(case, &self.options);
     }
 
     fn has_script(&self) -> bool {
@@ -192,11 +193,11 @@ impl Scenario for Service {
     }
 
     fn script_names(&self) -> &'static [&'static str] {
-        script_names()
+        self.options.client_kind.script_names()
     }
 
     fn has_counted_calls(&self) -> bool {
-        options::current().quota().is_some() && !self.reads_plan
+        self.options.client_kind.is_program() && !self.reads_plan
     }
 
     fn has_sequence(&self) -> bool {
@@ -208,7 +209,7 @@ impl Scenario for Service {
     }
 
     fn shrink_configs(&self, nodes: &[Config], with: ConfigShrinker<'_, Config>) {
-        let shared = self.shares_starts().then(|| starts::added(nodes, self, &options::current()));
+        let shared = self.shares_starts().then(|| starts::added(nodes, self));
         let shared = shared.flatten().filter(|shared| (with.offer)(shared.clone()));
         shrink::shrink(shared.as_deref().unwrap_or(nodes), with);
     }
@@ -220,7 +221,7 @@ impl Scenario for Service {
             group.count.contains(&(there as u16))
         };
         self.groups.iter().all(fits)
-            && (options::current().quota().is_none() || !case.calls.is_empty())
+            && (!self.options.client_kind.is_program() || !case.calls.is_empty())
             && (starts::of(case).is_none() || !case.faults.iter().any(starts::is_wrong_rate))
             && case.nodes.iter().all(|node| self.group(&node.name).is_some())
             && case.calls.iter().all(|call| (self.workload.show)(&call.op).is_ok())
@@ -252,15 +253,6 @@ impl Scenario for AnyService {
 
     fn check(&self, _: &Run<Served>) -> Verdict {
         Verdict::Unknown("a service runs only on the service engine".into())
-    }
-}
-
-/// Returns the names of the columns for the body's own machine.
-pub(crate) fn script_names() -> &'static [&'static str] {
-    match options::current().system {
-        None => &["client (script)"],
-        Some(System::Programs { has_script: true, .. }) => &["final", "setup", "script"],
-        Some(_) => &["final", "setup", "proxy"],
     }
 }
 

@@ -6,7 +6,7 @@
 
 use super::timing::{length, moment, start};
 use super::{Service, ServiceCase, places, timing};
-use crate::options::{self, System};
+use crate::options::ClientKind;
 use node::{Rng, mix};
 use std::time::Duration;
 use world::{Call, Fault, FaultKind, Kind, Network, Origin, Place};
@@ -23,12 +23,12 @@ const SLOW_ONE_IN: u64 = 6;
 
 /// Chooses the calls of a case, its times, and the places of its faults.
 pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
-    let (rng, options) = (&mut Rng::new(mix(case.seed.0, KEY)), options::current());
-    let Some(System::Programs { operations, has_history, may_pace, .. }) = options.system else {
+    let (rng, options) = (&mut Rng::new(mix(case.seed.0, KEY)), &service.options);
+    let ClientKind::Programs { operations, has_history, may_pace, .. } = options.client_kind else {
         return;
     };
     deal_calls(case, operations, rng);
-    timing::vary(case, &options, service);
+    timing::vary(case, service);
     if !may_pace || !has_history || service.faults.is_empty() || rng.below(3) == 0 {
         unpace(case, service.setup, service.calm_length, rng);
     }

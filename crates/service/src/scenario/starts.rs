@@ -3,7 +3,6 @@
 use super::config::{Choices, Config, Start};
 use super::timing::{self, CALL_TIMEOUT};
 use super::{Service, ServiceCase};
-use crate::options::{self, Options};
 use node::{Rng, mix};
 use std::time::Duration;
 use world::case::Clients;
@@ -37,12 +36,12 @@ pub(super) fn is_wrong_rate(fault: &Fault) -> bool {
 impl Service {
     /// Returns whether its cases can share their start. A Rust body's script comes before that.
     pub(crate) fn shares_starts(&self) -> bool {
-        self.runs_programs && (options::current().system.is_some() || self.script_length.is_none())
+        self.runs_programs && (self.options.client_kind.is_system() || self.script_length.is_none())
     }
 }
 
 /// Gives a new case the start of its batch, unless it is to have its own.
-pub(super) fn draw(case: &mut ServiceCase, service: &Service, options: &Options) {
+pub(super) fn draw(case: &mut ServiceCase, service: &Service) {
     let rng = &mut Rng::new(mix(case.seed.0, KEY));
     let keeps_rate = rng.below(WRONG_RATE_ONE_IN) == 0 || case.faults.iter().all(is_wrong_clock);
     let is_early = |fault: &Fault| match is_wrong_rate(fault) {
@@ -55,12 +54,12 @@ pub(super) fn draw(case: &mut ServiceCase, service: &Service, options: &Options)
     case.faults.retain(|fault| !is_wrong_rate(fault));
     // The shrinker can then remove a fault without renumbering the earlier ones.
     case.faults.sort_by_key(|fault| timing::start(fault).unwrap_or(Duration::MAX));
-    set(&mut case.nodes, Some(explorer::batch_of(case.seed)), service, options);
+    set(&mut case.nodes, Some(explorer::batch_of(case.seed)), service);
 }
 
 /// Returns a failing case's machines with a start that its variants can share, unless they have one
 /// or the case's wall clocks would then jump although the test forbids that.
-pub(super) fn added(nodes: &[Config], service: &Service, options: &Options) -> Option<Vec<Config>> {
+pub(super) fn added(nodes: &[Config], service: &Service) -> Option<Vec<Config>> {
     let may_be_wrong =
         [FaultKind::WallOffset, FaultKind::WallDrift].map(|it| service.faults.has(it));
     if nodes.first()?.choices.start.is_some()
@@ -69,12 +68,12 @@ pub(super) fn added(nodes: &[Config], service: &Service, options: &Options) -> O
         return None;
     }
     let mut nodes = nodes.to_vec();
-    set(&mut nodes, None, service, options);
+    set(&mut nodes, None, service);
     Some(nodes)
 }
 
-fn set(nodes: &mut [Config], seed: Option<u64>, service: &Service, options: &Options) {
-    let at = timing::setup_time(options, service.setup).saturating_sub(LOAD_TIME);
+fn set(nodes: &mut [Config], seed: Option<u64>, service: &Service) {
+    let at = timing::setup_time(service).saturating_sub(LOAD_TIME);
     let start =
         u32::try_from(at.as_micros()).ok().map(|clients_at_us| Start { seed, clients_at_us });
     if let Some(Config { choices, .. }) = nodes.first_mut() {
@@ -146,4 +145,106 @@ pub(crate) fn divergence(one: &ServiceCase, other: &ServiceCase) -> Duration {
         times.extend(case.calls.get(same).map(|call| call.at));
     }
     times.into_iter().min().unwrap_or(one.end_at)
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use super::*;
+    use crate::data::Data;
+    use crate::scenario::Name;
+    use node::NodeId;
+    use world::Call;
+
+    pub(crate) fn ms(count: u64) -> Duration {
+        Duration::from_millis(count)
+    }
+
+    pub(crate) fn fault(id: u32, at_ms: u64, kind: Kind) -> Fault {
+        Fault { id, place: Place::At(ms(at_ms)), kind }
+    }
+
+    /// Returns a case with a shared start, three calls, a wrong clock and a power loss.
+    pub(crate) fn case() -> ServiceCase {
+        let mut nodes = vec![Config::from(Name("server".into())); 3];
+        nodes[0].choices.start = Some(Start { seed: Some(8), clients_at_us: 50_000 });
+        let call = |id: u32| {
+            let (at, op) = (ms(100 + 100 * u64::from(id)), Data::Text(id.to_string()));
+            Call { id, at, client: id as u16 % 2, to: NodeId(0), op }
+        };
+        ServiceCase {
+            version: world::case::CASE_VERSION,
+            scenario: "test".into(),
+            mutant: None,
+            seed: Seed(9),
+            heal_at: ms(1000),
+            end_at: ms(2000),
+            sync: ms(1),
+            clients: Clients { count: 2, give_up: ms(3000), deduplicated: false },
+            network: Network { loss: 10, ..Network::default() },
+            nodes,
+            calls: (0..3).map(call).collect(),
+            faults: vec![
+                fault(0, 0, Kind::WallOffset { node: NodeId(0), millis: 5 }),
+                fault(1, 250, Kind::PowerLoss { nodes: vec![NodeId(1)], down: ms(10) }),
+            ],
+        }
+    }
+
+    fn changed(change: fn(&mut ServiceCase)) -> ServiceCase {
+        let mut case = case();
+        change(&mut case);
+        case
+    }
+
+    #[test]
+    fn a_prefix_ignores_everything_but_the_start() {
+        let other = changed(|case| {
+            (case.seed, case.scenario) = (Seed(10), "other".into());
+            (case.heal_at, case.end_at, case.sync) = (ms(1), ms(2), ms(3));
+            (case.network, case.clients.give_up) = (Network::default(), ms(4));
+            (case.calls, case.faults) = (Vec::new(), Vec::new());
+            let choices = &mut case.nodes[0].choices;
+            (choices.preempt_one_in, choices.buggify_seed) = (Some(4), Some(5));
+            (choices.loss_seed, choices.lost) = (Some(6), Some(Vec::new()));
+            (choices.slow, choices.evict, choices.unpaced) = (true, true, true);
+        });
+        assert_eq!(prefix(&other).expect("it has a start"), prefix(&case()).expect("so has this"));
+    }
+
+    #[test]
+    fn a_prefix_depends_on_the_start_and_the_machines() {
+        let changes: [fn(&mut ServiceCase); 5] = [
+            |case| {
+                case.nodes[0].choices.start = Some(Start { seed: Some(7), clients_at_us: 50_000 })
+            },
+            |case| case.nodes[0].choices.start = Some(Start { seed: Some(8), clients_at_us: 1 }),
+            |case| case.nodes[1].choices.posix = true,
+            |case| case.nodes.truncate(2),
+            |case| case.clients.count = 3,
+        ];
+        for (index, change) in changes.into_iter().enumerate() {
+            assert_ne!(prefix(&changed(change)), prefix(&case()), "change {index}");
+        }
+        assert_eq!(prefix(&changed(|case| case.nodes[0].choices.start = None)), None);
+    }
+
+    #[test]
+    fn a_start_without_a_seed_has_that_of_its_case() {
+        let own = changed(|case| {
+            case.nodes[0].choices.start = Some(Start { seed: None, clients_at_us: 0 });
+        });
+        assert_eq!([case(), own].map(|it| prefix(&it).map(|it| it.seed.0)), [Some(8), Some(9)]);
+    }
+
+    #[test]
+    fn runs_diverge_at_the_first_difference() {
+        let time = |change| divergence(&case(), &changed(change));
+        assert_eq!(time(|_| {}), case().end_at);
+        assert_eq!(time(|case| case.sync = ms(2)), Duration::ZERO);
+        assert_eq!(time(|case| _ = case.calls.remove(1)), ms(200));
+        assert_eq!(time(|case| case.faults.truncate(1)), ms(250));
+        assert_eq!(time(|case| case.faults[1].place = Place::Call(0)), ms(100));
+        // Lost writes matter only from the power loss on.
+        assert_eq!(time(|case| case.nodes[1].choices.loss_seed = Some(1)), ms(250));
+    }
 }

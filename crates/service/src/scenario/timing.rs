@@ -5,7 +5,6 @@
 //! all their times or by lengthening one fault.
 
 use super::{Service, ServiceCase, starts};
-use crate::options::Options;
 use node::{Rng, mix};
 use std::time::Duration;
 use world::{Fault, Kind, Origin, Place};
@@ -21,8 +20,8 @@ pub(crate) const FINISH_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 const KEY: u64 = u64::from_be_bytes(*b"timescal");
 
 /// Randomly varies a case's timing, except for durations that the test's options fix.
-pub(super) fn vary(case: &mut ServiceCase, options: &Options, service: &Service) {
-    let rng = &mut Rng::new(mix(case.seed.0, KEY));
+pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
+    let (rng, options) = (&mut Rng::new(mix(case.seed.0, KEY)), &service.options);
     // Usually shorten the gap between the heal and the calls that follow it. The time saved offsets
     // the cost of stretched cases.
     let (heal_at, sooner) = (case.heal_at, pick(rng, &[1, 2, 5, 5]));
@@ -44,19 +43,20 @@ pub(super) fn vary(case: &mut ServiceCase, options: &Options, service: &Service)
     // A node that is down until the heal must have time to start before the last calls.
     let (startup, heal_at) = (options.startup_time.unwrap_or_default(), case.heal_at);
     case.calls.iter_mut().filter(|call| call.at > heal_at).for_each(|call| call.at += startup);
-    let setup = setup_time(options, service.setup);
+    let setup = setup_time(service);
     case.end_at = case.heal_at + setup + startup + options.finish_timeout.unwrap_or(FINISH_TIMEOUT);
     // In most cases, calls and faults wait until the setup is done. In the rest, faults can also
     // hit the service's startup.
     let waits = if service.shares_starts() { starts::of(case).is_some() } else { rng.below(4) > 0 };
-    if waits || options.system.is_some() {
+    if waits || options.client_kind.is_system() {
         postpone(case, setup);
     }
 }
 
-/// Returns when the calls can begin, if the test starts its clients after `setup`.
-pub(super) fn setup_time(options: &Options, setup: Duration) -> Duration {
-    setup.max(options.startup_time.filter(|_| options.system.is_none()).unwrap_or_default())
+/// Returns when the calls can begin, after the test has started its clients.
+pub(super) fn setup_time(Service { options, setup, .. }: &Service) -> Duration {
+    let startup = options.startup_time.filter(|_| !options.client_kind.is_system());
+    startup.unwrap_or_default().max(*setup)
 }
 
 /// Removes the calls of a case whose test makes only scripted ones, and moves its faults into the

@@ -5,42 +5,79 @@
 //! a call had started during that process's lifetime, or if the fault was placed at a system call.
 //! A disk fault is effective if it affected a system call.
 
+use super::agenda::Due;
 use super::evidence::STOPPING;
-use super::scheduler::Scheduling;
+use super::scheduler::{self, Scheduling};
 use super::state::{Code, SharedRun, State};
-use crate::options::{self, System};
+use crate::scenario::ServiceCase;
 use crate::scenario::starts::is_wrong_clock;
 use checkers::Verdict;
 use kernel::{Loss, control};
 use node::NodeId;
+use std::collections::BTreeMap;
 use std::task::{Context, Waker};
 use std::time::Duration;
-use world::parts::{Act, Change, Cluster, Ending, Host, Links, OriginId, Plan, act, nanos};
+use world::parts::{
+    Act, Change, Cluster, Ending, Host, Links, OriginId, Origins, Plan, act, nanos,
+};
 use world::{EventKind, Fault, FaultKind, Faults, Kind, Origin};
 
 /// How long to keep running a test's body that has exceeded the default time limit, in case it is
 /// only sleeping.
 const OVERTIME: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// A scheduled action.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum Due {
-    /// A fault starts or ends.
-    Act(Act),
-    /// Cuts the power of a node after its sync has failed. Holds the fault's index.
-    LoseFailedSync(usize),
-    /// A call of this client may start.
-    Call(u16),
-    /// Nothing happens, but the scheduler or the branch point waits for this time.
-    Wake,
-    /// The deadline of the run.
-    End,
+/// The state of a run's faults.
+pub(super) struct Adversary {
+    pub(super) plan: Plan,
+    pub(super) origins: Origins,
+    heal_origin: OriginId,
+    pub(super) links: Links,
+    deferred: Vec<MachineAction>,
+    /// When each fault was injected, by its index.
+    pub(super) injected_at: BTreeMap<usize, u64>,
+    pub(super) healed: bool,
+    /// The time until which `Trial::heal` waits. The body's time limit does not run before.
+    pub(super) recovered_at: u64,
+    /// The time from which the run goes on without faults, and its new seed.
+    pub(super) branch: Option<(u64, u64)>,
+    /// Whether that time has come.
+    pub(super) has_branched: bool,
+}
+
+impl Adversary {
+    pub(super) fn new(case: Option<&ServiceCase>) -> Self {
+        let nodes = case.map_or(0, |case| case.nodes.len());
+        let mut origins = Origins::new(nodes, nodes + 1);
+        for node in 0..nodes {
+            origins.add(Origin::Boot(node as u16));
+        }
+        let heal_origin = origins.add(Origin::Heal);
+        let network = case.map(|case| case.network.clone()).unwrap_or_default();
+        let machines = nodes + case.map_or(0, |case| case.clients.count.into());
+        Self {
+            plan: Plan::new(case.map_or(&[], |case| &case.faults), &mut origins),
+            origins,
+            heal_origin,
+            links: Links::new(&network, 0, machines),
+            deferred: Vec::new(),
+            injected_at: BTreeMap::new(),
+            healed: false,
+            recovered_at: 0,
+            branch: None,
+            has_branched: false,
+        }
+    }
+
+    /// Returns whether no further fault may be injected.
+    pub(super) fn are_over(&self) -> bool {
+        self.healed || self.has_branched
+    }
 }
 
 /// An action on a machine. It is deferred until the run's state is unlocked, because the machine's
 /// threads also lock that state.
 #[derive(Clone, Debug)]
-pub(super) enum MachineAction {
+enum MachineAction {
     Boot(NodeId),
     Crash(kernel::Id),
     Terminate { node: NodeId, grace: Duration },
@@ -54,19 +91,19 @@ pub(super) fn drive(stage: &SharedRun) {
     let mut scheduling: Option<Scheduling> = None;
     loop {
         let draft = stage.state().binding.draft.take();
-        scheduling = scheduling.or(draft.map(|draft| draft.start(stage.clone())));
+        scheduling = scheduling.or(draft.map(|draft| scheduler::start(draft, stage.clone())));
         let cx = &mut Context::from_waker(Waker::noop());
         scheduling.take_if(|scheduler| scheduler.as_mut().poll(cx).is_ready());
         let next = {
             let mut state = stage.state();
             if scheduling.is_none() && !state.binding.is_pending {
-                state.dismiss_idle_clients();
+                state.clients.dismiss_if_idle();
             }
-            state.agenda.first_key_value().map(|((at, _), _)| *at)
+            state.agenda.next_time()
         };
         let stop = kernel::next_stop(next).map(|fault| Due::Act(Act::Strike(fault)));
         let (mut state, now) = (stage.state(), kernel::now());
-        if let Some((_, seed)) = state.branch.take_if(|(at, _)| *at <= now) {
+        if let Some((_, seed)) = state.faults.branch.take_if(|(at, _)| *at <= now) {
             state.branch_off(seed);
         }
         if state.script.awaits_output {
@@ -75,11 +112,10 @@ pub(super) fn drive(stage: &SharedRun) {
         if control::has_news() {
             state.notify();
         }
-        let due = || Some(state.agenda.first_entry().filter(|it| it.key().0 <= now)?.remove());
-        match stop.or_else(due) {
+        match stop.or_else(|| state.agenda.pop(now)) {
             Some(Due::Act(due)) => act(&mut *state, due),
             Some(Due::LoseFailedSync(fault)) => state.lose_failed_sync(fault),
-            Some(Due::Call(client)) => state.queues.wake(client),
+            Some(Due::Call(client)) => state.clients.queues.wake(client),
             Some(Due::End) => state.reach_end(),
             Some(Due::Wake) | None => {}
         }
@@ -91,7 +127,7 @@ pub(super) fn drive(stage: &SharedRun) {
 impl SharedRun {
     /// Performs the deferred actions. The caller must not hold the state's lock.
     pub(super) fn perform_deferred(&self) {
-        let deferred = std::mem::take(&mut self.state().deferred);
+        let deferred = std::mem::take(&mut self.state().faults.deferred);
         for action in deferred {
             match action {
                 MachineAction::Boot(node) => {
@@ -120,8 +156,10 @@ impl State {
     }
 
     pub(super) fn plan_faults(&mut self, is_due: fn(&Fault) -> bool) {
-        for fault in 0..self.plan.len() {
-            if let Some(at) = self.plan.time(fault).filter(|_| is_due(self.plan.fault(fault))) {
+        for fault in 0..self.faults.plan.len() {
+            if let Some(at) =
+                self.faults.plan.time(fault).filter(|_| is_due(self.faults.plan.fault(fault)))
+            {
                 self.later(at, Act::Strike(fault));
             }
         }
@@ -143,23 +181,18 @@ impl State {
         else {
             return;
         };
-        self.agenda.retain(|_, due| !matches!(due, Due::End | Due::Act(Act::Heal)));
+        self.agenda.cancel(|due| matches!(due, Due::End | Due::Act(Act::Heal)));
         self.later(nanos(heal_at), Act::Heal);
-        self.schedule(nanos(end_at), Due::End);
+        self.agenda.add(nanos(end_at), Due::End);
     }
 
     /// Cancels all faults that have not been injected, and changes the seed.
     fn branch_off(&mut self, seed: u64) {
-        self.has_branched = true;
+        self.faults.has_branched = true;
         self.set_schedules();
-        self.plan.replace(&[], &mut self.origins);
+        self.faults.plan.replace(&[], &mut self.faults.origins);
         control::disarm();
         control::reseed(seed);
-    }
-
-    pub(super) fn schedule(&mut self, at: u64, due: Due) {
-        self.scheduled += 1;
-        self.agenda.insert((at, self.scheduled), due);
     }
 
     /// Handles the deadline of the run, which counts from the end of the faults and the calls.
@@ -168,18 +201,18 @@ impl State {
     /// only if the body is stuck. To find out, the machines are paused and the body runs on alone.
     fn reach_end(&mut self) {
         let Some(case) = &self.case else { return };
-        let limit = options::current().finish_timeout;
-        let waiting = if self.open > 0 { nanos(case.clients.give_up) } else { 0 };
+        let limit = self.options.finish_timeout;
+        let waiting = if self.clients.open > 0 { nanos(case.clients.give_up) } else { 0 };
         let planned = case.calls.iter().map(|call| call.at).fold(case.heal_at, Duration::max);
-        let idle_from = nanos(planned).max(self.last_call + waiting).max(self.recovered_at);
+        let idle_from =
+            nanos(planned).max(self.clients.last_call + waiting).max(self.faults.recovered_at);
         let due = idle_from + nanos(limit.unwrap_or(case.end_at - case.heal_at));
         if self.overtime.is_none() && due > kernel::now() {
-            self.schedule(due, Due::End);
+            self.agenda.add(due, Due::End);
         } else if self.overtime.is_none() && limit.is_none() {
             self.overtime = Some(0);
-            let nodes = self.machines.iter().map(|machine| &machine.id);
-            nodes.chain(&self.clients).for_each(|machine| control::pause(*machine, true));
-            self.schedule(kernel::now() + nanos(OVERTIME), Due::End);
+            self.kernel_ids().for_each(|machine| control::pause(machine, true));
+            self.agenda.add(kernel::now() + nanos(OVERTIME), Due::End);
         } else {
             self.give_up();
         }
@@ -202,7 +235,7 @@ impl State {
     /// Marks the faults in progress as effective, because a call is starting.
     pub(super) fn meets_call(&mut self) {
         let mut met = Faults::NONE;
-        if self.links.has_cuts() {
+        if self.faults.links.has_cuts() {
             met.add(FaultKind::Cut);
         }
         for machine in self.machines.iter_mut().filter(|machine| machine.up) {
@@ -211,22 +244,23 @@ impl State {
                 met.add(FaultKind::Pause);
             }
         }
-        if let Some(case) = self.case.as_ref().filter(|_| !self.healed) {
+        if let Some(case) = self.case.as_ref().filter(|_| !self.faults.healed) {
             let random = Faults::of(&[FaultKind::Delay, FaultKind::Loss]);
             met = met.and(case.network.fates().only(random));
         }
-        self.plan.count(met);
+        self.faults.plan.count(met);
     }
 
     /// Passes the current partitions and link delays to the kernel.
     pub(super) fn set_links(&self) {
-        let machines = || (0..self.machines.len() + self.clients.len()).map(|id| NodeId(id as u16));
+        let machines =
+            || (0..self.machines.len() + self.clients.machines.len()).map(|id| NodeId(id as u16));
         for from in machines() {
             for to in machines().filter(|to| *to != from) {
                 let (sender, receiver) = (self.kernel_id(from), self.kernel_id(to));
                 control::connect(sender, receiver, self.is_connected(from, to));
                 if self.case.is_some() {
-                    control::slow_link(sender, receiver, self.links.slowness(from, to));
+                    control::slow_link(sender, receiver, self.faults.links.slowness(from, to));
                 }
             }
         }
@@ -235,9 +269,10 @@ impl State {
     /// Returns whether neither a fault of the case nor the script has cut a link.
     pub(super) fn is_connected(&self, from: NodeId, to: NodeId) -> bool {
         let is_spared = from.max(to).index() >= self.machines.len()
-            && options::current().system == Some(System::Maelstrom);
+            && !self.options.client_kind.can_be_partitioned();
         is_spared
-            || self.links.cut_by(from, to).is_none() && !self.script.cuts.contains(&(from, to))
+            || self.faults.links.cut_by(from, to).is_none()
+                && !self.script.cuts.contains(&(from, to))
     }
 
     /// Passes a node's disk faults to the kernel. After a failed sync, the node gets time to react
@@ -253,17 +288,17 @@ impl State {
         if let Some(failing) = machine.host.failing.take() {
             control::fail_sync(machine.id);
             let at = kernel::now().saturating_add(nanos(failing.down));
-            self.schedule(at, Due::LoseFailedSync(failing.fault));
+            self.agenda.add(at, Due::LoseFailedSync(failing.fault));
         }
     }
 
     fn lose_failed_sync(&mut self, index: usize) {
-        let Kind::FailedSync { node, .. } = self.plan.fault(index).kind else { return };
+        let Kind::FailedSync { node, .. } = self.faults.plan.fault(index).kind else { return };
         if !control::has_failed(self.machines[node.index()].id) {
             return;
         }
-        self.plan.effective(index);
-        if !self.healed && self.is_up(node) {
+        self.faults.plan.effective(index);
+        if !self.faults.healed && self.is_up(node) {
             let text = || "power loss after the failed sync".to_owned();
             self.note(EventKind::Fault, node, None, &index, text);
             self.machines[node.index()].power = Some(Loss::Everything);
@@ -283,11 +318,11 @@ impl Cluster for State {
     }
 
     fn plan(&mut self) -> &mut Plan {
-        &mut self.plan
+        &mut self.faults.plan
     }
 
     fn links(&mut self) -> &mut Links {
-        &mut self.links
+        &mut self.faults.links
     }
 
     fn host(&mut self, node: NodeId) -> &mut Host {
@@ -299,15 +334,15 @@ impl Cluster for State {
     }
 
     fn later(&mut self, at: u64, act: Act) {
-        self.schedule(at, Due::Act(act));
+        self.agenda.add(at, Due::Act(act));
     }
 
     fn boot(&mut self, node: NodeId) {
-        self.deferred.push(MachineAction::Boot(node));
+        self.faults.deferred.push(MachineAction::Boot(node));
     }
 
     fn kill(&mut self, node: NodeId, origin: OriginId) {
-        let cause = self.origins.get(origin);
+        let cause = self.faults.origins.get(origin);
         self.set_down(node);
         self.binding.has_lost_power |= self.machines[node.index()].power.is_some();
         let machine = &mut self.machines[node.index()];
@@ -323,7 +358,7 @@ impl Cluster for State {
                 loss: self.loss(node, cause, usual),
             },
         };
-        self.deferred.push(action);
+        self.faults.deferred.push(action);
     }
 
     /// Only records that the node loses power. The kernel discards the unsynced data later, when
@@ -357,24 +392,26 @@ impl Cluster for State {
             Change::Disk(node) => self.set_disk(node),
             Change::Pause(node) => {
                 control::pause(self.machines[node.index()].id, true);
-                if self.open > 0 {
-                    self.plan.count(Faults::of(&[FaultKind::Pause]));
+                if self.clients.open > 0 {
+                    self.faults.plan.count(Faults::of(&[FaultKind::Pause]));
                 }
             }
         }
     }
 
     fn note_fault(&mut self, what: EventKind, node: NodeId, fault: usize) {
-        let Fault { id, kind, .. } = self.plan.fault(fault).clone();
+        let Fault { id, kind, .. } = self.faults.plan.fault(fault).clone();
         let begins = what == EventKind::Fault;
-        if begins && (LASTING.has(kind.kind()) || kind.kind() == FaultKind::Cut && self.open > 0) {
-            self.plan.effective(fault);
+        if begins
+            && (LASTING.has(kind.kind()) || kind.kind() == FaultKind::Cut && self.clients.open > 0)
+        {
+            self.faults.plan.effective(fault);
         }
-        let origin = self.origins.get(self.plan.origin(fault));
+        let origin = self.faults.origins.get(self.faults.plan.origin(fault));
         let text = world::describe_with(&kind, |node| self.name(node));
         self.note(what, node, Some(origin), &id, || text);
         if begins {
-            self.injected_at.insert(fault, kernel::now());
+            self.faults.injected_at.insert(fault, kernel::now());
             // The count of a node that this fault stops begins at its restart.
             let stopped = Some(kind.clone()).filter(|kind| STOPPING.has(kind.kind()));
             let stopped = stopped.map(|mut kind| kind.nodes_mut().iter().map(|it| **it).collect());
@@ -389,7 +426,7 @@ impl Cluster for State {
     fn tell_harm(&mut self, _: NodeId, _: OriginId, _: &str) {}
 
     fn end_faults(&mut self) -> OriginId {
-        self.healed = true;
+        self.faults.healed = true;
         self.set_schedules();
         self.catch_up();
         control::disarm();
@@ -398,11 +435,11 @@ impl Cluster for State {
         let text = || "all faults end".to_owned();
         self.note(EventKind::Heal, NodeId(0), Some(Origin::Heal), &0u8, text);
         self.notify();
-        self.heal_origin
+        self.faults.heal_origin
     }
 
     fn is_healed(&self) -> bool {
-        self.healed
+        self.faults.healed
     }
 }
 

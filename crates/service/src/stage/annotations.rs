@@ -19,7 +19,7 @@ impl State {
         self.mark_cited(events, verdict);
         // A system's setup, script and final command share a machine, but each has its own column.
         if let Some(setup_end) = self.driven.setup_end {
-            let body = self.client(self.clients.len() as u16);
+            let body = self.client(self.clients.count());
             let final_start = self.driven.final_start.unwrap_or(u64::MAX);
             for event in events.iter_mut().take_while(|event| event.at < final_start) {
                 let column = if event.at <= setup_end { 1 } else { 2 };

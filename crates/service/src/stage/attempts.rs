@@ -122,8 +122,8 @@ impl<'a> Attempts<'a> {
     fn repeat(&mut self, index: usize) {
         let (is_retry, name) = {
             let mut state = self.stage.state();
-            state.plan.effective(index);
-            let (fault, names) = (state.plan.fault(index), &state.names);
+            state.faults.plan.effective(index);
+            let (fault, names) = (state.faults.plan.fault(index), &state.names);
             let seed = state.case.as_ref().map_or(0, |case| case.seed.0);
             if Rng::new(mix(seed ^ SERVER_KEY, fault.id.into())).below(2) == 0 {
                 let last = self.server.index();
@@ -183,13 +183,12 @@ impl SharedRun {
     fn schedule_repeats(&self, call: u32) -> Vec<(u64, usize)> {
         let mut repeats = Vec::new();
         let mut state = self.state();
-        for index in state.plan.of_call(call) {
-            let kind = &state.plan.fault(index).kind;
+        for index in state.faults.plan.of_call(call) {
+            let kind = &state.faults.plan.fault(index).kind;
             if let Kind::Retry { after } | Kind::DuplicateRequest { after } = *kind
-                && !state.healed
-                && !state.has_branched
+                && !state.faults.are_over()
             {
-                state.plan.strike(index);
+                state.faults.plan.strike(index);
                 repeats.push((kernel::now().saturating_add(nanos(after)), index));
             }
         }

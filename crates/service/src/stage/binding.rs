@@ -6,7 +6,7 @@
 //!
 //! [`Start`]: crate::scenario::config::Start
 
-use super::adversary::Due;
+use super::agenda::{CALL_RANKS, Due, FAULT_RANKS};
 use super::scheduler::Draft;
 use super::state::{SharedRun, State};
 use crate::engine::{Course, Job, Snapshots};
@@ -19,12 +19,6 @@ use std::time::Duration;
 use world::parts::{Act, Links, nanos};
 use world::{Fault, Origin, Place};
 
-/// The ranks of the case's faults and calls among simultaneous actions. They come before all
-/// others, so that their order is the same whenever they are bound.
-const FAULT_RANKS: u64 = 0;
-const CALL_RANKS: u64 = 1 << 32;
-pub(super) const LATER_RANKS: u64 = 2 << 32;
-
 /// A job, with the draft that the scheduler needs for it.
 #[derive(Clone)]
 pub(super) struct Order {
@@ -35,7 +29,9 @@ pub(super) struct Order {
 impl Order {
     pub(super) fn new(mut job: Job) -> Self {
         let draft = match job.course {
-            Course::Scheduled(brief, steps) => Some(Draft::new(&mut job.case, brief, steps)),
+            Course::Scheduled(bounds, steps) => {
+                Some(Draft::new(&mut job.case, &job.options, bounds, steps))
+            }
             _ => None,
         };
         Self { job, draft }
@@ -83,15 +79,14 @@ pub(super) struct Binding {
 impl SharedRun {
     /// Creates the run of an order.
     pub(super) fn of_order(order: &SharedOrder) -> Self {
-        let prefix = starts::prefix(&order.lock().job.case);
-        let stage = match &prefix {
-            Some(prefix) => Self::new(Some(prefix)),
-            None => Self::new(Some(&order.lock().job.case)),
-        };
+        let locked = order.lock();
+        let Job { case, options, .. } = &locked.job;
+        let prefix = starts::prefix(case);
+        let stage = Self::new(Some(prefix.as_ref().unwrap_or(case)), *options);
         let mut state = stage.state();
         (state.binding.order, state.binding.is_pending) = (Some(order.clone()), prefix.is_some());
         if prefix.is_none() {
-            state.set_course(&order.lock());
+            state.set_course(&locked);
         }
         drop(state);
         stage
@@ -125,10 +120,10 @@ impl SharedRun {
 impl State {
     fn set_course(&mut self, Order { job, draft }: &Order) {
         self.binding.draft.clone_from(draft);
-        self.branch =
+        self.faults.branch =
             if let Course::Branched(at, seed) = job.course { Some((at, seed)) } else { None };
-        if let Some((at, _)) = self.branch {
-            self.schedule(at, Due::Wake);
+        if let Some((at, _)) = self.faults.branch {
+            self.agenda.add(at, Due::Wake);
         }
     }
 
@@ -148,7 +143,8 @@ impl State {
         let case = &order.job.case;
         control::reseed(case.seed.0);
         control::set_conditions(case.network.clone(), case.sync);
-        self.links = Links::new(&case.network, 0, self.machines.len() + self.clients.len());
+        self.faults.links =
+            Links::new(&case.network, 0, self.machines.len() + self.clients.machines.len());
         (self.binding.is_pending, self.is_starting) = (false, false);
         self.take_over(&order, None);
         self.set_disks();
@@ -181,16 +177,16 @@ impl State {
         let settings = |case| starts::settings(case, self.binding.has_lost_power);
         let taken = self.taken_calls();
         is_on_course
-            && !self.has_branched
+            && !self.faults.has_branched
             && settings(old) == settings(new)
             && self.has_same_past_faults(old, new, &taken, now)
             && self.has_same_past_calls(old, new, &taken, now)
-            && (!self.healed || recovery_time(old) == recovery_time(new))
+            && (!self.faults.healed || recovery_time(old) == recovery_time(new))
     }
 
     /// Returns the ids of the calls that clients have taken.
     fn taken_calls(&self) -> BTreeSet<u32> {
-        let queued: BTreeSet<u32> = self.queues.queued().map(|call| call.id).collect();
+        let queued: BTreeSet<u32> = self.clients.queues.queued().map(|call| call.id).collect();
         let all = self.case.iter().flat_map(|case| &case.calls).map(|call| call.id);
         all.filter(|id| !queued.contains(id)).collect()
     }
@@ -206,7 +202,7 @@ impl State {
             Origin::Call(id) => !taken.contains(&id),
             Origin::Fault(id) => {
                 let index = old.faults.iter().position(|fault| fault.id == id);
-                index.is_some_and(|index| !self.plan.was_injected(index))
+                index.is_some_and(|index| !self.faults.plan.was_injected(index))
             }
             Origin::Boot(_) | Origin::Heal => false,
         };
@@ -240,7 +236,7 @@ impl State {
             calls.map(|(_, call)| call.clone()).collect::<Vec<_>>()
         };
         // The clients are dismissed as soon as no call is left.
-        let goes_on = |case: &ServiceCase| case.calls.len() > self.queues.ends.len();
+        let goes_on = |case: &ServiceCase| case.calls.len() > self.clients.queues.ends.len();
         goes_on(old) == goes_on(new) && past(old) == past(new)
     }
 
@@ -250,24 +246,23 @@ impl State {
         if self.binding.is_pending {
             return None;
         }
-        self.agenda.retain(|_, due| !matches!(due, Due::Wake));
+        self.agenda.cancel(|due| matches!(due, Due::Wake));
         self.take_over(order, Some(now));
-        self.agenda.first_key_value().map(|((at, _), _)| *at)
+        self.agenda.next_time()
     }
 
     /// Replaces the case, and schedules its faults and calls: all, or those `after` a time.
     fn take_over(&mut self, order: &Order, after: Option<u64>) {
         let (case, taken) = (&order.job.case, self.taken_calls());
-        self.plan.revise(&case.faults, &mut self.origins);
-        self.queues.replace(case.calls.iter().filter(|call| !taken.contains(&call.id)));
+        self.faults.plan.revise(&case.faults, &mut self.faults.origins);
+        self.clients.queues.replace(case.calls.iter().filter(|call| !taken.contains(&call.id)));
         let faults = (0..case.faults.len()).filter_map(|index| {
-            let key = (self.plan.time(index)?, FAULT_RANKS + index as u64);
+            let key = (self.faults.plan.time(index)?, FAULT_RANKS + index as u64);
             Some((key, Due::Act(Act::Strike(index))))
         });
         let calls = (CALL_RANKS..).zip(&case.calls);
         let calls = calls.map(|(rank, call)| ((nanos(call.at), rank), Due::Call(call.client)));
-        self.agenda.retain(|(_, rank), _| *rank >= LATER_RANKS);
-        self.agenda.extend(faults.chain(calls).filter(|((at, _), _)| Some(*at) > after));
+        self.agenda.replace_case(faults.chain(calls), after);
         self.case = Some(case.clone());
         self.set_course(order);
     }

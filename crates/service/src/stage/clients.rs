@@ -1,6 +1,6 @@
 //! The clients. Each runs its share of the case's calls, on its own machine.
 
-use super::adversary::Due;
+use super::agenda::Due;
 use super::attempts::{Attempts, Stragglers};
 use super::block_on;
 use super::state::{HEALS_FIRST, SharedRun, State};
@@ -22,6 +22,68 @@ use world::{Call, EventKind, FaultKind, Faults, Kind, Origin};
 
 /// The reason why a call that has timed out has no answer.
 pub(super) const NO_ANSWER: &str = "no answer in time";
+
+/// The state of a run's clients, and their history.
+#[derive(Default)]
+pub(super) struct Clients {
+    pub(super) machines: Vec<kernel::Id>,
+    pub(super) workload: Option<Workload>,
+    /// The number of clients that are still working.
+    working: usize,
+    pub(super) queues: Queues,
+    lines: Lines,
+    /// The number of operations started, and the number that succeeded.
+    pub(super) operations: (u32, u32),
+    /// The reasons why operations failed, with their counts.
+    pub(super) errors: BTreeMap<String, u32>,
+    /// The number of calls in progress.
+    pub(super) open: u32,
+    /// When a call last started or ended. Before the first call, when the clients started.
+    pub(super) last_call: u64,
+    next_process: u32,
+}
+
+impl Clients {
+    /// Creates the state for this many clients, which have no machines yet.
+    pub(super) fn new(count: u16) -> Self {
+        Self { next_process: count.into(), ..Self::default() }
+    }
+
+    pub(super) fn count(&self) -> u16 {
+        self.machines.len() as u16
+    }
+
+    /// Returns a process id that the history has not used.
+    pub(super) fn new_process(&mut self) -> u32 {
+        self.next_process += 1;
+        self.next_process - 1
+    }
+
+    /// Returns the origin to give a new event: the latest client call, if any call is in progress.
+    /// This matters because a failure's printed story favors events that a call caused.
+    pub(super) fn cause(&self) -> Option<Origin> {
+        self.lines.last().filter(|_| self.open > 0).map(|line| Origin::Call(line.call))
+    }
+
+    /// Lets the clients end, if all calls have.
+    pub(super) fn dismiss_if_idle(&mut self) {
+        if self.queues.unfinished == 0 && !std::mem::replace(&mut self.queues.are_dismissed, true) {
+            (0..self.count()).for_each(|client| self.queues.wake(client));
+        }
+    }
+
+    fn record(
+        &mut self,
+        call: &Call<Data>,
+        process: u32,
+        op: u32,
+        what: What<Data, Box<dyn Any + Send>>,
+    ) {
+        let (at, actor) = (kernel::now(), Actor::Client(call.client));
+        self.last_call = at;
+        self.lines.push(Event { at, op, actor, process, call: call.id, what });
+    }
+}
 
 /// The calls that the clients have yet to make.
 ///
@@ -76,7 +138,7 @@ impl Queues {
 impl SharedRun {
     /// Takes the history so far.
     pub(crate) fn take_history(&self) -> Lines {
-        std::mem::take(&mut self.state().lines)
+        std::mem::take(&mut self.state().clients.lines)
     }
 
     /// Runs the clients until all have finished.
@@ -87,37 +149,37 @@ impl SharedRun {
         let clients = {
             let mut state = self.state();
             assert!(
-                state.workload.is_none(),
+                state.clients.workload.is_none(),
                 "`clients` was called twice: a trial can call it once"
             );
             assert!(!state.groups.is_empty(), "create a node before starting the clients");
-            if state.case.is_none() && state.healed {
+            if state.case.is_none() && state.faults.healed {
                 state.found(Verdict::Unknown(HEALS_FIRST.into()));
             }
             state.start_workload(workload);
             let clients = state.case.as_ref().map(|case| case.clients.count);
-            state.working = clients.unwrap_or(1).into();
+            state.clients.working = clients.unwrap_or(1).into();
             clients.unwrap_or(0)
         };
         for client in 0..clients {
-            let machine = self.state().clients[usize::from(client)];
+            let machine = self.state().clients.machines[usize::from(client)];
             let stage = self.clone();
             kernel::start(machine, move || {
                 _ = block_on(&mut Builder::new_current_thread(), stage.run_client(client));
             });
         }
-        self.until(|state| state.working == 0).await;
+        self.until(|state| state.clients.working == 0).await;
     }
 
     /// Waits until a client's next call is due. Returns `None` if it has no more.
     pub(super) async fn next_call(&self, client: u16) -> Option<Call<Data>> {
         if !self.state().has_exact_calls() {
-            let call = self.state().queues.pop(client)?;
+            let call = self.state().clients.queues.pop(client)?;
             sleep(Duration::from_nanos(nanos(call.at).saturating_sub(kernel::now()))).await;
             return Some(call);
         }
         poll_fn(|cx| {
-            let queues = &mut self.state().queues;
+            let queues = &mut self.state().clients.queues;
             let calls = queues.calls.entry(client).or_default();
             if calls.front().is_some_and(|call| nanos(call.at) <= kernel::now())
                 || queues.are_dismissed
@@ -135,7 +197,9 @@ impl SharedRun {
     async fn run_client(self, id: u16) {
         let (give_up, workload) = {
             let state = self.state();
-            let (Some(case), Some(workload)) = (&state.case, &state.workload) else { return };
+            let (Some(case), Some(workload)) = (&state.case, &state.clients.workload) else {
+                return;
+            };
             (case.clients.give_up, workload.clone())
         };
         let mut process = u32::from(id);
@@ -153,24 +217,24 @@ impl SharedRun {
                 if crash.is_some() {
                     stragglers = Stragglers::default();
                     connections::close_idle();
-                    self.state().plan.count(Faults::of(&[FaultKind::ClientCrash]));
+                    self.state().faults.plan.count(Faults::of(&[FaultKind::ClientCrash]));
                 }
                 Err(Failure::Info(NO_ANSWER.into()))
             };
             let is_answered = result.is_ok();
             process = self.end(&call, process, number, result);
-            self.state().queues.finish(call.id, is_answered);
+            self.state().clients.queues.finish(call.id, is_answered);
         }
         stragglers.join().await;
         connections::close_idle();
         let mut state = self.state();
-        state.working -= 1;
+        state.clients.working -= 1;
         state.notify();
     }
 
     /// Returns how long after the start of this call its client crashes, if it does.
     fn crash_in(&self, id: u32) -> Option<Duration> {
-        let plan = &mut self.state().plan;
+        let plan = &mut self.state().faults.plan;
         let mut faults = plan.of_call(id).into_iter();
         let (index, after) = faults.find_map(|index| match plan.fault(index).kind {
             Kind::ClientCrash { after } => Some((index, after)),
@@ -185,15 +249,15 @@ impl SharedRun {
 
     pub(super) fn begin(&self, call: &Call<Data>, process: u32, workload: &Workload) -> u32 {
         let mut state = self.state();
-        let number = state.operations.0;
-        state.operations.0 += 1;
-        state.open += 1;
+        let number = state.clients.operations.0;
+        state.clients.operations.0 += 1;
+        state.clients.open += 1;
         state.meets_call();
         state.catch_up();
-        state.latest_call = Some(call.id);
+        state.trace.latest_call = Some(call.id);
         control::restart_packet_counts();
         // Removing a call then leaves the timing of its client's other calls unchanged.
-        if let Some(client) = state.clients.get(usize::from(call.client))
+        if let Some(client) = state.clients.machines.get(usize::from(call.client))
             && state.has_exact_calls()
         {
             control::rekey_links(*client, call.id.into());
@@ -204,7 +268,7 @@ impl SharedRun {
         let node = state.client(call.client);
         let about = (call.id, text.clone());
         state.note(EventKind::Invoke, node, Some(Origin::Call(call.id)), &about, || text);
-        state.record(call, process, number, What::Invoke(call.op.clone()));
+        state.clients.record(call, process, number, What::Invoke(call.op.clone()));
         number
     }
 
@@ -212,7 +276,7 @@ impl SharedRun {
     /// client's next call.
     pub(super) fn end(&self, call: &Call<Data>, process: u32, number: u32, told: Answered) -> u32 {
         let mut state = self.state();
-        state.open -= 1;
+        state.clients.open -= 1;
         let (kind, what, text) = match told {
             Ok((ret, text)) => (EventKind::Ok, What::Ok(ret), text),
             Err(Failure::Fail(why)) => (EventKind::Fail, What::Fail(why.clone().into()), why),
@@ -220,19 +284,18 @@ impl SharedRun {
         };
         let mut next = process;
         if matches!(what, What::Ok(_)) {
-            state.operations.1 += 1;
+            state.clients.operations.1 += 1;
             state.collector.succeed(number);
         } else {
-            *state.errors.entry(text.clone()).or_default() += 1;
+            *state.clients.errors.entry(text.clone()).or_default() += 1;
         }
         if matches!(what, What::Info) {
-            next = state.next_process;
-            state.next_process += 1;
+            next = state.clients.new_process();
         }
         let node = state.client(call.client);
         let about = (call.id, text.clone());
         state.note(kind, node, Some(Origin::Call(call.id)), &about, || text);
-        state.record(call, process, number, what);
+        state.clients.record(call, process, number, what);
         next
     }
 }
@@ -241,15 +304,9 @@ impl State {
     /// Records that the clients start. That ends the run that only collects declarations.
     pub(super) fn start_workload(&mut self, workload: Workload) {
         self.allow_faults();
-        (self.workload, self.last_call) = (Some(workload), kernel::now());
+        (self.clients.workload, self.clients.last_call) = (Some(workload), kernel::now());
         control::interrupt();
         self.notify();
-    }
-
-    /// Returns the number of a client's calls in the case.
-    pub(super) fn calls_of(&self, client: u16) -> u16 {
-        let calls = self.case.iter().flat_map(|case| &case.calls);
-        calls.filter(|call| call.client == client).count() as u16
     }
 
     fn has_exact_calls(&self) -> bool {
@@ -266,27 +323,8 @@ impl State {
 
     pub(super) fn plan_call(&mut self, call: Call<Data>) {
         if self.has_exact_calls() {
-            self.schedule(nanos(call.at), Due::Call(call.client));
+            self.agenda.add(nanos(call.at), Due::Call(call.client));
         }
-        self.queues.push(call);
-    }
-
-    /// Lets the clients end, if all calls have.
-    pub(super) fn dismiss_idle_clients(&mut self) {
-        if self.queues.unfinished == 0 && !std::mem::replace(&mut self.queues.are_dismissed, true) {
-            (0..self.clients.len() as u16).for_each(|client| self.queues.wake(client));
-        }
-    }
-
-    fn record(
-        &mut self,
-        call: &Call<Data>,
-        process: u32,
-        op: u32,
-        what: What<Data, Box<dyn Any + Send>>,
-    ) {
-        let (at, actor) = (kernel::now(), Actor::Client(call.client));
-        self.last_call = at;
-        self.lines.push(Event { at, op, actor, process, call: call.id, what });
+        self.clients.queues.push(call);
     }
 }

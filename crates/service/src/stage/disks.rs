@@ -33,8 +33,7 @@ impl State {
     /// Arms the faults whose count of system calls starts at `origin`. If `only` is given, arms
     /// just the faults of that node.
     pub(super) fn arm(&self, origin: Option<Origin>, only: Option<NodeId>) {
-        let is_over = self.healed || self.has_branched;
-        let Some(case) = self.case.as_ref().filter(|_| !is_over) else { return };
+        let Some(case) = self.case.as_ref().filter(|_| !self.faults.are_over()) else { return };
         let is_due = |start: Option<Origin>, node: NodeId| {
             start.filter(|start| !matches!(start, Origin::Boot(_))) == origin
                 && only.is_none_or(|only| only == node)
@@ -90,10 +89,10 @@ impl State {
         }
         self.catch_up();
         for write in writes {
-            let index = self.event_count();
+            let index = self.trace.events.len();
             let (kept, (text, path)) = (write.fate == Fate::Kept, write.describe());
             self.note(EventKind::Mark, node, Some(cause), &text, || text.clone());
-            if let Some(event) = self.last_event() {
+            if let Some(event) = self.trace.events.last_mut() {
                 event.set_tag(Tag::Unsynced { kept, path });
             }
             if kept {
@@ -101,24 +100,28 @@ impl State {
             }
             if let Origin::Fault(fault) = cause {
                 let sectors = if let Fate::Torn { sectors, .. } = write.fate { sectors } else { 0 };
-                self.tag(EventData::LostWrite(LostWrite { fault, write: write.index, sectors }));
+                self.trace.tag(EventData::LostWrite(LostWrite {
+                    fault,
+                    write: write.index,
+                    sectors,
+                }));
             }
             // Evidence has a line of its own, because a story cuts long lines off.
             let mut evidence = Vec::new();
             for rule in write.rules() {
-                if !self.lost.iter().any(|lost| lost.write.rules().any(|it| it == rule)) {
-                    evidence.push(self.event_count());
+                if !self.trace.lost.iter().any(|lost| lost.write.rules().any(|it| it == rule)) {
+                    evidence.push(self.trace.events.len());
                     let text = format!("rule {}: {}", rule.describe().0, rule.evidence());
                     self.note(EventKind::Mark, node, Some(cause), &text, || text.clone());
                 }
             }
-            self.lost.push(LostEvent { index, node, at: kernel::now(), write, evidence });
+            self.trace.lost.push(LostEvent { index, node, at: kernel::now(), write, evidence });
         }
     }
 
     /// Returns whether a node has lost a change to a file, or a rename to it, before this time.
     pub(super) fn has_lost(&self, node: NodeId, path: &str, before: u64) -> bool {
-        let lost = self.lost.iter().filter(|it| it.node == node && it.at <= before);
+        let lost = self.trace.lost.iter().filter(|it| it.node == node && it.at <= before);
         lost.map(|it| &it.write)
             .any(|it| it.path == path || it.what.rsplit(' ').next() == Some(path))
     }
@@ -126,7 +129,7 @@ impl State {
     /// Fills in the details of the trace events for lost writes. Call this after the run.
     pub(super) fn describe_losses(&self, events: &mut [TraceEvent], with_sources: bool) {
         let Some(case) = &self.case else { return };
-        for LostEvent { index, write, evidence, .. } in &self.lost {
+        for LostEvent { index, write, evidence, .. } in &self.trace.lost {
             for evidence in evidence {
                 events[*evidence].what = EventKind::Fault;
             }

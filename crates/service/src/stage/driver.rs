@@ -10,7 +10,6 @@ pub use kernel::{DEFAULT_PATH, check_error_name};
 use super::causes::Transfer;
 use super::state::SharedRun;
 use crate::data::Data;
-use crate::options;
 use crate::sequence;
 use crate::trial::{Failure, Machine, Trial, Workload};
 use checkers::{Anomaly, Verdict};
@@ -133,7 +132,7 @@ impl Driver {
     /// Takes control of a run, and creates the files below `/dev` through which programs report.
     pub fn new(trial: &Trial, files: &[&'static str]) -> Self {
         files.iter().copied().for_each(control::add_report_file);
-        if options::current().quota().is_some() {
+        if trial.stage.options().client_kind.is_program() {
             trial.stage.declare_script(workload());
             trial.stage.state().driven.setup_end = Some(u64::MAX);
             control::add_feed(PLAN);
@@ -163,7 +162,7 @@ impl Driver {
 
     /// Returns the number of clients.
     pub fn client_count(&self) -> u16 {
-        self.0.state().clients.len() as u16
+        self.0.state().clients.count()
     }
 
     /// Returns a client's name. The numbers after the last client's are the body's columns.
@@ -194,10 +193,10 @@ impl Driver {
             }
             _ => false,
         };
-        let mut recent = state.injected_at.iter().filter(|(_, at)| **at >= nanos(since));
-        state.links.slowness(client, node).max(state.links.slowness(node, client)) > 0
+        let mut recent = state.faults.injected_at.iter().filter(|(_, at)| **at >= nanos(since));
+        state.faults.links.slowness(client, node).max(state.faults.links.slowness(node, client)) > 0
             || state.driven.packet_fault_at.get(&client).is_some_and(|at| *at >= nanos(since))
-            || recent.any(|(fault, _)| slows(&state.plan.fault(*fault).kind))
+            || recent.any(|(fault, _)| slows(&state.faults.plan.fault(*fault).kind))
     }
 
     /// Returns a machine's id.
@@ -294,7 +293,7 @@ impl Driver {
     /// Adds a line to the story.
     pub fn note(&self, node: NodeId, text: &str) {
         let mut state = self.0.state();
-        let cause = state.cause();
+        let cause = state.clients.cause();
         state.note(EventKind::Mark, node, cause, &text, || one_line(text));
     }
 
@@ -312,8 +311,8 @@ impl Driver {
     pub fn last_reply(&self, client: Option<u16>, since: Duration) -> Option<Duration> {
         let mut state = self.0.state();
         state.catch_up();
-        let to = state.client(client.unwrap_or(state.clients.len() as u16));
-        let mut recent = state.transfers.iter().rev().take_while(|it| it.at >= nanos(since));
+        let to = state.client(client.unwrap_or(state.clients.count()));
+        let mut recent = state.trace.transfers.iter().rev().take_while(|it| it.at >= nanos(since));
         let is_node = |id: NodeId| id.index() < state.machines.len();
         let reply = recent.find(|it| it.is_send && it.address.to == to && is_node(it.address.from));
         reply.map(|reply| Duration::from_nanos(reply.at))
@@ -321,7 +320,7 @@ impl Driver {
 
     /// Returns whether a node has sent something to any client since this time.
     pub fn has_served(&self, since: Duration) -> bool {
-        let clients = self.0.state().clients.len() as u16;
+        let clients = self.0.state().clients.count();
         (0..clients).any(|client| self.last_reply(Some(client), since).is_some())
     }
 
@@ -329,16 +328,16 @@ impl Driver {
     pub fn last_send(&self) -> Duration {
         let state = self.0.state();
         let is_it = |it: &&Transfer| it.is_send && it.is_traced;
-        Duration::from_nanos(state.transfers.iter().rfind(is_it).map_or(0, |send| send.at))
+        Duration::from_nanos(state.trace.transfers.iter().rfind(is_it).map_or(0, |send| send.at))
     }
 
     /// Returns whether the clients have tried to reach a machine, and no node has heard from one.
     pub fn are_clients_lost(&self) -> bool {
         let state = self.0.state();
-        let clients = state.client(0)..state.client(state.clients.len() as u16);
+        let clients = state.client(0)..state.client(state.clients.count());
         let is_heard = |it: &Transfer| !it.is_send && clients.contains(&it.address.to);
-        state.clients.iter().any(|it| control::has_sent(*it))
-            && !state.transfers.iter().any(is_heard)
+        state.clients.machines.iter().any(|it| control::has_sent(*it))
+            && !state.trace.transfers.iter().any(is_heard)
     }
 
     /// Returns whether a client has tried to reach a machine since the latest operation began.
@@ -350,7 +349,7 @@ impl Driver {
     pub fn client_on(&self, machine: NodeId) -> Option<Option<u16>> {
         let state = self.0.state();
         let client = machine.0.checked_sub(state.machines.len() as u16)?;
-        Some(Some(client).filter(|it| usize::from(*it) < state.clients.len()))
+        Some(Some(client).filter(|it| usize::from(*it) < state.clients.machines.len()))
     }
 
     /// Returns a warning if a machine has refused a connection because it listens on loopback.
@@ -359,7 +358,8 @@ impl Driver {
     }
 
     pub(super) fn machine(&self, client: Option<u16>) -> kernel::Id {
-        client.map_or(kernel::Id::TEST, |client| self.0.state().clients[usize::from(client)])
+        client
+            .map_or(kernel::Id::TEST, |client| self.0.state().clients.machines[usize::from(client)])
     }
 
     /// Waits for the next lines in a report file, from any machine.
@@ -424,7 +424,7 @@ impl Driver {
     /// Returns that list. The first run measures `run` with `most` clients, and ends here.
     pub async fn clients(&self, most: u16, run: impl AsyncFnOnce(&[u16])) -> Vec<u16> {
         let workload = generated(most);
-        let (quota, began) = (options::current().quota().unwrap_or(0), kernel::now());
+        let (quota, began) = (self.0.options().client_kind.quota().unwrap_or(0), kernel::now());
         self.0.state().driven.setup_end = Some(began);
         if self.seed().is_none() {
             self.0.state().build_clients(most);
@@ -436,7 +436,7 @@ impl Driver {
                 state.start_workload(workload);
                 state.driven.idle_limit = idle_limit;
                 state.driven.calm_length = Duration::from_nanos(ended - began);
-                state.last_call = began;
+                state.clients.last_call = began;
             }
             return std::future::pending().await;
         }
@@ -522,20 +522,23 @@ impl Driver {
 
     /// Takes a client's next call. With `waits`, first waits for its time.
     pub async fn turn(&self, client: u16, waits: bool) -> Option<Turn> {
-        let call =
-            if waits { self.0.next_call(client).await } else { self.0.state().queues.pop(client) };
+        let call = if waits {
+            self.0.next_call(client).await
+        } else {
+            self.0.state().clients.queues.pop(client)
+        };
         call.map(|call| Turn(call.id))
     }
 
     /// Gives up a call for which the client has no operation.
     pub fn skip(&self, Turn(call): Turn) {
-        self.0.state().queues.finish(call, false);
+        self.0.state().clients.queues.finish(call, false);
     }
 
     /// Records the start of an operation. Without a turn, no fault is aimed at it.
     pub fn begin(&self, client: Option<u16>, turn: Option<Turn>, text: String) -> Operation {
         let id = turn.as_ref().map_or_else(|| self.0.state().script.take_id(), |turn| turn.0);
-        let client = client.unwrap_or_else(|| self.0.state().clients.len() as u16);
+        let client = client.unwrap_or_else(|| self.0.state().clients.count());
         let call = Call { id, at: Duration::ZERO, client, to: NodeId(0), op: Data::Text(text) };
         Operation { number: self.0.begin(&call, client.into(), &workload()), call, turn }
     }
@@ -547,7 +550,7 @@ impl Driver {
         result: Result<String, Failure>,
     ) {
         if let Some(Turn(id)) = turn {
-            self.0.state().queues.finish(id, result.is_ok());
+            self.0.state().clients.queues.finish(id, result.is_ok());
         }
         let result = result.map_err(|failure| match failure {
             Failure::Fail(why) => Failure::Fail(one_line(&why)),

@@ -2,7 +2,7 @@
 
 use super::state::State;
 use crate::evidence::{Check, Checks, Evidence, Fact, Hit, Role};
-use crate::options;
+use crate::options::ClientKind;
 use kernel::control;
 use node::NodeId;
 use std::collections::BTreeMap;
@@ -22,6 +22,7 @@ const FINAL_ASSERTION: Check = Check::Assertion(Some(Role::Final));
 
 #[derive(Default)]
 pub(super) struct Collector {
+    client_kind: ClientKind,
     pub(super) evidence: Evidence,
     /// When each of the case's kinds of faults was first injected.
     injected: BTreeMap<Hit, u64>,
@@ -36,6 +37,10 @@ pub(super) struct Collector {
 }
 
 impl Collector {
+    pub(super) fn new(client_kind: ClientKind) -> Self {
+        Self { client_kind, ..Self::default() }
+    }
+
     pub(super) fn add(&mut self, fact: Fact) {
         self.evidence.facts.insert(fact);
     }
@@ -49,7 +54,7 @@ impl Collector {
     /// Records a response to a Rust test. Its body may do anything with it, so it counts as
     /// checked.
     pub(super) fn respond(&mut self, start: u64, end: u64) {
-        if options::current().system.is_none() {
+        if !self.client_kind.is_system() {
             self.check(Check::Body, start, end);
         }
     }
@@ -59,7 +64,7 @@ impl Collector {
     pub(super) fn begin(&mut self, text: &str) {
         let name = text.split(|c: char| !c.is_alphanumeric() && c != '_').next();
         let is_kind = |name: &&str| name.starts_with(char::is_uppercase);
-        let kind = name.filter(is_kind).filter(|_| options::current().system.is_none());
+        let kind = name.filter(is_kind).filter(|_| !self.client_kind.is_system());
         if let Some(kind) = kind {
             self.evidence.operations.entry(kind.to_owned()).or_default().0 += 1;
         }
@@ -119,8 +124,8 @@ impl State {
     /// Completes the evidence of a run that has ended.
     pub(super) fn take_evidence(&mut self) -> Evidence {
         let unreachable = self.unreachable_listener().map(Fact::Unreachable);
-        let effects = self.plan.effects().without(Faults::of(&[FaultKind::ClientCrash]));
-        let heal = self.events().iter().rfind(|event| event.what == EventKind::Heal);
+        let effects = self.faults.plan.effects().without(Faults::of(&[FaultKind::ClientCrash]));
+        let heal = self.trace.events.iter().rfind(|event| event.what == EventKind::Heal);
         let faults_end = heal.filter(|_| !effects.is_empty()).map_or(0, |event| event.at);
         let collector = &mut self.collector;
         let facts = &mut collector.evidence.facts;
@@ -130,9 +135,9 @@ impl State {
         if facts.iter().any(|fact| matches!(fact, Fact::Unchecked(_))) {
             collector.results.retain(|check, _| *check == FINAL_ASSERTION);
         } else if collector.results.is_empty() {
-            let why = match options::current().system {
-                None => "no operation succeeded",
-                Some(_) => {
+            let why = match collector.client_kind.is_system() {
+                false => "no operation succeeded",
+                true => {
                     "no machine answered a client, and no assertion was evaluated after the start. \
                      Clients must use the machines' names"
                 }
@@ -148,7 +153,7 @@ impl State {
         }
         // A Rust body that makes no call after its own fault checks it in some other way.
         let last_call = collector.operations.last().map_or(0, |(start, _)| *start);
-        let last_call = options::current().system.map_or(last_call, |_| u64::MAX);
+        let last_call = if collector.client_kind.is_system() { u64::MAX } else { last_call };
         for (hit, at) in collector.scripted.iter().filter(|(_, at)| **at <= last_call) {
             faults.entry(hit.clone()).or_insert(*at);
         }

@@ -3,7 +3,6 @@
 use super::output::{cause, gist, quote};
 use super::readiness::ready_timeout;
 use super::state::{Code, SharedRun, State};
-use crate::options;
 use checkers::{Anomaly, Verdict};
 use kernel::control;
 use node::NodeId;
@@ -66,9 +65,9 @@ impl SharedRun {
         if !may_exit && !control::was_refused(machine) {
             let text = format!("{name} exited unexpectedly: {why}");
             let is_program = matches!(state.machines[id.index()].code, Some(Code::Program(_)));
-            let is_awaited = match options::current().system {
-                None => is_program || state.awaits_readiness > 0,
-                Some(_) => state.is_starting,
+            let is_awaited = match state.options.client_kind.is_system() {
+                false => is_program || state.awaits_readiness > 0,
+                true => state.is_starting,
             };
             let place = format!("{}, {kind}", state.names[id.index()].0);
             let place = place.trim_end_matches([',', ' ']).to_owned().into();
@@ -129,14 +128,14 @@ impl State {
     fn crash_loop(&mut self, node: NodeId, status: Option<i32>, why: &str) -> Option<Verdict> {
         let (name, now, machine) =
             (self.name(node), kernel::now(), &mut self.machines[node.index()]);
-        if !self.healed || status == Some(0) || now >= machine.started_at + STABLE_TIME {
+        if !self.faults.healed || status == Some(0) || now >= machine.started_at + STABLE_TIME {
             machine.crash_loop = None;
             return None;
         }
         let (since, count) = machine.crash_loop.get_or_insert((now, 0));
         *count += 1;
         let text = format!("{name} keeps exiting, {count} times since the faults ended: {why}");
-        let is_over = now - *since >= nanos(ready_timeout());
+        let is_over = now - *since >= nanos(ready_timeout(&self.options));
         is_over.then(|| Verdict::violated("progress", "not ready", text))
     }
 
@@ -158,7 +157,7 @@ impl State {
         self.catch_up();
         let machine = &self.machines[node.index()];
         let since = kernel::now().saturating_sub(LAST_WORDS_TIME);
-        let events = self.events().iter().rev().take_while(|event| event.at >= since);
+        let events = self.trace.events.iter().rev().take_while(|event| event.at >= since);
         let own = events.filter(|it| it.node == node && it.incarnation == machine.incarnation);
         let mut lines: Vec<_> = own.filter(|it| it.is_log()).map(|it| it.text.clone()).collect();
         lines.reverse();

@@ -4,6 +4,7 @@
 //! - `state`: the run's machines and its trace
 //! - `binding`: when a run learns its case, and which other cases it could still become
 //! - `snapshots`: serves further cases from a frozen run
+//! - `agenda`: the actions that are due at fixed times
 //! - `adversary`: injects the faults, and ends them at the heal
 //! - `disks`: faults at system calls and on packets, and what power losses discard
 //! - `clients`: makes the calls, and records the history
@@ -25,13 +26,13 @@
 //! - `logs`: the service's own `tracing` events
 //! - `trace`: the events and the digest
 //! - `causes`: the call or fault that each event stems from
-//! - `brief`: shortens the trace
+//! - `repeats`: merges repeated file events in the trace
 
 mod adversary;
+mod agenda;
 mod annotations;
 mod attempts;
 mod binding;
-mod brief;
 mod causes;
 mod clients;
 mod disks;
@@ -48,6 +49,7 @@ mod probes;
 mod programs;
 mod proxy;
 mod readiness;
+mod repeats;
 mod run;
 mod scheduler;
 mod script;

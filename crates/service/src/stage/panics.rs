@@ -8,7 +8,7 @@
 //! A process has one panic hook, which the service may replace. [`install`] wraps the replacement.
 
 use super::state::SharedRun;
-use crate::options;
+use crate::options::Options;
 use checkers::Verdict;
 use explorer::signature::panic_anomaly;
 use kernel::control;
@@ -100,9 +100,9 @@ fn observe(info: &PanicHookInfo<'_>) -> bool {
     // thread may still hold std's hook lock.
     let (Some(stage), Some(machine)) = (SharedRun::current(), kernel::here()) else { return true };
     panics().seen.push(panic.clone());
-    if panic.is_internal() {
+    if panic.is_internal(stage.options()) {
         fail(panic);
-    } else if options::current().allow_caught_panics {
+    } else if stage.options().allow_caught_panics {
         return machine != kernel::Id(0);
     } else if control::was_refused(machine) {
         stage.exit_soon(machine, panic.text());
@@ -139,7 +139,7 @@ pub(super) async fn supervise<T>(future: impl Future<Output = T>) -> Option<T> {
         let panic = Panic { uncaught: true, message, ..seen.unwrap_or_default() };
         let refused = kernel::here().filter(|machine| control::was_refused(*machine));
         kernel::uninterrupted(|| match (SharedRun::current(), refused) {
-            (Some(stage), Some(machine)) if !panic.is_internal() => {
+            (Some(stage), Some(machine)) if !panic.is_internal(stage.options()) => {
                 stage.exit_soon(machine, panic.text());
             }
             _ => fail(panic),
@@ -157,15 +157,15 @@ pub(super) fn has_failed(body: &Waker) -> bool {
 }
 
 /// Returns the verdict if a panic has failed the run, and forgets the run's panics.
-pub(super) fn take_verdict() -> Option<Verdict> {
+pub(super) fn take_verdict(options: &Options) -> Option<Verdict> {
     let mut panics = panics();
     (panics.seen, panics.body) = Default::default();
-    panics.failure.take().map(|panic| panic.verdict())
+    panics.failure.take().map(|panic| panic.verdict(options))
 }
 
 impl Panic {
     /// Returns whether the harness raised the panic, or a limit of the host caused it.
-    fn is_internal(&self) -> bool {
+    fn is_internal(&self, options: &Options) -> bool {
         const NO_THREAD: [&str; 2] = ["failed to spawn thread", "OS can't spawn worker thread"];
         const CRATES: [&str; 7] =
             ["check", "checkers", "explorer", "history", "kernel", "service", "world"];
@@ -173,7 +173,7 @@ impl Panic {
         let own = file!().strip_suffix("stage/panics.rs").and_then(|it| it.rsplit_once("service"));
         let is_in = |name| own.is_some_and(|(a, b)| self.file.starts_with(&[a, name, b].concat()));
         // A system has no Rust code of the user's.
-        options::current().system.is_some()
+        options.client_kind.is_system()
             || CRATES.into_iter().any(is_in)
             || NO_THREAD.iter().any(|start| self.message.starts_with(start))
     }
@@ -189,14 +189,14 @@ impl Panic {
         panic_anomaly("", &self.location(), &self.message).message
     }
 
-    fn verdict(&self) -> Verdict {
-        if self.is_internal() {
+    fn verdict(&self, options: &Options) -> Verdict {
+        if self.is_internal(options) {
             return Verdict::Unknown(format!("the harness cannot run this case: {}", self.message));
         }
         let mut anomaly = panic_anomaly("", &self.location(), &self.message);
         let blocks = self.message.contains("block_in_place")
             || self.message.contains("only when running on the multi-threaded runtime");
-        if blocks && !options::current().multi_thread {
+        if blocks && !options.multi_thread {
             anomaly.message +=
                 " (for nodes, add `flavor = \"multi_thread\"` to `#[tribunal::test]`)";
         } else if !self.uncaught {

@@ -19,7 +19,7 @@ impl State {
             control::set_schedule(machine.id, self.schedule_of(&node.choices, None));
         }
         let Some(first) = case.nodes.first() else { return };
-        for (client, machine) in (0..).zip(&self.clients) {
+        for (client, machine) in (0..).zip(&self.clients.machines) {
             control::set_schedule(*machine, self.schedule_of(&first.choices, Some(client)));
         }
     }
@@ -30,14 +30,14 @@ impl State {
         // A failure's printed story shows every `Fault` event. To keep it short, use `Fault` only
         // if the case lists its preemptions explicitly.
         let listed = case.nodes.iter().all(|node| !node.choices.preempts_at_random());
-        for (index, (_, it)) in self.preempted.iter().zip(&self.preemptions) {
+        for (index, (_, it)) in self.trace.preempted.iter().zip(&self.trace.preemptions) {
             let kernel::Preemption { incarnation, thread, call, after, delay } = *it;
             let (incarnation, delay_us) = (incarnation + 1, delay.as_micros() as u64);
             let event = &mut events[*index];
             let client = event.node.0.checked_sub(case.nodes.len() as u16);
             let full = Preemption { client, incarnation, thread, call, after, delay_us };
             event.text = full.to_string();
-            self.data.push((*index, EventData::Preempt(full)));
+            self.trace.data.push((*index, EventData::Preempt(full)));
             event.what = if listed { EventKind::Fault } else { EventKind::Mark };
         }
     }
@@ -51,7 +51,7 @@ impl State {
             after: it.after,
             delay: Duration::from_micros(it.delay_us),
         };
-        let is_slow = choices.slow && client.is_none() && !self.healed && !self.has_branched;
+        let is_slow = choices.slow && client.is_none() && !self.faults.are_over();
         let one_in = if is_slow { SLOW_ONE_IN } else { choices.preempt_one_in.unwrap_or(0) };
         Schedule { one_in, is_slow, preemptions: own.map(convert).collect() }
     }

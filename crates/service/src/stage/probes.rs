@@ -5,7 +5,7 @@ use crate::evidence::Fact;
 use crate::scenario::config::Firing;
 use crate::scenario::event::EventData;
 use node::NodeId;
-use world::{EventKind, Origin};
+use world::EventKind;
 
 /// How long a thread waits at a mark for the script to act, in nanoseconds.
 const SCRIPT_TIME: u64 = 100_000;
@@ -38,12 +38,12 @@ impl State {
         *self.marks.entry(label.to_owned()).or_default() += 1;
         // A body without a script is neither a node nor a client, so its marks are not traced.
         let Some(node) = self.column(machine) else { return false };
-        self.note(EventKind::Mark, node, self.cause(), &label, || label.to_owned());
+        self.note(EventKind::Mark, node, self.clients.cause(), &label, || label.to_owned());
         self.reach_mark(node, label)
     }
 
     fn buggify(&mut self, machine: kernel::Id, site: &str) -> bool {
-        let node = self.column(machine).filter(|_| !self.healed && !self.has_branched);
+        let node = self.column(machine).filter(|_| !self.faults.are_over());
         let Some((case, node)) = self.case.as_ref().zip(node) else { return false };
         let Some(choices) = case.nodes.get(node.index()).map(|it| &it.choices) else {
             return false;
@@ -58,25 +58,16 @@ impl State {
         // if the case explicitly lists the calls that fire.
         let what = if choices.buggify_seed.is_some() { EventKind::Mark } else { EventKind::Fault };
         self.collector.add(Fact::Buggify(site.to_owned()));
-        self.note(what, node, self.cause(), &(site, nth), || format!("buggify {site} #{nth}"));
-        self.tag(EventData::Buggify(Firing { site: site.to_owned(), nth: Some(nth) }));
+        self.note(what, node, self.clients.cause(), &(site, nth), || {
+            format!("buggify {site} #{nth}")
+        });
+        self.trace.tag(EventData::Buggify(Firing { site: site.to_owned(), nth: Some(nth) }));
         true
     }
 
     /// Returns the id of a node, a client or the script in the trace.
     pub(super) fn column(&self, machine: kernel::Id) -> Option<NodeId> {
-        let nodes = self.machines.iter().map(|machine| &machine.id);
-        let script = self.script.workload.as_ref().map(|_| &kernel::Id::TEST);
-        nodes
-            .chain(&self.clients)
-            .chain(script)
-            .position(|id| *id == machine)
-            .map(|at| NodeId(at as u16))
-    }
-
-    /// Returns the origin to give a new event: the latest client call, if any call is in progress.
-    /// This matters because a failure's printed story favors events that a call caused.
-    pub(super) fn cause(&self) -> Option<Origin> {
-        self.lines.last().filter(|_| self.open > 0).map(|line| Origin::Call(line.call))
+        let script = self.script.workload.as_ref().map(|_| kernel::Id::TEST);
+        self.kernel_ids().chain(script).position(|id| id == machine).map(|at| NodeId(at as u16))
     }
 }

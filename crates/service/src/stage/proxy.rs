@@ -29,7 +29,7 @@ pub struct Sent {
 impl Driver {
     /// Returns the faults on a call.
     pub fn faults_of(&self, call: u32) -> Vec<CallFault> {
-        let plan = &self.0.state().plan;
+        let plan = &self.0.state().faults.plan;
         let fault = |index| CallFault { index, kind: plan.fault(index).kind.clone() };
         plan.of_call(call).into_iter().map(fault).collect()
     }
@@ -37,13 +37,13 @@ impl Driver {
     /// Records that a fault hits a client now. Returns `false` instead if all faults have ended.
     pub fn inject(&self, fault: &CallFault, client: u16, text: &str) -> bool {
         let mut state = self.0.state();
-        if state.healed || state.has_branched {
+        if state.faults.are_over() {
             return false;
         }
-        state.plan.strike(fault.index);
-        state.plan.effective(fault.index);
+        state.faults.plan.strike(fault.index);
+        state.faults.plan.effective(fault.index);
         state.note_injection(fault.kind.kind(), &[], false);
-        let (node, id) = (state.client(client), state.plan.fault(fault.index).id);
+        let (node, id) = (state.client(client), state.faults.plan.fault(fault.index).id);
         state.note(EventKind::Fault, node, Some(Origin::Fault(id)), &id, || text.to_owned());
         true
     }

@@ -3,7 +3,7 @@
 use super::jobs::show;
 use super::output::{describe_output, quote};
 use super::state::{Code, SharedRun};
-use crate::options;
+use crate::options::Options;
 use checkers::Verdict;
 use kernel::control;
 use node::NodeId;
@@ -24,8 +24,8 @@ const COMMAND_INTERVALS: (Duration, Duration) = (Duration::from_millis(20), Dura
 /// How long one run of that command may take.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
 
-pub(super) fn ready_timeout() -> Duration {
-    options::current().startup_time.unwrap_or_default().max(READY_TIMEOUT)
+pub(super) fn ready_timeout(options: &Options) -> Duration {
+    options.startup_time.unwrap_or_default().max(READY_TIMEOUT)
 }
 
 impl SharedRun {
@@ -87,7 +87,7 @@ impl SharedRun {
         ready: impl Future<Output = T>,
         explain: impl FnOnce() -> String,
     ) -> T {
-        let limit = ready_timeout();
+        let limit = ready_timeout(self.options());
         let mut ready = pin!(ready);
         self.state().awaits_readiness += 1;
         // After a disk error, a server may take as long to exit as its successor does to start.
@@ -95,7 +95,7 @@ impl SharedRun {
         loop {
             let is_calm = {
                 let state = self.state();
-                state.case.is_none() || state.healed || state.is_starting
+                state.case.is_none() || state.faults.healed || state.is_starting
             };
             match timeout(limit, &mut ready).await {
                 Ok(value) => {

@@ -7,14 +7,13 @@ use super::state::{SharedRun, State};
 use super::{logs, panics, probes, setup, snapshots};
 use crate::engine::{Detail, Job, Ran, Server, Shown};
 use crate::evidence::Fact;
-use crate::options;
+use crate::options::Options;
 use crate::scenario::{FirstRun, Service, starts};
 use crate::trial::{Body, Trial};
 use checkers::{Anomaly, Verdict};
 use explorer::{Expected, Outcome, Record};
 use kernel::{Config, control};
 use std::future::poll_fn;
-use std::hash::Hash as _;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::pin;
 use std::task::Poll;
@@ -37,26 +36,27 @@ const MIN_SECRET: usize = 6;
 pub(crate) fn declare(
     name: &str,
     body: Body<'_>,
+    options: Options,
     deadline: Option<Duration>,
     strace: Option<&str>,
 ) -> Result<Service, String> {
-    let (strace, unsimulated) = (strace.map(str::to_owned), options::current().unsimulated);
+    let (strace, unsimulated) = (strace.map(str::to_owned), options.unsimulated);
     for (call, error) in unsimulated {
         kernel::check_error_name(error).map_err(|why| format!("`unsimulated`, {call}: {why}"))?;
     }
     let config = Config { deadline, strace, unsimulated, ..Config::default() };
     let declared = kernel::simulate(config, || {
-        let stage = SharedRun::new(None);
+        let stage = SharedRun::new(None, options);
         let verdict = play(&stage, body, |stage| {
             let state = stage.state();
-            state.workload.is_some() || matches!(state.wrong, Some(Verdict::Unknown(_)))
+            state.clients.workload.is_some() || matches!(state.wrong, Some(Verdict::Unknown(_)))
         });
         let mut state = stage.state();
         state.add_assumptions();
         // The first case also lists the calls that only clients provoke. But a failure of this run
         // may be the consequence of one.
         let has_failed = !state.driven.failures.is_empty() || state.wrong.is_some();
-        if state.workload.is_some() && state.setups.images.is_empty() && !has_failed {
+        if state.clients.workload.is_some() && state.setups.images.is_empty() && !has_failed {
             control::forget_missing_calls();
         }
         drop(state);
@@ -70,8 +70,8 @@ pub(crate) fn declare(
         let is_assertion = |failure: &&mut Anomaly| failure.checker == "assertion";
         let Some(failure) = failures.iter_mut().find(is_assertion) else { return Err(why) };
         failure.message += &format!("\n  Then the run ended: {why}");
-        let workload = state.workload.take().or(state.script.workload.clone());
-        state.workload = Some(workload.ok_or_else(|| failure.to_string())?);
+        let workload = state.clients.workload.take().or(state.script.workload.clone());
+        state.clients.workload = Some(workload.ok_or_else(|| failure.to_string())?);
     }
     failures.extend(state.wrong.iter().chain([&verdict]).filter_map(Verdict::anomaly).cloned());
     let facts = std::mem::take(&mut state.collector.evidence.facts);
@@ -79,17 +79,19 @@ pub(crate) fn declare(
     let first_run = FirstRun { failures, facts, marks: state.marks.keys().cloned().collect() };
     setup::keep(&mut state);
     let groups = std::mem::take(&mut state.groups);
-    let last_call =
-        Duration::from_millis(state.last_call.saturating_sub(state.setups.time) / 1_000_000);
+    let last_call = Duration::from_millis(
+        state.clients.last_call.saturating_sub(state.setups.time) / 1_000_000,
+    );
     // A system's start takes a little longer in some cases.
-    let margin = options::current().system.map(|_| last_call / 4 + Duration::from_millis(5));
+    let margin = options.client_kind.is_system().then(|| last_call / 4 + Duration::from_millis(5));
     let last_call = last_call + margin.unwrap_or_default();
     let script_length = state.script.workload.as_ref().map(|_| last_call);
     // A script may fail by itself, which every case will show.
-    let script = state.script.workload.take().filter(|_| state.operations.0 > 0);
-    match (state.workload.take().or(script), verdict) {
+    let script = state.script.workload.take().filter(|_| state.clients.operations.0 > 0);
+    match (state.clients.workload.take().or(script), verdict) {
         (Some(workload), _) => Ok(Service {
             name: name.to_owned(),
+            options,
             groups,
             setup: if workload.clients > 0 { last_call } else { Duration::ZERO },
             workload,
@@ -124,7 +126,7 @@ pub(crate) fn run(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server
         stage.state().export = shown.disk.clone().map(|disk| (disk, None));
         let verdict = play(&stage, body, |stage| stage.state().wrong.is_some());
         let (calls, inputs) = (control::program_calls(), control::program_inputs());
-        calls.iter().for_each(|call| call.hash(&mut stage.state().trace.digest));
+        calls.iter().for_each(|call| stage.state().trace.hash(call));
         let outcome = conclude(&mut stage.state(), verdict, sources);
         let evidence = stage.state().take_evidence();
         stage.state().keep_disk(None);
@@ -140,7 +142,7 @@ pub(crate) fn run(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server
     };
     let finish = |state: &mut State| {
         state.bind_for_report();
-        draft.as_ref()?.finish(state)
+        state.scheduled_case(draft.as_ref()?)
     };
     let (stage, outcome, evidence, calls, inputs, lookups) = match ran {
         Ok(ran) => ran,
@@ -153,8 +155,8 @@ pub(crate) fn run(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server
     let scheduled = finish(state);
     let mut record = Record::default();
     if detail != Detail::Outcome {
-        record.missed = state.plan.missed().cloned().collect();
-        record.drawn = std::mem::take(&mut state.drawn);
+        record.missed = state.faults.plan.missed().cloned().collect();
+        record.drawn = std::mem::take(&mut state.trace.drawn);
     }
     if detail == Detail::Data {
         record.events = state.take_data();
@@ -162,8 +164,7 @@ pub(crate) fn run(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server
         // Tests run in the folder of their package.
         let package = sources.then(|| std::env::current_dir().unwrap_or_default());
         let events = state.take_events(package.as_deref());
-        let nodes = state.machines.iter().map(|machine| machine.id);
-        let machines: Vec<_> = nodes.chain(state.clients.iter().copied()).collect();
+        let machines: Vec<_> = state.kernel_ids().collect();
         record.events = logs::merge(events, &machines);
         state.warn_of_stray_writes(&mut record.events);
         if detail == Detail::Calls {
@@ -178,9 +179,12 @@ pub(crate) fn run(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server
 }
 
 /// Returns the settings with which the kernel starts a job.
-fn configure(Job { case, detail, deadline, snapshots, .. }: &Job, shown: &Shown) -> Config {
-    let (options, start) = (options::current(), starts::of(case));
-    let (network, sync) = match options.system.is_some() || start.is_some() {
+fn configure(
+    Job { case, options, detail, deadline, snapshots, .. }: &Job,
+    shown: &Shown,
+) -> Config {
+    let start = starts::of(case);
+    let (network, sync) = match options.client_kind.is_system() || start.is_some() {
         true => Default::default(),
         false => (case.network.clone(), case.sync),
     };
@@ -203,11 +207,11 @@ fn conclude(state: &mut State, verdict: Verdict, stacks: bool) -> Outcome {
     state.catch_up();
     state.add_stray_writes();
     state.add_assumptions();
-    state.preemptions = control::preemptions();
+    state.trace.preemptions = control::preemptions();
     for machine in &state.machines {
-        state.plan.count(control::disk_effects(machine.id));
+        state.faults.plan.count(control::disk_effects(machine.id));
         if control::has_failed(machine.id) {
-            state.plan.count(Faults::of(&[FaultKind::FailedSync]));
+            state.faults.plan.count(Faults::of(&[FaultKind::FailedSync]));
         }
     }
     let verdict = state.wrong.take().unwrap_or(verdict);
@@ -217,9 +221,7 @@ fn conclude(state: &mut State, verdict: Verdict, stacks: bool) -> Outcome {
             anomaly.message += &format!("\n  assumed  {assumption}");
         }
         // A message is saved with its case, and may quote a program that has printed a secret.
-        for (name, value) in
-            options::current().variables.iter().filter(|it| it.1.len() >= MIN_SECRET)
-        {
+        for (name, value) in state.options.variables.iter().filter(|it| it.1.len() >= MIN_SECRET) {
             anomaly.message = anomaly.message.replace(value, &format!("${name}"));
             anomaly.place = anomaly.place.replace(value, &format!("${name}")).into();
         }
@@ -227,7 +229,7 @@ fn conclude(state: &mut State, verdict: Verdict, stacks: bool) -> Outcome {
     // Resolving symbols takes longer than running most cases, so the shrinker's runs skip the
     // stacks.
     if stacks
-        && options::current().system.is_none()
+        && !state.options.client_kind.is_system()
         && let Verdict::Violated(anomaly) = &mut verdict
         && anomaly.checker == "progress"
     {
@@ -235,17 +237,17 @@ fn conclude(state: &mut State, verdict: Verdict, stacks: bool) -> Outcome {
     }
     Outcome {
         verdict,
-        digest: state.trace.digest.value(),
+        digest: state.trace.digest(),
         ended_at: kernel::now(),
         // A run without steps counts as a halt, and a few of those end the campaign.
-        steps: if state.is_refused { 0 } else { state.steps },
-        deliveries: state.driven.messages.unwrap_or(state.sent),
-        operations: state.operations,
-        errors: match state.operations.1 {
-            0 => std::mem::take(&mut state.errors).into_iter().collect(),
+        steps: if state.is_refused { 0 } else { state.trace.events.len() as u64 },
+        deliveries: state.driven.messages.unwrap_or(state.trace.sent),
+        operations: state.clients.operations,
+        errors: match state.clients.operations.1 {
+            0 => std::mem::take(&mut state.clients.errors).into_iter().collect(),
             _ => Vec::new(),
         },
-        effective: state.plan.effects(),
+        effective: state.faults.plan.effects(),
         marks: state.marks.iter().map(|(mark, n)| (mark.clone().into(), *n)).collect(),
         uses: control::uses(),
         samples: std::mem::take(&mut state.driven.samples),
@@ -283,7 +285,7 @@ fn play(stage: &SharedRun, body: Body<'_>, enough: fn(&SharedRun) -> bool) -> Ve
     };
     let played = catch_unwind(AssertUnwindSafe(|| block_on(&mut runtime, main)));
     SharedRun::set_current(None);
-    let verdict = panics::take_verdict().or(played.ok().flatten());
+    let verdict = panics::take_verdict(stage.options()).or(played.ok().flatten());
     if stage.state().overtime.is_some() {
         let why =
             "the test's body was still waiting at the time limit: set a longer `finish_timeout`";

@@ -6,7 +6,6 @@ use super::clients::NO_ANSWER;
 use super::state::{SharedRun, State};
 use crate::data::Data;
 use crate::evidence::Fact;
-use crate::options;
 use crate::scenario::timing::CALL_TIMEOUT;
 use crate::scenario::{ServiceCase, starts};
 use crate::script::{LinkAction, MachineAction};
@@ -81,7 +80,7 @@ impl Drop for OpenCall<'_> {
 impl SharedRun {
     pub(crate) fn declare_script(&self, workload: Workload) {
         let mut state = self.state();
-        let is_first = state.script.workload.is_none() && state.workload.is_none();
+        let is_first = state.script.workload.is_none() && state.clients.workload.is_none();
         assert!(is_first, "call `script` once, and run generated calls with its `clients`");
         state.catch_up();
         state.script.workload = Some(workload);
@@ -96,13 +95,10 @@ impl SharedRun {
     pub(crate) async fn call<T>(&self, to: NodeId, op: Data, read: impl Fn(&Answered) -> T) -> T {
         let (call, process, workload, give_up) = {
             let state = &mut *self.state();
-            let (id, client) = (state.script.take_id(), state.clients.len() as u16);
-            let process = state.script.idle.pop().unwrap_or_else(|| {
-                state.next_process += 1;
-                state.next_process - 1
-            });
+            let (id, client) = (state.script.take_id(), state.clients.count());
+            let process = state.script.idle.pop().unwrap_or_else(|| state.clients.new_process());
             let give_up = state.case.as_ref().map(|case| case.clients.give_up);
-            let give_up = give_up.or(options::current().call_timeout).unwrap_or(CALL_TIMEOUT);
+            let give_up = give_up.or(state.options.call_timeout).unwrap_or(CALL_TIMEOUT);
             let workload = state.script.workload.clone().expect("a script has declared it");
             (Call { id, at: Duration::ZERO, client, to, op }, process, workload, give_up)
         };
@@ -186,7 +182,7 @@ impl State {
         }
         let origin = Origin::Fault(self.script.take_id());
         self.note(what, node, Some(origin), &text, || text.clone());
-        self.origins.add(origin)
+        self.faults.origins.add(origin)
     }
 
     fn act_on_machine(&mut self, node: NodeId, action: MachineAction) {
@@ -244,11 +240,11 @@ impl State {
     pub(super) fn find_output(&mut self, node: NodeId, text: &str) -> Option<String> {
         self.catch_up();
         let from = self.machines[node.index()].scripted.output_from;
-        let mut events = self.events().iter().enumerate().skip(from);
+        let mut events = self.trace.events.iter().enumerate().skip(from);
         let found = events.find(|(_, it)| it.node == node && it.is_log() && it.text.contains(text));
         let (next, line) = match found {
             Some((index, event)) => (index + 1, Some(event.text.clone())),
-            None => (self.event_count(), None),
+            None => (self.trace.events.len(), None),
         };
         self.machines[node.index()].scripted.output_from = next;
         line

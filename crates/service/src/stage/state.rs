@@ -1,29 +1,29 @@
 //! The state of a run: its case, its machines and its events.
 
-use super::adversary::{Due, MachineAction};
-use super::binding::{Binding, LATER_RANKS};
+use super::adversary::Adversary;
+use super::agenda::Agenda;
+use super::binding::Binding;
 use super::block_on;
-use super::causes::Transfer;
-use super::clients::Queues;
-use super::disks::LostEvent;
+use super::clients::Clients;
 use super::driver::Driven;
 use super::evidence::Collector;
 use super::exits::Exit;
 use super::programs::Stopping;
+use super::scheduler::Decisions;
 use super::script::{Script, Scripted};
 use super::setup::Setups;
+use super::trace::Trace;
 use crate::evidence::Fact;
-use crate::options;
-use crate::scenario::event::EventData;
+use crate::options::Options;
 use crate::scenario::starts::{self, is_wrong_clock};
 use crate::scenario::timing::{FINISH_TIMEOUT, recovery_time};
-use crate::scenario::{Group, Name, ServiceCase, names, role, script_names};
-use crate::trial::{Life, Lines, Workload};
+use crate::scenario::{Group, Name, ServiceCase, names, role};
+use crate::trial::Life;
 use checkers::Verdict;
 use explorer::engine::Disk;
 use kernel::{Image, Loss, Program, control};
 use node::NodeId;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::ops::RangeInclusive;
@@ -33,8 +33,8 @@ use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 use tokio::runtime::Builder;
 use world::case::MAX_NODES;
-use world::parts::{Host, Links, OriginId, Origins, Plan, Tag, Trace, nanos};
-use world::{Drawn, EventKind, Faults, Origin};
+use world::parts::{Host, OriginId, Tag, nanos};
+use world::{EventKind, Faults, Origin};
 
 /// The port that every node listens on.
 const PORT: u16 = 7000;
@@ -71,6 +71,8 @@ pub(super) struct Machine {
     pub(super) crash_loop: Option<(u64, u32)>,
     /// When its process should have recovered from its last restart, pause or disk fault.
     pub(super) ready_at: u64,
+    /// The time that it gets for that.
+    startup_time: u64,
     /// The extra time that its syncs take.
     pub(super) sync_delay: u64,
     pub(super) host: Host,
@@ -85,77 +87,27 @@ pub(super) struct Machine {
 
 /// The state of one run.
 pub(super) struct State {
+    pub(super) options: Options,
     /// The case. `None` in the run that only collects the body's declarations.
     pub(super) case: Option<ServiceCase>,
     pub(super) binding: Binding,
     pub(super) groups: Vec<Group>,
     pub(super) names: Vec<Name>,
     pub(super) machines: Vec<Machine>,
-    /// The clients' machines.
-    pub(super) clients: Vec<kernel::Id>,
-    pub(super) workload: Option<Workload>,
-    /// The number of clients that are still working.
-    pub(super) working: usize,
-    pub(super) queues: Queues,
+    pub(super) clients: Clients,
     pub(super) script: Script,
-    pub(super) lines: Lines,
-    /// The number of operations started, and the number that succeeded.
-    pub(super) operations: (u32, u32),
-    /// The reasons why operations failed, with their counts.
-    pub(super) errors: BTreeMap<String, u32>,
-    /// The number of calls in progress.
-    pub(super) open: u32,
-    /// When a call last started or ended. Before the first call, when the clients started.
-    pub(super) last_call: u64,
-    pub(super) next_process: u32,
+    pub(super) agenda: Agenda,
+    pub(super) faults: Adversary,
+    pub(super) decisions: Decisions,
+    pub(super) trace: Trace,
     pub(super) collector: Collector,
     /// How often each mark was reached.
     pub(super) marks: BTreeMap<String, u32>,
     /// How many times the test's body has woken up since it exceeded the default time limit. `None`
     /// until it exceeds that limit.
     pub(super) overtime: Option<u32>,
-    pub(super) agenda: BTreeMap<(u64, u64), Due>,
-    pub(super) scheduled: u64,
-    pub(super) deferred: Vec<MachineAction>,
-    pub(super) plan: Plan,
-    pub(super) origins: Origins,
-    pub(super) heal_origin: OriginId,
-    pub(super) links: Links,
-    pub(super) healed: bool,
-    /// The time until which `Trial::heal` waits. The body's time limit does not run before.
-    pub(super) recovered_at: u64,
     /// A violation that the engine itself has found.
     pub(super) wrong: Option<Verdict>,
-    pub(super) trace: Trace,
-    pub(super) steps: u64,
-    /// The number of sends by nodes.
-    pub(super) sent: u64,
-    /// For each trace event that came from a kernel record: its index in the trace, the record's
-    /// number, and the file that it wrote or synced.
-    pub(super) records: Vec<(usize, u64, Option<String>)>,
-    /// The meaning of some trace events, by their index.
-    pub(super) data: Vec<(usize, EventData)>,
-    /// The index in the trace of each preemption.
-    pub(super) preempted: Vec<usize>,
-    /// The kernel's list of those preemptions, once the run has ended.
-    pub(super) preemptions: Vec<(kernel::Id, kernel::Preemption)>,
-    pub(super) lost: Vec<LostEvent>,
-    /// The sends and receives between machines, including those of clients.
-    pub(super) transfers: Vec<Transfer>,
-    /// The random delays and losses of packets.
-    pub(super) drawn: Vec<Drawn>,
-    /// The id of the call that started last. Packets are counted from its start.
-    pub(super) latest_call: Option<u32>,
-    /// When each fault was injected, by its index.
-    pub(super) injected_at: BTreeMap<usize, u64>,
-    /// For each call that the scheduler has added, the index of its operation.
-    pub(super) chosen_ops: Vec<usize>,
-    /// The indices of the faults that the scheduler has taken back.
-    pub(super) withdrawn: BTreeSet<usize>,
-    /// The time from which the run goes on without faults, and its new seed.
-    pub(super) branch: Option<(u64, u64)>,
-    /// Whether that time has come.
-    pub(super) has_branched: bool,
     pub(super) setups: Setups,
     /// The number of unfinished waits for a machine to get ready.
     pub(super) awaits_readiness: u32,
@@ -172,7 +124,7 @@ pub(super) struct State {
 
 /// The state that a run's tasks share.
 #[derive(Clone)]
-pub(crate) struct SharedRun(Arc<Mutex<State>>);
+pub(crate) struct SharedRun(Arc<(Options, Mutex<State>)>);
 
 /// The run in progress, for the panic hook, `mark` and `buggify`.
 static CURRENT: Mutex<Option<SharedRun>> = Mutex::new(None);
@@ -185,66 +137,28 @@ fn ip(machine: usize) -> Ipv4Addr {
 
 impl SharedRun {
     /// Creates the initial state of a run.
-    pub(super) fn new(case: Option<&ServiceCase>) -> Self {
-        let nodes = case.map_or(0, |case| case.nodes.len());
-        let mut origins = Origins::new(nodes, nodes + 1);
-        for node in 0..nodes {
-            origins.add(Origin::Boot(node as u16));
-        }
-        let heal_origin = origins.add(Origin::Heal);
-        let plan = Plan::new(case.map_or(&[], |case| &case.faults), &mut origins);
-        let network = case.map(|case| case.network.clone()).unwrap_or_default();
-        let machines = nodes + case.map_or(0, |case| case.clients.count.into());
-        let has_start = case.and_then(starts::of).is_some();
+    pub(super) fn new(case: Option<&ServiceCase>, options: Options) -> Self {
+        let clients = case.map_or(0, |case| case.clients.count);
         let mut state = State {
+            options,
             case: case.cloned(),
             binding: Binding::default(),
             groups: Vec::new(),
             names: case.map_or_else(Vec::new, |case| names(&case.nodes)),
             machines: Vec::new(),
-            clients: Vec::new(),
-            workload: None,
-            working: 0,
-            queues: Queues::default(),
+            clients: Clients::new(clients),
             script: Script::new(case),
-            lines: Vec::new(),
-            operations: (0, 0),
-            errors: BTreeMap::new(),
-            open: 0,
-            last_call: 0,
-            collector: Collector::default(),
+            agenda: Agenda::default(),
+            faults: Adversary::new(case),
+            decisions: Decisions::default(),
+            trace: Trace::default(),
+            collector: Collector::new(options.client_kind),
             marks: BTreeMap::new(),
             overtime: None,
-            next_process: case.map_or(0, |case| case.clients.count.into()),
-            agenda: BTreeMap::new(),
-            scheduled: LATER_RANKS,
-            deferred: Vec::new(),
-            plan,
-            origins,
-            heal_origin,
-            links: Links::new(&network, 0, machines),
-            healed: false,
-            recovered_at: 0,
             wrong: None,
-            trace: Trace { events: Some(Vec::new()), ..Trace::default() },
-            steps: 0,
-            sent: 0,
-            records: Vec::new(),
-            data: Vec::new(),
-            preempted: Vec::new(),
-            preemptions: Vec::new(),
-            lost: Vec::new(),
-            transfers: Vec::new(),
-            drawn: Vec::new(),
-            latest_call: None,
-            injected_at: BTreeMap::new(),
-            chosen_ops: Vec::new(),
-            withdrawn: BTreeSet::new(),
-            branch: None,
-            has_branched: false,
             setups: Setups::default(),
             awaits_readiness: 0,
-            is_starting: has_start || options::current().system.is_some(),
+            is_starting: case.and_then(starts::of).is_some() || options.client_kind.is_system(),
             is_refused: false,
             driven: Driven::default(),
             export: None,
@@ -253,14 +167,19 @@ impl SharedRun {
         for node in 0..state.names.len() {
             state.build(node);
         }
-        state.build_clients(case.map_or(0, |case| case.clients.count));
+        state.build_clients(clients);
         state.set_disks();
         match state.is_starting {
             true => state.plan_faults(is_wrong_clock),
             false => state.plan_all(|_| true),
         }
         state.plan_calls();
-        Self(Arc::new(Mutex::new(state)))
+        Self(Arc::new((options, Mutex::new(state))))
+    }
+
+    /// Returns the options without locking the state, which the panic hook must not do.
+    pub(super) fn options(&self) -> &Options {
+        &self.0.0
     }
 
     /// Returns the run in progress.
@@ -270,7 +189,7 @@ impl SharedRun {
 
     /// Locks the state, unless a thread holds it. After a halt, that thread never runs again.
     pub(super) fn try_state(&self) -> Option<MutexGuard<'_, State>> {
-        self.0.try_lock().ok()
+        self.0.1.try_lock().ok()
     }
 
     pub(super) fn set_current(stage: Option<Self>) {
@@ -278,7 +197,7 @@ impl SharedRun {
     }
 
     pub(super) fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.1.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn machines(&self, name: &str, count: RangeInclusive<u16>) -> Vec<NodeId> {
@@ -316,8 +235,8 @@ impl SharedRun {
     pub(super) fn boot(&self, id: NodeId) {
         let (machine, code) = {
             let mut state = self.state();
-            let busy = state.open > 0;
-            let (events, machine) = (state.event_count(), &mut state.machines[id.index()]);
+            let busy = state.clients.open > 0;
+            let (events, machine) = (state.trace.events.len(), &mut state.machines[id.index()]);
             let can_start = !machine.up && !machine.scripted.is_stopped;
             let Some(code) = machine.code.clone().filter(|_| can_start) else { return };
             machine.scripted.output_from = events;
@@ -332,22 +251,22 @@ impl SharedRun {
             machine.host.busy = busy;
             machine.incarnation += 1;
             machine.started_at = kernel::now();
-            if machine.incarnation > 1 || options::current().startup_time.is_some() {
+            if machine.incarnation > 1 || self.options().startup_time.is_some() {
                 machine.allow_startup();
             }
             let (machine, incarnation, boot) = (machine.id, machine.incarnation, machine.host.boot);
             // `origins` has the first boots only in runs that have a case.
             let known = state.case.is_some() || incarnation > 1;
-            let origin = if known { state.origins.get(boot) } else { Origin::Boot(id.0) };
+            let origin = if known { state.faults.origins.get(boot) } else { Origin::Boot(id.0) };
             if let Origin::Fault(_) = origin {
                 state.arm(Some(origin), Some(id));
             }
             let is_program =
-                matches!(code, Code::Program(_)) || options::current().system.is_some();
+                matches!(code, Code::Program(_)) || self.options().client_kind.is_system();
             let suffix = if is_program { " (program)" } else { "" };
             let text = format!("incarnation {incarnation}{suffix}");
             state.note(EventKind::Boot, id, Some(origin), &incarnation, || text);
-            if let Some(event) = state.last_event().filter(|_| is_program) {
+            if let Some(event) = state.trace.events.last_mut().filter(|_| is_program) {
                 event.set_tag(Tag::Program);
             }
             state.collector.add(if is_program { Fact::Program } else { Fact::Closure });
@@ -362,7 +281,7 @@ impl SharedRun {
 
     /// Runs one incarnation of a node.
     fn live(&self, id: NodeId, life: &Life) {
-        let runtime = &mut match options::current().multi_thread {
+        let runtime = &mut match self.options().multi_thread {
             true => Builder::new_multi_thread(),
             false => Builder::new_current_thread(),
         };
@@ -380,14 +299,15 @@ impl SharedRun {
     pub(super) async fn await_recovery(&self, awaits_backoff: bool) {
         self.end_scripted_faults();
         if self.state().case.is_none() && self.state().script.workload.is_some() {
-            self.state().healed = true;
+            self.state().faults.healed = true;
         } else if self.state().case.is_none() {
             // The run that collects declarations has no heal. It ends when the clients start, which
             // a concurrent future may still do.
             tokio::time::sleep(FINISH_TIMEOUT).await;
             self.state().found(Verdict::Unknown(HEALS_FIRST.into()));
         }
-        self.until(|state| state.healed && state.machines.iter().all(Machine::is_started)).await;
+        self.until(|state| state.faults.healed && state.machines.iter().all(Machine::is_started))
+            .await;
         let recovered = self.state().case_as_run().map(|case| case.heal_at + recovery_time(&case));
         let recovered = recovered.filter(|_| awaits_backoff);
         let ready = self.state().machines.iter().map(|machine| machine.ready_at).max();
@@ -400,7 +320,7 @@ impl SharedRun {
     async fn recover_until(&self, at: u64) {
         let left = at.saturating_sub(kernel::now());
         if left > 0 {
-            self.state().recovered_at = at;
+            self.state().faults.recovered_at = at;
             tokio::time::sleep(Duration::from_nanos(left)).await;
         }
     }
@@ -430,8 +350,7 @@ impl SharedRun {
 impl Machine {
     /// Gives the process time to start or recover before the trial counts as healed.
     pub(super) fn allow_startup(&mut self) {
-        let startup = nanos(options::current().startup_time.unwrap_or(STARTUP_TIME));
-        self.ready_at = self.ready_at.max(kernel::now() + startup);
+        self.ready_at = self.ready_at.max(kernel::now() + self.startup_time);
     }
 
     /// Returns whether the process is running, or the machine has no code to run.
@@ -447,7 +366,7 @@ impl State {
         let known = self.groups.iter().any(|group| group.name == name);
         if !known {
             assert!(
-                self.workload.is_none(),
+                self.clients.workload.is_none(),
                 "{name}: create every machine before starting the clients"
             );
             if self.case.is_none() {
@@ -482,6 +401,7 @@ impl State {
             has_failed: false,
             crash_loop: None,
             ready_at: 0,
+            startup_time: nanos(self.options.startup_time.unwrap_or(STARTUP_TIME)),
             sync_delay: 0,
             host: Host::new(OriginId(if self.case.is_some() { node as u32 } else { 0 })),
             power: None,
@@ -495,7 +415,7 @@ impl State {
     pub(super) fn build_clients(&mut self, count: u16) {
         for client in 0..count {
             let address = ip(self.client(client).index());
-            self.clients.push(control::machine(address, &format!("client-{client}")));
+            self.clients.machines.push(control::machine(address, &format!("client-{client}")));
         }
     }
 
@@ -518,19 +438,24 @@ impl State {
         self.notify();
     }
 
+    /// Returns the kernel's machines of the nodes, and then those of the clients.
+    pub(super) fn kernel_ids(&self) -> impl Iterator<Item = kernel::Id> {
+        self.machines.iter().map(|machine| machine.id).chain(self.clients.machines.iter().copied())
+    }
+
     /// Returns the kernel's machine of a node, a client or the script.
     pub(super) fn kernel_id(&self, node: NodeId) -> kernel::Id {
-        let nodes = self.machines.iter().map(|machine| &machine.id);
-        nodes.chain(&self.clients).nth(node.index()).copied().unwrap_or(kernel::Id::TEST)
+        self.kernel_ids().nth(node.index()).unwrap_or(kernel::Id::TEST)
     }
 
     /// Returns the display name of a node, a client or the script.
     pub(super) fn name(&self, node: NodeId) -> String {
         match node.index().checked_sub(self.names.len()) {
             None => role(&self.names, node),
-            Some(client) if client < self.clients.len() => format!("client {client}"),
+            Some(client) if client < self.clients.machines.len() => format!("client {client}"),
             Some(client) => {
-                script_names().get(client - self.clients.len()).unwrap_or(&"").to_string()
+                let names = self.options.client_kind.script_names();
+                names.get(client - self.clients.machines.len()).unwrap_or(&"").to_string()
             }
         }
     }

@@ -4,8 +4,9 @@
 //! trace would allocate differently from one that does not, and code that hashes addresses would
 //! behave differently in the two.
 
-use super::brief::{Site, brief};
 use super::causes::{Transfer, attribute, mark_late};
+use super::disks::LostEvent;
+use super::repeats::{Site, merge_repeats};
 use super::state::{Code, State};
 use crate::evidence::Fact;
 use crate::scenario::event::EventData;
@@ -20,6 +21,55 @@ use world::{Address, Drawn, EventKind, Kind, Origin, TraceEvent};
 
 /// The time after which a story points out that a message is still unread, in nanoseconds.
 const SLOW_READ: u64 = 50_000_000;
+
+/// The events of a run, and what is known about them.
+#[derive(Default)]
+pub(super) struct Trace {
+    /// Computes the digest, and records no events of its own.
+    hasher: world::parts::Trace,
+    /// The events so far, without the kernel's pending records.
+    pub(super) events: Vec<TraceEvent>,
+    /// The number of sends by nodes.
+    pub(super) sent: u64,
+    /// For each event that came from a kernel record: its index, the record's number, and the file
+    /// that it wrote or synced.
+    pub(super) records: Vec<(usize, u64, Option<String>)>,
+    /// The meaning of some events, by their index.
+    pub(super) data: Vec<(usize, EventData)>,
+    /// The index of each preemption's event.
+    pub(super) preempted: Vec<usize>,
+    /// The kernel's list of those preemptions, once the run has ended.
+    pub(super) preemptions: Vec<(kernel::Id, kernel::Preemption)>,
+    pub(super) lost: Vec<LostEvent>,
+    /// The sends and receives between machines, including those of clients.
+    pub(super) transfers: Vec<Transfer>,
+    /// The random delays and losses of packets.
+    pub(super) drawn: Vec<Drawn>,
+    /// The id of the call that started last. Packets are counted from its start.
+    pub(super) latest_call: Option<u32>,
+}
+
+impl Trace {
+    /// Records what the last event means.
+    pub(super) fn tag(&mut self, data: EventData) {
+        self.data.extend(self.events.len().checked_sub(1).map(|index| (index, data)));
+    }
+
+    pub(super) fn digest(&self) -> u64 {
+        self.hasher.digest.value()
+    }
+
+    /// Adds something that has no event to the digest.
+    pub(super) fn hash(&mut self, about: &impl Hash) {
+        about.hash(&mut self.hasher.digest);
+    }
+
+    /// Appends an event, and adds it to the digest.
+    pub(super) fn push(&mut self, event: TraceEvent, about: &impl Hash) {
+        self.hasher.hash(event.at, event.what, event.node, about);
+        self.events.push(TraceEvent { digest: self.digest(), ..event });
+    }
+}
 
 impl State {
     /// Adds an event to the digest and to the trace.
@@ -56,7 +106,7 @@ impl State {
         let column = |id| self.column(id);
         let (node, peer) = (column(machine), peer.and_then(column));
         let address = node.zip(peer).map(|(from, to)| {
-            let origin = self.latest_call.map_or(Origin::Boot(from.0), Origin::Call);
+            let origin = self.trace.latest_call.map_or(Origin::Boot(from.0), Origin::Call);
             Address { from, to, origin, nth: record.packet }
         });
         let mut origin = None;
@@ -85,20 +135,28 @@ impl State {
             Activity::Send | Activity::Receive if peer.is_none() => false,
             _ => node.index() < self.machines.len(),
         };
-        let (index, node) = (self.event_count(), node.filter(is_shown));
+        let (index, node) = (self.trace.events.len(), node.filter(is_shown));
         if let Some((message, address)) = record.message.zip(address) {
             let (is_send, is_traced) = (activity == Activity::Send, node.is_some());
             let text = if !is_traced { text.clone() } else { String::new() };
-            self.transfers.push(Transfer { index, at, is_send, is_traced, message, text, address });
+            self.trace.transfers.push(Transfer {
+                index,
+                at,
+                is_send,
+                is_traced,
+                message,
+                text,
+                address,
+            });
         }
         let Some(node) = node else {
-            return (activity, &text, payload).hash(&mut self.trace.digest);
+            return self.trace.hash(&(activity, &text, payload));
         };
-        self.sent += u64::from(what == EventKind::Send);
-        self.records.push((index, number, file));
-        self.data.extend(syscall.map(|call| (index, EventData::Syscall(call))));
+        self.trace.sent += u64::from(what == EventKind::Send);
+        self.trace.records.push((index, number, file));
+        self.trace.data.extend(syscall.map(|call| (index, EventData::Syscall(call))));
         match activity {
-            Activity::Preempt => self.preempted.push(index),
+            Activity::Preempt => self.trace.preempted.push(index),
             Activity::Error => self.collector.add(Fact::IoError),
             Activity::Write => self.collector.add(Fact::DiskWrite),
             _ => {}
@@ -128,37 +186,18 @@ impl State {
         };
         *text = format!("{}: {text}", world::describe(&kind));
         let Some(index) = index else {
-            self.drawn.extend(address.map(|address| Drawn { address, kind }));
+            self.trace.drawn.extend(address.map(|address| Drawn { address, kind }));
             return None;
         };
-        self.plan.strike(index);
-        self.plan.effective(index);
-        Some(Origin::Fault(self.plan.fault(index).id))
-    }
-
-    /// Returns the events so far, without the kernel's pending records.
-    pub(super) fn events(&self) -> &[TraceEvent] {
-        self.trace.events.as_deref().unwrap_or_default()
-    }
-
-    pub(super) fn event_count(&self) -> usize {
-        self.events().len()
-    }
-
-    pub(super) fn last_event(&mut self) -> Option<&mut TraceEvent> {
-        self.trace.events.as_mut()?.last_mut()
-    }
-
-    /// Records what the last event means.
-    pub(super) fn tag(&mut self, data: EventData) {
-        let last = self.trace.events.as_ref().and_then(|events| events.len().checked_sub(1));
-        self.data.extend(last.map(|index| (index, data)));
+        self.faults.plan.strike(index);
+        self.faults.plan.effective(index);
+        Some(Origin::Fault(self.faults.plan.fault(index).id))
     }
 
     /// Takes the events. With `package`, each gets the line of that package which caused it, and
     /// repeated writes are merged. Call this after the run.
     pub(super) fn take_events(&mut self, package: Option<&Path>) -> Vec<TraceEvent> {
-        let mut events = self.trace.events.take().unwrap_or_default();
+        let mut events = std::mem::take(&mut self.trace.events);
         self.describe_preemptions(&mut events);
         self.describe_losses(&mut events, package.is_some());
         let Some(lines) = package.map(kernel::source_lines) else { return events };
@@ -170,12 +209,12 @@ impl State {
         };
         if let Some(last) = events.iter().rfind(is_disturbed).filter(|_| has_programs) {
             let until = last.at;
-            mark_late(&mut events, &mut self.transfers, 2 * slowest + SLOW_READ, until);
+            mark_late(&mut events, &mut self.trace.transfers, 2 * slowest + SLOW_READ, until);
         }
         let nodes = self.machines.len();
-        let added = attribute(&mut events, &self.transfers, nodes, 2 * slowest, has_programs);
+        let added = attribute(&mut events, &self.trace.transfers, nodes, 2 * slowest, has_programs);
         let mut sites = vec![None; events.len()];
-        for (index, number, file) in &self.records {
+        for (index, number, file) in &self.trace.records {
             let line = lines.get(number).map(|line| format!(" · {line}")).unwrap_or_default();
             events[*index].text += &line;
             sites[*index] = file.as_deref().map(|file| Site { file, line });
@@ -185,7 +224,7 @@ impl State {
             merged.extend(from_fn(|| added.next_if(|it| it.0 == index)).map(|it| (it.1, None)));
             merged.push(event);
         }
-        brief(merged)
+        merge_repeats(merged)
     }
 
     /// Takes the events, with their [`EventData`] in place of their text. Each send has the address
@@ -193,8 +232,8 @@ impl State {
     pub(super) fn take_data(&mut self) -> Vec<TraceEvent> {
         let mut events = self.take_events(None);
         events.iter_mut().for_each(|event| event.text.clear());
-        self.data.iter().for_each(|(index, data)| data.store(&mut events[*index]));
-        for send in self.transfers.iter().filter(|transfer| transfer.is_send) {
+        self.trace.data.iter().for_each(|(index, data)| data.store(&mut events[*index]));
+        for send in self.trace.transfers.iter().filter(|transfer| transfer.is_send) {
             let Address { from, to, origin, nth } = send.address;
             let index = if send.is_traced { send.index } else { events.len() };
             events.extend(
@@ -207,12 +246,7 @@ impl State {
     }
 
     fn add(&mut self, mut event: TraceEvent, about: &impl Hash) {
-        self.steps += 1;
-        self.trace.hash(event.at, event.what, event.node, about);
-        event.digest = self.trace.digest.value();
         event.incarnation = self.machines.get(event.node.index()).map_or(0, |it| it.incarnation);
-        if let Some(events) = &mut self.trace.events {
-            events.push(event);
-        }
+        self.trace.push(event, about);
     }
 }

@@ -1,8 +1,7 @@
 //! Makes calls, and learns from their results which nodes serve clients.
 
 use super::sample::Sample;
-use super::{MILLISECOND, Scheduler};
-use crate::options;
+use super::{MILLISECOND, Scheduler, odds};
 use crate::stage::causes::Transfer;
 use crate::stage::state::State;
 use node::NodeId;
@@ -24,7 +23,7 @@ pub(super) enum Role {
 
 /// A call that has been added to the case.
 #[derive(Clone, Copy)]
-pub(super) struct Made {
+pub(super) struct AddedCall {
     pub(super) id: u32,
     pub(super) client: NodeId,
     pub(super) to: NodeId,
@@ -34,7 +33,7 @@ pub(super) struct Made {
 
 impl Scheduler {
     pub(super) fn is_free(&self, state: &State, client: usize) -> bool {
-        self.latest[client].is_none_or(|call| state.queues.ends.contains_key(&call))
+        self.latest[client].is_none_or(|call| state.clients.queues.ends.contains_key(&call))
     }
 
     /// Returns how long an update usually takes.
@@ -43,7 +42,7 @@ impl Scheduler {
     }
 
     /// Adds a call, once a client that reaches the node is free.
-    pub(super) async fn call(&mut self, role: Role, to: NodeId) -> Option<Made> {
+    pub(super) async fn call(&mut self, role: Role, to: NodeId) -> Option<AddedCall> {
         if self.calls_left == 0 {
             return None;
         }
@@ -52,7 +51,7 @@ impl Scheduler {
             state.is_connected(client, to) && state.is_connected(to, client)
         };
         let mut clients: Vec<usize> = (0..self.latest.len()).collect();
-        clients.retain(|client| self.stage.state().calls_owed(*client as u16) != Some(0));
+        clients.retain(|client| self.missing_calls(*client) != Some(0));
         if clients.iter().any(|client| reaches(&self.stage.state(), *client)) {
             clients.retain(|client| reaches(&self.stage.state(), *client));
         }
@@ -60,22 +59,25 @@ impl Scheduler {
         self.until(u64::MAX / 2, is_any_free).await;
         clients.retain(|client| self.is_free(&self.stage.state(), *client));
         // Session guarantees show only in the calls of one client.
-        let is_loyal = self.chance(75) && options::current().quota().is_none();
+        let is_loyal = self.chance(odds::FIRST_FREE_CLIENT) && !self.draft.client_kind.is_program();
         let client = if is_loyal { *clients.first()? } else { self.pick(&clients)? };
         self.add_call(role, client, to).await
     }
 
+    fn missing_calls(&self, client: usize) -> Option<u16> {
+        self.draft.missing_calls(self.stage.state().case.as_ref()?, client as u16)
+    }
+
     /// Gives client programs the rest of their calls.
-    pub(super) async fn add_owed_calls(&mut self) {
+    pub(super) async fn add_missing_calls(&mut self) {
         for client in 0..self.latest.len() {
-            let owed = self.stage.state().calls_owed(client as u16);
-            for _ in 0..owed.unwrap_or(0) {
+            for _ in 0..self.missing_calls(client).unwrap_or(0) {
                 self.add_call(Role::Read, client, NodeId(0)).await;
             }
         }
     }
 
-    async fn add_call(&mut self, role: Role, client: usize, to: NodeId) -> Option<Made> {
+    async fn add_call(&mut self, role: Role, client: usize, to: NodeId) -> Option<AddedCall> {
         let (own, other) = match role {
             Role::Update => (&mut self.updates, &mut self.reads),
             Role::Read => (&mut self.reads, &mut self.updates),
@@ -83,27 +85,27 @@ impl Scheduler {
         let index = own.next().or_else(|| other.next())?;
         let (op, at) = (self.draft.ops[index].clone(), self.soon());
         let add = |state: &mut State| {
-            let id = state.chosen_ops.len() as u32;
+            let id = state.decisions.chosen_ops.len() as u32;
             let call = Call { id, at, client: client as u16, to, op };
-            state.chosen_ops.push(index);
+            state.decisions.chosen_ops.push(index);
             state.case.iter_mut().for_each(|case| case.calls.push(call.clone()));
             state.plan_call(call);
-            Made { id, client: state.client(client as u16), to, role, at: nanos(at) }
+            AddedCall { id, client: state.client(client as u16), to, role, at: nanos(at) }
         };
-        let made = self.decide(add).await;
-        (self.latest[client], self.calls_left) = (Some(made.id), self.calls_left - 1);
-        Some(made)
+        let call = self.decide(add).await;
+        (self.latest[client], self.calls_left) = (Some(call.id), self.calls_left - 1);
+        Some(call)
     }
 
     /// Waits for a call, and returns whether it was answered. One that takes much longer than usual
     /// is left to its client.
-    pub(super) async fn finish(&mut self, call: Made) -> bool {
+    pub(super) async fn await_answer(&mut self, call: AddedCall) -> bool {
         let patience = match self.sample {
             Some(sample) => 4 * sample.took + 8 * self.latency + 100 * MILLISECOND,
             None => u64::MAX / 2,
         };
-        self.until(patience, |state| state.queues.ends.contains_key(&call.id)).await;
-        let end = self.stage.state().queues.ends.get(&call.id).copied();
+        self.until(patience, |state| state.clients.queues.ends.contains_key(&call.id)).await;
+        let end = self.stage.state().clients.queues.ends.get(&call.id).copied();
         let Some((ended_at, true)) = end else {
             // A node that is not out refuses at once, although another answers.
             let is_refusal = end.is_some() && self.available().contains(&call.to);
@@ -122,7 +124,7 @@ impl Scheduler {
 
     pub(super) async fn ask(&mut self, role: Role, to: NodeId) -> bool {
         match self.call(role, to).await {
-            Some(call) => self.finish(call).await,
+            Some(call) => self.await_answer(call).await,
             None => false,
         }
     }
@@ -162,21 +164,11 @@ impl Scheduler {
         false
     }
 
-    /// Returns the senders of the recent heartbeats among the available nodes, oldest first. A
-    /// heartbeat is a burst of sends to other nodes that follows no receive.
+    /// Returns the senders of the recent heartbeats among the available nodes, oldest first.
     pub(super) fn heartbeats(&self, state: &State) -> Vec<NodeId> {
-        let since = kernel::now().saturating_sub(HEARTBEAT_WINDOW);
-        let recent = &state.transfers[state.transfers.partition_point(|it| it.at < since)..];
-        let (mut active_at, mut senders) = (vec![since; self.nodes.len()], Vec::new());
-        for transfer in recent {
-            let Address { from, to, .. } = transfer.address;
-            let Some(active_at) = active_at.get_mut(from.index()) else { continue };
-            let was_idle = transfer.at - *active_at > 5 * MILLISECOND + 2 * self.sync;
-            if was_idle && transfer.is_send && self.nodes.contains(&to) {
-                senders.extend(self.is_available(state, from).then_some(from));
-            }
-            *active_at = transfer.at;
-        }
+        let mut senders =
+            heartbeats(&state.trace.transfers, self.nodes.len(), self.sync, kernel::now());
+        senders.retain(|node| self.is_available(state, *node));
         senders
     }
 
@@ -184,7 +176,7 @@ impl Scheduler {
     /// leader. Without this, most calls would be spent on finding it.
     pub(super) async fn await_leader(&mut self) {
         // A client program chooses its own server, so its failures say nothing about leaders.
-        self.has_leader &= options::current().quota().is_none();
+        self.has_leader &= !self.draft.client_kind.is_program();
         let mut left = 2 * self.style.patience * MILLISECOND;
         while self.has_leader && left > 0 {
             let senders = self.heartbeats(&self.stage.state());
@@ -212,17 +204,17 @@ impl Scheduler {
     pub(super) async fn settle(&mut self) {
         let nodes = self.available();
         self.sleep(4 * self.latency).await;
-        let since = self.stage.state().transfers.len();
+        let since = self.stage.state().trace.transfers.len();
         let have_talked = |state: &State| {
             let mut links =
-                state.transfers[since..].iter().map(|it| (it.address.from, it.address.to));
+                state.trace.transfers[since..].iter().map(|it| (it.address.from, it.address.to));
             links.any(|(from, to)| nodes.contains(&from) && nodes.contains(&to))
         };
         // Nodes that have served a call without talking to each other have no leader.
         let is_link = |it: &Transfer| {
             self.nodes.contains(&it.address.from) && self.nodes.contains(&it.address.to)
         };
-        let are_peers = self.stage.state().transfers.iter().any(is_link);
+        let are_peers = self.stage.state().trace.transfers.iter().any(is_link);
         let mut left = match (are_peers, self.sample) {
             (true, _) => self.style.patience * MILLISECOND,
             (false, None) => self.style.patience.min(1000) * MILLISECOND,
@@ -233,4 +225,21 @@ impl Scheduler {
         }
         self.sleep(STEP + 12 * self.latency + 6 * self.sync).await;
     }
+}
+
+/// Returns the senders of the recent heartbeats, oldest first. A heartbeat is a burst of sends to
+/// other nodes that follows no receive. A node may need two syncs to react to a receive.
+pub(super) fn heartbeats(transfers: &[Transfer], nodes: usize, sync: u64, now: u64) -> Vec<NodeId> {
+    let since = now.saturating_sub(HEARTBEAT_WINDOW);
+    let (mut active_at, mut senders) = (vec![since; nodes], Vec::new());
+    for transfer in &transfers[transfers.partition_point(|it| it.at < since)..] {
+        let Address { from, to, .. } = transfer.address;
+        let Some(active_at) = active_at.get_mut(from.index()) else { continue };
+        let was_idle = transfer.at - *active_at > 5 * MILLISECOND + 2 * sync;
+        if was_idle && transfer.is_send && to.index() < nodes {
+            senders.push(from);
+        }
+        *active_at = transfer.at;
+    }
+    senders
 }

@@ -1,11 +1,11 @@
 //! Injects faults, and ends them when the round is ready for that.
 
-use super::calls::Made;
-use super::{MILLISECOND, Scheduler};
+use super::calls::AddedCall;
+use super::{MILLISECOND, Scheduler, odds};
+use crate::AIMED_KINDS;
 use crate::scenario::timing::length;
-use crate::stage::adversary::Due;
+use crate::stage::agenda::Due;
 use crate::stage::state::State;
-use crate::{AIMED_KINDS, options};
 use kernel::control;
 use node::NodeId;
 use std::time::Duration;
@@ -30,7 +30,7 @@ impl Outage {
 
 impl Scheduler {
     pub(super) fn allows(&self, kind: FaultKind) -> bool {
-        self.draft.brief.kinds.has(kind)
+        self.draft.bounds.kinds.has(kind)
     }
 
     /// Returns whether the test allows a kind of fault on a node.
@@ -67,12 +67,14 @@ impl Scheduler {
                 let (first, clients) = (self.nodes.len() as u16, self.latest.len() as u16);
                 // A node serves stale data only to a client on its own side.
                 let visitor = (clients > 1 && first > 1).then_some(NodeId(first + clients - 1));
-                let direction =
-                    [Direction::Into, Direction::OutOf].get(self.rng.below(10) as usize);
-                let direction = direction.copied().unwrap_or(Direction::Both);
+                let direction = match self.rng.below(odds::ONE_WAY_CUT_ONE_IN) {
+                    0 => Direction::Into,
+                    1 => Direction::OutOf,
+                    _ => Direction::Both,
+                };
                 Kind::Cut { nodes: [node].into_iter().chain(visitor).collect(), direction, lasts }
             }
-            FaultKind::PowerLoss if self.chance(20) => {
+            FaultKind::PowerLoss if self.chance(odds::TOTAL_POWER_LOSS) => {
                 let nodes = self.nodes.iter().copied().filter(|it| self.can_hit(*it, kind));
                 Kind::PowerLoss { nodes: nodes.collect(), down: lasts }
             }
@@ -100,10 +102,10 @@ impl Scheduler {
     pub(super) async fn add(&mut self, place: Place, kind: Kind) -> usize {
         self.decide(|state| {
             let (index, fault) =
-                (state.plan.len(), Fault { id: state.plan.unused_id(), place, kind });
+                (state.faults.plan.len(), Fault { id: state.faults.plan.unused_id(), place, kind });
             state.case.iter_mut().for_each(|case| case.faults.push(fault.clone()));
-            state.plan.add(&[fault], &mut state.origins);
-            if let Some(at) = state.plan.time(index) {
+            state.faults.plan.add(&[fault], &mut state.faults.origins);
+            if let Some(at) = state.faults.plan.time(index) {
                 state.later(at, Act::Strike(index));
             }
             index
@@ -119,17 +121,18 @@ impl Scheduler {
     /// Waits for a fault, for at most `time`. Returns `false` and withdraws the fault if it has not
     /// been injected by then.
     pub(super) async fn await_fault(&mut self, index: usize, time: u64) -> bool {
-        let was_injected = |state: &State| state.plan.was_injected(index);
+        let was_injected = |state: &State| state.faults.plan.was_injected(index);
         if !self.until(time, was_injected).await {
-            let withdraw =
-                |state: &mut State| control::disarm_stop(index) && state.withdrawn.insert(index);
+            let withdraw = |state: &mut State| {
+                control::disarm_stop(index) && state.decisions.withdrawn.insert(index)
+            };
             if self.decide(withdraw).await {
                 return false;
             }
             // A thread is on its way to the fault's edge, such as the end of a sync.
             self.until(2 * self.sync + MILLISECOND, was_injected).await;
         }
-        let mut kind = self.stage.state().plan.fault(index).kind.clone();
+        let mut kind = self.stage.state().faults.plan.fault(index).kind.clone();
         let mut nodes: Vec<_> = kind.nodes_mut().into_iter().map(|node| *node).collect();
         nodes.retain(|node| self.nodes.contains(node));
         self.outages.push(Outage { index, nodes, kind: kind.kind() });
@@ -141,20 +144,20 @@ impl Scheduler {
         let (Some(kind), syscall) = (self.restart(node), self.pick(calls)) else { return };
         let (effect, reach) = syscall.map_or((EffectPattern::default(), 8), |it| (it.pattern(), 2));
         let (nth, origin) = (1 + self.rng.below(reach) as u32, Some(origin));
-        let edge = if self.chance(75) { Edge::After } else { Edge::Before };
+        let edge = if self.chance(odds::TRAP_AFTER_SYSCALL) { Edge::After } else { Edge::Before };
         self.add(Place::Effect { edge, node, effect, origin, nth }, kind).await;
     }
 
     pub(super) fn origin(&self, index: usize) -> Origin {
-        Origin::Fault(self.stage.state().plan.fault(index).id)
+        Origin::Fault(self.stage.state().faults.plan.fault(index).id)
     }
 
     /// Sometimes delays one of a call's messages past the next failover, and makes its client send
     /// it again or crash.
-    pub(super) async fn disturb(&mut self, call: Made) {
+    pub(super) async fn disturb(&mut self, call: AddedCall) {
         let sample = self.sample.filter(|_| self.allows(FaultKind::Delay));
         if let Some(sample) = sample.filter(|_| self.chance(self.style.hold)) {
-            let address = sample.message(&self.stage.state(), call.id, &mut self.rng);
+            let address = sample.message(&self.stage.state().trace, call.id, &mut self.rng);
             let by = self.pick(&[200, 600, 1500, 3000]).unwrap_or_default() * MILLISECOND;
             if let Some(mut address) = address {
                 for end in [&mut address.from, &mut address.to] {
@@ -172,11 +175,14 @@ impl Scheduler {
         let times =
             [self.usual_time() / 2, 3 * self.usual_time(), 400 * MILLISECOND, 900 * MILLISECOND];
         let after = Duration::from_micros(self.pick(&times).unwrap_or_default() / 1000);
-        let kind =
-            if self.chance(70) { Kind::Retry { after } } else { Kind::DuplicateRequest { after } };
+        let kind = if self.chance(odds::RETRY) {
+            Kind::Retry { after }
+        } else {
+            Kind::DuplicateRequest { after }
+        };
         if self.allows(kind.kind()) && self.chance(self.style.repeat) {
             self.add(Place::Call(call.id), kind).await;
-        } else if self.allows(FaultKind::ClientCrash) && self.chance(4) {
+        } else if self.allows(FaultKind::ClientCrash) && self.chance(odds::CLIENT_CRASH) {
             let after = Duration::from_micros(self.rng.below(self.usual_time() / 1000 + 1));
             self.add(Place::Call(call.id), Kind::ClientCrash { after }).await;
         }
@@ -190,7 +196,7 @@ impl Scheduler {
         }
         let mut time = 0;
         if outages.iter().any(|outage| !outage.keeps_process()) {
-            time = options::current().startup_time.map_or(8 * self.sync, nanos);
+            time = self.stage.options().startup_time.map_or(8 * self.sync, nanos);
         }
         if !outages.is_empty() {
             time += self.pick(&[3, 3, 30, 300]).unwrap_or_default() * MILLISECOND;
@@ -212,19 +218,22 @@ pub(super) fn swap(node: NodeId, old: NodeId, new: NodeId) -> NodeId {
 impl State {
     /// Shortens a fault to a whole number of milliseconds, so that it ends in a moment.
     fn end_outage(&mut self, &Outage { index, ref nodes, kind }: &Outage) {
-        let (Some(since), false) = (self.injected_at.get(&index).copied(), self.healed) else {
+        let (Some(since), false) =
+            (self.faults.injected_at.get(&index).copied(), self.faults.healed)
+        else {
             return;
         };
         let lasts = Duration::from_millis((kernel::now() - since) / MILLISECOND + 2);
-        let (until, Some(length)) = (since + nanos(lasts), length(self.plan.kind_mut(index)))
+        let (until, Some(length)) =
+            (since + nanos(lasts), length(self.faults.plan.kind_mut(index)))
         else {
             return;
         };
         *length = lasts;
-        let fault = self.plan.fault(index).clone();
+        let fault = self.faults.plan.fault(index).clone();
         self.case.iter_mut().for_each(|case| case.faults[index] = fault.clone());
         if kind == FaultKind::Cut {
-            return self.schedule(until, Due::Act(Act::Lift(index)));
+            return self.agenda.add(until, Due::Act(Act::Lift(index)));
         }
         for &node in nodes {
             let host = self.host(node);

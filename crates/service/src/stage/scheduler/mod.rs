@@ -8,40 +8,42 @@
 //! It sees only system calls and whether each call was answered. It acts only by adding calls and
 //! faults to the case, for a moment later. So the finished case runs the same way without it.
 //!
+//! - `draft`: the case before and after the scheduler
 //! - `rounds`: what happens in a round
 //! - `style`: the odds of each step, which differ from case to case
+//! - `odds`: the odds that do not
 //! - `calls`: makes calls, and learns which nodes answer
 //! - `faults`: injects and ends faults
 //! - `sample`: what the nodes do for an update, and so where to aim
 
 mod calls;
+mod draft;
 mod faults;
+mod odds;
 mod rounds;
 mod sample;
 mod style;
+#[cfg(test)]
+mod tests;
 
-use super::adversary::Due;
+pub(super) use draft::{Decisions, Draft};
+
+use super::agenda::Due;
 use super::state::{SharedRun, State};
-use crate::data::Data;
 use crate::engine::CUT_SHORT;
-use crate::options;
-use crate::scenario::ServiceCase;
-use crate::scenario::starts::is_wrong_clock;
 use checkers::Verdict;
-use explorer::engine::{Brief, Scheduled};
 use faults::Outage;
 use node::{NodeId, Rng, mix};
+use odds::Percent;
 use sample::Sample;
 use std::collections::BTreeSet;
 use std::future::poll_fn;
 use std::ops::Range;
 use std::pin::Pin;
-use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 use style::Style;
 use world::parts::nanos;
-use world::{Call, Fault, Place};
 
 /// The salt that makes this module's random choices independent of other uses of the case's seed.
 const KEY: u64 = u64::from_be_bytes(*b"schedule");
@@ -49,80 +51,12 @@ const KEY: u64 = u64::from_be_bytes(*b"schedule");
 const MICROSECOND: u64 = 1000;
 const MILLISECOND: u64 = 1000 * MICROSECOND;
 
-/// The longest period of faults, unless the test sets one.
-const FAULT_PERIOD: Duration = Duration::from_secs(20);
-
 /// A running scheduler. The adversary polls it, so it needs no waker.
 pub(super) type Scheduling = Pin<Box<dyn Future<Output = ()>>>;
 
-/// What the scheduler starts from.
-#[derive(Clone)]
-pub(super) struct Draft {
-    brief: Brief,
-    ops: Arc<[Data]>,
-    /// The number of decisions after which the run ends.
-    decisions: u32,
-}
-
-impl Draft {
-    /// Takes the operations out of a case, and removes all faults but wrong clocks.
-    pub(super) fn new(case: &mut ServiceCase, brief: Brief, decisions: u32) -> Self {
-        let ops = case.calls.drain(..).map(|call| call.op).collect();
-        case.faults.retain(is_wrong_clock);
-        // Random delays would mostly make calls time out.
-        if Rng::new(mix(case.seed.0, !KEY)).below(8) > 0 {
-            case.network = case.network.calm();
-        }
-        (case.heal_at, case.end_at) = (case.heal_at + period(), case.end_at + period());
-        Self { brief, ops, decisions }
-    }
-
-    /// Starts the scheduler.
-    pub(super) fn start(self, stage: SharedRun) -> Scheduling {
-        Box::pin(async move { Scheduler::new(self, stage).run().await })
-    }
-
-    /// Returns the decisions of a run that has ended.
-    pub(super) fn finish(&self, state: &State) -> Option<Scheduled> {
-        let case = state.case.as_ref()?;
-        // Until the heal, a fault that is still armed may be about to kill the process.
-        let counts = |(index, _): &(usize, &Fault)| {
-            state.plan.was_injected(*index) || !state.healed && !state.withdrawn.contains(index)
-        };
-        let faults = case.faults.iter().enumerate().filter(counts);
-        let call = |(call, op): (&Call<Data>, &usize)| {
-            let Call { id, at, client, to, .. } = *call;
-            Call { id, at, client, to, op: *op }
-        };
-        let mut calls: Vec<_> = case.calls.iter().zip(&state.chosen_ops).map(call).collect();
-        // A client program is told its number of calls, so the case needs all of them.
-        // Other clients need one more if a failure has ended the run, or their body would end
-        // first.
-        for client in 0..case.clients.count {
-            let is_cut_off = client == 0 && !state.queues.are_dismissed && !self.ops.is_empty();
-            for _ in 0..state.calls_owed(client).unwrap_or(is_cut_off.into()) {
-                let at = case.heal_at.max(Duration::from_nanos(
-                    state.events().last().map_or(0, |it| it.at) + MILLISECOND,
-                ));
-                calls.push(Call { id: calls.len() as u32, at, client, to: NodeId(0), op: 0 });
-            }
-        }
-        // The run has ended before the first call, but a case needs one.
-        if calls.is_empty() {
-            calls.push(Call { id: 0, at: case.heal_at, client: 0, to: NodeId(0), op: 0 });
-        }
-        Some(Scheduled {
-            heal_at: case.heal_at,
-            end_at: case.end_at,
-            network: case.network.clone(),
-            calls,
-            faults: faults.map(|(_, fault)| fault.clone()).collect(),
-        })
-    }
-}
-
-fn period() -> Duration {
-    options::current().fault_period.unwrap_or(FAULT_PERIOD)
+/// Starts the scheduler.
+pub(super) fn start(draft: Draft, stage: SharedRun) -> Scheduling {
+    Box::pin(async move { Scheduler::new(draft, stage).run().await })
 }
 
 struct Scheduler {
@@ -170,11 +104,11 @@ impl Scheduler {
     fn new(draft: Draft, stage: SharedRun) -> Self {
         let case = stage.state().case.clone().expect("a scheduled run has a case");
         let mut rng = Rng::new(mix(case.seed.0, KEY));
-        let first_read = draft.brief.first_read.min(draft.ops.len());
+        let first_read = draft.bounds.first_read.min(draft.ops.len());
         Self {
-            style: Style::draw(&mut rng, draft.brief.kinds, case.nodes.len()),
-            relapses: options::current().quota().is_some()
-                && mix(KEY, case.seed.0).is_multiple_of(4),
+            style: Style::draw(&mut rng, draft.bounds.kinds, case.nodes.len()),
+            relapses: draft.client_kind.is_program()
+                && mix(KEY, case.seed.0).is_multiple_of(odds::RELAPSE_ONE_IN),
             rng,
             nodes: (0..case.nodes.len() as u16).map(NodeId).collect(),
             latency: nanos(case.network.slowest),
@@ -183,7 +117,7 @@ impl Scheduler {
             limit: nanos(case.heal_at),
             updates: 0..first_read,
             reads: first_read..draft.ops.len(),
-            calls_left: draft.brief.calls.min(draft.ops.len().try_into().unwrap_or(u16::MAX)),
+            calls_left: draft.bounds.calls.min(draft.ops.len().try_into().unwrap_or(u16::MAX)),
             reserved: 0,
             latest: vec![None; case.clients.count.into()],
             responder: None,
@@ -199,8 +133,8 @@ impl Scheduler {
         }
     }
 
-    fn chance(&mut self, percent: u64) -> bool {
-        self.rng.below(100) < percent
+    fn chance(&mut self, odds: Percent) -> bool {
+        odds.draw(&mut self.rng)
     }
 
     fn pick<T: Copy>(&mut self, all: &[T]) -> Option<T> {
@@ -215,20 +149,20 @@ impl Scheduler {
 
     /// Changes the run's case, unless the run is to end before that decision.
     async fn decide<T>(&mut self, change: impl FnOnce(&mut State) -> T) -> T {
-        if self.draft.decisions == 0 {
+        if self.draft.decisions_left == 0 {
             self.stage.state().found(Verdict::Unknown(CUT_SHORT.into()));
             std::future::pending::<()>().await;
         }
-        self.draft.decisions -= 1;
+        self.draft.decisions_left -= 1;
         change(&mut self.stage.state())
     }
 
     /// Waits until `done`, for at most `time`, and returns whether it is done. No wait outlasts the
     /// period of faults or the last call.
     async fn until(&self, time: u64, done: impl Fn(&State) -> bool) -> bool {
-        let limit = if self.stage.state().healed { u64::MAX } else { self.limit };
+        let limit = if self.stage.state().faults.healed { u64::MAX } else { self.limit };
         let deadline = kernel::now().saturating_add(time).min(limit);
-        self.stage.state().schedule(deadline, Due::Wake);
+        self.stage.state().agenda.add(deadline, Due::Wake);
         poll_fn(|_| {
             let state = &mut *self.stage.state();
             state.catch_up();
@@ -256,27 +190,6 @@ impl Scheduler {
         })
         .await;
         self.limit = self.limit.max(self.clock);
-        self.until(MILLISECOND, |state| state.healed).await;
-    }
-}
-
-impl State {
-    /// Returns how many more calls a client must get, if it is a program.
-    fn calls_owed(&self, client: u16) -> Option<u16> {
-        Some(options::current().quota()?.saturating_sub(self.calls_of(client)))
-    }
-
-    /// Returns the case without the faults that were never injected, for [`recovery_time`].
-    ///
-    /// [`recovery_time`]: crate::scenario::timing::recovery_time
-    pub(super) fn case_as_run(&self) -> Option<ServiceCase> {
-        let mut case = self.case.clone()?;
-        if !self.chosen_ops.is_empty() {
-            let mut indices = 0..;
-            let is_timed = |fault: &Fault| matches!(fault.place, Place::At(_));
-            let was_injected = |index| self.plan.was_injected(index);
-            case.faults.retain(|it| indices.next().is_some_and(was_injected) || is_timed(it));
-        }
-        Some(case)
+        self.until(MILLISECOND, |state| state.faults.healed).await;
     }
 }

@@ -3,8 +3,7 @@
 use super::calls::Role;
 use super::faults::swap;
 use super::style::{Aim, Target, pick};
-use super::{MILLISECOND, Scheduler, period};
-use crate::options;
+use super::{MILLISECOND, Scheduler, odds};
 use node::NodeId;
 use std::time::Duration;
 use world::parts::{Syscall, nanos};
@@ -15,12 +14,12 @@ const READS: usize = 3;
 
 impl Scheduler {
     pub(super) async fn run(mut self) {
-        self.until(u64::MAX / 2, |state| state.workload.is_some()).await;
+        self.until(u64::MAX / 2, |state| state.clients.workload.is_some()).await;
         if !self.stage.state().has_loaded() {
-            self.sleep(options::current().startup_time.map_or(0, nanos)).await;
+            self.sleep(self.stage.options().startup_time.map_or(0, nanos)).await;
         }
-        self.limit = self.limit.min(kernel::now() + nanos(period()));
-        self.style.patience = self.style.patience.min(period().as_millis() as u64 / 4);
+        self.limit = self.limit.min(kernel::now() + nanos(self.draft.period));
+        self.style.patience = self.style.patience.min(self.draft.period.as_millis() as u64 / 4);
         self.settle().await;
         self.insist(Role::Update).await;
         // Only a refusal shows whether the other nodes serve clients.
@@ -47,7 +46,7 @@ impl Scheduler {
         self.sleep(self.held_until.saturating_sub(kernel::now())).await;
         self.inspect(READS).await;
         while self.calls_left > 0 && self.insist(Role::Read).await {}
-        self.add_owed_calls().await;
+        self.add_missing_calls().await;
     }
 
     async fn round(&mut self) {
@@ -62,7 +61,7 @@ impl Scheduler {
         }
         let Some(index) = self.strike(victim).await else { return };
         // The nodes that have missed the update take over.
-        if self.chance(90) {
+        if self.chance(odds::LAGGARDS_RETURN) {
             self.recover(|outage| outage.index != index).await;
         }
         let outage = self.outages.iter().find(|outage| outage.index == index).cloned();
@@ -71,7 +70,7 @@ impl Scheduler {
             if self.chance(self.style.failover) {
                 self.settle().await;
                 self.insist(Role::Update).await;
-            } else if self.chance(50) {
+            } else if self.chance(odds::IDLE_ELECTION) {
                 self.settle().await;
             }
         }
@@ -81,12 +80,12 @@ impl Scheduler {
             self.ask(role, victim).await;
         }
         if is_lasting && self.available().len() > 1 && self.chance(self.style.overlap) {
-            if self.chance(self.style.inspect / 2) {
+            if self.chance(self.style.inspect.half()) {
                 self.insist(Role::Read).await;
             }
             return;
         }
-        if !is_running && self.chance(self.style.aftershock) {
+        if !is_running && self.chance(self.style.second_crash) {
             self.add_trap(victim, self.origin(index), &[]).await;
         }
         self.recover(|_| true).await;
@@ -94,7 +93,7 @@ impl Scheduler {
             self.serve(Role::Update, victim).await;
         }
         if self.chance(self.style.inspect) {
-            if self.chance(50) {
+            if self.chance(odds::AWAIT_HELD_MESSAGE) {
                 self.sleep(self.held_until.saturating_sub(kernel::now())).await;
             }
             self.inspect(self.style.reads).await;
@@ -129,7 +128,9 @@ impl Scheduler {
         nodes.retain(|node| !self.kinds_for(*node).is_empty());
         let wanted = match pick(&mut self.rng, self.style.targets) {
             Target::Leader if self.has_leader && self.responder.is_some() => self.responder,
-            Target::Leader => self.sample.map(|sample| sample.leader(&self.stage.state())),
+            Target::Leader => {
+                self.sample.map(|sample| sample.leader(&self.stage.state().trace, self.nodes.len()))
+            }
             Target::Same => self.victim,
             Target::Any => None,
         };
@@ -144,7 +145,7 @@ impl Scheduler {
         others.retain(|node| *node != victim && Some(*node) != leader);
         let mut kinds = vec![FaultKind::Cut, FaultKind::Cut, FaultKind::Crash];
         kinds.retain(|kind| self.allows(*kind));
-        let (nodes, is_minority) = (self.nodes.len(), self.chance(75));
+        let (nodes, is_minority) = (self.nodes.len(), self.chance(odds::LAGGING_MINORITY));
         for _ in 0..if is_minority { nodes / 2 } else { nodes.saturating_sub(2) } {
             let (Some(node), Some(kind)) = (self.pick(&others), self.pick(&kinds)) else { return };
             others.retain(|other| *other != node);
@@ -174,7 +175,7 @@ impl Scheduler {
             let index = self.strike_now(victim, fault).await?;
             let call = self.call(Role::Update, if is_server { victim } else { to }).await?;
             self.disturb(call).await;
-            self.finish(call).await;
+            self.await_answer(call).await;
             return Some(index);
         }
         if self.latest.len() > 1 && self.chance(self.style.race) {
@@ -186,7 +187,7 @@ impl Scheduler {
         let call = self.call(Role::Update, to).await?;
         let origin = Origin::Call(call.id);
         self.disturb(call).await;
-        if self.chance(self.style.aftershock / 2) {
+        if self.chance(self.style.second_crash.half()) {
             // Few updates rotate or compact a file, so wait for one that does.
             self.add_trap(victim, origin, &[Syscall::Create, Syscall::Rename, Syscall::Unlink])
                 .await;
@@ -194,11 +195,12 @@ impl Scheduler {
         let sample = self.sample.filter(|_| aim == Aim::Syscall);
         let place = sample.and_then(|sample| {
             let state = self.stage.state();
-            let is_leader = sample.leader(&state) == victim && sample.to != victim;
-            let is_unaddressed = options::current().quota().is_some();
+            let is_leader =
+                sample.leader(&state.trace, self.nodes.len()) == victim && sample.to != victim;
+            let is_unaddressed = self.draft.client_kind.is_program();
             let model =
                 if is_leader || is_unaddressed { victim } else { swap(victim, to, sample.to) };
-            let (syscall, nth, edge) = sample.aim(&state, model, kind, &mut self.rng)?;
+            let (syscall, nth, edge) = sample.aim(&state.trace, model, kind, &mut self.rng)?;
             Some(Place::Effect {
                 edge,
                 node: victim,
@@ -209,14 +211,14 @@ impl Scheduler {
         });
         if let Some(place) = place {
             let index = self.add(place, fault.clone()).await;
-            self.add_aftershock(victim, index).await;
+            self.add_second_crash(victim, index).await;
             if self.await_fault(index, 2 * self.usual_time() + 4 * self.latency).await {
                 // Let the messages in flight arrive.
                 self.sleep(2 * self.latency).await;
                 return Some(index);
             }
         } else if aim == Aim::AfterReply {
-            self.finish(call).await;
+            self.await_answer(call).await;
         } else {
             let time = self.rng.below(self.usual_time());
             self.sleep(time).await;
@@ -226,15 +228,15 @@ impl Scheduler {
 
     async fn strike_now(&mut self, victim: NodeId, fault: Kind) -> Option<usize> {
         let index = self.add_now(fault).await;
-        self.add_aftershock(victim, index).await;
+        self.add_second_crash(victim, index).await;
         self.await_fault(index, MILLISECOND).await.then_some(index)
     }
 
     /// Sometimes restarts another node during its reaction to a fault, such as a vote.
-    async fn add_aftershock(&mut self, victim: NodeId, index: usize) {
+    async fn add_second_crash(&mut self, victim: NodeId, index: usize) {
         let mut others = self.available();
         others.retain(|node| *node != victim);
-        if let Some(node) = self.pick(&others).filter(|_| self.chance(self.style.aftershock)) {
+        if let Some(node) = self.pick(&others).filter(|_| self.chance(self.style.second_crash)) {
             self.add_trap(node, self.origin(index), &[Syscall::Send, Syscall::Write]).await;
         }
     }
@@ -244,7 +246,7 @@ impl Scheduler {
         self.await_leader().await;
         // A follower would only refuse, unless that is its bug.
         let is_follower = self.has_leader && self.responder != Some(node);
-        if (is_follower && self.chance(85) || !self.ask(role, node).await)
+        if (is_follower && self.chance(odds::SKIP_FOLLOWER) || !self.ask(role, node).await)
             && (self.has_leader || self.nodes.len() == 1)
         {
             self.insist(role).await;
@@ -254,7 +256,7 @@ impl Scheduler {
     /// Reads from several nodes, often from the victim first.
     async fn inspect(&mut self, count: usize) {
         let mut nodes = self.available();
-        let mut first = self.victim.filter(|_| self.chance(50));
+        let mut first = self.victim.filter(|_| self.chance(odds::READ_VICTIM_FIRST));
         for _ in 0..count {
             let Some(node) = first.take().or_else(|| self.pick(&nodes)) else { return };
             nodes.retain(|other| *other != node);

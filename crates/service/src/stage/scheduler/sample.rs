@@ -2,7 +2,7 @@
 //! which node leads, and at which system calls a fault can hit.
 
 use crate::scenario::event::EventData;
-use crate::stage::state::State;
+use crate::stage::trace::Trace;
 use node::{NodeId, Rng};
 use std::collections::BTreeMap;
 use world::parts::Syscall;
@@ -29,19 +29,19 @@ struct Site<'a> {
 impl Sample {
     /// Returns the system calls from the update's start until a while after its answer, because
     /// some replicas may be behind.
-    fn sites<'a>(&self, state: &'a State) -> Vec<Site<'a>> {
-        let events = state.events();
+    fn sites<'a>(&self, trace: &'a Trace) -> Vec<Site<'a>> {
+        let events = &trace.events;
         let first = events.partition_point(|event| event.at <= self.begun_at);
         let is_over = |at: u64, what| {
             at > self.begun_at + 2 * self.took
                 || at > self.begun_at + self.took && what == EventKind::Invoke
         };
         let count = events[first..].iter().take_while(|it| !is_over(it.at, it.what)).count();
-        let data = &state.data[state.data.partition_point(|(index, _)| *index < first)..];
+        let data = &trace.data[trace.data.partition_point(|(index, _)| *index < first)..];
         let site = |(index, data): &(usize, EventData)| {
             let EventData::Syscall(syscall) = *data else { return None };
-            let record = state.records.binary_search_by_key(index, |record| record.0).ok()?;
-            let (event, file) = (&events[*index], state.records[record].2.as_deref());
+            let record = trace.records.binary_search_by_key(index, |record| record.0).ok()?;
+            let (event, file) = (&events[*index], trace.records[record].2.as_deref());
             Some(Site { node: event.node, syscall, peer: event.peer, file })
         };
         data.iter().take_while(|(index, _)| *index < first + count).filter_map(site).collect()
@@ -49,11 +49,11 @@ impl Sample {
 
     /// Returns the node that has sent to the most other nodes. Of several, this is the one with the
     /// most system calls.
-    pub(super) fn leader(&self, state: &State) -> NodeId {
+    pub(super) fn leader(&self, trace: &Trace, nodes: usize) -> NodeId {
         let mut work: BTreeMap<NodeId, (u64, usize)> = BTreeMap::new();
-        for Site { node, peer, syscall, .. } in self.sites(state) {
+        for Site { node, peer, syscall, .. } in self.sites(trace) {
             let (peers, writes) = work.entry(node).or_default();
-            let peer = peer.filter(|peer| peer.index() < state.machines.len());
+            let peer = peer.filter(|peer| peer.index() < nodes);
             *peers |= peer.map_or(0, |peer| 1 << peer.0);
             *writes += 1 + usize::from(syscall != Syscall::Send);
         }
@@ -66,13 +66,13 @@ impl Sample {
     /// calls it has.
     pub(super) fn aim(
         &self,
-        state: &State,
+        trace: &Trace,
         node: NodeId,
         fault: FaultKind,
         rng: &mut Rng,
     ) -> Option<(Syscall, u32, Edge)> {
         use Edge::{After, Before, During};
-        let mut sites = self.sites(state);
+        let mut sites = self.sites(trace);
         sites.retain(|site| site.node == node);
         let mut places: BTreeMap<Site<'_>, Vec<usize>> = BTreeMap::new();
         sites.iter().enumerate().for_each(|(at, site)| places.entry(*site).or_default().push(at));
@@ -95,10 +95,10 @@ impl Sample {
     }
 
     /// Picks one of the update's messages, as a message of `call`.
-    pub(super) fn message(&self, state: &State, call: u32, rng: &mut Rng) -> Option<Address> {
-        let first = state.transfers.partition_point(|transfer| transfer.at <= self.begun_at);
+    pub(super) fn message(&self, trace: &Trace, call: u32, rng: &mut Rng) -> Option<Address> {
+        let first = trace.transfers.partition_point(|transfer| transfer.at <= self.begun_at);
         let during =
-            state.transfers[first..].iter().take_while(|it| it.at <= self.begun_at + self.took);
+            trace.transfers[first..].iter().take_while(|it| it.at <= self.begun_at + self.took);
         let sends: Vec<_> = during.filter(|transfer| transfer.is_send).collect();
         let send = sends.get(rng.below(sends.len().max(1) as u64) as usize)?;
         Some(Address { origin: Origin::Call(call), ..send.address })

@@ -5,6 +5,7 @@
 
 use self::Aim::{AfterReply, Before, InFlight, Syscall};
 use self::Target::{Any, Leader, Same};
+use super::odds::Percent;
 use crate::AIMED_KINDS;
 use node::Rng;
 use world::FaultKind::{Crash, Cut, Pause, PowerLoss, Reboot, Restart};
@@ -33,39 +34,39 @@ pub(super) enum Target {
     Any,
 }
 
-/// The odds of each step of a round, in percent.
+/// The odds of each step of a round.
 pub(super) struct Style {
     pub(super) kinds: Vec<FaultKind>,
     pub(super) aims: &'static [Aim],
     pub(super) targets: &'static [Target],
     /// Other nodes are taken out first, so that the update reaches a bare quorum, or not even that.
-    pub(super) lag: u64,
+    pub(super) lag: Percent,
     /// The update goes to the victim.
-    pub(super) direct: u64,
+    pub(super) direct: Percent,
     /// Another update races with it.
-    pub(super) race: u64,
+    pub(super) race: Percent,
     /// One of its messages is held for long.
-    pub(super) hold: u64,
+    pub(super) hold: Percent,
     /// Its client sends it again.
-    pub(super) repeat: u64,
+    pub(super) repeat: Percent,
     /// Another node crashes in its reaction to the fault, or the victim in its recovery.
-    pub(super) aftershock: u64,
+    pub(super) second_crash: Percent,
     /// The other nodes get an update while the victim is out.
-    pub(super) failover: u64,
+    pub(super) failover: Percent,
     /// The victim gets a call while it is out.
-    pub(super) visit: u64,
+    pub(super) visit: Percent,
     /// That call is a read.
-    pub(super) stale_reads: u64,
+    pub(super) stale_reads: Percent,
     /// The victim stays out until the next round's fault.
-    pub(super) overlap: u64,
+    pub(super) overlap: Percent,
     /// The victim gets an update once it is back.
-    pub(super) follow_up: u64,
+    pub(super) follow_up: Percent,
     /// The round ends with reads.
-    pub(super) inspect: u64,
+    pub(super) inspect: Percent,
     /// The number of those reads.
     pub(super) reads: usize,
     /// A call goes to the node that answered last.
-    pub(super) loyalty: u64,
+    pub(super) loyalty: Percent,
     /// The longest wait for a failover, in milliseconds.
     pub(super) patience: u64,
 }
@@ -97,20 +98,20 @@ impl Style {
             kinds: draw_kinds(rng, allowed, &allowed.iter().collect::<Vec<_>>()),
             aims: pick(rng, &aims),
             targets: pick(rng, &targets),
-            lag: pick(rng, &[0, 30, 60, 90]),
-            direct: pick(rng, &[50, 100]),
-            race: pick(rng, &[0, 0, 50]),
-            hold: pick(rng, &[0, 0, 60]),
-            repeat: pick(rng, &[0, 30, 80]),
-            aftershock: pick(rng, &[0, 0, 50]),
-            failover: pick(rng, &[0, 50, 100]),
-            visit: pick(rng, &[0, 40, 90]),
-            stale_reads: 70,
-            overlap: pick(rng, &[0, 0, 50, 90]),
-            follow_up: pick(rng, &[0, 0, 50, 100]),
-            inspect: pick(rng, &[30, 70, 100]),
+            lag: pick_odds(rng, &[0, 30, 60, 90]),
+            direct: pick_odds(rng, &[50, 100]),
+            race: pick_odds(rng, &[0, 0, 50]),
+            hold: pick_odds(rng, &[0, 0, 60]),
+            repeat: pick_odds(rng, &[0, 30, 80]),
+            second_crash: pick_odds(rng, &[0, 0, 50]),
+            failover: pick_odds(rng, &[0, 50, 100]),
+            visit: pick_odds(rng, &[0, 40, 90]),
+            stale_reads: Percent(70),
+            overlap: pick_odds(rng, &[0, 0, 50, 90]),
+            follow_up: pick_odds(rng, &[0, 0, 50, 100]),
+            inspect: pick_odds(rng, &[30, 70, 100]),
             reads: pick(rng, &[1, 2, 3]),
-            loyalty: pick(rng, &[0, 80]),
+            loyalty: pick_odds(rng, &[0, 80]),
             patience: pick(rng, &[1000, 1500, 1500, 4000]),
         }
     }
@@ -120,14 +121,14 @@ impl Style {
         Self {
             kinds: draw_kinds(rng, allowed, &[Restart, Crash, PowerLoss, Reboot]),
             aims: &[Syscall],
-            lag: pick(rng, &[0, 0, 50]),
-            direct: pick(rng, &[70, 100]),
-            race: 0,
-            hold: 0,
-            failover: 0,
-            overlap: 0,
-            follow_up: pick(rng, &[50, 100, 100]),
-            inspect: 100,
+            lag: pick_odds(rng, &[0, 0, 50]),
+            direct: pick_odds(rng, &[70, 100]),
+            race: Percent(0),
+            hold: Percent(0),
+            failover: Percent(0),
+            overlap: Percent(0),
+            follow_up: pick_odds(rng, &[50, 100, 100]),
+            inspect: Percent(100),
             reads: 3,
             ..self
         }
@@ -141,13 +142,13 @@ impl Style {
             kinds: draw_kinds(rng, allowed, &[Restart, Crash, PowerLoss, PowerLoss, Reboot]),
             aims: &[Syscall, AfterReply],
             targets: pick(rng, &targets),
-            lag: 90,
-            race: 0,
-            hold: 0,
-            failover: 0,
-            overlap: pick(rng, &[0, 0, 50]),
-            follow_up: 0,
-            inspect: pick(rng, &[70, 100]),
+            lag: Percent(90),
+            race: Percent(0),
+            hold: Percent(0),
+            failover: Percent(0),
+            overlap: pick_odds(rng, &[0, 0, 50]),
+            follow_up: Percent(0),
+            inspect: pick_odds(rng, &[70, 100]),
             reads: pick(rng, &[1, 2]),
             ..self
         }
@@ -159,10 +160,10 @@ impl Style {
             kinds: draw_kinds(rng, allowed, &[Cut, Cut, Pause]),
             aims: &[Before, InFlight, Syscall, AfterReply],
             targets: &[Leader],
-            lag: pick(rng, &[0, 0, 40]),
-            failover: 100,
-            visit: pick(rng, &[50, 100]),
-            overlap: pick(rng, &[0, 0, 50]),
+            lag: pick_odds(rng, &[0, 0, 40]),
+            failover: Percent(100),
+            visit: pick_odds(rng, &[50, 100]),
+            overlap: pick_odds(rng, &[0, 0, 50]),
             ..self
         }
     }
@@ -178,14 +179,14 @@ impl Style {
             kinds,
             aims: pick(rng, &aims),
             targets: pick(rng, &targets),
-            lag: pick(rng, &[0, 0, 40]),
-            direct: 100,
-            failover: pick(rng, &[0, 0, 50]),
-            visit: pick(rng, &[0, 50, 100]),
-            stale_reads: 0,
-            overlap: pick(rng, &[50, 90, 100]),
-            follow_up: 0,
-            inspect: pick(rng, &[30, 70]),
+            lag: pick_odds(rng, &[0, 0, 40]),
+            direct: Percent(100),
+            failover: pick_odds(rng, &[0, 0, 50]),
+            visit: pick_odds(rng, &[0, 50, 100]),
+            stale_reads: Percent(0),
+            overlap: pick_odds(rng, &[50, 90, 100]),
+            follow_up: Percent(0),
+            inspect: pick_odds(rng, &[30, 70]),
             reads: 1,
             ..self
         }
@@ -199,6 +200,10 @@ fn draw_kinds(rng: &mut Rng, allowed: Faults, preferred: &[FaultKind]) -> Vec<Fa
         all.extend(allowed.iter());
     }
     (0..pick(rng, &[1, 2, 2, 4])).map(|_| pick(rng, &all)).collect()
+}
+
+fn pick_odds(rng: &mut Rng, percents: &[u64]) -> Percent {
+    Percent(pick(rng, percents))
 }
 
 pub(super) fn pick<T: Copy>(rng: &mut Rng, all: &[T]) -> T {

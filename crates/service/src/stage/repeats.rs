@@ -12,7 +12,7 @@ pub(super) struct Site<'a> {
 }
 
 /// Merges consecutive writes and syncs of one file, from one source line, into a single event.
-pub(super) fn brief(events: Vec<(TraceEvent, Option<Site<'_>>)>) -> Vec<TraceEvent> {
+pub(super) fn merge_repeats(events: Vec<(TraceEvent, Option<Site<'_>>)>) -> Vec<TraceEvent> {
     let mut merged = Vec::new();
     for run in events.chunk_by(|a, b| a.0.node == b.0.node && a.1 == b.1) {
         let events = run.iter().map(|(event, _)| event);
@@ -44,7 +44,7 @@ fn repeated_writes_from_one_line_are_merged() {
         sync(0, "a:2"),
         write(1, "a:2"),
     ];
-    let texts: Vec<String> = brief(events).into_iter().map(|event| event.text).collect();
+    let texts: Vec<String> = merge_repeats(events).into_iter().map(|event| event.text).collect();
     let expected =
         ["9 bytes to db · a:1", "db · a:1", "db 2 times and syncs it · a:2", "9 bytes to db · a:2"];
     assert_eq!(texts, expected);

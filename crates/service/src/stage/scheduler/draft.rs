@@ -1,0 +1,135 @@
+//! The case that the scheduler starts from, and the case that its decisions amount to.
+
+use super::{KEY, MILLISECOND, odds};
+use crate::data::Data;
+use crate::options::{ClientKind, Options};
+use crate::scenario::ServiceCase;
+use crate::scenario::starts::is_wrong_clock;
+use crate::stage::adversary::Adversary;
+use crate::stage::state::State;
+use explorer::engine::{Brief, Scheduled};
+use node::{NodeId, Rng, mix};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+use world::{Call, Fault, Place};
+
+/// The longest period of faults, unless the test sets one.
+const FAULT_PERIOD: Duration = Duration::from_secs(20);
+
+/// The scheduler's input.
+#[derive(Clone)]
+pub(in crate::stage) struct Draft {
+    pub(super) bounds: Brief,
+    pub(super) ops: Arc<[Data]>,
+    pub(super) client_kind: ClientKind,
+    /// The longest period of faults.
+    pub(super) period: Duration,
+    /// The number of decisions after which the run ends.
+    pub(super) decisions_left: u32,
+}
+
+/// The scheduler's decisions, as far as the run's case does not show them.
+#[derive(Default)]
+pub(in crate::stage) struct Decisions {
+    /// For each call that it has added, the index of its operation.
+    pub(super) chosen_ops: Vec<usize>,
+    /// The indices of the faults that it has taken back.
+    pub(super) withdrawn: BTreeSet<usize>,
+}
+
+impl Draft {
+    /// Takes the operations out of a case, and removes all faults but wrong clocks.
+    pub(in crate::stage) fn new(
+        case: &mut ServiceCase,
+        options: &Options,
+        bounds: Brief,
+        decisions_left: u32,
+    ) -> Self {
+        let ops = case.calls.drain(..).map(|call| call.op).collect();
+        case.faults.retain(is_wrong_clock);
+        // Random delays would mostly make calls time out.
+        if Rng::new(mix(case.seed.0, !KEY)).below(odds::NOISY_NETWORK_ONE_IN) > 0 {
+            case.network = case.network.calm();
+        }
+        let period = options.fault_period.unwrap_or(FAULT_PERIOD);
+        (case.heal_at, case.end_at) = (case.heal_at + period, case.end_at + period);
+        Self { bounds, ops, client_kind: options.client_kind, period, decisions_left }
+    }
+
+    /// Returns how many more calls a client must get, if it is a program.
+    pub(super) fn missing_calls(&self, case: &ServiceCase, client: u16) -> Option<u16> {
+        let calls = case.calls.iter().filter(|call| call.client == client);
+        Some(self.client_kind.quota()?.saturating_sub(calls.count() as u16))
+    }
+
+    /// Returns the calls that replay a run whose last event was at `ended_at`. `is_cut_off` says
+    /// whether its clients were still waiting for calls.
+    pub(super) fn calls(
+        &self,
+        case: &ServiceCase,
+        decisions: &Decisions,
+        is_cut_off: bool,
+        ended_at: u64,
+    ) -> Vec<Call<usize>> {
+        let call = |(call, op): (&Call<Data>, &usize)| {
+            let Call { id, at, client, to, .. } = *call;
+            Call { id, at, client, to, op: *op }
+        };
+        let mut calls: Vec<_> = case.calls.iter().zip(&decisions.chosen_ops).map(call).collect();
+        // A client program is told its number of calls, so the case needs all of them. Other
+        // clients need one more if a failure has ended the run, or their body would end first.
+        let at = case.heal_at.max(Duration::from_nanos(ended_at + MILLISECOND));
+        for client in 0..case.clients.count {
+            let needs_one = client == 0 && is_cut_off && !self.ops.is_empty();
+            for _ in 0..self.missing_calls(case, client).unwrap_or(needs_one.into()) {
+                calls.push(Call { id: calls.len() as u32, at, client, to: NodeId(0), op: 0 });
+            }
+        }
+        // The run has ended before the first call, but a case needs one.
+        if calls.is_empty() {
+            calls.push(Call { id: 0, at: case.heal_at, client: 0, to: NodeId(0), op: 0 });
+        }
+        calls
+    }
+}
+
+impl Decisions {
+    /// Returns the faults that replay a run.
+    pub(super) fn faults(&self, case: &ServiceCase, faults: &Adversary) -> Vec<Fault> {
+        // Until the heal, a fault that is still armed may be about to kill the process.
+        let counts = |(index, _): &(usize, &Fault)| {
+            faults.plan.was_injected(*index) || !faults.healed && !self.withdrawn.contains(index)
+        };
+        case.faults.iter().enumerate().filter(counts).map(|(_, fault)| fault.clone()).collect()
+    }
+}
+
+impl State {
+    /// Returns the case that the scheduler has chosen, once the run has ended.
+    pub(in crate::stage) fn scheduled_case(&self, draft: &Draft) -> Option<Scheduled> {
+        let case = self.case.as_ref()?;
+        let ended_at = self.trace.events.last().map_or(0, |event| event.at);
+        Some(Scheduled {
+            heal_at: case.heal_at,
+            end_at: case.end_at,
+            network: case.network.clone(),
+            calls: draft.calls(case, &self.decisions, !self.clients.queues.are_dismissed, ended_at),
+            faults: self.decisions.faults(case, &self.faults),
+        })
+    }
+
+    /// Returns the case without the faults that were never injected, for [`recovery_time`].
+    ///
+    /// [`recovery_time`]: crate::scenario::timing::recovery_time
+    pub(in crate::stage) fn case_as_run(&self) -> Option<ServiceCase> {
+        let mut case = self.case.clone()?;
+        if !self.decisions.chosen_ops.is_empty() {
+            let mut indices = 0..;
+            let is_timed = |fault: &Fault| matches!(fault.place, Place::At(_));
+            let was_injected = |index| self.faults.plan.was_injected(index);
+            case.faults.retain(|it| indices.next().is_some_and(was_injected) || is_timed(it));
+        }
+        Some(case)
+    }
+}

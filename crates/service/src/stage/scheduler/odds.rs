@@ -1,0 +1,48 @@
+//! The probabilities that are the same in every scheduled run. `style` has those that vary.
+
+use node::Rng;
+
+/// A probability.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct Percent(pub(super) u64);
+
+impl Percent {
+    /// Returns `true` with this probability. Even 0 and 100 % take a random number.
+    pub(super) fn draw(self, rng: &mut Rng) -> bool {
+        rng.below(100) < self.0
+    }
+
+    pub(super) fn half(self) -> Self {
+        Self(self.0 / 2)
+    }
+}
+
+/// One in this many runs keeps its case's random delays and losses.
+pub(super) const NOISY_NETWORK_ONE_IN: u64 = 8;
+/// One in this many runs with client programs has a crash and then a power loss in each round.
+pub(super) const RELAPSE_ONE_IN: u64 = 4;
+/// One in this many partitions drops only incoming packets, and another only outgoing ones.
+pub(super) const ONE_WAY_CUT_ONE_IN: u64 = 10;
+
+/// A call goes to the first free client, and not to a random one.
+pub(super) const FIRST_FREE_CLIENT: Percent = Percent(75);
+/// A call that is sent again is retried, and not duplicated.
+pub(super) const RETRY: Percent = Percent(70);
+/// A client crashes in a call that it does not send again.
+pub(super) const CLIENT_CRASH: Percent = Percent(4);
+/// A power loss hits all nodes.
+pub(super) const TOTAL_POWER_LOSS: Percent = Percent(20);
+/// A trap restarts its node after the system call, and not before it.
+pub(super) const TRAP_AFTER_SYSCALL: Percent = Percent(75);
+/// The nodes that miss an update are a minority, and not all but two.
+pub(super) const LAGGING_MINORITY: Percent = Percent(75);
+/// Those nodes return as soon as the victim is out.
+pub(super) const LAGGARDS_RETURN: Percent = Percent(90);
+/// The other nodes get time to elect a leader, although no update follows.
+pub(super) const IDLE_ELECTION: Percent = Percent(50);
+/// A round's reads wait until the held message has arrived.
+pub(super) const AWAIT_HELD_MESSAGE: Percent = Percent(50);
+/// Reads begin at the victim.
+pub(super) const READ_VICTIM_FIRST: Percent = Percent(50);
+/// A call that is meant for a follower goes straight to the leader.
+pub(super) const SKIP_FOLLOWER: Percent = Percent(85);
