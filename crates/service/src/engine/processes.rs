@@ -111,6 +111,10 @@ pub(super) fn ask(servers: &Pool, request: &Request) -> Result<Ran, String> {
     loop {
         match servers.ask(request, &[], timeout) {
             Ok((Reply::Ran(ran), _)) => return Ok(*ran),
+            Ok((Reply::Died(_), _)) if request.snapshots.is_some() => {
+                return Err("the process that holds one has died".into());
+            }
+            Ok((Reply::Died(outcome), _)) => return Ok((*outcome).into()),
             Ok((Reply::Retry, _)) => {}
             Ok((Reply::NoSnapshot(why), _)) => return Err(why),
             Err(exit) => return Ok(Outcome::unknown(format!("the fork server {exit}")).into()),
@@ -246,6 +250,12 @@ impl Processes {
     /// Serves a request from a snapshot. Returns `None` if it must run cold.
     fn run_warm(&self, request: &Request) -> Option<Ran> {
         let ran = ask(&self.pools.warm, request);
+        // Another thread may just have learned that an idle snapshot has died. That report was no
+        // answer, so its server's replies are now one request behind.
+        if self.memory().mode == Mode::Off {
+            return None;
+        }
+
         if let Some(why) = ran.as_ref().map_or_else(Some, |ran| ran.refusal.as_ref()) {
             self.disable(format!("the cases ran without snapshots, which is slower: {why}"));
         }

@@ -102,6 +102,8 @@ pub(super) struct Request {
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Reply {
     Ran(Box<Ran>),
+    /// The fork server's child has died, with this outcome. It may have been idle.
+    Died(Box<Outcome>),
     /// The latest snapshot does not fit the case, and is gone now. An earlier one may fit.
     Retry,
     /// The case has to run without a snapshot, for this reason.

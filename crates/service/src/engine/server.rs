@@ -63,7 +63,7 @@ pub fn answer(body: Body<'_>) -> io::Result<()> {
         if status.success() {
             return Ok(());
         }
-        server.send_result(Exit::from(status).outcome().into())?;
+        server.send(&Reply::Died(Box::new(Exit::from(status).outcome())))?;
     }
 }
 

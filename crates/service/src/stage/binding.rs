@@ -176,7 +176,11 @@ impl State {
         };
         let settings = |case| starts::settings(case, self.binding.has_lost_power);
         let taken = self.taken_calls();
+        // A deadline that was extended depends on the last call. A client without exact calls exits
+        // as soon as it has no more.
+        let has_looked_ahead = now >= nanos(old.end_at) || !self.has_exact_calls();
         is_on_course
+            && !has_looked_ahead
             && !self.faults.has_branched
             && settings(old) == settings(new)
             && self.has_same_past_faults(old, new, &taken, now)
@@ -198,8 +202,10 @@ impl State {
         taken: &BTreeSet<u32>,
         now: u64,
     ) -> bool {
+        // A fault can also count from an operation of the body's, which may have begun.
+        let is_planned = |id| old.calls.iter().chain(&new.calls).any(|call| call.id == id);
         let is_ahead = |origin| match origin {
-            Origin::Call(id) => !taken.contains(&id),
+            Origin::Call(id) => is_planned(id) && !taken.contains(&id),
             Origin::Fault(id) => {
                 let index = old.faults.iter().position(|fault| fault.id == id);
                 index.is_some_and(|index| !self.faults.plan.was_injected(index))

@@ -309,7 +309,7 @@ impl State {
         self.notify();
     }
 
-    fn has_exact_calls(&self) -> bool {
+    pub(super) fn has_exact_calls(&self) -> bool {
         let first = self.case.as_ref().and_then(|case| case.nodes.first());
         first.is_some_and(|node| node.choices.exact_calls)
     }

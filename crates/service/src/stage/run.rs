@@ -115,8 +115,8 @@ pub(crate) fn declare(
     }
 }
 
-/// Runs a case and judges it. If the job leaves snapshots, this returns in a fork of the process for
-/// each further job that `server` has for them.
+/// Runs a case and judges it. If the job leaves snapshots, this returns in a fork of the process
+/// for each further job that `server` has for them.
 pub(crate) fn run(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>) -> Ran {
     let (order, mut refusal) = (SharedOrder::new(Order::new(job)), None);
     let config = configure(&order.lock().job, &shown);
