@@ -9,6 +9,7 @@ mod privileges;
 mod semaphores;
 mod servers;
 mod signals;
+mod spins;
 mod timers;
 
 use crate::harness::see;
