@@ -34,6 +34,8 @@ pub(crate) enum Content {
     Directory,
     File(Arc<Pages>),
     Symlink(Vec<u8>),
+    /// A named pipe, which is empty.
+    Fifo,
     /// Another name for the entry with this index.
     HardLink(usize),
 }
@@ -108,6 +110,7 @@ impl Image {
             match content {
                 Content::Directory => fs::create_dir(&path)?,
                 Content::Symlink(target) => symlink(OsStr::from_bytes(target), &path)?,
+                Content::Fifo => host::create_fifo(&path, mode & 0o777)?,
                 Content::HardLink(first) => fs::hard_link(&created[*first], &path)?,
                 Content::File(pages) => data = Some((fs::File::create_new(&path)?, pages)),
             }
@@ -155,6 +158,7 @@ impl Image {
             text(words, name);
             match content {
                 Content::Directory => words.push(0),
+                Content::Fifo => words.push(4),
                 Content::HardLink(first) => words.extend([1, *first as u64]),
                 Content::Symlink(target) => {
                     words.push(2);
@@ -201,6 +205,7 @@ fn decode_entry(words: &mut dyn Iterator<Item = u64>, pages: &[Arc<Page>]) -> Op
         0 => Content::Directory,
         1 => Content::HardLink(words.next()? as usize),
         2 => Content::Symlink(text(words)?),
+        4 => Content::Fifo,
         _ => {
             let (len, count) = (words.next()?, words.next()?);
             let page = |_| Some((words.next()?, pages.get(words.next()? as usize)?.clone()));

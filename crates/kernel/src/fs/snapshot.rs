@@ -22,6 +22,7 @@ impl FileSystem {
                 Body::File(_) => Content::File(Arc::default()),
                 Body::Directory(_) => Content::Directory,
                 Body::Symlink(target) => Content::Symlink(target.clone()),
+                Body::Fifo => Content::Fifo,
                 _ => return None,
             };
             let is_dirty = has_failed || log.is_some_and(|log| log.marks().next().is_some());
@@ -71,6 +72,7 @@ impl Kernel {
             let inode = match content {
                 Content::Directory => new(Body::Directory(Directory::default())),
                 Content::Symlink(target) => new(Body::Symlink(target.clone())),
+                Content::Fifo => new(Body::Fifo),
                 Content::HardLink(first) => inodes[*first],
                 Content::File(pages) => {
                     let mut file = File::default();

@@ -77,6 +77,14 @@ pub(crate) fn list(directory: &Path) -> io::Result<BTreeSet<OsString>> {
     fs::read_dir(directory)?.map(|entry| Ok(entry?.file_name())).collect()
 }
 
+/// Creates a named pipe.
+pub(crate) fn create_fifo(path: &Path, mode: u32) -> io::Result<()> {
+    let path = std::ffi::CString::new(path.as_os_str().as_encoded_bytes())?;
+    // SAFETY: the call only reads `path`, which is alive and ends with a NUL.
+    let result = unsafe { libc::mkfifo(path.as_ptr(), mode) };
+    if result == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
+}
+
 /// Reads `count` bytes of a file.
 pub(crate) fn read(path: &Path, offset: u64, count: u64) -> io::Result<Vec<u8>> {
     let mut bytes = vec![0; count as usize];

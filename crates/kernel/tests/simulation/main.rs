@@ -289,3 +289,28 @@ fn a_closure_that_restores_sigpipe_dies_of_it() {
     });
     assert_eq!(exit, Ok(Some(128 + libc::SIGPIPE)));
 }
+
+#[test]
+fn a_disk_image_keeps_a_named_pipe() {
+    use std::os::unix::fs::FileTypeExt as _;
+    let is_fifo =
+        |disk: &std::path::Path| disk.join("pipe").metadata().unwrap().file_type().is_fifo();
+    let image = kernel::simulate(seeded(0), || {
+        let machine = server();
+        let path = std::ffi::CString::new(format!("{}/pipe", control::disk(machine).display()));
+        // SAFETY: the path is alive, and ends with a NUL.
+        run_on(machine, move || unsafe { libc::mkfifo(path.unwrap().as_ptr(), 0o600) });
+        control::image(machine)
+    });
+    let image = &kernel::Image::decode(&kernel::Image::encode(&[image.unwrap()])).unwrap()[0];
+    let restored = kernel::simulate(seeded(0), || {
+        let machine = server();
+        let disk = control::disk(machine);
+        control::restore(machine, image);
+        is_fifo(&disk)
+    });
+    assert_eq!(restored, Ok(true));
+    let exported = tempfile::tempdir().unwrap();
+    image.export(exported.path()).unwrap();
+    assert!(is_fifo(exported.path()));
+}
