@@ -2,7 +2,7 @@
 
 use super::data::store;
 use super::sync::change_file;
-use super::{Call, Opened, unsigned};
+use super::{Call, Opened, check_flags, unsigned};
 use crate::descriptor::Kind;
 use crate::errno::{Stop, SysResult, fail, unsupported};
 use crate::id::FileId;
@@ -120,6 +120,9 @@ fn copy(call: &mut Call<'_>, from: &End, to: &End, len: usize, is_sendfile: bool
     })
 }
 
+/// The four `SPLICE_F_*` flags.
+const SPLICE_FLAGS: i32 = 0xf;
+
 /// Returns a descriptor's file and its end of a pipe, if it is one.
 fn pipe_end(call: &mut Call<'_>, fd: i32) -> SysResult<Option<(FileId, PipeEnd)>> {
     let file = match call.kernel.descriptors.resolve(fd) {
@@ -174,6 +177,7 @@ pub(crate) fn splice(
     flags: u32,
 ) -> SysResult {
     const CHUNK: usize = 1 << 20;
+    check_flags(flags as i32, SPLICE_FLAGS)?;
     let regular = |call: &mut Call<'_>, fd, pointer| {
         let end = End::new(call, fd, pointer)?;
         let (inode, reports) = (end.opened.inode, &call.kernel.programs.reports);
@@ -226,7 +230,11 @@ pub(crate) fn splice(
 }
 
 pub(crate) fn tee(call: &mut Call<'_>, from: i32, to: i32, len: usize, flags: u32) -> SysResult {
+    check_flags(flags as i32, SPLICE_FLAGS)?;
     match (pipe_end(call, from)?, pipe_end(call, to)?) {
+        (Some((_, source)), Some((_, target))) if !source.reads || !target.writes => {
+            fail(libc::EBADF)
+        }
         (Some(source), Some(target)) if source.1.pipe != target.1.pipe => {
             let bytes = peek(call, source, len, flags)?;
             fill(call, target, &bytes, flags)
@@ -243,6 +251,7 @@ pub(crate) fn vmsplice(
     count: usize,
     flags: u32,
 ) -> SysResult {
+    check_flags(flags as i32, SPLICE_FLAGS)?;
     let Some(pipe @ (_, end)) = pipe_end(call, fd)? else { return fail(libc::EBADF) };
     let buffers = Buffers::vector(call.memory, array, count)?;
     if end.writes {

@@ -181,3 +181,17 @@ fn asynchronous_io_is_absent() {
         assert_eq!(program::simulated(), Some(expected));
     }
 }
+
+#[test]
+fn splicing_checks_its_arguments_before_it_waits() {
+    compare(|_| {
+        let ([from, _], [wrong, to], none) = (super::pipe(), super::pipe(), null_mut());
+        [
+            c!(splice(from, none, to, none, 1, 0x100)),
+            c!(splice(from, none, wrong, none, 1, 0)),
+            c!(tee(from, to, 1, 0x100)),
+            c!(tee(from, wrong, 1, 0)),
+            c!(vmsplice(to, null(), 0, 0x100)),
+        ]
+    });
+}
