@@ -80,8 +80,7 @@ check_recipes() {
   source ci/programs.sh
   if [ $# = 0 ]; then
     # shellcheck disable=SC2046 # The names have no spaces.
-    set -- $(basename --suffix .toml examples/recipes/*.toml | grep -vxE 'minio|mongodb|rabbitmq')
-    skip_part 'minio, mongodb and rabbitmq are known to fail'
+    set -- $(basename --suffix .toml examples/recipes/*.toml)
   fi
   provision apt-get install jq python3-pip python3-venv
   provision examples/recipes/install.sh "$@"
