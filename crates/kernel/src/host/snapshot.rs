@@ -111,8 +111,10 @@ impl Paused {
             self.freeze()?;
         }
         let parent = std::process::id();
-        // SAFETY: every other thread is parked, where it holds no lock that this one needs. The C
-        // library's `fork` is not used, because it would free their stacks.
+        // SAFETY: no other thread runs. The live ones are parked, and the killed ones wait at their
+        // gates forever. None is exiting, because the thread that has made the offer has waited for
+        // that when it resumed. A lock that one holds could only block the fork. The C library's
+        // `fork` is not used, because it would free their stacks.
         match unsafe { raw::syscall(libc::SYS_clone, [libc::SIGCHLD as usize, 0, 0, 0, 0, 0]) } {
             0 => self.thaw(parent).map(|()| Forked::Child),
             errno @ ..0 => Err(io::Error::from_raw_os_error(-errno as i32)),

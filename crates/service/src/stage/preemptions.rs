@@ -4,6 +4,7 @@ use super::state::State;
 use crate::scenario::config::{Choices, Preemption};
 use crate::scenario::event::EventData;
 use kernel::{Schedule, control};
+use node::NodeId;
 use std::time::Duration;
 use world::{EventKind, TraceEvent};
 
@@ -22,6 +23,12 @@ impl State {
         for (client, machine) in (0..).zip(&self.clients.machines) {
             control::set_schedule(*machine, self.schedule_of(&first.choices, Some(client)));
         }
+    }
+
+    /// Ends a node's preemptions, and returns whether it had any left. They can
+    /// make a server with many threads take a hundred times as long to start.
+    pub(super) fn stop_preemptions(&self, node: NodeId) -> bool {
+        control::clear_schedule(self.machines[node.index()].id)
     }
 
     /// Fills in the details of the trace events for preemptions. Call this after the run.

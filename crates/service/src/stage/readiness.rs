@@ -102,8 +102,9 @@ impl SharedRun {
                     self.state().awaits_readiness -= 1;
                     return value;
                 }
-                Err(_) if is_calm && !std::mem::take(&mut may_exit) => break,
-                Err(_) => {}
+                Err(_) if !is_calm || std::mem::take(&mut may_exit) => {}
+                Err(_) if self.state().stop_preemptions(node) => {}
+                Err(_) => break,
             }
         }
         {

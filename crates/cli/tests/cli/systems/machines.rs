@@ -137,3 +137,23 @@ fn a_test_can_name_the_error_of_a_call_that_is_not_simulated() {
     project.edit("tribunal.toml", "ENOSYS", "38");
     project.expect("test", 65, &["tribunal.toml:1", "expected a name such as"]);
 }
+
+#[test]
+fn preemptions_do_not_keep_a_machine_from_getting_ready() {
+    // After a restart, it is ready just in time, unless its threads' handovers are delayed.
+    let machine = r#"[machines.db]
+ready = { output = "ready" }
+run = """python3 -S -c 'import _thread, os, time
+ping, pong = os.pipe(), os.pipe()
+def echo():
+    while True: os.write(pong[1], os.read(ping[0], 1))
+_thread.start_new_thread(echo, ())
+if os.path.exists("started"):
+    time.sleep(59.99)
+    for _ in range(200): os.write(ping[1], b"x"); os.read(pong[0], 1)
+open("started", "w"); print("ready"); time.sleep(9999)'""""#;
+    let script = "script = 'sleep 5; fault restart db; fault wait-ready db'";
+    let project = Project::of_machines(machine, "", script);
+    project.edit("tribunal.toml", "run = 'sh client.sh'", "");
+    project.expect("test --seeds 8", 0, &[]);
+}
