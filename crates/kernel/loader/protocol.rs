@@ -31,8 +31,8 @@ pub const RESUME: u32 = 0;
 /// Orders the thread to make the real system call whose number and arguments are in `words`. Like
 /// `MAP` and `CLONE`, it leaves its result in the first word.
 pub const CALL: u32 = 1;
-/// Orders the thread to open the first of [`Shared::paths`], and map it with the `mmap` call in `words`. The
-/// call's descriptor argument holds the flags for `open`.
+/// Orders the thread to open the first of [`Shared::paths`], and map it with the `mmap` call in
+/// `words`. The call's descriptor argument holds the flags for `open`.
 pub const MAP: u32 = 2;
 /// Orders a real `clone`. `words` holds the flags, the child's slot and its thread pointer.
 pub const CLONE: u32 = 3;

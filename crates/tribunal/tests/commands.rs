@@ -312,7 +312,10 @@ fn an_interrupted_test_keeps_its_failure() {
         let mut report = String::new();
         output.read_to_string(&mut report).expect("text");
         assert!(!progress.contains(" 0 "), "{progress}");
-        assert!(workers.parse::<u32>().is_ok(), "{subject}: one job has the workers {workers}");
+        // Programs have a second fork server, which keeps the snapshots.
+        let expected = if subject == "program" { 2 } else { 1 };
+        let count = workers.split_terminator(',').count();
+        assert_eq!(count, expected, "{subject}: one job has the workers {workers}");
         assert!(!test.wait().expect("a status").success());
         assert!(report.contains("   VIOLATED   ") && report.contains("  saved    "), "{report}");
         assert!(!package.saved().is_empty(), "{subject}");

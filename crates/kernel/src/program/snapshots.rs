@@ -65,7 +65,7 @@ impl Kernel {
         stops
     }
 
-    /// Returns whether a machine has stopped at its gate, or waits for the harness to read a report.
+    /// Returns whether a machine has stopped at its gate, or waits for a report to be read.
     pub(crate) fn awaits_harness(&self, machine: Id) -> bool {
         self.machines[machine.0].paused || self.programs.reports.has_unread(machine)
     }

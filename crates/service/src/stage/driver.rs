@@ -34,8 +34,9 @@ pub const PLAN: &str = "/dev/tribunal/plan";
 /// The number of system calls that a case may spend on a long outage.
 const IDLE_CALLS: u32 = 60_000;
 
-/// The longest wait for the clients of a shared start to load their programs.
-const MAX_LOAD_TIME: Duration = Duration::from_millis(200);
+/// The longest wait for the clients of a shared start to load their programs. Loading takes
+/// little virtual time, and no fault can hit a client that sleeps through this wait.
+const MAX_LOAD_TIME: Duration = Duration::from_millis(25);
 
 /// What a [`Driver`] has told its run.
 #[derive(Default)]
@@ -459,7 +460,8 @@ impl Driver {
             let is_running = self.0.state().driven.running.contains(&Some(*client));
             is_running && !control::awaits_harness(self.machine(Some(*client)))
         };
-        for _ in 0..MAX_LOAD_TIME.as_millis() {
+        let started = tokio::time::Instant::now();
+        while started.elapsed() < MAX_LOAD_TIME {
             tokio::time::sleep(Duration::from_millis(1)).await;
             if !(0..self.client_count()).any(|client| is_loading(&client)) {
                 break;

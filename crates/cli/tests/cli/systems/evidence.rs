@@ -69,7 +69,7 @@ fn results_that_nobody_judges_make_the_verdict_unknown() {
 fn only_a_majority_of_unchecked_cases_spoils_a_campaign() {
     let with_odds = |test: &str| {
         let script = format!(
-            "[ $(od -An -N1 -tu1 /dev/urandom) {test} ] &&
+            "read -r _ seed <$TRIBUNAL_PLAN; [ $((seed % 256)) {test} ] &&
             entry invoke add 1 && entry ok add 1 && x=1
             entry invoke read; entry ok read [$x]"
         );
