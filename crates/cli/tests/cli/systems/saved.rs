@@ -11,7 +11,7 @@ fn with_saved_case() -> (Project, String) {
     let machines = "[machines.db]\nready = 'true'\nrun = 'sh $TRIBUNAL_PROJECT/server.sh'";
     let server = r#". "$TRIBUNAL_PROJECT/functions.sh"
         if [ ! -e /tmp/acked ]; then echo 1 >data; touch /tmp/acked
-        elif [ ! -s data ]; then assert always false true false durable; fi
+        elif [ -e data -a ! -s data ]; then assert always false true false durable; fi
         sleep 1d"#;
     let project = Project::of_machines(machines, "sleep 1; checked", "").with("server.sh", server);
     project.edit("tribunal.toml", "'none'\nseeds = 3\nshrink = false", "'power_loss'\nseeds = 10");
@@ -24,7 +24,7 @@ fn with_saved_case() -> (Project, String) {
 #[test]
 fn a_stale_case_hides_no_new_failure() {
     let (project, saved) = with_saved_case();
-    project.edit("server.sh", "echo 1 >data", ": >data; sync .; echo 1 >data");
+    project.edit("server.sh", "echo 1 >data", "echo x >log; echo y >>log; echo 1 >data");
     project.expect("test --no-shrink", 1, &["VIOLATED   durable", &format!("stale    {saved}")]);
     assert_eq!(files(&project.path("tests")).len(), 2);
 }
