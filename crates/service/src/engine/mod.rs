@@ -2,10 +2,10 @@
 //! a new process, forked from a fork server that runs the same test binary.
 
 mod processes;
-mod protocol;
+pub(crate) mod protocol;
 mod server;
 
-pub(crate) use protocol::{Course, Detail, Ran, Reply, Shown, Snapshots};
+pub(crate) use protocol::{Course, Detail, Ran, Shown};
 pub use server::answer;
 pub(crate) use server::{Job, Server};
 

@@ -9,7 +9,8 @@
 use super::agenda::{CALL_RANKS, Due, FAULT_RANKS};
 use super::scheduler::Draft;
 use super::state::{SharedRun, State};
-use crate::engine::{Course, Job, Snapshots};
+use crate::engine::protocol::Snapshots;
+use crate::engine::{Course, Job};
 use crate::scenario::timing::recovery_time;
 use crate::scenario::{ServiceCase, starts};
 use kernel::control;
