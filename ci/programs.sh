@@ -76,11 +76,12 @@ takes_effect() {
 
 # Runs a command with its output in $work/output, and prints its CPU seconds, with those of its
 # descendants. The command may find a violation.
-cost() {
-  local TIMEFORMAT='%U %S'
-  { time "$@" >"$work/output" 2>&1 || [ $? = 1 ]; } 2>&1 | awk '{ print $1 + $2 }' ||
+cost() (
+  export -f explore tribunal
+  export work target
+  python3 "$root/ci/cpu.py" "$work/output" bash -c '"$@"' - "$@" || [ $? = 1 ] ||
     fail "$(<"$work/output")"
-}
+)
 
 # Tests `machine.run` with Debian's Redis and etcd, and with the example that uses Redis. It also
 # compares the cost of a program with that of a closure.
