@@ -108,11 +108,12 @@ pub(crate) fn preview_message(bytes: &[u8]) -> String {
     let start = &bytes[..bytes.len().min(4 * MAX_LEN)];
     let is_length = |run: &[u8]| matches!(run, [b'*' | b'$' | b'%', b'0'..=b'9', ..]);
     let is_binary = start.iter().take(8).any(|byte| *byte == 0);
-    if !is_binary && !is_length(start) {
+    let has_text = if is_binary { has_word(start) } else { is_length(start) };
+    if !has_text {
         return preview(bytes);
     }
     let is_text = |run: &&[u8]| match is_binary {
-        true => run.windows(5).any(|five| five.iter().all(u8::is_ascii_alphabetic)),
+        true => has_word(run),
         false => !run.is_empty() && !is_length(run),
     };
     // A byte after three zeros is usually the end of a length.
@@ -121,6 +122,18 @@ pub(crate) fn preview_message(bytes: &[u8]) -> String {
     let start: Vec<u8> = start.iter().enumerate().map(unframed).collect();
     let runs: Vec<_> = start.split(|byte| !matches!(byte, b' '..=b'~')).filter(is_text).collect();
     if runs.is_empty() { preview(bytes) } else { preview(&runs.join(&b' ')) }
+}
+
+/// Returns whether there are five letters in a row.
+fn has_word(bytes: &[u8]) -> bool {
+    let mut letters = 0;
+    for byte in bytes {
+        letters = if byte.is_ascii_alphabetic() { letters + 1 } else { 0 };
+        if letters == 5 {
+            return true;
+        }
+    }
+    false
 }
 
 /// Returns the first rows of a reply of PostgreSQL, if it has any and they are text.

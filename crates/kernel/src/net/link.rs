@@ -53,9 +53,10 @@ impl Kernel {
             return self.machines[from.0].rng(self.config.seed, Purpose::Link(to));
         };
         // The last packets of an older connection must not shift the draws of a newer one.
-        link.draws.entry(connection).or_default();
-        let is_new = |it: &&Option<usize>| **it >= Some(link.first_new) && **it <= connection;
-        let ordinal = link.draws.keys().filter(is_new).count() as u64;
+        let first = Some(link.first_new);
+        let ordinal =
+            if connection < first { 0 } else { link.draws.range(first..connection).count() + 1 };
+        let ordinal = ordinal as u64;
         let nth = &mut link.draws.entry(connection).or_default()[usize::from(is_outgoing)];
         *nth += 1;
         Rng::at(mix(self.config.seed, link.key), [2 * ordinal + u64::from(is_outgoing), *nth])
@@ -94,6 +95,9 @@ impl Kernel {
     ) -> (bool, u64) {
         let count = self.net.packets.entry(link).or_default();
         *count += 1;
+        if !is_lost && delay == 0 && self.triggers.packets.is_empty() {
+            return (false, 0);
+        }
         let (packet, mut faults) = (*count, Vec::new());
         faults.extend(is_lost.then_some((PacketFault::Loss, None)));
         faults.extend((delay > 0).then_some((PacketFault::Delay(delay), None)));
