@@ -143,7 +143,7 @@ class Comparison:
 
 
 def sizes(runs: list[Run]) -> str:
-    cut = ["" if "stopped early" not in it.output else " (cut short)" for it in runs]
+    cut = [" (cut short)" if "  resume " in it.output else "" for it in runs]
     size = r"shrunk to \d+ nodes?, (.*) · "
     return f"{runs[0].find(size)}{cut[0]}; {runs[1].find(size)}{cut[1]}"
 

@@ -162,11 +162,15 @@ impl Processes {
     /// Runs a variant of a failing case, and leaves snapshots of what they have in common.
     pub(super) fn run_variant(&self, text: &str, course: Course, detail: Detail) -> Ran {
         let case = self.with_start(text);
-        let snapshots = case.as_ref().map(|case| match (course, &self.memory().failing) {
-            (Course::Branched(at, _), _) => Snapshots::Until(at),
-            (_, Some(failing)) => Snapshots::Until(nanos(starts::divergence(failing, case))),
-            (_, None) => Snapshots::Until(u64::MAX),
-        });
+        let divergence = |case| match &self.memory().failing {
+            Some(failing) => nanos(starts::divergence(failing, case)),
+            None => u64::MAX,
+        };
+        let until = match course {
+            Course::Branched(at, _) => self.allows_snapshots().then_some(at),
+            _ => case.as_ref().map(divergence),
+        };
+        let snapshots = until.map(Snapshots::Until);
         let ran = self.run(Request { snapshots, ..self.request(text, course, detail) });
         if ran.outcome.verdict.is_violated() && course == Course::Planned {
             self.memory().failing = case;
@@ -204,10 +208,13 @@ impl Processes {
         known.map_or_else(|| self.run_cold(case, Detail::Outcome).inputs, |(_, inputs)| inputs)
     }
 
-    /// Parses a case, if it can use snapshots.
+    fn allows_snapshots(&self) -> bool {
+        self.shares_starts && self.memory().mode != Mode::Off
+    }
+
+    /// Parses a case, if other cases can use its snapshots.
     fn with_start(&self, case: &str) -> Option<ServiceCase> {
-        let is_allowed = self.shares_starts && self.memory().mode != Mode::Off;
-        toml::from_str(Some(case).filter(|_| is_allowed)?)
+        toml::from_str(Some(case).filter(|_| self.allows_snapshots())?)
             .ok()
             .filter(|it| starts::of(it).is_some())
     }

@@ -2,7 +2,8 @@
 //!
 //! A case with a [`Start`] runs on its [`prefix`](starts::prefix) until the clients have loaded,
 //! and is only then *bound* to the run. So nothing earlier can depend on the rest of the case. A
-//! snapshot of a bound run can be *rebound* to a case that differs only in the future.
+//! snapshot of a bound run can be *rebound* to a case that differs only in the future. A run
+//! without a shared start keeps its case, and can change only where it branches.
 //!
 //! [`Start`]: crate::scenario::config::Start
 
@@ -109,10 +110,13 @@ impl SharedRun {
     }
 
     /// Offers a snapshot from which clients with other numbers of operations can start. A search
-    /// never changes those.
+    /// never changes those. Without a shared start, this is the run's first offer.
     pub(super) fn offer_before_clients(&self) {
-        let order = self.state().binding.order.clone();
-        if order.is_some_and(|it| matches!(it.lock().job.snapshots, Some(Snapshots::Until(_)))) {
+        let state = self.state();
+        let wanted = state.binding.order.as_ref().and_then(|it| it.lock().job.snapshots);
+        let is_pending = state.binding.is_pending;
+        drop(state);
+        if matches!(wanted, Some(Snapshots::Until(end)) if is_pending || kernel::now() < end) {
             kernel::offer_snapshot();
         }
     }
@@ -175,6 +179,9 @@ impl State {
             Course::Branched(at, _) => at > now,
             Course::Scheduled(..) => false,
         };
+        if starts::of(old).is_none() {
+            return is_on_course && !self.faults.has_branched && old == new;
+        }
         let settings = |case| starts::settings(case, self.binding.has_lost_power);
         let taken = self.taken_calls();
         // A deadline that was extended depends on the last call. A client without exact calls exits
@@ -254,7 +261,10 @@ impl State {
             return None;
         }
         self.agenda.cancel(|due| matches!(due, Due::Wake));
-        self.take_over(order, Some(now));
+        match starts::of(&order.job.case) {
+            Some(_) => self.take_over(order, Some(now)),
+            None => self.set_course(order),
+        }
         self.agenda.next_time()
     }
 

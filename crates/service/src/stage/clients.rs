@@ -145,6 +145,8 @@ impl SharedRun {
     pub(crate) async fn work(&self, workload: Workload) {
         if self.state().binding.is_pending && self.await_clients().await {
             self.bind();
+        } else {
+            self.offer_before_clients();
         }
         let clients = {
             let mut state = self.state();

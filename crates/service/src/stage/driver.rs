@@ -441,10 +441,10 @@ impl Driver {
             }
             return std::future::pending().await;
         }
-        match self.0.await_clients().await {
-            true => self.0.offer_before_clients(),
-            false => self.0.state().start_workload(workload),
+        if !self.0.await_clients().await {
+            self.0.state().start_workload(workload);
         }
+        self.0.offer_before_clients();
         let quotas = self.0.state().tell_quotas(quota);
         run(&quotas).await;
         quotas

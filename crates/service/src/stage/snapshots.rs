@@ -37,8 +37,9 @@ pub(super) fn serve(
         state.rebind(&order.lock(), now).into_iter().for_each(|at| paused.move_next_stop(at));
         order.lock().job.deadline.into_iter().for_each(|time| paused.set_deadline(time));
     }
+    let knows_case = !is_start || state.has_loaded();
     paused.offer_until(match order.lock().job.snapshots {
-        Some(Snapshots::Until(time)) if is_prepared.is_ok() && state.has_loaded() => time,
+        Some(Snapshots::Until(time)) if is_prepared.is_ok() && knows_case => time,
         _ => 0,
     });
     is_prepared.map(drop).or_else(|error| if is_start { Err(error.to_string()) } else { Ok(()) })
