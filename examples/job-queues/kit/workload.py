@@ -96,6 +96,12 @@ def unfinished() -> set[int]:
     return {it["job"] for it in jobs.ledger() if it["event"] == "acknowledge"} - set(finished())
 
 
+def latest_events(of: set[int]) -> dict[int, str]:
+    """Returns how far each of these jobs has come."""
+    events = [it for it in jobs.ledger() if it["job"] in of and it["event"] != "acknowledge"]
+    return dict.fromkeys(of, "acknowledge") | {it["job"]: it["event"] for it in events}
+
+
 def overlaps() -> list[list[int]]:
     """Returns the pairs of jobs in which the second started while the first had the same key."""
     events, pairs = jobs.ledger(), []
@@ -126,6 +132,14 @@ def final() -> None:
 
     always(answer == "ok" or not idle_workers(), "the app can enqueue again", answer)
     always(not idle_workers(), "every worker takes jobs again", sorted(idle_workers()))
+    # Each way to lose a job has its own signature, so that `ignore` and shrinking keep them apart.
+    lost = latest_events(unfinished() - given_up)
+    for event, promise in [
+        ("fail", "a job that has failed is retried"),
+        ("start", "a job that was interrupted runs again"),
+        ("acknowledge", "an acknowledged job starts"),
+    ]:
+        always(event not in lost.values(), promise, sorted(it for it in lost if lost[it] == event))
     if "exclusive" in PROMISES:
         always(not overlaps(), "jobs with the same key never overlap", overlaps())
     # The checker rejects an element that is listed twice.
