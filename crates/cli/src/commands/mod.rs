@@ -31,8 +31,8 @@ use std::ffi::OsString;
 #[command(
     name = "tribunal",
     version,
-    about = "Finds bugs in distributed protocols: simulates faults, checks the results, and \
-         saves failing cases",
+    help_template = help_template(),
+    about = "Finds bugs in services, programs, storage engines and protocols by simulating faults",
     after_help = "Exit codes: 0 holds · 1 violated · 2 unknown or interrupted · 64 wrong command \
          line · 65 bad input file · 70 bug in Tribunal · 74 file or network error · 75 \
          nondeterminism · 130 interrupted twice"
@@ -63,6 +63,33 @@ pub(crate) enum Command {
     Serve(serve::Arguments),
     Ask(ask::Arguments),
     Keys(keys::Arguments),
+}
+
+/// The headings of `--help`, with their commands.
+const GROUPS: [(&str, &[&str]); 5] = [
+    ("Search", &["explore", "test", "merge", "power"]),
+    ("A saved case", &["replay", "shrink", "view", "why", "debug", "export"]),
+    ("Without simulation", &["check", "observe"]),
+    ("Getting started", &["init", "list", "doctor"]),
+    ("Deployment", &["serve", "ask", "keys"]),
+];
+
+/// Returns the layout of `--help`. Clap itself can only list all commands under one heading.
+fn help_template() -> String {
+    let all = Command::augment_subcommands(clap::Command::new("tribunal"));
+    let is_listed = |name| GROUPS.iter().any(|(_, names)| names.contains(&name));
+    debug_assert!(all.get_subcommands().all(|command| is_listed(command.get_name())));
+    let header = all.get_styles().get_header();
+    let mut template = "{about}\n\n{usage-heading} {usage}\n".to_owned();
+    for (heading, names) in GROUPS {
+        let mut group = clap::Command::new(heading).disable_help_subcommand(true);
+        for (order, command) in names.iter().filter_map(|it| all.find_subcommand(it)).enumerate() {
+            group = group.subcommand(command.clone().display_order(order));
+        }
+        let list = group.help_template("{subcommands}").render_help();
+        template += &format!("\n{header}{heading}:{header:#}\n{}", list.ansi());
+    }
+    template + &format!("\n{header}Options:{header:#}\n{{options}}{{after-help}}")
 }
 
 /// Parses a command line. If there is nothing to run, prints why and returns the exit code.

@@ -86,6 +86,19 @@ fn every_command_has_two_examples_in_its_help() {
 }
 
 #[test]
+fn help_lists_each_command_once_in_a_group() {
+    let help = ran(&["--help"]).exits(0).out;
+    let first = help.lines().next().expect("a line");
+    assert!(first.contains("services") && first.contains("programs"), "{first}");
+    let headings: Vec<_> = help.lines().filter_map(|line| line.strip_suffix(':')).collect();
+    let groups = ["Search", "A saved case", "Without simulation", "Getting started", "Deployment"];
+    assert_eq!(headings, [&groups[..], &["Options"]].concat());
+    for verb in COMMANDS {
+        assert_eq!(help.matches(&format!("\n  {verb} ")).count(), 1, "{verb} in:\n{help}");
+    }
+}
+
+#[test]
 fn help_and_version_succeed() {
     for arguments in [["--help"], ["-h"], ["help"]] {
         let ran = ran(&arguments).exits(0);

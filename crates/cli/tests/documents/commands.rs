@@ -17,8 +17,8 @@ const REPRO: &str = "tests/repros/mutants/two_phase_commit/send_before_force/c55
 fn verbs() -> Vec<String> {
     let help = Command::new(PROGRAM).arg("--help").output().expect("the binary runs").stdout;
     let help = String::from_utf8_lossy(&help);
-    let lines = help.lines().skip_while(|line| *line != "Commands:").skip(1);
-    let names = lines.map_while(|line| line.strip_prefix("  ")?.split(' ').next());
+    let lines = help.lines().take_while(|line| *line != "Options:");
+    let names = lines.filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
     names.filter(|name| !name.is_empty()).map(str::to_owned).collect()
 }
 
@@ -234,7 +234,7 @@ fn every_command_runs() {
         }
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
-    assert_eq!(unused, ["help"], "no document shows these commands");
+    assert!(unused.is_empty(), "no document shows these commands: {unused:?}");
 }
 
 /// The scripts and workflows of continuous integration, without their comments.
