@@ -5,8 +5,7 @@
 //!
 //! ```no_run
 //! use std::collections::BTreeSet;
-//! use tribunal::prelude::{Just, Outcome, Verdict};
-//! use tribunal::{Client, Failure, Trial};
+//! use tribunal::service::prelude::*;
 //! # use std::{io, net::SocketAddr, path::PathBuf};
 //! # async fn serve(_: SocketAddr, _: PathBuf) -> io::Result<()> { Ok(()) }
 //! # async fn ask(_: SocketAddr) -> io::Result<u32> { Ok(0) }
@@ -64,6 +63,15 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 use worker::test_program::Role;
+
+/// The names that the test of a service or a program usually needs.
+// `crate::prelude` cannot have them: `Client`, `Failure` and `Trial` would be ambiguous in released
+// programs that also import their own with `*`.
+pub mod prelude {
+    pub use super::{Client, Failure, Machine, Request, Script, Trial, keep_connection, sequence};
+    pub use crate::prelude::{Anomaly, History, Model, Outcome, Verdict, linearizable};
+    pub use crate::prelude::{Deserialize, Just, Serialize, Strategy, any, prop_oneof};
+}
 
 /// A test program of a package.
 #[doc(hidden)]

@@ -111,3 +111,19 @@ paths! {
         OriginId Origins Pause Plan QUEUE_LIMIT Queue START STEP_LIMIT Trace WALL act boot_later
         describe describe_end disk_dice last_asked nanos stop strike texts told_of;
 }
+
+/// A program can import its own types with `*` too, so the prelude must not gain these names.
+#[test]
+fn the_prelude_leaves_common_names_to_the_program() {
+    mod own {
+        pub struct Client;
+        pub struct Failure;
+        pub struct Machine;
+        pub struct Request;
+        pub struct Trial;
+    }
+    use own::*;
+    use tribunal::prelude::*;
+
+    assert_eq!(size_of_val(&(Client, Failure, Machine, Request, Trial)), 0);
+}

@@ -4,8 +4,7 @@ use std::{io, net::SocketAddr};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tribunal::checkers::models::{FetchAndAdd, FetchAndAddOp, Fetched};
-use tribunal::prelude::{Just, Verdict, linearizable};
-use tribunal::{Client, Failure, Trial};
+use tribunal::service::prelude::*;
 
 // Your service. This one hands out 0, 1, 2, … and has a bug: a crash resets its counter.
 async fn serve(address: SocketAddr) -> io::Result<()> {
