@@ -2,6 +2,7 @@
 //! its package's details to `tribunal::service::test_with` or `tribunal::store::test`.
 //! `#[derive(Deserialize)]` is a derive for the protocols that compiles fast.
 
+mod faults;
 mod reading;
 
 use proc_macro::TokenStream;
@@ -78,7 +79,7 @@ struct Arguments {
     seeds: u64,
     calls: u16,
     deadline_s: u64,
-    faults: String,
+    faults: Option<LitStr>,
     features: String,
     violated: bool,
     shrink: bool,
@@ -123,7 +124,7 @@ impl Arguments {
         } else if meta.path.is_ident("deadline_s") {
             self.deadline_s = number()?.base10_parse()?;
         } else if meta.path.is_ident("faults") {
-            self.faults = string("crash,cut")?.value();
+            self.faults = Some(string("crash,cut")?);
         } else if meta.path.is_ident("features") {
             self.features = string("a,b")?.value();
         } else if meta.path.is_ident("shrink") {
@@ -240,6 +241,14 @@ fn expand(asked: &Arguments, function: &ItemFn) -> Result<proc_macro2::TokenStre
     let Arguments { seeds, calls, deadline_s, faults, features, violated, shrink, options, .. } =
         asked;
     let (name, attributes) = (&signature.ident, &function.attrs);
+    // A test that never runs, or is meant to fail, has always compiled with any list.
+    let is_exempt = attributes
+        .iter()
+        .any(|it| it.path().is_ident("ignore") || it.path().is_ident("should_panic"));
+    if let Some(list) = faults.as_ref().filter(|_| !is_exempt) {
+        faults::check(&list.value()).map_err(|why| Error::new_spanned(list, why))?;
+    }
+    let faults = faults.as_ref().map(LitStr::value).unwrap_or_default();
     let text = name.to_string();
     let (block, visibility, ignore) = (&function.block, &function.vis, &asked.ignore);
     Ok(quote! {

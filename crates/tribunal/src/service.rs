@@ -33,6 +33,13 @@
 //! }
 //! ```
 //!
+//! The compiler checks the names of the faults:
+//!
+//! ```compile_fail
+//! #[tribunal::test(faults = "crash,pase")]
+//! async fn misspelt(_: tribunal::Trial) {}
+//! ```
+//!
 //! A failed assertion is a finding too. So is a node that panics or exits, and a test body that is
 //! stuck. A run that reaches a limit of the harness, such as its real time, is unknown.
 //!

@@ -14,6 +14,7 @@ pub use server::*;
 #[path = "../../../../examples/own-service/tests/trial.rs"]
 mod trial;
 
+mod attribute;
 #[path = "../common/mod.rs"]
 mod common;
 mod contention;
