@@ -72,6 +72,9 @@ const LEFTOVERS: [(&str, &str); 8] = [
     (concat!("[al", "low("), "take #[expect(…, reason = \"…\")]: it goes when its cause does"),
 ];
 
+/// Words that the code uses in a sense of its own, which a user would not know.
+const PRIVATE_WORDS: [&str; 6] = ["aftershock", "brief", "exhibit", "narrow", "stage", "vacuous"];
+
 struct File {
     /// The path from the workspace root, with forward slashes.
     path: String,
@@ -122,6 +125,29 @@ fn printing(file: &File) -> Vec<String> {
         !line.starts_with("//") && (line.contains("print!(") || line.contains("println!("))
     });
     prints.map(|(n, _)| format!("{}:{n}: only the command line prints", file.path)).collect()
+}
+
+/// Looks for private words in the harness's strings. Paths, placeholders and JSON keys are exempt.
+fn private_words(file: &File) -> Vec<String> {
+    if !matches!(file.path.split('/').collect::<Vec<_>>()[..], ["crates", _, "src", ..]) {
+        return Vec::new();
+    }
+    let (mut found, mut is_continued) = (Vec::new(), false);
+    for (n, line) in (1..).zip(file.text.lines()) {
+        if line.trim_start().starts_with("//") {
+            continue;
+        }
+        let line = line.replace("\\\"", "").replace("\"vacuous\":", "");
+        let strings = line.split('"').skip(usize::from(!is_continued)).step_by(2);
+        let words = strings.flat_map(|text| text.split(' '));
+        for word in words.map(|word| word.trim_end_matches([':', ',', '.', ';'])) {
+            if PRIVATE_WORDS.contains(&word) {
+                found.push(format!("{}:{n}: users do not know the word {word:?}", file.path));
+            }
+        }
+        is_continued = line.ends_with('\\');
+    }
+    found
 }
 
 fn length(file: &File) -> Vec<String> {
@@ -231,7 +257,7 @@ fn hold(complaints: impl IntoIterator<Item = String>) {
 fn sources_are_tidy() {
     let mut sources = files(".rs");
     sources.retain(|file| !FROZEN.iter().any(|package| file.path.starts_with(package)));
-    let rules = [module_doc, columns, leftovers, printing, length];
+    let rules = [module_doc, columns, leftovers, printing, private_words, length];
     hold(sources.iter().flat_map(|file| rules.iter().flat_map(move |rule| rule(file))));
 }
 
@@ -253,6 +279,8 @@ fn bad_sources_are_caught() {
     bad(columns, "crates/node/src/a.rs", &format!("//! {}\n", "é".repeat(COLUMNS)));
     bad(printing, "crates/world/src/a.rs", "//! A.\nfn f() { eprintln!(\"!\"); }\n");
     bad(printing, "crates/world/src/a.rs", "//! A.\nfn f() { print!(\"!\"); }\n");
+    bad(private_words, "crates/node/src/a.rs", "let stage = \"vacuous: {stage}\";");
+    bad(private_words, "crates/node/src/a.rs", "f(\"it is \\\n an exhibit\", exhibit );");
     bad(length, "crates/node/src/a.rs", &"//\n".repeat(LINES + 1));
     for (word, _) in LEFTOVERS {
         bad(leftovers, "crates/node/src/a.rs", &format!("//! A.\n{word}\n"));
@@ -263,7 +291,7 @@ fn bad_sources_are_caught() {
     hold(columns(&File::new("crates/node/tests/a.rs", &wide)));
     assert_eq!(columns(&File::new("crates/node/src/a.rs", &wide)).len(), 1);
     let printer = File::new("crates/cli/src/a.rs", "//! A.\nfn f() { println!(\"!\"); }\n");
-    for rule in [module_doc, columns, leftovers, printing, length] {
+    for rule in [module_doc, columns, leftovers, printing, private_words, length] {
         hold(rule(&good).into_iter().chain(rule(&printer)));
     }
 }

@@ -407,8 +407,8 @@ impl<'h, K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'h, K, V> {
         }
         if constraining == 0 {
             return Some(format!(
-                "none of {reads} reads could have shown another transaction's write, so the check \
-                 is vacuous"
+                "none of {reads} reads could have shown another transaction's write, so nothing \
+                 was checked"
             ));
         }
         if ambiguous > 0 {

@@ -64,7 +64,7 @@ pub(super) fn check<K: Eq + Hash + Debug, V: Eq + Hash + Debug>(
         let reads = facts.reads;
         return Some(Verdict::Unknown(format!(
             "{guarantee}: none of {reads} reads could have shown another transaction's write, so \
-             the check is vacuous"
+             nothing was checked"
         )));
     }
     if facts.ambiguous > 0 {

@@ -232,9 +232,9 @@ fn what_puts_nothing_to_the_test_is_unknown() {
     let strict = Level::STRICT_SERIALIZABLE;
     unknown(&list_append(&lists(&parse(""))).check(strict), "no transaction");
     let writes = parse("0 0-1: wx1 \n 1 2-3: wx2");
-    unknown(&rw_register(&registers(&writes)).check(strict), "the check is vacuous");
+    unknown(&rw_register(&registers(&writes)).check(strict), "so nothing was checked");
     let own = parse("0 0-1: wx1 rx1");
-    unknown(&rw_register(&registers(&own)).check(strict), "the check is vacuous");
+    unknown(&rw_register(&registers(&own)).check(strict), "so nothing was checked");
     let twice = parse("0 0-1: wx1 \n 1 2-3: wx1 \n 2 4-5: rx1");
     unknown(&rw_register(&registers(&twice)).check(strict), "more than once");
     unknown(&list_append(&lists(&twice)).check(strict), "more than once");

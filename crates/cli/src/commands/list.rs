@@ -34,7 +34,7 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
             // The scenario assumes bounded message delays, which only the heap engine guarantees.
             Expected::Holds if shape.synchronous => "bounded",
             Expected::Holds => "holds",
-            Expected::Violated => "exhibit",
+            Expected::Violated => "broken",
         };
         print_line(entry(&format!("  {:<40} {expected:<8}", scenario.name()), &scenario.about()))?;
     }

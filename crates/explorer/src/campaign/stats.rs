@@ -66,7 +66,7 @@ fn group(anomaly: &Anomaly, known: bool) -> String {
 fn lacks_evidence(report: &Report, allowed: Faults, unused: Faults) -> Option<String> {
     let cases = if report.cases == 1 { "one case" } else { &format!("{} cases", report.cases) };
     if report.known.iter().map(|finding| finding.count).sum::<u64>() == report.cases {
-        return Some(format!("vacuous: only ignored failures, and no pass, in {cases}"));
+        return Some(format!("only ignored failures, and no pass, in {cases}"));
     }
     // A client's crash only hides an answer, and does nothing to the system under test.
     let needed = allowed.without(Faults::of(&[world::FaultKind::ClientCrash]));
@@ -80,7 +80,7 @@ fn lacks_evidence(report: &Report, allowed: Faults, unused: Faults) -> Option<St
         true => "no node uses the clock or the disk that they affect, so choose other faults",
         false => "run more cases, or choose other faults",
     };
-    Some(format!("vacuous: no fault took effect in {cases}: {advice}"))
+    Some(format!("no fault took effect in {cases}: {advice}"))
 }
 
 impl Stats {
@@ -282,7 +282,7 @@ impl Stats {
             let why = commonest.map_or(String::new(), |(why, count)| {
                 format!("; the most common error ({count} of {}): {why}", self.operations.0)
             });
-            reasons.push(format!("vacuous: no operation succeeded in {cases}{why}"));
+            reasons.push(format!("no operation succeeded in {cases}{why}"));
         }
         if budget.only.is_some() {
             return reasons;
@@ -291,7 +291,7 @@ impl Stats {
         for (kind, tally) in world::FaultKind::ALL.iter().zip(&self.faults) {
             if tally.drawn >= 100 && tally.effective == 0 && !unused.has(*kind) {
                 let drawn = tally.drawn;
-                reasons.push(format!("vacuous: {kind} was drawn in {drawn} cases without effect"));
+                reasons.push(format!("{kind} was drawn in {drawn} cases without effect"));
             }
         }
         // A strategy that runs no random cases may miss faults or marks that they would cover, so
@@ -303,7 +303,7 @@ impl Stats {
         if let Some(strategy) = alone.filter(|_| allowed != Faults::NONE)
             && self.swept.map_or(calm, |swept| swept.singles == 0)
         {
-            reasons.push(format!("vacuous: the strategy {strategy} placed none of these faults"));
+            reasons.push(format!("the strategy {strategy} placed none of these faults"));
         }
         let engine = budget.narrow.engine.as_ref().map_or(Faults::ALL, |engine| engine.kinds());
         let narrowed = budget.narrow.faults.is_some()
@@ -313,7 +313,7 @@ impl Stats {
         if self.cases >= 1000 && !narrowed {
             let by = alone.map(|name| format!(" by the strategy {name} alone")).unwrap_or_default();
             for mark in shape.marks.iter().filter(|mark| !self.marks.contains_key(**mark)) {
-                reasons.push(format!("vacuous: mark {mark:?} was never reached{by}"));
+                reasons.push(format!("mark {mark:?} was never reached{by}"));
             }
         }
         reasons

@@ -100,4 +100,4 @@ reports!(a_server_on_loopback_is_explained, {seeds: 4}, {},
         trial.clients(1, asks, counted).await;
         Verdict::Holds
     },
-    ["UNKNOWN   vacuous: no operation succeeded", "not on 127.0.0.1"]);
+    ["UNKNOWN   no operation succeeded", "not on 127.0.0.1"]);
