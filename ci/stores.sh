@@ -1,47 +1,5 @@
 # Checks the published storage engines of examples/stores.
 
-# Times one test. Sets `cpu` (seconds) and `peak` (MB of the largest process), and writes $work/out.
-# Usage: measure TEST_TARGET TEST [ARGUMENTS OF cargo test]
-measure() {
-  local binary
-  binary=$(cargo test --test "$1" "${@:3}" --no-run --message-format=json |
-    jq -r '.executable // empty')
-  env time -f '%U %S %M' -o "$work/time" "$binary" --exact "$2" --nocapture \
-    >"$work/out" 2>&1 || true
-  read -r cpu peak < <(awk 'END { print $1 + $2, int($3 / 1024) }' "$work/time")
-}
-
-# Usage: print_rate NAME COUNT UNIT
-print_rate() {
-  awk -v name="$1" -v count="$2" -v unit="$3" -v cpu="$cpu" -v peak="$peak" 'BEGIN {
-    printf "%s: %d %s in %.1f CPU seconds, %.0f per second, peak %d MB\n",
-      name, count, unit, cpu, count / cpu, peak
-  }'
-}
-
-bench() {
-  local store count
-  for store in jammdb persy; do
-    measure stores "$store::bench" --features bench
-    count=$(grep -oP '\d+(?= distinct images)' "$work/out") || fail "$store: $(cat "$work/out")"
-    print_rate "$store, sweep" "$count" 'distinct images'
-  done
-  enter_copy tests/stores-prototype
-  # Both packages get the same profile, which is the end of each manifest.
-  sed -i '/^\[profile/,$d' Cargo.toml
-  sed -n '/^\[profile/,$p' "$root/examples/stores/Cargo.toml" | grep -v '^redb' |
-    sed 's/^store = /service = /' >>Cargo.toml
-  # Most failures are ignored here too, so that the campaign goes on.
-  sed -i 's/deadline_s = 60)/deadline_s = 60, allow_caught_panics = true)/
-    s/let opened = \(.*\);/let opened = std::panic::catch_unwind(|| \1).unwrap_or(Err("".into()));/
-    s/^    match wrong.filter(.*/    match wrong.filter(|_| false) {/' src/lib.rs
-  for store in jammdb persy; do
-    TRIBUNAL_SEEDS=100 measure "$store" power_loss
-    count=$(grep -oP '(?<=tried    )\d+' "$work/out") || fail "$store: $(cat "$work/out")"
-    print_rate "$store, prototype" "$count" cases
-  done
-}
-
 # Runs by_hand on $directory, and prints its output and status. Status 124 is a hang.
 # Usage: start STORE KEYS [ARGUMENTS OF strace]
 start() {
@@ -132,7 +90,14 @@ repeat_old() {
   expect 'assertion failed: storage.raw_file_len' lose_growth
 }
 
-sweep() {
+# Sweeps the stores, and repeats their bugs without Tribunal.
+check_stores() {
+  provision apt-get install strace
+  need strace
+  unset CARGO_INCREMENTAL
+  export CI=true RUST_BACKTRACE=0
+  enter_copy examples/stores
+  programs=$CARGO_TARGET_DIR/debug/examples
   # `cargo test` builds the examples too.
   cargo test
   repeat_pinned
@@ -141,20 +106,4 @@ sweep() {
   sed -i 's/^canopydb = "=.*/canopydb = "=0.2.2"/' Cargo.toml
   cargo test --features old -- ::old_
   repeat_old
-}
-
-# Usage: ci/check stores [--bench]
-# Sweeps the stores, and repeats their bugs without Tribunal. `--bench` measures disk images per CPU
-# second instead, beside the cases per CPU second of the service tests in tests/stores-prototype.
-check_stores() {
-  provision apt-get install strace jq time
-  unset CARGO_INCREMENTAL
-  export CI=true RUST_BACKTRACE=0
-  enter_copy examples/stores
-  programs=$CARGO_TARGET_DIR/debug/examples
-  case ${1:-} in
-    '') need strace; sweep ;;
-    --bench) need jq time; bench ;;
-    *) fail 'usage: ci/check stores [--bench]' 64 ;;
-  esac
 }

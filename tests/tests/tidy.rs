@@ -49,13 +49,8 @@ const PRINTERS: [&str; 6] = ["check", "cli", "benches", "observe", "runner", "tr
 
 /// Packages that stand for users' code. They are kept as their authors wrote them, because an edit
 /// could hide the incompatibility or the bug that they exist to show.
-const FROZEN: [&str; 5] = [
-    "tests/like-linux/",
-    "tests/like-linux-2/",
-    "tests/search/caspaxos/",
-    "tests/stores-prototype/",
-    "tests/surface/",
-];
+const FROZEN: [&str; 4] =
+    ["tests/like-linux/", "tests/like-linux-2/", "tests/search/caspaxos/", "tests/surface/"];
 
 const COLUMNS: usize = 100;
 const LINES: usize = 600;

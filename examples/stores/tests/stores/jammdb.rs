@@ -57,9 +57,3 @@ fn survives_crashes_once_created() -> Sweep {
         .ignore("cannot create")
         .ignore("after a power loss")
 }
-
-#[cfg(feature = "bench")]
-#[tribunal::test]
-fn bench() -> Sweep {
-    Sweep::key_value::<Jammdb>().io_errors(false).ignore("store /")
-}

@@ -61,11 +61,3 @@ fn a_commit_hangs_after_an_io_error() -> Sweep {
         .ignore("after a power loss")
         .expect_failure("hang after an I/O error")
 }
-
-#[cfg(feature = "bench")]
-#[tribunal::test]
-fn bench() -> Sweep {
-    // Some recoveries never end, and would use most of the time with the default deadline.
-    let deadline = std::time::Duration::from_secs(2);
-    Sweep::key_value::<Index>().io_errors(false).deadline(deadline).ignore("store /")
-}
