@@ -1,6 +1,7 @@
 //! The entry points for tests: search a scenario, then shrink, save and report a failure.
 
 use crate::caller::Caller;
+use crate::failures::Failures;
 use crate::saved::{Owner, Replayed, check_unclaimed, repro_dir, saved, warn};
 use crate::watch::{Watch, print};
 use explorer::page::folder::Folder;
@@ -160,14 +161,8 @@ pub(crate) fn run(
         let Some(first) = report.findings.first().filter(|_| report.broken.is_none()) else {
             return Ok((report, None));
         };
-        let mut exhibit = subject.explain(&report, first, shrink_time.map(|_| effort));
-        // An ignored failure can have the same signature, so shrinking may end in one.
-        let is_known = |it: &Counterexample| {
-            budget.except.iter().any(|known| signature::matches_pattern(&it.anomaly, known))
-        };
-        if exhibit.iter().flatten().any(is_known) {
-            exhibit = subject.explain(&report, first, None);
-        }
+        let failures = Failures { subject, budget, report: &report };
+        let exhibit = failures.explain(first, shrink_time.map(|_| effort));
         report.broken = exhibit.as_ref().err().cloned();
         Ok::<_, String>((report, exhibit.ok().flatten()))
     })?;

@@ -5,6 +5,7 @@ mod caller;
 #[cfg(feature = "processes")]
 mod conclusion;
 mod explored;
+mod failures;
 pub mod overrides;
 mod saved;
 #[cfg(feature = "processes")]
@@ -12,6 +13,7 @@ mod test;
 mod watch;
 
 pub use explored::{Explored, explore, explore_with};
+pub use failures::{Failures, SavedFailure};
 pub use saved::{replay, replay_all, replay_saved};
 #[cfg(feature = "processes")]
 pub use test::{Settings, Test, conclude, run};

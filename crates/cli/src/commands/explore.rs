@@ -19,11 +19,13 @@ use arguments::RecordedArguments;
 pub(crate) use arguments::{Arguments, Output};
 use clap::Parser as _;
 use explorer::any::On;
+use explorer::subject::OnEngine;
 use explorer::{
-    AnyScenario, Broken, Budget, CaseOptions, Counterexample, Drafts, Effort, Expected, Report,
-    SeedToken, Share, Strategy, Verdict, repro, signature,
+    AnyScenario, Broken, Budget, CaseOptions, Counterexample, Drafts, Effort, Expected, Finding,
+    Report, SeedToken, Share, Strategy, Verdict, repro, signature,
 };
 use node::MutationKind;
+use runner::{Failures, SavedFailure};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -33,9 +35,6 @@ use world::Mutant;
 const DEFAULT_SEEDS: u64 = 20_000;
 /// The default number of cases for all scenarios together: about a minute's work.
 const ALL_SEEDS: u64 = 200_000;
-/// How many failures per scenario are shrunk and printed in full. Further failures often have the
-/// same cause as an earlier one.
-const MAX_STORIES: usize = 5;
 
 /// Reports the shards' results, as if one machine had run the campaign.
 pub(crate) fn merge(
@@ -238,8 +237,8 @@ fn run_campaigns(
         if let Some((None, story)) = rerun.as_ref().filter(|_| named && !json) {
             print_line(format!("\n{}", story.join("\n")))?;
         }
-        let exhibit = rerun.and_then(|(exhibit, _)| exhibit).filter(|_| !arguments.shrink);
-        let found = Found { report: &report, narrow: &budget.narrow, drafts: &drafts, exhibit };
+        let case = rerun.and_then(|(case, _)| case).filter(|_| !arguments.shrink);
+        let found = Found { report: &report, budget: &budget, drafts: &drafts, case };
         let saved = report_failures(*scenario, found, arguments, stop, outputs)?;
         if report.verdict().holds() && arguments.mutant.is_none() {
             repros::warn_about_open(*scenario, engine);
@@ -371,45 +370,41 @@ fn run_campaign(
 /// A campaign's findings, and the context needed to shrink and save them.
 struct Found<'a> {
     report: &'a Report,
-    narrow: &'a CaseOptions,
+    budget: &'a Budget,
     drafts: &'a Drafts,
     /// With `--seed`, the failure of that one run. It is kept so that the case does not run again.
-    exhibit: Option<Counterexample>,
+    case: Option<Counterexample>,
 }
 
 /// Saves one case for each signature, and shrinks and prints the first few. Returns the first file.
 fn report_failures(
     scenario: &dyn AnyScenario,
-    Found { report, narrow, drafts, mut exhibit }: Found<'_>,
+    Found { report, budget, drafts, mut case }: Found<'_>,
     arguments: &Arguments,
     stop: &AtomicBool,
     outputs: &mut Outputs<'_>,
 ) -> Result<Option<PathBuf>, Failure> {
     let mut first = None;
     let (named, json) = (!arguments.scenarios.is_empty(), arguments.output.json);
-    for (nth, finding) in report.findings.iter().enumerate() {
-        let brief = nth >= MAX_STORIES;
-        let exhibit = match exhibit.take() {
-            Some(exhibit) => Ok(exhibit),
-            None if brief || arguments.output.no_shrink => {
-                scenario.try_exhibit(report, finding, narrow, None)
-            }
-            None => {
-                let effort = Effort::default();
-                progress::track_shrinking(&report.scenario, stop, &effort, || {
-                    scenario.try_exhibit(report, finding, narrow, Some(&effort))
-                })
-            }
-        };
-        let exhibit = match exhibit {
-            Ok(exhibit) => exhibit,
-            Err(_) if narrow.engine.as_ref().is_some_and(|engine| !engine.is_deterministic()) => {
-                let (seed, anomaly) = (finding.seed, &finding.anomaly);
-                if !json {
-                    print_line(format!(
-                        "  seed {seed} failed once, but not on a second run: {anomaly}"
-                    ))?;
-                }
+    let subject = &OnEngine { scenario, narrow: budget.narrow.clone() };
+    let failures = Failures { subject, budget, report };
+    let prepare = |finding: &_| match case.take() {
+        Some(case) => Ok(Some(case)),
+        None if arguments.output.no_shrink => failures.explain(finding, None),
+        None => {
+            let effort = &Effort::default();
+            let shrink = || failures.explain(finding, Some(effort));
+            progress::track_shrinking(&report.scenario, stop, effort, shrink)
+        }
+    };
+    for (Finding { seed, anomaly, .. }, failure) in failures.save_each(drafts, prepare) {
+        let SavedFailure { case, path: saved, is_minor } = match failure {
+            Ok(Some(failure)) => failure,
+            Ok(None) if json => continue,
+            Ok(None) => {
+                print_line(format!(
+                    "  seed {seed} failed once, but not on a second run: {anomaly}"
+                ))?;
                 continue;
             }
             Err(broken) => {
@@ -417,26 +412,25 @@ fn report_failures(
                 return Err(campaign_error(report, &broken));
             }
         };
-        let saved = drafts.replace(&exhibit);
-        outputs.results.write_line(&json::failure_json(&exhibit, saved.as_deref().ok(), None))?;
+        outputs.results.write_line(&json::failure_json(&case, saved.as_deref().ok(), None))?;
         // A page that cannot be written is reported at the end, and does not stop the run.
         if let Some(pages) = &mut outputs.pages
-            && !brief
-            && let Err(error) = pages.add_failure(scenario, &exhibit, saved.as_deref().ok())
+            && !is_minor
+            && let Err(error) = pages.add_failure(scenario, &case, saved.as_deref().ok())
         {
             outputs.results.defer_error(error);
         }
         if !json && (named || !is_expected(report)) {
             print_line("")?;
-            print_line(match brief {
-                true => text::brief_failure(&exhibit, saved.as_deref().ok()),
-                false => text::failure(&exhibit, saved.as_deref().ok(), None),
+            print_line(match is_minor {
+                true => text::short_failure(&case, saved.as_deref().ok()),
+                false => text::failure(&case, saved.as_deref().ok(), None),
             })?;
         }
         // Print the repro's text if saving failed, or if the file will be lost with the CI machine.
         let lost = saved.is_err() || repro::in_ci() && !is_expected(report);
         if !json && lost {
-            print_line(&exhibit.repro)?;
+            print_line(&case.repro)?;
         }
         match saved {
             Ok(path) => first = first.or(Some(path)),

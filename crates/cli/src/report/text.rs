@@ -265,7 +265,7 @@ pub(crate) fn failure(
 }
 
 /// Formats a failure that was saved without shrinking, and omits its story.
-pub(crate) fn brief_failure(exhibit: &Counterexample, saved: Option<&Path>) -> String {
+pub(crate) fn short_failure(exhibit: &Counterexample, saved: Option<&Path>) -> String {
     let Counterexample { scenario, mutant, anomaly, .. } = exhibit;
     let mut text = format!("{}   VIOLATED   {anomaly}\n", title(scenario, mutant.as_deref()));
     text.extend(rerun_command(exhibit, None).map(|command| format!("  rerun    {command}\n")));
