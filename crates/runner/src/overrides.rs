@@ -66,12 +66,21 @@ fn parse_jobs(text: &str) -> Result<NonZero<usize>, String> {
     text.parse().map_err(|_| "expected a number from 1".into())
 }
 
-/// Parses a time like `explore --budget` does. `1M`, a month, is rejected as a typo for `1m`.
 fn parse_time(text: &str) -> Result<Duration, String> {
+    parse_duration(text).and_then(|time| match time.is_zero() {
+        true => Err("expected a time above zero".into()),
+        false => Ok(time),
+    })
+}
+
+/// Parses a duration such as `30s` or `1h30m`. A plain number means seconds.
+///
+/// # Errors
+/// Also for months and years: `1M` is almost certainly a typo for `1m`.
+pub fn parse_duration(text: &str) -> Result<Duration, String> {
     let seconds = text.parse().ok().map(Duration::from_secs);
     seconds
         .or_else(|| humantime::parse_duration(text).ok().filter(|_| !text.contains(['M', 'y'])))
-        .filter(|time| !time.is_zero())
         .ok_or_else(|| "expected a time such as 30s, 5m or 1h30m".into())
 }
 

@@ -321,7 +321,7 @@ fn budget(scenario: &dyn AnyScenario, arguments: &Arguments, engine: On<'_>) -> 
     let expects_failure =
         arguments.mutant.is_some() || scenario.shape().expected == Expected::Violated;
     Budget {
-        seeds: arguments.seeds.unwrap_or(u64::MAX / 64),
+        seeds: arguments.seeds.unwrap_or(runner::overrides::UNLIMITED),
         time: arguments.budget,
         only: None,
         campaign: arguments.campaign.map(|campaign| campaign.0),

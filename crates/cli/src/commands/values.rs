@@ -2,17 +2,9 @@
 
 use crate::terminal::suggest::suggestion;
 use explorer::Strategy;
-use std::time::Duration;
 use world::{FaultKind, Faults};
 
-/// Parses a duration such as `30s` or `1h30m`. A plain number means seconds.
-pub(crate) fn duration(text: &str) -> Result<Duration, String> {
-    let seconds = text.parse().ok().map(Duration::from_secs);
-    // Reject months and years: `1M` is almost certainly a typo for `1m`.
-    let time = seconds
-        .or_else(|| humantime::parse_duration(text).ok().filter(|_| !text.contains(['M', 'y'])));
-    time.ok_or_else(|| "expected a time such as 30s, 5m or 1h30m".into())
-}
+pub(crate) use runner::overrides::parse_duration as duration;
 
 pub(crate) fn strategy(name: &str) -> Result<Strategy, String> {
     name.parse().map_err(|_: String| {
