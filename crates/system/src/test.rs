@@ -109,7 +109,7 @@ impl runner::Test for Test {
         let deadline = Duration::from_secs(file.deadline_s.map_or(60, |it| it.get().into()));
         let limits = Limits { deadline, loud, strace: runner::overrides::strace() };
         let declared = service::campaign(&self.name, &|trial| Box::pin(body(file, trial)), limits);
-        let (mut service, engine) = declared.map_err(Error::NotStarted)?;
+        let (mut service, engine) = declared?;
         service.calls = match &file.workload {
             Some(it) => it.clients() * it.operations(file),
             None => file.calls.map_or(40, |calls| calls.0),

@@ -213,12 +213,12 @@ struct ServiceTest<'a> {
 
 impl ServiceTest<'_> {
     /// Returns the service that the test declares, and the engine for its cases.
-    fn declare(&self, loud: bool) -> Result<(Service, Arc<dyn Engine>), String> {
+    fn declare(&self, loud: bool) -> Result<(Service, Arc<dyn Engine>), Error> {
         let Self { test, body, .. } = *self;
         let strace = runner::overrides::strace();
         let limits = Limits { deadline: Duration::from_secs(test.deadline_s), loud, strace };
         let (mut service, engine) = service::campaign(test.name, body, limits)?;
-        service.faults = service::kinds(test.faults)?;
+        service.faults = service::kinds(test.faults).map_err(Error::NotStarted)?;
         service.calls = test.calls;
         if test.violated {
             service.expected = Expected::Violated;
@@ -259,7 +259,7 @@ impl runner::Test for ServiceTest<'_> {
                 "the fault {kind} is not available for a service"
             )));
         }
-        let (mut service, engine) = self.declare(loud).map_err(Error::NotStarted)?;
+        let (mut service, engine) = self.declare(loud)?;
         service.faults = budget.narrow.faults.unwrap_or(service.faults);
         let narrow = CaseOptions { engine: Some(engine), ..budget.narrow };
         work(&Trials::new(&service, narrow.clone()), Budget { narrow, ..budget });
@@ -284,7 +284,7 @@ impl runner::Test for ServiceTest<'_> {
             here: std::path::PathBuf,
         }
         let Command { words, here } = serde_json::from_str(command).map_err(|it| it.to_string())?;
-        let (service, engine) = self.declare(false)?;
+        let (service, engine) = self.declare(false).map_err(|error| error.to_string())?;
         let ready = std::env::set_current_dir(here).and_then(|()| worker::child::print_to_stdin());
         ready.map_err(|error| error.to_string())?;
         Ok(cli::run_on(engine, &vec![Box::new(service)], words.into_iter().map(Into::into)))

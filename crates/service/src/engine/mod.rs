@@ -14,6 +14,7 @@ use crate::trial::Body;
 use crate::{AIMED_KINDS, KINDS, NAME, Options, options, stage};
 use checkers::Verdict;
 use explorer::engine::{Brief, Counted, Disk, Scheduled};
+use explorer::subject::Error;
 use explorer::{AnyScenario, Engine, Outcome, Record};
 use processes::{EVIDENCE, Mode, Pools, Processes, ask};
 use protocol::{Opening, Request};
@@ -61,18 +62,18 @@ pub struct Limits {
 /// Returns the service that a test's body declares, and the engine for its cases.
 ///
 /// # Errors
-/// If the body never starts its clients.
+/// If the body never starts its clients, or `TRIBUNAL_SNAPSHOTS` is invalid.
 pub fn campaign(
     name: &str,
     body: Body<'_>,
     limits: Limits,
-) -> Result<(Service, Arc<dyn Engine>), String> {
+) -> Result<(Service, Arc<dyn Engine>), Error> {
     // A released command line changes the directory later.
     let test = TestProgram { package: std::env::current_dir().ok(), ..TestProgram::own(name) };
-    let mode = Mode::from_env()?;
+    let mode = Mode::from_env().map_err(Error::Unsupported)?;
     stage::hide_outputs(outputs());
-    let service =
-        declare(name, body, options::current(), &limits).map_err(|why| format!("{name}: {why}"))?;
+    let service = declare(name, body, options::current(), &limits)
+        .map_err(|why| Error::NotStarted(format!("{name}: {why}")))?;
     let disks = Arc::new(stage::export_disks());
     let [quiet, loud, warm] = [Stdio::null, Stdio::inherit, Stdio::null].map(|stderr| {
         let (test, disks) = (test.clone(), disks.clone());

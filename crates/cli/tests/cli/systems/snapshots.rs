@@ -50,7 +50,7 @@ fn each_case_gets_its_own_threads_and_shared_memory() {
         report.split("\"digest\":").nth(1).map(|rest| rest[..18].to_owned()).expect("a digest")
     };
     assert_eq!(digest("on"), digest("off"));
-    with_snapshots(&project, "never", "test").mentions(&["expected on, off or verify"]);
+    with_snapshots(&project, "never", "test").exits(64).mentions(&["expected on, off or verify"]);
 }
 
 #[test]
