@@ -200,7 +200,33 @@ impl Campaign<'_> {
                 warnings.push(what.clone());
             }
         }
+        for key in self.unused_assumptions() {
+            warnings.push(format!(
+                "`unsimulated` has {key:?}, but this search met no such unsimulated call"
+            ));
+        }
         warnings
+    }
+
+    /// Returns the keys of `unsimulated` that have certainly had no effect.
+    fn unused_assumptions(&self) -> Vec<&str> {
+        let Self { report, totals, options } = self;
+        let used = totals.facts.keys().filter_map(|fact| match fact {
+            Fact::Assumed(text) => Some(text.split_once(" is not simulated, ")?.0),
+            _ => None,
+        });
+        let used: Vec<&str> = used.collect();
+        let mut keys: Vec<&str> = options.unsimulated.iter().map(|(key, _)| *key).collect();
+        // A use that is described by its flag may be due to any call's name. Facts with numbers are
+        // merged, and a run that is aborted returns none.
+        let is_attributed = |what: &&str| keys.contains(what) && !what.contains(char::is_numeric);
+        let all_passed =
+            report.unknown == 0 && report.findings.is_empty() && report.known.is_empty();
+        if report.cases == 0 || !all_passed || !used.iter().all(is_attributed) {
+            return Vec::new();
+        }
+        keys.retain(|key| !used.contains(key));
+        keys
     }
 
     /// Returns report lines that list what a campaign has not tested.

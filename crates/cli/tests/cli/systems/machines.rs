@@ -132,6 +132,10 @@ fn a_test_can_name_the_error_of_a_call_that_is_not_simulated() {
     project.set("unsimulated = { msgget = 'EPERM' }");
     let assumption = "msgget is not simulated, and fails with";
     project.expect("test", 0, &["assumed  in 3 cases", assumption]);
+    project.edit("tribunal.toml", "{ msgget", "{ msgsdn = 'EIO', msgget");
+    let ran = project.run("test").exits(0);
+    assert!(ran.out.contains("`unsimulated` has \"msgsdn\""), "{}", ran.out);
+    assert!(!ran.out.contains("`unsimulated` has \"msgget\""), "{}", ran.out);
     project.edit("tribunal.toml", "EPERM", "ENOSYS");
     project.expect("test", 1, &[assumption]);
     project.edit("tribunal.toml", "ENOSYS", "38");
