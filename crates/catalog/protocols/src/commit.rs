@@ -322,6 +322,64 @@ impl Durable {
     }
 }
 
+/// Computes a [`Durable`] from the records of a log, in their order.
+#[derive(Default)]
+pub struct DurableBuilder<'a> {
+    durable: Durable,
+    balances: Map<Key, i64>,
+    applied: Map<RequestId, u32>,
+    /// The request and the writes of each prepared transaction.
+    open: Map<TxId, (RequestId, &'a [(Key, i64)])>,
+}
+
+impl<'a> DurableBuilder<'a> {
+    /// Sets committed balances.
+    pub fn write(&mut self, balances: &[(Key, i64)]) {
+        self.balances.extend(balances.iter().copied());
+    }
+
+    /// Adds a Yes vote, whose writes take effect if the transaction commits.
+    pub fn prepare(&mut self, tx: TxId, request: RequestId, writes: &'a [(Key, i64)]) {
+        self.open.insert(tx, (request, writes));
+    }
+
+    /// Adds a participant's commit.
+    pub fn commit(&mut self, tx: TxId, request: RequestId) {
+        if let Some((_, writes)) = self.open.remove(&tx) {
+            self.write(writes);
+        }
+        *self.applied.entry(request).or_default() += 1;
+        self.durable.committed.push(tx);
+    }
+
+    /// Adds an abort.
+    pub fn abort(&mut self, tx: TxId) {
+        self.open.remove(&tx);
+        self.durable.aborted.push(tx);
+    }
+
+    /// Adds a coordinator's decision to commit.
+    pub fn decide(&mut self, tx: TxId, request: RequestId, writers: &[NodeId]) {
+        self.durable.decided.push(Decided { tx, request, writers: writers.to_vec(), ended: false });
+    }
+
+    /// Returns the state after the last record.
+    pub fn finish(self) -> Durable {
+        let Self { mut durable, balances, applied, open } = self;
+        for list in [&mut durable.committed, &mut durable.aborted] {
+            list.sort_unstable();
+            list.dedup();
+        }
+        durable.decided.sort_unstable_by_key(|decided| decided.tx);
+        durable.decided.dedup_by_key(|decided| decided.tx);
+        durable.prepared =
+            open.into_iter().map(|(tx, (request, _))| Prepared { tx, request }).collect();
+        durable.balances = balances.into_iter().collect();
+        durable.applied = applied.into_iter().collect();
+        durable
+    }
+}
+
 /// The volatile state of a running node. All lists are sorted.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct View {

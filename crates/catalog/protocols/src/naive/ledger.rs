@@ -2,8 +2,8 @@
 //! own module, not in this one.
 
 use super::commit::{
-    Action, Config, Decided, Durable, Executed, Key, Op, Outcome, Prepared, Reading, Ret, Role,
-    TxId, View, execute,
+    Action, Config, Durable, DurableBuilder, Executed, Key, Op, Outcome, Reading, Ret, Role, TxId,
+    View, execute,
 };
 use macros::Deserialize;
 use node::{Cx, Data, Map, Node, NodeId, Observe, RequestId};
@@ -116,40 +116,25 @@ pub enum Record {
 
 /// Computes the durable state from a log.
 fn durable(log: &[Record]) -> Durable {
-    let mut durable = Durable::default();
-    let mut balances = Map::new();
-    let mut applied = Map::new();
-    let mut prepared = Map::new();
+    let mut durable = DurableBuilder::default();
     for record in log {
         match record {
-            Record::Opened { balances: opening } => balances.extend(opening.iter().copied()),
-            Record::Prepared { tx, request, .. } => {
-                prepared.insert(*tx, *request);
-            }
+            Record::Opened { balances } => durable.write(balances),
+            Record::Prepared { tx, request, .. } => durable.prepare(*tx, *request, &[]),
             Record::Committed { tx, request, writes } => {
-                balances.extend(writes.iter().copied());
-                *applied.entry(*request).or_default() += 1;
-                durable.committed.push(*tx);
+                durable.write(writes);
+                durable.commit(*tx, *request);
             }
-            Record::Aborted { tx } => durable.aborted.push(*tx),
-            Record::Decided { tx, request, writers } => {
-                let (request, writers) = (*request, writers.clone());
-                durable.decided.push(Decided { tx: *tx, request, writers, ended: false });
-            }
+            Record::Aborted { tx } => durable.abort(*tx),
+            Record::Decided { tx, request, writers } => durable.decide(*tx, *request, writers),
         }
     }
-    for list in [&mut durable.committed, &mut durable.aborted] {
-        list.sort_unstable();
-        list.dedup();
-        for tx in list {
-            prepared.remove(tx);
-        }
-    }
-    durable.decided.sort_unstable_by_key(|decided| decided.tx);
-    durable.decided.dedup_by_key(|decided| decided.tx);
-    durable.prepared = prepared.into_iter().map(|(tx, request)| Prepared { tx, request }).collect();
-    durable.balances = balances.into_iter().collect();
-    durable.applied = applied.into_iter().collect();
+    let mut durable = durable.finish();
+    // A duplicate message can prepare a transaction again after its outcome.
+    let Durable { prepared, committed, aborted, .. } = &mut durable;
+    prepared.retain(|it| {
+        committed.binary_search(&it.tx).is_err() && aborted.binary_search(&it.tx).is_err()
+    });
     durable
 }
 

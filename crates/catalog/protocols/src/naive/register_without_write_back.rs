@@ -20,7 +20,7 @@
 //! Everything else matches the correct register, except that there are no heartbeats and no
 //! compaction.
 
-use super::register::{Cell, Config, Durable, Op, Recorded, Ret, Ts, View};
+use super::register::{Cell, Config, Durable, Op, QuorumRegister, Record, Recorded, Ret, Ts, View};
 use macros::Deserialize;
 use node::{Cx, Incarnation, Map, Node, NodeId, Observe, RequestId};
 use serde::Serialize;
@@ -31,12 +31,6 @@ pub enum Msg {
     Answer { round: (Incarnation, u32), ts: Ts, value: u32 },
     Store { round: (Incarnation, u32), key: u8, ts: Ts, value: u32 },
     Ack { round: (Incarnation, u32) },
-}
-
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-pub enum Record {
-    Recorded { request: RequestId, key: u8, ts: Ts, value: u32 },
-    Stored { key: u8, ts: Ts, value: u32 },
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -193,19 +187,7 @@ impl Observe for RegisterWithoutWriteBack {
     type View = View;
 
     fn durable(log: &[Record]) -> Durable {
-        let mut durable = Durable::default();
-        for record in log {
-            match *record {
-                Record::Stored { key, ts, value } => {
-                    durable.cells.insert(key, Cell { ts, value });
-                }
-                Record::Recorded { request, key, ts, value } => {
-                    let write = Recorded { request, key, ts, value };
-                    durable.recorded.insert(request.client, write);
-                }
-            }
-        }
-        durable
+        QuorumRegister::durable(log)
     }
 
     fn view(&self) -> View {

@@ -70,9 +70,7 @@ pub use coordinator::Coordinator;
 pub use leader::Leader;
 pub use participant::Participant;
 
-use super::commit::{
-    Action, Config, Durable, Key, Op, Outcome, Prepared, Reading, Ret, Role, TxId, View,
-};
+use super::commit::{Action, Config, Durable, Key, Op, Outcome, Reading, Ret, Role, TxId, View};
 use macros::Deserialize;
 use node::{Cx, Incarnation, Node, NodeId, RequestId};
 use serde::Serialize;

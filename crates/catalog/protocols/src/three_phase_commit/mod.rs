@@ -66,9 +66,7 @@ mod participant;
 pub use coordinator::Coordinator;
 pub use participant::Participant;
 
-use super::commit::{
-    Action, Config, Decided, Durable, Key, Op, Outcome, Prepared, Reading, Ret, Role, TxId, View,
-};
+use super::commit::{Action, Config, Durable, Key, Op, Outcome, Reading, Ret, Role, TxId, View};
 use macros::Deserialize;
 use node::{Cx, Node, NodeId, RequestId};
 use serde::Serialize;

@@ -1,16 +1,4 @@
-//! Broken three-phase commit: check, execute, confirm.
-//!
-//! # The bug
-//!
-//! - The extra round comes after execution. There is no pre-commit state, so a participant executes
-//!   without knowing that all the others can, and after a crash the survivors cannot work out the
-//!   outcome.
-//! - In every round each participant acts on its own answer, so one No splits the outcome.
-//! - A participant that has executed may fail the last check and abort what it has committed.
-//!
-//! Without faults, one veto violates agreement (AC1) and validity (AC2). A transfer of more than
-//! half the balance violates stability (AC3), because it fails the last check after it has
-//! executed.
+//! Two broken commit protocols that check, and then execute. One adds a third phase.
 
 use super::commit::TxId;
 use super::ledger::{Record, Site, Version, Work};
@@ -28,23 +16,47 @@ pub enum Msg {
     Execute { tx: TxId },
     /// Participant: the values read, or `None` if it did not execute.
     Result { tx: TxId, values: Option<Vec<i64>> },
-    /// Coordinator: confirm.
+    /// Coordinator, third phase: confirm.
     Confirm { tx: TxId },
     /// Participant: whether the work still passes the check. If not, it has aborted.
     Confirmed { tx: TxId, can: bool },
 }
 
-/// A coordinator or a participant.
-pub type ThreePhaseCommitA = Site<Rules>;
+/// Broken two-phase commit: check, then execute.
+///
+/// # The bug
+///
+/// - There is no decision. In the second round each participant executes or aborts on its own
+///   answer, so one No splits the outcome.
+/// - There is no prepared state, so an abort cannot undo anything.
+/// - Nothing is locked between the rounds, so two conflicting transactions can both pass the check.
+///
+/// Without faults, one veto violates agreement (AC1) and validity (AC2).
+pub type TwoPhaseCommitA = Site<Rules<2>>;
+
+/// Broken three-phase commit: check, execute, confirm.
+///
+/// # The bug
+///
+/// - The extra round comes after execution. There is no pre-commit state, so a participant executes
+///   without knowing that all the others can, and after a crash the survivors cannot work out the
+///   outcome.
+/// - In every round each participant acts on its own answer, so one No splits the outcome.
+/// - A participant that has executed may fail the last check and abort what it has committed.
+///
+/// Without faults, one veto violates agreement (AC1) and validity (AC2). A transfer of more than
+/// half the balance violates stability (AC3), because it fails the last check after it has
+/// executed.
+pub type ThreePhaseCommitA = Site<Rules<3>>;
 
 #[derive(Default)]
-pub struct Rules {
+pub struct Rules<const PHASES: u8> {
     checked: Map<TxId, (RequestId, Work)>,
     acks: Map<TxId, Set<NodeId>>,
     confirms: Map<TxId, Map<NodeId, bool>>,
 }
 
-impl Version for Rules {
+impl<const PHASES: u8> Version for Rules<PHASES> {
     type Msg = Msg;
 
     fn first_message(tx: TxId, request: RequestId, work: Work) -> Msg {
@@ -69,10 +81,22 @@ impl Version for Rules {
             Msg::Execute { tx } => {
                 let Some((request, work)) = site.state.checked.get(&tx) else { return };
                 let values = site.store.execute(tx, *request, work, cx);
+                if PHASES == 2 {
+                    site.state.checked.remove(&tx);
+                }
                 if values.is_none() {
                     cx.force(Record::Aborted { tx });
                 }
                 cx.send(from, Msg::Result { tx, values });
+            }
+            Msg::Result { tx, values } if PHASES == 2 => {
+                let Some(everywhere) = site.txs.answer(tx, from, values) else { return };
+                let Some(running) = site.txs.close(tx, None) else { return };
+                site.state.acks.remove(&tx);
+                match everywhere {
+                    true => cx.reply(running.request, site.txs.committed(&running)),
+                    false => cx.fail(running.request, "not executed everywhere"),
+                }
             }
             Msg::Result { tx, values } => {
                 if site.txs.answer(tx, from, values).is_some()
@@ -94,7 +118,7 @@ impl Version for Rules {
     }
 }
 
-impl ThreePhaseCommitA {
+impl<const PHASES: u8> Site<Rules<PHASES>> {
     fn on_confirmed(&mut self, tx: TxId, from: NodeId, can: bool, cx: &mut Cx<Self>) {
         let Some(running) = self.txs.running(tx) else { return };
         let confirms = self.state.confirms.entry(tx).or_default();

@@ -1,13 +1,5 @@
-//! Broken three-phase commit: prepare, commit, rollback.
-//!
-//! # The bug
-//!
-//! - Rollback is treated as the third phase instead of an outcome, so the coordinator rolls back
-//!   what it has just committed.
-//! - If a participant is not ready, no decision is sent, and the others stay prepared forever.
-//!
-//! Without faults, the protocol violates stability (AC3) when all vote Yes, and one veto leaves a
-//! transaction prepared forever.
+//! Two broken commit protocols that prepare, and then commit if all are ready. One adds a third
+//! phase.
 
 use super::commit::TxId;
 use super::ledger::{Record, Site, Version, Work};
@@ -27,13 +19,36 @@ pub enum Msg {
     Rollback { tx: TxId },
 }
 
-/// A coordinator or a participant.
-pub type ThreePhaseCommitB = Site<Rules>;
+/// Broken two-phase commit: prepare, then commit if all are ready.
+///
+/// # The bug
+///
+/// - On a No, the coordinator never notifies the prepared participants, which keep their locks
+///   forever.
+/// - The decision is not logged, so a crash while sending it leaves one participant committed and
+///   another prepared, with no way to learn the outcome.
+/// - A client's retry starts a second transaction, which commits again.
+///
+/// Without faults, one veto leaves a transaction prepared forever. A duplicate request is applied
+/// twice, and a crash while sending Commit violates agreement (AC1).
+pub type TwoPhaseCommitD = Site<Rules<2>>;
+
+/// Broken three-phase commit: prepare, commit, rollback.
+///
+/// # The bug
+///
+/// - Rollback is treated as the third phase instead of an outcome, so the coordinator rolls back
+///   what it has just committed.
+/// - If a participant is not ready, no decision is sent, and the others stay prepared forever.
+///
+/// Without faults, the protocol violates stability (AC3) when all vote Yes, and one veto leaves a
+/// transaction prepared forever.
+pub type ThreePhaseCommitB = Site<Rules<3>>;
 
 #[derive(Default)]
-pub struct Rules;
+pub struct Rules<const PHASES: u8>;
 
-impl Version for Rules {
+impl<const PHASES: u8> Version for Rules<PHASES> {
     type Msg = Msg;
 
     fn first_message(tx: TxId, request: RequestId, work: Work) -> Msg {
@@ -49,10 +64,13 @@ impl Version for Rules {
             Msg::Ready { tx, values } => {
                 let Some((running, ready)) = site.txs.decide(tx, from, values) else { return };
                 if !ready {
+                    // The prepared participants are not told.
                     return cx.fail(running.request, "not all are ready");
                 }
                 running.parts.iter().for_each(|to| cx.send(*to, Msg::Commit { tx }));
-                running.parts.iter().for_each(|to| cx.send(*to, Msg::Rollback { tx }));
+                if PHASES == 3 {
+                    running.parts.iter().for_each(|to| cx.send(*to, Msg::Rollback { tx }));
+                }
                 cx.reply(running.request, site.txs.committed(&running));
             }
             Msg::Commit { tx } => {
