@@ -84,7 +84,28 @@ pub(super) fn parse_with<Op: Recording>(
     asked: impl Fn(&Recorded<'_>, &Value<'_>) -> Result<Op, Problem>,
     answer: impl Fn(&Op, &Recorded<'_>, &Value<'_>) -> Result<Answer<Op::Ret>, Problem>,
 ) -> Result<Parsed<Op, Op::Ret>, Misread> {
-    let (grammar, notes, pass) = (Grammar::of::<Op>(reading), &source.assumptions, source.pass);
+    let mut told = ParsedHistory { history: History::new(), lines: Vec::new() };
+    let grammar = Grammar::of::<Op>(reading);
+    let (results, unnamed, doubts) = read(&source, reading, grammar, &mut |lines, keyed| {
+        let results;
+        (told, results) = build(lines, keyed, source.pass, &asked, &answer)?;
+        Ok(results)
+    })?;
+    results.note(&source.assumptions, Op::NIL, Op::NIL_HINT);
+    Ok(Parsed { told, unnamed, doubts: Doubts { queries: results.queries, ..doubts } })
+}
+
+type Stream<'s, 'a> = &'s mut dyn Iterator<Item = Result<Recorded<'a>, Misread>>;
+
+/// Passes a source's lines to `build`, with whether they have keys. If they turn out to need
+/// normalising, it does so again. This is not generic, so that it is compiled once.
+fn read(
+    source: &Source<'_>,
+    reading: Reading,
+    grammar: Grammar,
+    build: &mut dyn FnMut(Stream<'_, '_>, bool) -> Result<Results, Misread>,
+) -> Result<(Results, Vec<Unnamed>, Doubts), Misread> {
+    let (notes, pass) = (&source.assumptions, source.pass);
     let (indexed, has_index) = (&Cell::new(true), &Cell::new(false));
     let client_lines = || {
         let mut last = None;
@@ -118,17 +139,16 @@ pub(super) fn parse_with<Op: Recording>(
         streamed |= line.is_some();
         line
     });
-    let built = build(&mut plain, keyed, pass, &asked, &answer);
+    let built = build(&mut plain, keyed);
     // With times or keys, an error is not final: normalising may fix it by reordering the lines or
     // by reading pairs differently.
-    survey.found |= built.as_ref().is_ok_and(|(_, results)| results.different.any());
+    survey.found |= built.as_ref().is_ok_and(|results| results.different.any());
     if !survey.found && (built.is_ok() || !survey.timed && !keyed) {
-        let (told, results) = built?;
-        results.note::<Op>(notes);
-        let doubts = Doubts { queries: results.queries, ..Doubts::default() };
-        return Ok(Parsed { told, unnamed: Vec::new(), doubts });
+        return Ok((built?, Vec::new(), Doubts::default()));
     }
     let error = built.err();
+    // Free the first attempt's history.
+    build(&mut std::iter::empty(), keyed)?;
     let lines = if streamed { client_lines().peekable() } else { lines };
     let lines = lines.collect::<Result<_, _>>().map_err(|late| error.unwrap_or(late))?;
     let origin = Origin { format: source.format(), indexed: indexed.get(), order: source.order };
@@ -138,11 +158,8 @@ pub(super) fn parse_with<Op: Recording>(
     {
         pass.other_order.set(Some((other, text.to_string())));
     }
-    let (told, results) =
-        build(&mut normal.lines.into_iter().map(Ok), normal.keyed, pass, &asked, &answer)?;
-    results.note::<Op>(notes);
-    let doubts = Doubts { queries: results.queries, ..normal.doubts };
-    Ok(Parsed { told, unnamed: normal.unnamed, doubts })
+    let results = build(&mut normal.lines.into_iter().map(Ok), normal.keyed)?;
+    Ok((results, normal.unnamed, normal.doubts))
 }
 
 /// Counts the `:ok` lines whose values needed interpreting, so that the report can list each
@@ -162,12 +179,12 @@ struct Results {
 }
 
 impl Results {
-    fn note<Op: Recording>(&self, notes: &Assumptions) {
-        self.skipped.note(notes, "result", |some| {
-            format!("nil is no observation: skipped {some}{}", Op::NIL_HINT)
-        });
-        if !Op::NIL.is_empty() {
-            self.nil.note(notes, "result", |some| format!("nil means {}, in {some}", Op::NIL));
+    /// `nil` and `hint` are the model's [`Recording::NIL`] and [`Recording::NIL_HINT`].
+    fn note(&self, notes: &Assumptions, nil: &str, hint: &str) {
+        self.skipped
+            .note(notes, "result", |some| format!("nil is no observation: skipped {some}{hint}"));
+        if !nil.is_empty() {
+            self.nil.note(notes, "result", |some| format!("nil means {nil}, in {some}"));
         }
         self.declined.note(notes, "completion", |some| {
             format!(":ok with false means that nothing happened, in {some}")
@@ -182,7 +199,7 @@ type Built<Op> = (ParsedHistory<Of<Op>, <Op as Recording>::Ret>, Results);
 
 /// Builds a history from lines that need no normalising. With `keyed`, values are `[key value]`.
 fn build<'a, Op: Recording>(
-    lines: &mut dyn Iterator<Item = Result<Recorded<'a>, Misread>>,
+    lines: Stream<'_, 'a>,
     keyed: bool,
     pass: &Pass,
     asked: impl Fn(&Recorded<'_>, &Value<'_>) -> Result<Op, Problem>,
@@ -272,10 +289,10 @@ fn split<'r, 'a, Op: Recording>(
     }
 }
 
-/// Splits a history by object.
+/// Splits a history by object, and sorts the objects.
 pub(super) fn by_object<Op, Ret>(
     told: ParsedHistory<Of<Op>, Ret>,
-) -> BTreeMap<Scalar, ParsedHistory<Op, Ret>> {
+) -> Vec<(Scalar, ParsedHistory<Op, Ret>)> {
     let ParsedHistory { history, lines } = told;
     let of_many = |event: &Event<Of<Op>, Ret>| match &event.what {
         What::Invoke(Of { object, .. }) => *object != Scalar::Nil,
@@ -283,19 +300,25 @@ pub(super) fn by_object<Op, Ret>(
     };
     if !history.events.iter().any(of_many) {
         let history = history.map(|Of { op, .. }| op, |ret| ret);
-        return BTreeMap::from([(Scalar::Nil, ParsedHistory { history, lines })]);
+        return vec![(Scalar::Nil, ParsedHistory { history, lines })];
     }
+    // The map holds only indices, so that it is compiled once and not for each model.
+    let mut indices: BTreeMap<Scalar, usize> = BTreeMap::new();
     // Each object's history, and its number of operations.
-    let mut objects: BTreeMap<Scalar, (ParsedHistory<Op, Ret>, u32)> = BTreeMap::new();
+    let mut objects: Vec<(ParsedHistory<Op, Ret>, u32)> = Vec::new();
     // Each operation's object, and its number within that object's history.
-    let mut numbers: Vec<(Scalar, u32)> = Vec::new();
-    let empty = || (ParsedHistory { history: History::new(), lines: Vec::new() }, 0);
+    let mut numbers: Vec<(usize, u32)> = Vec::new();
+    let empty = || ParsedHistory { history: History::new(), lines: Vec::new() };
     for (event, line) in history.events.into_iter().zip(lines) {
         let Event { at, op, actor, process, call, what } = event;
         let what = match what {
             What::Invoke(Of { object, op }) => {
-                let (_, count) = objects.entry(object.clone()).or_insert_with(empty);
-                numbers.push((object, *count));
+                let index = *indices.entry(object).or_insert(objects.len());
+                if index == objects.len() {
+                    objects.push((empty(), 0));
+                }
+                let (_, count) = &mut objects[index];
+                numbers.push((index, *count));
                 *count += 1;
                 What::Invoke(op)
             }
@@ -303,10 +326,14 @@ pub(super) fn by_object<Op, Ret>(
             What::Fail(why) => What::Fail(why),
             What::Info => What::Info,
         };
-        let (object, op) = numbers[op as usize].clone();
-        let (told, _) = objects.entry(object).or_insert_with(empty);
+        let (index, op) = numbers[op as usize];
+        let (told, _) = &mut objects[index];
         told.history.events.push(Event { at, op, actor, process, call, what });
         told.lines.push(line);
     }
-    objects.into_iter().map(|(object, (told, _))| (object, told)).collect()
+    let mut sorted = Vec::with_capacity(objects.len());
+    for (object, index) in indices {
+        sorted.push((object, std::mem::replace(&mut objects[index].0, empty())));
+    }
+    sorted
 }
