@@ -52,7 +52,9 @@ impl<A: Ord + Debug> Ledger<A> {
     /// Creates a ledger with the given opening balances and a floor of 0. Any other account starts
     /// at 0.
     pub fn new(opening: impl IntoIterator<Item = (A, i64)>) -> Self {
-        let balances: BTreeMap<A, i64> = opening.into_iter().collect();
+        // `collect` would compile a sort for each type of iterator.
+        let mut balances = BTreeMap::new();
+        balances.extend(opening);
         let total = balances.values().map(|balance| i128::from(*balance)).sum();
         Self { floor: Some(0), accounts: balances.len(), balances, total, snapshots: 0 }
     }

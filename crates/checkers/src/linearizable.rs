@@ -35,6 +35,7 @@ pub use validate::validate;
 use crate::verdict::refusal;
 use crate::{Model, SearchLimit, Verdict};
 use explain::Words;
+use history::sort::SortIndirectly as _;
 use history::{History, What};
 use judge::{Conclusion, GaveUp};
 use numbered::Numbered;
@@ -118,7 +119,7 @@ pub fn check_reporting_limit<M: Model<Op: Sync, Ret: Sync, Key: Sync> + Sync>(
         0 | 1 => turns::each(&parts, steps, options, add),
         threads => turns::each_on(threads, &parts, steps, options, add),
     }
-    found.sort_unstable_by_key(|(nth, _)| *nth);
+    found.sort_by_number(|(nth, _)| *nth as u64);
     let limit = found.iter().find_map(|(_, judged)| match judged.outcome {
         Conclusion::Unknown(GaveUp::Limit(limit)) => Some(limit),
         _ => None,

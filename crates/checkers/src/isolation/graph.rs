@@ -3,6 +3,7 @@
 
 use super::facts::{Edge, Kind};
 use super::table::NONE;
+use history::sort::SortIndirectly as _;
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
@@ -245,7 +246,7 @@ impl Graph {
                 }
             }
         }
-        found.sort_by_key(Vec::len);
+        found.sort_by_number(|component| component.len() as u64);
         found
     }
 }

@@ -7,6 +7,7 @@
 use super::options::Options;
 use super::part::{Call, OPEN, Part};
 use crate::{Anomaly, Model, SearchLimit, Verdict};
+use history::sort::SortIndirectly as _;
 use rustc_hash::FxHashSet;
 use std::collections::BTreeMap;
 
@@ -29,7 +30,7 @@ pub(super) fn judge<M: Model>(
     }
     let mut processes: Vec<_> = processes.into_values().collect();
     for calls in &mut processes {
-        calls.sort_unstable_by_key(|(_, call)| call.span.invoked);
+        calls.sort_by_number(|(_, call)| call.span.invoked as u64);
     }
     let Some(first) = parts.first() else { return (Verdict::Holds, 0, 0) };
     let known = |(_, call): &&(usize, Call<'_, M>)| call.span.completed != OPEN;

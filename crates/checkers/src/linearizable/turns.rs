@@ -5,6 +5,7 @@ use super::judge::{Conclusion, GaveUp, Judged, judge};
 use super::options::Options;
 use super::part::Part;
 use crate::Model;
+use history::sort::SortIndirectly as _;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// The steps per operation in the first turn, and the growth factor for each later turn.
@@ -63,7 +64,7 @@ pub(super) fn each_on<'a, M>(
             }
             done
         });
-        done.sort_unstable_by_key(|(nth, _)| *nth);
+        done.sort_by_number(|(nth, _)| *nth as u64);
         done.into_iter().map(|(_, judged)| judged).collect()
     };
     take(parts, steps, (AT_ONCE, &some), found);

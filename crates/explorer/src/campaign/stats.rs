@@ -9,6 +9,7 @@ use crate::run::shape::Shape;
 use crate::run::signature::panic_location;
 use crate::search::Swept;
 use checkers::{Anomaly, Verdict};
+use history::sort::SortIndirectly as _;
 use node::{Map, mix};
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
@@ -220,7 +221,7 @@ impl Stats {
         let (vacuous, late) = (self.vacuous(&shape, budget), self.late());
         let unused = self.unused_kinds();
         let mut findings: Vec<Finding> = self.findings.into_values().collect();
-        findings.sort_by_key(|finding| finding.index);
+        findings.sort_dyn_by_key(|finding| finding.index);
         let known = |finding: &mut Finding| budget.excepts(&finding.anomaly);
         let known = findings.extract_if(.., known).collect();
         let mut marks: BTreeMap<String, u64> =

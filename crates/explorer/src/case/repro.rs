@@ -7,6 +7,7 @@ use crate::run::planted::unknown_mutant;
 use crate::run::scenario::{CaseFor, Scenario};
 use crate::run::signature;
 use checkers::Anomaly;
+use history::sort::SortIndirectly as _;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -342,7 +343,7 @@ pub fn below(folder: &Path) -> Vec<PathBuf> {
             }
         }
     }
-    found.sort();
+    found.sort_dyn_by(Ord::cmp);
     found
 }
 

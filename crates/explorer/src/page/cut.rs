@@ -1,6 +1,7 @@
 //! Shortens the page of a very long run. It keeps the start, the end and the events that explain
 //! the failure.
 
+use history::sort::SortIndirectly as _;
 use std::ops::Range;
 
 /// A run with up to this many events is shown in full.
@@ -24,7 +25,7 @@ impl Cut {
         let around = |place: usize| place.saturating_sub(AROUND)..(place + AROUND).min(events);
         let ends = [0..START, events - END..events];
         let mut all: Vec<Range<usize>> = places.into_iter().map(around).chain(ends).collect();
-        all.sort_by_key(|range| range.start);
+        all.sort_dyn_by_key(|range| range.start);
         let mut kept: Vec<Range<usize>> = Vec::new();
         for range in all {
             match kept.last_mut() {

@@ -11,6 +11,7 @@ use crate::run::outcome::{Outcome, Record};
 use crate::run::watch::Turn;
 use crate::shrink::{drop_call, simpler};
 use checkers::{Anomaly, Verdict};
+use history::sort::SortIndirectly as _;
 use node::{Map, NodeId, mix};
 use serde::{Deserialize, Serialize};
 use world::parts::split_history;
@@ -196,9 +197,9 @@ impl Probe<'_> {
         // clients.
         let keeps_calls = |case: &AnyCase| case.calls.len() == self.case.calls.len();
         if is_expensive {
-            parts.sort_by_key(|(start, _)| start.unwrap_or(usize::MAX));
+            parts.sort_dyn_by_key(|(start, _)| start.unwrap_or(usize::MAX));
             // Recording is slow, and a run differs soon after the start of the part that it lacks.
-            passing.sort_by_key(|(_, case, start)| (keeps_calls(case), *start));
+            passing.sort_dyn_by_key(|(_, case, start)| (keeps_calls(case), *start));
             passing.drain(..passing.len().saturating_sub(1));
         }
         let compared = passing

@@ -12,6 +12,7 @@ use super::Shrinker;
 use crate::case::erased::{AnyCase, AnyOp, Erased, test_runner};
 use crate::case::runner::Runner;
 use crate::run::panic::catch;
+use history::sort::SortIndirectly as _;
 use node::{Map, Rng};
 use proptest::test_runner::TestRunner;
 
@@ -83,7 +84,7 @@ impl Pool {
             });
         }
         let mut ops: Vec<_> = ops.into_iter().map(|op| (Words::of(&op), op)).collect();
-        ops.sort_by(|(a, _), (b, _)| a.complexity().cmp(&b.complexity()));
+        ops.sort_dyn_by(|(a, _), (b, _)| a.complexity().cmp(&b.complexity()));
         ops.dedup_by(|(_, a), (_, b)| a == b);
         Self(ops)
     }

@@ -3,6 +3,7 @@
 
 use super::Shrinker;
 use super::edit::drop_call;
+use history::sort::SortIndirectly as _;
 use std::collections::BTreeSet;
 
 /// Workloads with at most this many calls are left to the other steps.
@@ -13,7 +14,7 @@ impl Shrinker<'_> {
         if self.best.calls.len() <= SHORT || !self.runner.sees_syscalls() {
             return;
         }
-        self.edit(|case| case.calls.sort_by_key(|call| call.at));
+        self.edit(|case| case.calls.sort_dyn_by_key(|call| call.at));
         // The failure needs more than this many of the first calls.
         let mut too_few = 0;
         while too_few + 1 < self.best.calls.len() {

@@ -3,4 +3,5 @@
 mod jsonl;
 mod readers;
 mod recorded;
+mod sort;
 mod spellings;

@@ -16,6 +16,7 @@ use crate::isolation::solve::{STEP, Solution, Solver};
 use crate::isolation::table::{Fate, NONE, Txn};
 use crate::isolation::witness::Witness;
 use crate::isolation::{Guarantee, Isolation, Level, Order, Phenomenon, weak};
+use history::sort::SortIndirectly as _;
 use std::fmt::Debug;
 use std::hash::Hash;
 use std::sync::OnceLock;
@@ -281,7 +282,7 @@ impl<K: Eq + Hash + Debug, V: Eq + Hash + Debug> Analysis<'_, K, V> {
     fn agenda(&self) -> Vec<u32> {
         let txns = 0..self.facts.txns();
         let mut agenda: Vec<u32> = txns.filter(|it| self.facts.took_effect[*it as usize]).collect();
-        agenda.sort_by_key(|txn| {
+        agenda.sort_dyn_by_key(|txn| {
             let Txn { fate, completed, .. } = self.table.txns[*txn as usize];
             (fate != Fate::Committed, completed)
         });

@@ -3,6 +3,7 @@
 //! that the verdict cites, and to the end of the run.
 
 use super::{LATE, LINE_WIDTH, LOG_WIDTH, Line, Rank, TIME_WIDTH, clip, plural};
+use history::sort::SortIndirectly as _;
 use rustc_hash::{FxHashMap, FxHashSet};
 use world::parts::Tag;
 use world::{EventKind, Fault, FaultKind, Faults, Origin, TraceEvent};
@@ -86,7 +87,7 @@ pub(super) fn choose(
         rank: Rank::Minor,
         verb: None,
     }));
-    lines.sort_by_key(|line| line.event);
+    lines.sort_dyn_by_key(|line| line.event);
     let mut chooser = Chooser { lines, events, reasons: Vec::new(), groups: Vec::new() };
     chooser.classify();
     chooser.add_logs();
@@ -344,7 +345,7 @@ impl<'a> Chooser<'a> {
             (unit.iter().map(|line| (self.reasons[*line], distance(*line))).min(), unit)
         };
         let mut units: Vec<_> = units.into_values().map(rank).collect();
-        units.sort_unstable();
+        units.sort_dyn_by(Ord::cmp);
         let (mut is_shown, mut count) = (vec![false; all.len()], 0);
         for (rank, unit) in units {
             if rank.is_some_and(|(reason, _)| count + unit.len() <= reason.room()) {

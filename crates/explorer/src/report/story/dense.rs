@@ -4,6 +4,7 @@
 
 use super::fold::summarize;
 use super::{LINE_WIDTH, Line, Rank, TIME_WIDTH};
+use history::sort::SortIndirectly as _;
 
 /// The maximum length of a merged line, which leaves space for its machine's name.
 const MAX_WIDTH: usize = LINE_WIDTH - TIME_WIDTH - 6;
@@ -28,7 +29,7 @@ pub(super) fn dense(
     let vital = lines.iter().filter(|line| line.rank <= Rank::Vital).count();
     let most = if vital < most && essential < 3 * most { most.max(essential + 1) } else { most };
     let mut by_rank: Vec<usize> = (0..lines.len()).collect();
-    by_rank.sort_by_key(|index| (lines[*index].rank, usize::MAX - index));
+    by_rank.sort_dyn_by_key(|index| (lines[*index].rank, usize::MAX - index));
     by_rank.truncate(super::decisive(&lines).max(most - 1));
     let mut rows = Vec::new();
     for (index, line) in lines.into_iter().enumerate() {

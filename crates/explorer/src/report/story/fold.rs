@@ -1,6 +1,7 @@
 //! Hides the least important lines of a long story, and summarizes each gap.
 
 use super::{Line, Rank};
+use history::sort::SortIndirectly as _;
 use std::ops::Range;
 
 /// The maximum number of names in the summary of a gap.
@@ -11,7 +12,7 @@ const MAX_NAMES: usize = 4;
 /// never hidden, since that would save nothing.
 pub(super) fn fold(lines: Vec<Line>, most: usize) -> Vec<Result<Line, String>> {
     let mut by_rank: Vec<usize> = (0..lines.len()).collect();
-    by_rank.sort_by_key(|index| (lines[*index].rank, usize::MAX - index));
+    by_rank.sort_dyn_by_key(|index| (lines[*index].rank, usize::MAX - index));
     let mut kept = vec![false; lines.len()];
     let mut wanted = lines.iter().filter(|line| line.rank < Rank::Repeat).count().min(most);
     let decisive = super::decisive(&lines);
@@ -28,7 +29,7 @@ pub(super) fn fold(lines: Vec<Line>, most: usize) -> Vec<Result<Line, String>> {
             gaps.retain(|gap| {
                 gap.len() == 1 || lines[gap.clone()].iter().any(|l| l.rank < Rank::Repeat)
             });
-            gaps.sort_by_key(Range::len);
+            gaps.sort_dyn_by_key(Range::len);
             for gap in gaps {
                 let Some(left) = room.checked_sub(gap.len() - 1) else { break };
                 room = left;

@@ -4,6 +4,7 @@ use super::fates::Fates;
 use super::terse::{terse, terse_detail};
 use super::{Line, Rank, Style, has_programs};
 use crate::run::outcome::{Record, address};
+use history::sort::SortIndirectly as _;
 use node::{Map, NodeId};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::time::Duration;
@@ -413,7 +414,7 @@ impl<'a> Narrator<'a> {
         if let (Some(Origin::Call(call)), false) = (event.origin, self.healed) {
             let fates = self.fates.of_call(call);
             self.client_faults.extend(fates.map(|(after, kind)| (event.at + after, event, kind)));
-            self.client_faults.sort_by_key(|(at, ..)| *at);
+            self.client_faults.sort_dyn_by_key(|(at, ..)| *at);
         }
     }
 

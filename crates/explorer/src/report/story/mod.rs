@@ -17,6 +17,7 @@ mod terse;
 
 use crate::case::runner::Runner;
 use crate::run::outcome::Record;
+use history::sort::SortIndirectly as _;
 use world::parts::Tag;
 use world::{EventKind, TraceEvent};
 
@@ -122,10 +123,10 @@ pub(crate) fn tell_in(
     let shown: Vec<usize> = {
         let lines = rows.iter().filter_map(|rows| rows.as_ref().ok());
         let mut nodes: Vec<usize> = lines.filter(|it| !is_log(it)).map(|it| it.node).collect();
-        nodes.sort_unstable();
+        nodes.sort_dyn_by(Ord::cmp);
         nodes.dedup();
         // Put the clients' columns first, although their ids come after the servers'.
-        nodes.sort_by_key(|node| *node < servers(names));
+        nodes.sort_dyn_by_key(|node| *node < servers(names));
         nodes
     };
     let width = ((LINE_WIDTH - TIME_WIDTH) / shown.len().max(1)).clamp(8, 18);

@@ -8,6 +8,7 @@
 use super::deviations::{self, BASIC_KINDS, Deviation, KINDS};
 use super::equivalence::Expanded;
 use super::{Cursor, MOST_DEVIATIONS, Swept, Tree};
+use history::sort::SortIndirectly as _;
 use node::{Map, Set};
 use std::ops::Range;
 use world::{FaultKind, Place};
@@ -134,7 +135,7 @@ impl Plan {
             }
             start = end;
         }
-        passes.sort_by_key(|pass| {
+        passes.sort_dyn_by_key(|pass| {
             let costs = pass.before.iter().chain([&pass.kind]).map(|kind| self.cost(*kind));
             costs.fold(1, u64::saturating_mul)
         });
