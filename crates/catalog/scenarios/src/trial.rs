@@ -61,6 +61,17 @@ macro_rules! common_methods {
             self.make
         }
 
+        // The decoders are a large part of the release build, and the tests run this check.
+        fn check_round_trips(
+            &self,
+            check: explorer::judge::RoundTrips,
+            world: &mut world::World<Self::Node>,
+        ) {
+            if const { cfg!(debug_assertions) } {
+                check.install(world);
+            }
+        }
+
         fn mutants(
             &self,
         ) -> &[explorer::Planted<

@@ -4,6 +4,8 @@ pub use super::outcome::{Outcome, Record};
 #[doc(hidden)]
 pub use super::panic::{Panic, catch};
 #[doc(hidden)]
+pub use super::round_trip::RoundTrips;
+#[doc(hidden)]
 pub use super::watch::{Live, Turn, Watch};
 
 use super::look::StateRecorder;
@@ -47,7 +49,10 @@ pub(crate) fn judge_with<S: Scenario>(
     let Some(Mutant::Own(id)) = &case.mutant else {
         let mut world = World::made_by(case, scenario.node_constructor());
         if let Some(loss) = watch.loss {
-            world.inspect_effects(super::round_trip::inspector(case.seed.0, loss.clone()));
+            scenario.check_round_trips(
+                RoundTrips { seed: case.seed.0, loss: loss.clone() },
+                &mut world,
+            );
         }
         return run(scenario, world, case, watch);
     };

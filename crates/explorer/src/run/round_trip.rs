@@ -13,6 +13,7 @@ use std::any::type_name;
 use std::fmt::Debug;
 use std::mem::{Discriminant, discriminant};
 use std::sync::{Arc, OnceLock};
+use world::World;
 
 /// The sampling rate. The first value of each enum variant is checked, and then one in this many.
 const SAMPLE_EVERY: u64 = 64;
@@ -23,9 +24,21 @@ const MAX_SHOWN: usize = 400;
 /// Receives the description of the first value that does not survive.
 pub(crate) type FirstLoss = Arc<OnceLock<String>>;
 
-/// Returns a callback for [`World::inspect_effects`](world::World::inspect_effects). `seed` varies
-/// the sample from case to case.
-pub(crate) fn inspector<N: Node>(
+/// The check of one run.
+pub struct RoundTrips {
+    /// Varies the sample from case to case.
+    pub(super) seed: u64,
+    pub(super) loss: FirstLoss,
+}
+
+impl RoundTrips {
+    /// Makes `world` check its effects. Only this compiles the decoders of a node's types.
+    pub fn install<N: Node>(self, world: &mut World<N>) {
+        world.inspect_effects(inspector(self.seed, self.loss));
+    }
+}
+
+fn inspector<N: Node>(
     seed: u64,
     loss: FirstLoss,
 ) -> impl FnMut(&Effect<N>) + Send + Sync + 'static {

@@ -5,13 +5,14 @@ pub use super::shape::{Expected, Shape};
 use super::measure::Sample;
 use super::monitor::Pending;
 use super::planted::Planted;
+use super::round_trip::RoundTrips;
 use checkers::Verdict;
 use history::{History, Outcome, What};
 use node::{Node, NodeId};
 use proptest::strategy::Strategy;
 use std::collections::BTreeMap;
 use std::ops::Deref;
-use world::{CaseOf, ClusterView, TraceEvent};
+use world::{CaseOf, ClusterView, TraceEvent, World};
 
 /// The operation type of a scenario.
 pub type OpOf<S> = <<S as Scenario>::Node as Node>::Op;
@@ -200,6 +201,15 @@ pub trait Scenario: Send + Sync + 'static {
     #[doc(hidden)]
     fn node_constructor(&self) -> world::Make<Self::Node> {
         Node::new
+    }
+
+    /// Makes a run check that its messages, records and replies survive serialization.
+    #[doc(hidden)]
+    fn check_round_trips(&self, check: RoundTrips, world: &mut World<Self::Node>)
+    where
+        Self: Sized,
+    {
+        check.install(world);
     }
 
     /// Returns the scenario's own planted bugs. One of them runs when a case names it.
