@@ -7,13 +7,14 @@ use std::path::Path;
 use toml::{Table, Value};
 
 /// The crate layers, lowest first. A crate may depend only on earlier rows.
-const ROWS: [&[&str]; 11] = [
+const ROWS: [&[&str]; 12] = [
     &["clocks", "codec", "history", "node", "page", "placement", "probe"],
     &["macros"],
     &["checkers", "protocols", "world"],
     &["check", "kernel", "mutants", "shell"],
     &["explorer", "observe"],
     &["scenarios", "worker"],
+    &["correct"],
     &["registry", "runner"],
     &["engine-madsim", "service", "store"],
     &["system"],
@@ -32,7 +33,7 @@ const ONLY: [(&str, &[&str]); 5] = [
 ];
 
 /// The code under test, in `crates/catalog`. No harness library may depend on it.
-const CATALOG: [&str; 4] = ["mutants", "protocols", "registry", "scenarios"];
+const CATALOG: [&str; 5] = ["correct", "mutants", "protocols", "registry", "scenarios"];
 /// Packages that may use the catalog freely.
 const CATALOG_USERS: [&str; 4] = ["benches", "fuzz", "tests", "typecheck"];
 /// Packages whose binary runs the catalog. The dependency must be optional or for one `cfg`, so

@@ -40,6 +40,7 @@ mod sharded_kv;
 mod shrinker;
 mod stability;
 mod stock;
+mod subset;
 mod three_phase_commit;
 mod transactions;
 

@@ -6,7 +6,7 @@ const ONLY: Option<&str> = option_env!("TRIBUNAL_ONLY");
 const ONLY: Option<&str> = None;
 
 /// Returns whether this build includes the scenario.
-pub(crate) const fn includes(name: &str) -> bool {
+pub const fn includes(name: &str) -> bool {
     match ONLY {
         None => true,
         Some(only) => is_listed(name.as_bytes(), only.as_bytes()),
@@ -14,7 +14,7 @@ pub(crate) const fn includes(name: &str) -> bool {
 }
 
 /// Returns whether a comma-separated list contains `name`. `str::split` is not a `const fn`.
-const fn is_listed(name: &[u8], list: &[u8]) -> bool {
+pub const fn is_listed(name: &[u8], list: &[u8]) -> bool {
     let (mut at, mut matched, mut same) = (0, 0, true);
     while at < list.len() {
         if list[at] == b',' {
@@ -29,20 +29,4 @@ const fn is_listed(name: &[u8], list: &[u8]) -> bool {
         at += 1;
     }
     same && matched == name.len()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_whole_names_match() {
-        let listed = |name: &str, list: &str| is_listed(name.as_bytes(), list.as_bytes());
-        for list in ["bank", "bank,queue", "queue,bank", "a,bank,b"] {
-            assert!(listed("bank", list), "{list}");
-        }
-        for list in ["", "ban", "banks", "queue", "xbank,bankx", "bank_wound_wait"] {
-            assert!(!listed("bank", list), "{list}");
-        }
-    }
 }

@@ -1,8 +1,6 @@
 //! Attaches planted bugs to a scenario. Each patch names its scenario in its header.
 
-use explorer::any::{ONLY_HEAP, boxed};
-use explorer::{AnyScenario, Expected, Planted, Scenario};
-use mutants::naive::Member;
+use explorer::{Expected, Planted, Scenario};
 use mutants::{Bug, Class};
 use node::Node;
 use scenarios::trial::Trial;
@@ -12,10 +10,7 @@ macro_rules! finish {
     ($scenario:ident) => {
         explorer::any::boxed($scenario)
     };
-    ($scenario:ident, family) => {
-        $crate::bugs::in_family($scenario)
-    };
-    ($scenario:ident, copies $protocol:ident) => {{
+    ($scenario:ident, $protocol:ident) => {{
         #[cfg(feature = "copies")]
         let planted = $crate::bugs::with_copies($scenario, &mutants::$protocol::COPIES);
         #[cfg(not(feature = "copies"))]
@@ -24,16 +19,6 @@ macro_rules! finish {
     }};
 }
 pub(crate) use finish;
-
-/// Runs a naive protocol inside its family's node type, which changes no digest. The other engines
-/// need the protocol's own type, because they call `Node::new` and store its records.
-pub(crate) fn in_family<N: Member, S: Clone>(scenario: Trial<N, S>) -> Box<dyn AnyScenario>
-where
-    Trial<N, S>: Scenario,
-    Trial<N::Family, S>: Scenario,
-{
-    if ONLY_HEAP { boxed(scenario.with_node(N::make)) } else { boxed(scenario) }
-}
 
 /// Adds runnable bugs to a scenario. Each one runs a patched copy of the protocol, whose node type
 /// is `M`, under the scenario's own checks.
