@@ -7,6 +7,8 @@ mod common;
 #[path = "../../benches/scaling/formats.rs"]
 #[expect(dead_code, reason = "only EDN is written here")]
 mod formats;
+#[path = "../../src/labels.rs"]
+mod labels;
 #[path = "../../../checkers/tests/common/numbers.rs"]
 mod numbers;
 #[path = "../../benches/scaling/objects.rs"]

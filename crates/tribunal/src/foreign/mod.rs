@@ -126,20 +126,6 @@ fn inside(mut text: &str) -> &str {
     }
 }
 
-#[test]
-fn envelopes_are_left_out() {
-    let cases = [
-        ("Paxos(Letter { to: (1, 2), msg: Vote(Vote { n: 3 }) })", "Vote { n: 3 }"),
-        ("Vote(Vote { n: 3 })", "Vote { n: 3 }"),
-        ("Ack(3)", "Ack(3)"),
-        ("Letter { msg: None }", "None"),
-        ("", ""),
-    ];
-    for (text, expected) in cases {
-        assert_eq!(inside(text), expected);
-    }
-}
-
 /// The [`Codec`] for types that implement serde's traits. It compares and hashes values as
 /// postcard, which is fast, and stores them as CBOR, which every serde attribute works with.
 pub struct Serde;

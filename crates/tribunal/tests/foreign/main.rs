@@ -4,6 +4,9 @@
 mod document;
 mod membership;
 mod saved;
+#[path = "../../src/foreign/log/short.rs"]
+#[expect(dead_code, reason = "only its unit test runs here")]
+mod short;
 mod stalls;
 
 use explorer::{AnyScenario, case_of_seed, judge, judge_recorded};
@@ -13,7 +16,7 @@ use tribunal::foreign::log::{
     Boot, Command, Entry, LogScenario, Op, Refused, ReplicatedLog, Setup, settled_at,
 };
 use tribunal::foreign::progress::{Standing, leader_gets_on};
-use tribunal::foreign::{Foreign, Journal};
+use tribunal::foreign::{self, Foreign, Journal};
 use tribunal::prelude::*;
 use world::{Case, EventKind, Seed};
 
@@ -254,4 +257,18 @@ fn a_story_has_short_texts_and_no_noise() {
     let story = exhibit.story.join("\n");
     assert!(story.contains("(leads)") && story.contains("call 0=1"), "{story}");
     assert!(!story.contains("Has(") && story.matches('⋯').count() == 1, "{story}");
+}
+
+#[test]
+fn envelopes_are_left_out() {
+    let cases = [
+        ("Paxos(Letter { to: (1, 2), msg: Vote(Vote { n: 3 }) })", "Vote { n: 3 }"),
+        ("Vote(Vote { n: 3 })", "Vote { n: 3 }"),
+        ("Ack(3)", "Ack(3)"),
+        ("Letter { msg: None }", "None"),
+        ("", ""),
+    ];
+    for (text, expected) in cases {
+        assert_eq!(foreign::text(&format_args!("{text}")), expected);
+    }
 }
