@@ -7,10 +7,10 @@ check_lint() {
   rustfmt --edition 2024 --check tests/search/{src/main,{tuning,unseen}/src/lib}.rs \
     tests/{stateright,antithesis}/src/main.rs crates/kernel/loader/main.rs tests/programs/packaged.rs \
     examples/{redis-payments,postgres-transfers}/*/*.rs tests/service-search/tests/*/main.rs
-  shellcheck .ci/run ci/check ci/*.sh examples/{workflows,python-workers,recipes}/*.sh
+  shellcheck .ci/run ci/check ci/*.sh examples/{workflows,deposits,python-workers,recipes}/*.sh
 
   # The Python programs, against the types of their packages.
-  local programs=(examples/{own-programs,python-workers,maelstrom} tests/{antithesis,speed,syscalls} ci/*.py)
+  local programs=(examples/{own-programs,deposits,python-workers,maelstrom} tests/{antithesis,speed,syscalls} ci/*.py)
   local tools=$target/python
   [ -x "$tools/bin/pip" ] || python3 -m venv "$tools"
   "$tools/bin/pip" install --quiet ruff==0.17.8 mypy==2.5.0 -r examples/python-workers/requirements.txt

@@ -47,6 +47,13 @@ check_systems() {
   for fixed in lock-fenced idempotency-atomic api-atomic; do time tribunal test $fixed.toml --seeds "${1:-100}"; done
 }
 
+# Follows docs/tutorials/web-service.md, and compares the output of its commands with the page.
+check_tutorial() {
+  provision apt-get install python3-venv postgresql
+  need python3 /usr/lib/postgresql
+  TUTORIALS_WITH_STACK=1 cargo test --locked --test documents tutorials_print_what_they_show
+}
+
 # Runs five cases of the recipe $1 in the campaign $2, with $3 jobs, and sets $seconds. They must
 # hold, without the assumption that a call fails. The report is in $work/$3.
 recipe_holds() {

@@ -33,9 +33,9 @@ jobs:
       fail-fast: false
       matrix:
         check: [engines, mutants, observe, page, platforms, msrv, policy, packages, documents,
-          tokio, syscalls, like-linux, power-cut, programs, stack, known-bugs, systems, recipes,
-          snapshots, crates, stores, fuzz-canary, search, aimed, power, benchmarks, turmoil,
-          stateright]
+          tokio, syscalls, like-linux, power-cut, programs, stack, known-bugs, systems, tutorial,
+          recipes, snapshots, crates, stores, fuzz-canary, search, aimed, power, benchmarks,
+          turmoil, stateright]
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:

@@ -68,7 +68,7 @@ fn filled<'a>(verb: &str, before: &str, word: &'a str) -> &'a str {
         ("merge", _, "FILE") => "whole.jsonl",
         ("doctor", _, "PATH") => ".",
         ("replay", "--log", "NAME") => "coordinator",
-        (.., "FILE" | "tests/repros/trial/*/*.toml") => REPRO,
+        (.., "FILE" | "tests/repros/trial/*/*.toml" | "tests/repros/*/*.toml") => REPRO,
         (.., "REPRO" | "ID") => "c5538e8b",
         (.., "SCENARIO" | "NAME") => "register",
         (.., "random,NAME") => "random,aimed",

@@ -17,6 +17,11 @@ fn builds_a_package(text: &str) -> bool {
     text.contains("\n$ cargo new ")
 }
 
+/// Returns whether a tutorial needs PostgreSQL and Python's packages.
+fn needs_a_stack(text: &str) -> bool {
+    text.contains("/pip install ")
+}
+
 /// Returns whether `printed` matches the output that a page shows.
 ///
 /// Output without `…` must be exact. Otherwise it is an excerpt, which stays valid when a seed
@@ -86,6 +91,10 @@ fn follow(text: &str) {
         let file = dir.join(header.split_once(' ').map_or("", |(_, name)| name));
         match language {
             "console" => run(body, &mut dir),
+            _ if language == "python" || file.ends_with("tribunal.toml") => {
+                let text = fs::read_to_string(file).expect("the quoted file");
+                assert!(text.contains(rest), "the file does not have this text:\n{block}");
+            }
             "rust" | "toml" => fs::write(file, body).expect("a file name in the first line"),
             "diff" => patch(&file, rest),
             _ => panic!("this block is not checked:\n{block}"),
@@ -93,13 +102,14 @@ fn follow(text: &str) {
     }
 }
 
-/// Tutorials that build a package need the feature `long-tests`, as in `ci/check documents`.
+/// Tutorials that build a package need the feature `long-tests`, as in `ci/check documents`. Those
+/// that need a stack run instead if `TUTORIALS_WITH_STACK` is set, as in `ci/check tutorial`.
 #[test]
 fn tutorials_print_what_they_show() {
+    let with_stack = std::env::var_os("TUTORIALS_WITH_STACK").is_some();
     let mut pages = documents();
-    pages.retain(|(path, text)| {
-        is_tutorial(path) && (cfg!(feature = "long-tests") || !builds_a_package(text))
-    });
+    pages.retain(|(path, text)| is_tutorial(path) && needs_a_stack(text) == with_stack);
+    pages.retain(|(_, text)| cfg!(feature = "long-tests") || !builds_a_package(text));
     assert!(!pages.is_empty());
     for (_, text) in pages {
         follow(&text);
