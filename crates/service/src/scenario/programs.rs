@@ -40,7 +40,9 @@ pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
     if rng.below(SLOW_ONE_IN) == 0 {
         slow_down_one(case, service, rng);
     }
-    time_client_faults(case, (!has_history).then_some(service.calm_length), rng);
+    // Without a history, only a client's start is seen.
+    let operations = if has_history { operations.max(1).into() } else { 1 };
+    time_client_faults(case, service.calm_length / operations, has_history, rng);
     // Without a history only the clients' first calls are seen, so the count starts there.
     for fault in case.faults.iter_mut().filter(|_| !has_history) {
         if let Place::Effect { origin: Some(Origin::Call(id)), nth, .. } = &mut fault.place {
@@ -82,13 +84,17 @@ fn add_long_outage(case: &mut ServiceCase, faults: &[Fault], limit: Duration, rn
 }
 
 /// Times the faults on calls, which the generator has scaled to a timeout that programs do not
-/// have. `whole` is how long a client runs, if only its start is seen.
-fn time_client_faults(case: &mut ServiceCase, whole: Option<Duration>, rng: &mut Rng) {
+/// have. A call without faults takes about `usual`. If `aims` is set, half of the crashes come
+/// during its first messages.
+fn time_client_faults(case: &mut ServiceCase, usual: Duration, aims: bool, rng: &mut Rng) {
     let latency = case.network.slowest;
     for fault in &mut case.faults {
         match &mut fault.kind {
             Kind::DuplicateRequest { after } => *after = moment(rng, latency),
-            Kind::ClientCrash { after } => *after = moment(rng, whole.unwrap_or(12 * latency)),
+            Kind::ClientCrash { after } => {
+                let span = if aims && rng.below(2) == 0 { 12 * latency } else { usual };
+                *after = moment(rng, span);
+            }
             _ => {}
         }
     }
