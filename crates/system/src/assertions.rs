@@ -115,7 +115,7 @@ impl Assertions {
             let file = one_line(file.trim_start_matches("/tribunal/.package/"));
             message += &format!(", at {file}:{}", location["begin_line"]);
         }
-        if details.as_object().is_some_and(|details| !details.is_empty()) {
+        if !details.is_null() && details.as_object().is_none_or(|fields| !fields.is_empty()) {
             message += &format!(", with {:.1000}", details.to_string());
         }
         driver.violate(Verdict::violated("assertion", id, message));

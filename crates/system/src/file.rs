@@ -53,6 +53,8 @@ pub(crate) struct File {
     #[serde(default)]
     pub(crate) expected: Expected,
     pub(crate) shrink: Option<bool>,
+    /// The top of the project, such as `../..`, if that is above the file.
+    pub(crate) root: Option<Spanned<String>>,
     #[serde(default)]
     pub(crate) path: Vec<String>,
     #[serde(default)]

@@ -24,6 +24,14 @@ pub(crate) fn project() -> &'static Path {
     &DIRECTORY
 }
 
+/// Returns the directory that a value of `root` names, unless that is no ancestor of the file's
+/// directory, or is `/`.
+pub(crate) fn root(value: &str) -> Option<&'static Path> {
+    let levels = value.trim_end_matches('/').split('/');
+    let ancestor = project().ancestors().nth(levels.clone().count())?;
+    (levels.into_iter().all(|it| it == "..") && ancestor.parent().is_some()).then_some(ancestor)
+}
+
 /// Splits the text after a `$` into a variable's name and the rest.
 fn split_name(text: &str) -> Option<(&str, &str)> {
     let end = text.find(|c: char| !c.is_ascii_alphanumeric() && c != '_').unwrap_or(text.len());

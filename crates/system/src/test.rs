@@ -6,7 +6,7 @@ use crate::{maelstrom, shell, validate, workload};
 use explorer::subject::{Error, Subject};
 use explorer::{Budget, CaseOptions, Verdict, signature};
 use runner::Settings;
-use service::driver::{Driver, Fact};
+use service::driver::{Driver, Fact, set_project_root};
 use service::{ClientKind, Limits, Options, Trial, Trials};
 use std::io;
 use std::path::Path;
@@ -20,6 +20,9 @@ pub fn play_role() {
         shell::project();
         let file = validate::read(&name);
         file.iter().map(options).for_each(service::configure);
+        let root =
+            file.iter().flat_map(|file| &file.root).filter_map(|it| shell::root(it.get_ref()));
+        root.for_each(|directory| set_project_root(directory.to_owned()));
         runner::conclude(runner::run(&Test { name, file }));
     }
 }

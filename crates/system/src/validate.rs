@@ -88,6 +88,11 @@ pub(crate) fn warnings(file: &File) -> Vec<String> {
         }
     }
     let values = variables(file).flat_map(Variables::values);
+    let commands = file.machines.values().map(|group| group.run.get_ref().as_str());
+    let mut texts = variables(file).flat_map(Variables::values).map(String::as_str).chain(commands);
+    if file.root.is_none() && texts.any(|text| text.contains("$TRIBUNAL_PROJECT/..")) {
+        warnings.push("set `root = \"..\"`, so that programs can use files above this one".into());
+    }
     let names: BTreeSet<_> = values.flat_map(|value| shell::references(value)).collect();
     for name in names.into_iter().filter(|it| *it != PROJECT && !file.passed.contains_key(*it)) {
         warnings.push(format!(
@@ -103,6 +108,9 @@ fn variables(file: &File) -> impl Iterator<Item = &Variables> {
 }
 
 fn check(file: &File) -> Result<(), Mistake> {
+    if let Some(root) = file.root.as_ref().filter(|it| shell::root(it.get_ref()).is_none()) {
+        return mistake(root, "expected a parent directory other than /, such as \"../..\"");
+    }
     if let Some(known) = file.ignore.iter().find(|it| !it.signature.get_ref().contains(" / ")) {
         return mistake(&known.signature, "expected a signature, as a failure's report prints it");
     }

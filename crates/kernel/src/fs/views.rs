@@ -7,6 +7,7 @@ use super::{Body, Directory, FileSystem, LONG_AGO, Mount};
 use crate::disk::Write;
 use crate::file::File;
 use crate::id::{Id, Ino, Pid, Slot, ThreadId};
+use crate::os::files::project_root;
 use crate::state::Kernel;
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
@@ -170,16 +171,22 @@ impl FileSystem {
         // The directory of an installed `tribunal`, such as /usr/bin, is no build directory.
         let build =
             self.host.program.parent().filter(|it| it.ends_with("deps")).and_then(Path::parent);
-        let aliases = [(".target", build), (".package", Some(&self.host.working_directory))];
+        let package = project_root().unwrap_or(&self.host.working_directory);
+        let inside = self.host.working_directory.strip_prefix(package).unwrap_or("".as_ref());
+        let inside: Vec<_> = inside.iter().map(|it| it.to_string_lossy().into_owned()).collect();
+        let aliases = [(".target", build), (".package", Some(package))];
         let aliases = aliases.map(|(name, path)| (name, path.unwrap_or("/".as_ref()).to_owned()));
         let mut text = text.as_bytes().to_vec();
         for (name, host) in aliases.into_iter().filter(|(_, host)| host.parent().is_some()) {
             let alias = format!("/tribunal/{name}");
-            let replaced = replace_directory(&text, host.as_os_str().as_bytes(), alias.as_bytes());
+            let (directory, has_parents) = (host.as_os_str().as_bytes(), !inside.is_empty());
+            let replaced = replace_directory(&text, directory, alias.as_bytes(), has_parents);
             if replaced != text {
                 let root = self.provide_directory(self.mount_points, name, Some(host));
-                for generated in GENERATED.into_iter().filter(|_| name == ".package") {
-                    self.provide_directory(root, generated, None);
+                if name == ".package" {
+                    let own =
+                        inside.iter().fold(root, |at, it| self.provide_directory(at, it, None));
+                    GENERATED.iter().for_each(|it| _ = self.provide_directory(own, it, None));
                 }
             }
             text = replaced;
@@ -209,14 +216,20 @@ impl FileSystem {
     }
 }
 
-/// Replaces `directory` with `alias` at the start of each path in `text`, unless `/..` follows.
-fn replace_directory(mut text: &[u8], directory: &[u8], alias: &[u8]) -> Vec<u8> {
+/// Replaces `directory` with `alias` at the start of each path in `text`. A path with `/..` may
+/// lead out of the alias, so it is kept unless `has_parents` says that the alias has room for that.
+fn replace_directory(
+    mut text: &[u8],
+    directory: &[u8],
+    alias: &[u8],
+    has_parents: bool,
+) -> Vec<u8> {
     let mut result = Vec::new();
     while let Some((first, after_first)) = text.split_first() {
         let starts_path = result.last().is_none_or(|byte| b"=:,@ ".contains(byte));
         let stays = |rest: &&[u8]| {
             rest.first().is_none_or(|byte| b"/:, ".contains(byte))
-                && !rest.windows(3).any(|three| three == b"/..")
+                && (has_parents || !rest.windows(3).any(|three| three == b"/.."))
         };
         match text.strip_prefix(directory).filter(|rest| starts_path && stays(rest)) {
             Some(rest) => {
@@ -238,7 +251,7 @@ mod tests {
 
     #[test]
     fn only_whole_directories_at_the_start_of_paths_are_replaced() {
-        let replaced = |text: &str| replace_directory(text.as_bytes(), b"/app", b"/x");
+        let replaced = |text: &str| replace_directory(text.as_bytes(), b"/app", b"/x", false);
         assert_eq!(replaced("--config=/app/a.toml"), b"--config=/x/a.toml");
         assert_eq!(replaced("/app:/app/lib"), b"/x:/x/lib");
         for kept in ["/apple", "/srv/app/a", "/app/../a", "http://host/app"] {

@@ -11,6 +11,22 @@ use std::ops::Range;
 use std::os::fd::{AsFd, AsRawFd as _, BorrowedFd, FromRawFd as _, OwnedFd, RawFd};
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
+
+static ROOT: OnceLock<PathBuf> = OnceLock::new();
+
+/// Makes an ancestor of the current directory the top of the project, for all later simulations of
+/// this process. Programs see that directory at a fixed path. Call this before [`hide_outputs`].
+///
+/// [`hide_outputs`]: crate::hide_outputs
+pub fn set_project_root(directory: PathBuf) {
+    ROOT.get_or_init(|| directory);
+}
+
+/// Returns the directory of [`set_project_root`].
+pub(crate) fn project_root() -> Option<&'static Path> {
+    ROOT.get().map(PathBuf::as_path)
+}
 
 /// The real process's working directory, executable and temporary directories.
 pub(crate) struct Environment {

@@ -13,7 +13,7 @@ const CACHES: [&str; 2] = ["__pycache__", ".pytest_cache"];
 static HIDDEN: OnceLock<(PathBuf, Vec<PathBuf>)> = OnceLock::new();
 
 /// Hides these absolute paths from all later simulations of this process, along with the default
-/// outputs and the caches below the current directory.
+/// outputs and the caches in the project.
 pub fn hide_outputs(mut outputs: Vec<PathBuf>) {
     let project = std::env::current_dir().unwrap_or_default();
     outputs.extend(DEFAULT_OUTPUTS.map(|path| project.join(path)));
@@ -24,7 +24,9 @@ pub fn hide_outputs(mut outputs: Vec<PathBuf>) {
 
 pub(super) fn is_hidden(path: &Path) -> bool {
     let Some((project, outputs)) = HIDDEN.get() else { return false };
-    if path.starts_with(project) && path != project {
+    if path.starts_with(super::files::project_root().unwrap_or(project))
+        && !project.starts_with(path)
+    {
         let is_cache = CACHES.iter().any(|cache| path.ends_with(cache)) && !is_installed(path);
         if is_cache || DEFAULT_OUTPUTS.iter().any(|output| path.ends_with(output)) {
             return true;

@@ -14,6 +14,8 @@ use crate::scheduler::Channel;
 use crate::signal::Action;
 use crate::space::{EXECUTABLE, LINKER, PAGE, Remote, STACK, Space};
 use crate::state::Kernel;
+use std::ffi::OsStr;
+use std::os::unix::ffi::OsStrExt as _;
 use std::sync::Arc;
 
 /// What a process has executed, as `/proc/self` shows it.
@@ -75,6 +77,8 @@ impl Kernel {
                 return Ok(elf);
             };
             let line = script.split(|byte| *byte == b'\n').next().unwrap_or_default().trim_ascii();
+            // A virtual environment's scripts name their interpreter by its path on the host.
+            let line = self.fs.portable(OsStr::from_bytes(line));
             let words = line.splitn(2, u8::is_ascii_whitespace).map(|it| it.trim_ascii().to_vec());
             let rest = image.arguments.drain(..).skip(1);
             image.arguments = words.chain([path]).chain(rest).collect();

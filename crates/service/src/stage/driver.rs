@@ -5,7 +5,7 @@ pub use super::output::{describe_output, gist, one_line};
 pub use super::proxy::{CallFault, Sent};
 pub use crate::evidence::{Check, Fact, Role};
 pub use crate::report::LATENCY;
-pub use kernel::{DEFAULT_PATH, check_error_name};
+pub use kernel::{DEFAULT_PATH, check_error_name, set_project_root};
 
 use super::causes::Transfer;
 use super::state::SharedRun;

@@ -20,7 +20,10 @@ pub(super) fn cause(lines: &[impl AsRef<str>]) -> Option<(usize, &str)> {
         |line| {
             let is_class = |word: &&str| {
                 let name = word.trim_end_matches(':');
-                let is_named = name.contains('.') || word.ends_with(':');
+                // Node puts a code before the colon: `Error [ERR_MODULE_NOT_FOUND]: …`.
+                let is_named = name.contains('.')
+                    || word.ends_with(':')
+                    || line.starts_with(&format!("{word} ["));
                 is_named && (name.ends_with("Error") || name.ends_with("Exception"))
             };
             let is_frame = line.starts_with(char::is_whitespace);

@@ -161,3 +161,48 @@ open("started", "w"); print("ready"); time.sleep(9999)'""""#;
     project.edit("tribunal.toml", "run = 'sh client.sh'", "");
     project.expect("test --seeds 8", 0, &[]);
 }
+
+#[test]
+fn files_above_the_file_have_the_same_paths_in_any_checkout() {
+    let file = r#"root = "../.."
+faults = "none"
+env.SHARED = "$TRIBUNAL_PROJECT/../../shared"
+machines.idle = { run = "sh $TRIBUNAL_PROJECT/../../shared/idle.sh", ready = "true" }
+workload = { run = ". ../../functions.sh; assert always true true false $SHARED", clients = 1 }"#;
+    let project = Project::empty().with("services/api/tribunal.toml", file);
+    let project = project.with("functions.sh", super::FUNCTIONS).with("shared/idle.sh", "sleep 1d");
+    let shared = "/tribunal/.package/services/api/../../shared";
+    project.expect("test services/api --seeds 1 --no-shrink", 1, &[shared]);
+    project.edit("services/api/tribunal.toml", "root = \"../..\"", "root = \"../x\"");
+    project.expect("test services/api", 65, &["expected a parent directory"]);
+    project.edit("services/api/tribunal.toml", "root = \"../x\"", "");
+    project.expect("test services/api --seeds 1", 2, &["set `root"]);
+}
+
+#[test]
+fn a_false_assertion_shows_its_details() {
+    let project = Project::of_client(r#"assert always true true 'false,"details":[7,8]' jobs"#, "");
+    project.expect("test", 1, &["this assertion is false", "with [7,8]"]);
+}
+
+#[test]
+fn an_interpreter_in_the_project_has_the_same_path_in_any_checkout() {
+    // A `#!` line cannot have the space that the usual directory has.
+    let project = Project::of_client("./tool; exit 1", "");
+    let copy = Project(tempfile::TempDir::new().expect("a temporary directory"));
+    crate::common::copy(&project.path(""), &copy.path(""));
+    let interpreter = copy.path("").canonicalize().expect("a directory").join("interpreter");
+    let copy = copy.with("tool", format!("#!{}\n", interpreter.display()));
+    let copy = copy.with("interpreter", "#!/bin/sh\necho I am $0");
+    for script in ["tool", "interpreter"] {
+        let mode = std::os::unix::fs::PermissionsExt::from_mode(0o755);
+        std::fs::set_permissions(copy.path(script), mode).expect("a file");
+    }
+    copy.expect("test", 1, &["I am /tribunal/.package/interpreter"]);
+}
+
+#[test]
+fn the_error_of_node_is_quoted_from_above_its_stack() {
+    let script = "echo 'Error [ERR_CLOSED]: it is closed'; seq -f '    at frame %g' 30; exit 1";
+    Project::of_client(script, "").expect("test", 1, &["│ Error [ERR_CLOSED]: it is closed"]);
+}
