@@ -32,6 +32,15 @@ fn saved_id(project: &Project) -> String {
 }
 
 #[test]
+fn a_story_shows_the_death_of_a_thread_among_many_errors() {
+    let script = r#"noise() { for word; do echo "error: no $word"; done; }
+        entry invoke read; noise a b c d e f; echo 'Exception in thread Thread-3:'
+        noise g h i j k l m n o p q r s; entry ok read; assert always true true false stuck"#;
+    let project = Project::of_client(script, "check = '--model cas-register'");
+    project.expect("test", 1, &["Exception in thread Thread-3:"]);
+}
+
+#[test]
 fn a_long_story_keeps_the_fault_and_the_cited_operations() {
     let project = forgetful();
     let ran = project.run("test").exits(1);

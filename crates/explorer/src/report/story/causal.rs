@@ -142,7 +142,17 @@ fn is_error(line: &str) -> bool {
     const WORDS: [&str; 8] =
         ["error", "fatal", "panic", "exception", "warn", "corrupt", "fail", "lost"];
     let line = line.to_lowercase();
-    !line.starts_with(char::is_whitespace) && WORDS.iter().any(|word| line.contains(word))
+    // Python joins the tracebacks of chained exceptions with these words.
+    let is_frame = line.starts_with(char::is_whitespace) || line.contains("the above exception");
+    !is_frame && WORDS.iter().any(|word| line.contains(word))
+}
+
+/// Returns whether a log line says that an error has ended a thread or a task.
+fn is_uncaught(line: &str) -> bool {
+    const PHRASES: [&str; 5] =
+        ["exception in thread", "never retrieved", "panicked at", "uncaught", "unhandled"];
+    let line = line.to_lowercase();
+    !line.starts_with(char::is_whitespace) && PHRASES.iter().any(|phrase| line.contains(phrase))
 }
 
 impl<'a> Chooser<'a> {
@@ -202,6 +212,9 @@ impl<'a> Chooser<'a> {
             .filter(|line| self.event(*line).is_log() && self.groups[*line] == *line);
         let (errors, others): (Vec<_>, Vec<_>) =
             logs.partition(|it| is_error(&self.lines[*it].text));
+        // A process that survives such an error often stops doing part of its job.
+        let uncaught = errors.iter().copied().filter(|it| is_uncaught(&self.lines[*it].text));
+        self.promote(uncaught.take(MAX_ERRORS / 2).collect::<Vec<_>>(), Reason::Context);
         // The first errors are closest to the cause, and the last ones to the symptom.
         let (early, late) = errors.split_at(errors.len().min(MAX_ERRORS / 2));
         let late = late.iter().rev().take(MAX_ERRORS / 2);
