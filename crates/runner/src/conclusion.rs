@@ -213,8 +213,8 @@ impl Conclusion<'_> {
             lines.push(format!("{name}   VIOLATED   {anomaly}"));
             lines.push(format!("  signature  {}", anomaly.signature()));
             lines.push(
-                "  note     this happened in the first run, which has the setups and no faults. \
-                 There is no case to save: run the test again to repeat it"
+                "  note     this happened in the first run, which has the setups and only \
+                 scripted faults. There is no case to save: run the test again to repeat it"
                     .to_owned(),
             );
         }

@@ -75,6 +75,9 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
         print_line(&exhibit.repro)?;
     }
     let saved = saved?;
+    if saved != path && saved.parent() == path.parent() {
+        print_line(format!("  note     {} is the same failure: delete it", path.display()))?;
+    }
     let again = repros::command(&["replay"], &saved);
     case.print_folder(|root| Folder::of_failure(&exhibit, &Inside::default(), &again, root))?;
     if arguments.emit_test && tests::is_test_engine(case.header.engine.as_deref()) {

@@ -73,7 +73,10 @@ impl SharedRun {
         let setups = &mut self.state().setups;
         setups.time += kernel::now() - began.max(setups.until);
         setups.until = kernel::now();
-        setups.images.insert(step, control::image(machine));
+        // Cases start from a synced image, and so must the rest of this run.
+        let image = control::image(machine);
+        control::restore(machine, &image);
+        setups.images.insert(step, image);
     }
 
     pub(crate) fn load_disk(&self, node: NodeId, directory: &Path) {

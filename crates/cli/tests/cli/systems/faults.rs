@@ -166,6 +166,14 @@ fn a_client_can_crash_late_in_a_long_operation() {
 }
 
 #[test]
+fn a_scripted_power_loss_keeps_what_a_setup_has_written() {
+    let machine = "[machines.db]\nsetup = 'for n in $(seq 20); do echo data >$n; done'
+        run = '[ $(cat * | wc -l) = 20 ] && echo intact && sleep 1d'\nready = { output = 'intact' }";
+    let script = "script = 'fault power-loss db; fault restart db; fault wait-ready db'";
+    Project::of_machines(machine, "sleep 1; checked", script).expect("test", 0, &[]);
+}
+
+#[test]
 fn an_administrative_operation_is_not_checked() {
     let script = r#"entry invoke write 1; entry ok write 1
         entry invoke compact null ',"admin":true'; entry ok compact 7
