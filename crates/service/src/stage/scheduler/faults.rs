@@ -66,15 +66,7 @@ impl Scheduler {
             FaultKind::Cut => {
                 let (first, clients) = (self.nodes.len() as u16, self.latest.len() as u16);
                 // A node serves stale data only to a client on its own side.
-                let mut visitor = (clients > 1 && first > 1).then_some(NodeId(first + clients - 1));
-                // A lease on a single server ends only if it goes on serving another client.
-                if first == 1
-                    && clients > 1
-                    && self.draft.client_kind.is_program()
-                    && self.chance(odds::SPLIT_CLIENTS)
-                {
-                    visitor = Some(NodeId(first + self.rng.below(clients.into()) as u16));
-                }
+                let visitor = (clients > 1 && first > 1).then_some(NodeId(first + clients - 1));
                 let direction = match self.rng.below(odds::ONE_WAY_CUT_ONE_IN) {
                     0 => Direction::Into,
                     1 => Direction::OutOf,

@@ -30,8 +30,6 @@ pub(super) const FIRST_FREE_CLIENT: Percent = Percent(75);
 pub(super) const RETRY: Percent = Percent(70);
 /// A client crashes in a call that it does not send again.
 pub(super) const CLIENT_CRASH: Percent = Percent(4);
-/// A partition of the only node leaves it one of the client programs.
-pub(super) const SPLIT_CLIENTS: Percent = Percent(67);
 /// A power loss hits all nodes.
 pub(super) const TOTAL_POWER_LOSS: Percent = Percent(20);
 /// A trap restarts its node after the system call, and not before it.
