@@ -1,25 +1,40 @@
 # The gate, which every commit must pass. It changes no source file.
 
+# Installs Ruff and mypy in $target/python, and tsc and ESLint beside the page's source.
+install_linters() {
+  [ -x "$target/python/bin/pip" ] || python3 -m venv "$target/python"
+  "$target/python/bin/pip" install --quiet ruff==0.17.8 mypy==2.5.0 \
+    -r examples/python-workers/requirements.txt
+  (cd crates/page/web && npm ci --silent)
+}
+
 # Fastest first. Any warning fails.
 check_lint() {
   cargo fmt --all --check
   cargo fmt --manifest-path fuzz/Cargo.toml --check
   rustfmt --edition 2024 --check tests/search/{src/main,{tuning,unseen}/src/lib}.rs \
     tests/{stateright,antithesis}/src/main.rs crates/kernel/loader/main.rs tests/programs/packaged.rs \
-    examples/{redis-payments,postgres-transfers}/*/*.rs tests/service-search/tests/*/main.rs
-  shellcheck .ci/run ci/check ci/*.sh examples/{workflows,deposits,python-workers,recipes}/*.sh
+    examples/{redis-payments,postgres-transfers}/*/*.rs tests/service-search/tests/*/main.rs \
+    examples/job-queues/apalis/adapter.rs
+  shellcheck .ci/run ci/check ci/*.sh \
+    examples/{workflows,deposits,python-workers,recipes,findings,job-queues/kit}/*.sh
 
   # The Python programs, against the types of their packages.
   local programs=(examples/{own-programs,deposits,python-workers,maelstrom} tests/{antithesis,speed,syscalls} ci/*.py)
-  local tools=$target/python
-  [ -x "$tools/bin/pip" ] || python3 -m venv "$tools"
-  "$tools/bin/pip" install --quiet ruff==0.17.8 mypy==2.5.0 -r examples/python-workers/requirements.txt
-  "$tools/bin/ruff" check --no-cache --config ci/ruff.toml "${programs[@]}" examples/recipes
-  "$tools/bin/ruff" format --no-cache --config ci/ruff.toml --check "${programs[@]}" examples/recipes
+  # The adapters' types need their libraries, so the check `libraries` covers those.
+  local tools=$target/python others=(examples/{recipes,job-queues,locks,findings}) directory
+  install_linters
+  "$tools/bin/ruff" check --no-cache --config ci/ruff.toml "${programs[@]}" "${others[@]}"
+  "$tools/bin/ruff" format --no-cache --config ci/ruff.toml --check "${programs[@]}" "${others[@]}"
   "$tools/bin/mypy" --strict --follow-untyped-imports --cache-dir "$tools/mypy" "${programs[@]}"
+  for directory in examples/{job-queues/kit,locks/kit,findings}; do
+    "$tools/bin/mypy" --strict --cache-dir "$tools/mypy" "$directory"
+  done
 
   # The page's TypeScript: types, lints, and whether the committed bundle matches its source.
-  (cd crates/page/web && npm ci --silent && npm run --silent check)
+  (cd crates/page/web && npm run --silent check)
+  crates/page/web/node_modules/.bin/eslint --config crates/page/web/eslint.config.js \
+    --rule 'no-undef: off' --max-warnings 0 examples/{job-queues,locks}/*/*.mjs
 
   # The fuzz targets are a workspace of their own, with their own lock file.
   cargo metadata --manifest-path fuzz/Cargo.toml --locked --format-version 1 >/dev/null

@@ -149,3 +149,69 @@ check_snapshots() {
   unset CI
   python3 tests/speed/measure.py "$target"/{earlier/,}debug/tribunal "$work/systems" "$@"
 }
+
+# Type-checks the adapter in the directory $1 against its installed library.
+check_adapter_types() (
+  cd "$1"
+  if [ -f requirements.txt ]; then
+    MYPYPATH=../kit "$target/python/bin/mypy" --strict --follow-untyped-imports \
+      --cache-dir "$work/mypy" --python-executable .venv/bin/python ./*.py
+  elif [ -f package.json ]; then
+    "$root/crates/page/web/node_modules/.bin/tsc" --noEmit --allowJs --checkJs --strict \
+      --skipLibCheck --module nodenext --target es2022 --types node ./*.mjs
+  elif [ -f Cargo.toml ]; then
+    cargo clippy --locked --target-dir target -- -D warnings
+  fi
+)
+
+# Runs the example of the guide to job queues, up to its search.
+try_queue_guide() (
+  mkdir queue-test && cp -r job-queues/{kit,dramatiq} queue-test && cd queue-test/dramatiq &&
+    rm -r tests .venv && ../../findings/install.sh queue-test/dramatiq &&
+    "$target/debug/tribunal" test --faults none --seeds 2 &&
+    finds "$target/debug/tribunal" test --no-shrink
+)
+
+# Prints the commands that check the library in the directory $1.
+library_steps() {
+  local file
+  echo "findings/install.sh $1" && echo "check_adapter_types $1"
+  for file in "$1"/tests/repros/*/*.toml; do
+    [ ! -e "$file" ] || echo "finds $target/debug/tribunal replay $file"
+  done
+  # A script without Tribunal names the directory of its library.
+  grep -l "\"$1\"" findings/*.py | sed 's|^|/usr/bin/python3 -B |' || true
+  case $1 in
+    locks/naive) printf "$target/debug/tribunal test %s\n" "$1"/*.toml ;;
+    job-queues/dramatiq) echo try_queue_guide ;;
+  esac
+}
+
+# Usage: ci/check libraries [KIT/LIBRARY]...
+# Installs the pinned job queues and lock clients, replays each finding's saved case, and repeats it
+# without Tribunal. The cases were saved with Debian 12's programs.
+check_libraries() {
+  local library command broken=()
+  provision apt-get install python3-venv redis-server postgresql etcd-server zookeeper \
+    libslf4j-java socat npm
+  need /usr/bin/python3 redis-server /usr/lib/postgresql etcd /usr/share/java/zookeeper.jar socat \
+    micromamba npm
+  # shellcheck source=/dev/null
+  source ci/gate.sh
+  install_linters
+  cargo build --bin tribunal --locked
+  git ls-files -z examples/{job-queues,locks,findings} | tar -c --null -T - | tar -x -C "$work"
+  cd "$work/examples"
+  npm install --silent --prefix . @types/node@24
+  if [ $# = 0 ]; then
+    # shellcheck disable=SC2046 # The names have no spaces.
+    set -- $(dirname {job-queues,locks}/*/tribunal.toml)
+  fi
+  for library; do
+    [ -f "$library/tribunal.toml" ] || fail "no library is named '$library'" 64
+    while read -u 3 -ra command; do
+      "${command[@]}" || broken+=("${command[*]}")
+    done 3< <(library_steps "$library")
+  done
+  [ ${#broken[@]} = 0 ] || fail "these steps fail:$(printf '\n  %s' "${broken[@]}")"
+}

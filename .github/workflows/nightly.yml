@@ -34,7 +34,7 @@ jobs:
       matrix:
         check: [engines, mutants, observe, page, platforms, msrv, policy, packages, documents,
           tokio, syscalls, like-linux, power-cut, programs, stack, known-bugs, systems, tutorial,
-          recipes, snapshots, crates, stores, fuzz-canary, search, aimed, power, benchmarks,
+          recipes, libraries, snapshots, crates, stores, fuzz-canary, search, aimed, power, benchmarks,
           turmoil, stateright]
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
@@ -47,11 +47,20 @@ jobs:
           rustup toolchain install "$TOOLCHAIN" --profile minimal --component clippy,rustfmt
           rustup default "$TOOLCHAIN"
       - name: Install micromamba
-        if: matrix.check == 'known-bugs' || matrix.check == 'recipes'
+        if: contains(fromJSON('["known-bugs", "recipes", "libraries"]'), matrix.check)
         run: |
           conda create --yes --prefix "$HOME/mamba" --override-channels -c conda-forge micromamba
           echo "$HOME/mamba/bin" >>"$GITHUB_PATH"
+      # Its saved cases need Debian 12's Python and servers. Docker's filter forbids turning off ASLR.
+      - name: Run the check on Debian
+        if: matrix.check == 'libraries'
+        run: |
+          docker run --rm --security-opt seccomp=unconfined --volume "$PWD:/checkout" \
+            --volume "$HOME/mamba:/mamba" --workdir /checkout "rust:$TOOLCHAIN-bookworm" sh -c \
+            'git config --global safe.directory /checkout && rustup component add clippy &&
+             PATH=$PATH:/mamba/bin ci/check --install libraries'
       - name: Run the check
+        if: matrix.check != 'libraries'
         env:
           CHECK: ${{ matrix.check }}
           AS_ROOT: ${{ matrix.check == 'power-cut' && 'sudo' || '' }}

@@ -5,7 +5,7 @@ from loopback import expect, stack_of, wait_for
 
 
 def reproduce(library: str) -> None:
-    with stack_of(f"locks/{library}") as stack:
+    with stack_of(library) as stack:
         ports = [stack.redis()[1] for _ in range(3)]
         links = [Link(port) for port in ports]
         a, b = (
@@ -26,5 +26,5 @@ def reproduce(library: str) -> None:
         expect(is_aborted, "A's signal is aborted only after the partition")
 
 
-reproduce("redlock")
-reproduce("sesamecare-redlock")
+reproduce("locks/redlock")
+reproduce("locks/sesamecare-redlock")

@@ -40,9 +40,9 @@ def record(**entry: object) -> None:
     append(os.environ["TRIBUNAL_HISTORY"], entry)
 
 
-def always(condition: bool, message: str, details: object) -> None:
+def check(condition: bool, message: str, details: object, type: str = "always") -> None:
     """Makes an assertion, in the format of Antithesis's SDKs."""
-    kind = {"assert_type": "always", "display_type": "Always", "hit": True, "must_hit": True}
+    kind = {"assert_type": type, "display_type": type.title(), "hit": True, "must_hit": True}
     entry = {"id": message, "message": message, "condition": condition, "details": details}
     path = os.path.join(os.environ["ANTITHESIS_OUTPUT_DIR"], "sdk.jsonl")
     append(path, {"antithesis_assert": kind | entry})
@@ -130,8 +130,8 @@ def final() -> None:
             break
         time.sleep(0.25 + waited / 10)
 
-    always(answer == "ok" or not idle_workers(), "the app can enqueue again", answer)
-    always(not idle_workers(), "every worker takes jobs again", sorted(idle_workers()))
+    check(answer == "ok" or not idle_workers(), "the app can enqueue again", answer)
+    check(not idle_workers(), "every worker takes jobs again", sorted(idle_workers()))
     # Each way to lose a job has its own signature, so that `ignore` and shrinking keep them apart.
     lost = latest_events(unfinished() - given_up)
     for event, promise in [
@@ -139,9 +139,11 @@ def final() -> None:
         ("start", "a job that was interrupted runs again"),
         ("acknowledge", "an acknowledged job starts"),
     ]:
-        always(event not in lost.values(), promise, sorted(it for it in lost if lost[it] == event))
+        check(event not in lost.values(), promise, sorted(it for it in lost if lost[it] == event))
     if "exclusive" in PROMISES:
-        always(not overlaps(), "jobs with the same key never overlap", overlaps())
+        check(not overlaps(), "jobs with the same key never overlap", overlaps())
+    # A queue that refuses every job, or gives up on all, would pass the other checks.
+    check(any(job < FIRST_PROBE for job in finished()), "a job finishes", {}, "sometimes")
     # The checker rejects an element that is listed twice.
     done = finished() if PROMISES & {"once", "unique"} else list(set(finished()))
     done += given_up - set(done)

@@ -158,11 +158,11 @@ fn a_crash_of_a_client_is_no_failed_exit() {
 #[test]
 fn a_client_can_crash_late_in_a_long_operation() {
     let script = "while read -r n _; do
-          entry invoke write $n; sleep 2; : >/tmp/held; sleep 2; rm /tmp/held; entry ok write $n
+          entry invoke write $n; sleep 1; : >/tmp/held; sleep 9; rm /tmp/held; entry ok write $n
         done <$TRIBUNAL_PLAN; exit 0";
     let keys = "check = '--model cas-register'\noperations = 1\nfinal = '[ ! -e /tmp/held ]'";
     let project = Project::of_client(script, keys);
-    project.expect("test --faults client_crash --seeds 200", 1, &["FAULT client crash"]);
+    project.expect("test --faults client_crash,pause --seeds 500", 1, &["FAULT client crash"]);
 }
 
 #[test]
