@@ -28,8 +28,9 @@ impl Inputs {
         }
     }
 
-    /// Returns a story line for each file that differs between the saved run and this one.
+    /// Returns story lines for the files that differ between the saved run and this one.
     pub(crate) fn changes_since(&self, saved: &Self) -> Vec<String> {
+        const MAX_LINES: usize = 8;
         let current = self.0.iter().filter_map(|(path, hash)| match saved.0.get(path) {
             Some(old) => (old != hash).then_some((path, "has changed since the case was saved")),
             None => Some((path, "was not read when the case was saved")),
@@ -38,7 +39,12 @@ impl Inputs {
         // files are missing.
         let unread = saved.0.keys().filter(|it| !self.0.is_empty() && !self.0.contains_key(*it));
         let all = current.chain(unread.map(|path| (path, "is missing, or no longer read")));
-        all.map(|(path, change)| format!("  input    {path} {change}")).collect()
+        // Python's bytecode has a timestamp, so every installation changes all of it.
+        let (bytecode, others): (Vec<_>, Vec<_>) = all.partition(|it| it.0.ends_with(".pyc"));
+        let hidden = (bytecode.len() + others.len()).saturating_sub(MAX_LINES);
+        let shown = others.into_iter().chain(bytecode).take(MAX_LINES);
+        let lines = shown.map(|(path, change)| format!("  input    {path} {change}"));
+        lines.chain((hidden > 0).then(|| format!("  input    and {hidden} more"))).collect()
     }
 }
 
@@ -62,5 +68,14 @@ mod tests {
         let now = inputs(&[("/a \"b\"", "1"), ("/b", "9"), ("/d", "4")]);
         assert_eq!(now.changes_since(&saved), expected);
         assert!(Inputs::of(&Inputs::default().append_to("x = 1\n".into())).is_none());
+    }
+
+    #[test]
+    fn new_bytecode_does_not_hide_another_change() {
+        let paths = (0..100).map(|n| format!("/{n}.pyc")).chain(["/server.py".to_owned()]);
+        let inputs = |hash: &str| Inputs(paths.clone().map(|it| (it, hash.to_owned())).collect());
+        let lines = inputs("1").changes_since(&inputs("2"));
+        assert_eq!(lines[0], "  input    /server.py has changed since the case was saved");
+        assert_eq!(lines[8..], ["  input    and 93 more"]);
     }
 }
