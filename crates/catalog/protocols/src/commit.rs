@@ -329,8 +329,10 @@ pub struct DurableBuilder<'a> {
     balances: Map<Key, i64>,
     applied: Map<RequestId, u32>,
     /// The request and the writes of each prepared transaction.
-    open: Map<TxId, (RequestId, &'a [(Key, i64)])>,
+    open: Map<TxId, (RequestId, NewBalances<'a>)>,
 }
+
+type NewBalances<'a> = &'a [(Key, i64)];
 
 impl<'a> DurableBuilder<'a> {
     /// Sets committed balances.
