@@ -5,7 +5,6 @@ mod document;
 mod membership;
 mod saved;
 #[path = "../../src/foreign/log/short.rs"]
-#[expect(dead_code, reason = "only its unit test runs here")]
 mod short;
 mod stalls;
 
