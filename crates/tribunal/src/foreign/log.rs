@@ -1,5 +1,6 @@
 //! Tests a third-party replicated log. Implement [`ReplicatedLog`], and run a [`LogScenario`].
 
+mod replace;
 mod scenario;
 mod server;
 mod short;

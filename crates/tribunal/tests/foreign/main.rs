@@ -3,9 +3,9 @@
 
 mod document;
 mod membership;
+#[path = "../../src/foreign/log/replace.rs"]
+mod replace;
 mod saved;
-#[path = "../../src/foreign/log/short.rs"]
-mod short;
 mod stalls;
 
 use explorer::{AnyScenario, case_of_seed, judge, judge_recorded};

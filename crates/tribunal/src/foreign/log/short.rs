@@ -1,6 +1,7 @@
 //! Abbreviates a crate's messages and storage calls in stories.
 
 use super::ReplicatedLog;
+use super::replace::replace;
 use crate::foreign::{Records, Stored};
 use explorer::serde::{self, Deserialize, Serialize};
 use std::fmt::{self, Debug};
@@ -58,24 +59,4 @@ impl<T: Debug, L: ReplicatedLog> Debug for Short<T, L> {
         f.write_str(word)?;
         f.write_str(&L::SHORT.iter().fold(rest.to_owned(), |text, rule| replace(&text, *rule)))
     }
-}
-
-fn replace(mut text: &str, (long, short): (&str, &str)) -> String {
-    let (begin, end) = long.split_once('*').unwrap_or((long, ""));
-    let mut new = String::new();
-    while let Some((before, rest)) = text.split_once(begin)
-        && let Some((_, after)) = rest.split_once(end)
-        && after.len() < text.len()
-    {
-        new.extend([before, short]);
-        text = after;
-    }
-    new + text
-}
-
-#[test]
-fn a_star_stands_for_the_shortest_text() {
-    assert_eq!(replace("a: 1, b: 2, a: 33, a: 4", ("a: *, ", "")), "b: 2, a: 4");
-    assert_eq!(replace("Item(Item)", ("Item", "I")), "I(I)");
-    assert_eq!(replace("text", ("*", "!")), "text");
 }
