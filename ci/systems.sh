@@ -151,7 +151,7 @@ check_snapshots() {
 }
 
 # Type-checks the adapter in the directory $1 against its installed library.
-check_adapter_types() (
+typecheck_adapter() (
   cd "$1"
   if [ -f requirements.txt ]; then
     MYPYPATH=../kit "$target/python/bin/mypy" --strict --follow-untyped-imports \
@@ -175,7 +175,7 @@ try_queue_guide() (
 # Prints the commands that check the library in the directory $1.
 library_steps() {
   local file
-  echo "findings/install.sh $1" && echo "check_adapter_types $1"
+  echo "findings/install.sh $1" && echo "typecheck_adapter $1"
   for file in "$1"/tests/repros/*/*.toml; do
     [ ! -e "$file" ] || echo "finds $target/debug/tribunal replay $file"
   done
