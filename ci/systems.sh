@@ -164,10 +164,15 @@ typecheck_adapter() (
   fi
 )
 
-# Runs the example of the guide to job queues, up to its search.
+# Runs the example of the guide to job queues, up to its search. It needs a fresh copy of the files,
+# because the other steps have installed the library.
 try_queue_guide() (
-  mkdir queue-test && cp -r job-queues/{kit,dramatiq} queue-test && cd queue-test/dramatiq &&
-    rm -r tests .venv && ../../findings/install.sh queue-test/dramatiq &&
+  # shellcheck source=/dev/null
+  source "$root/ci/users.sh"
+  mkdir "$work/guide" && cd "$work/guide" &&
+    git -C "$root" ls-files -z examples/job-queues | tar -C "$root" -c --null -T - | tar -x &&
+    guide_block 'job-queues.md' 'mkdir queue-test' >setup.sh &&
+    PATH=/usr/bin:$PATH bash -e setup.sh && cd queue-test/dramatiq &&
     "$target/debug/tribunal" test --faults none --seeds 2 &&
     finds "$target/debug/tribunal" test --no-shrink
 )

@@ -1,5 +1,15 @@
 # Checks that use Tribunal as its users do, from packages of their own.
 
+# Prints the first code block of the guide $1 that starts with $2. Put both arguments in single
+# quotes, so that crates/cli/tests/documents/examples.rs counts the block as checked.
+guide_block() {
+  awk -v start="$2" '
+    /^```/ { if (found) exit; inside = !inside; first = NR + 1; next }
+    inside && NR == first && index($0, start) == 1 { found = 1 }
+    found
+    END { exit !found }' "$root/docs/guides/$1"
+}
+
 # Adds a trial of `machine.run` to a package, which needs the loader to be built from its dependency.
 add_program_trial() {
   sed -i -E '/^tribunal = /s/features = \[/&"services", /' "$1/Cargo.toml"
@@ -138,6 +148,10 @@ check_documents() {
     step cargo run -- list
     step cargo test careless -- --nocapture
     TRIBUNAL_SEED=0x29 cargo test no_money -- --nocapture
+    guide_block 'ci.md' 'cargo test' | sed 's/=10m /=2s /' >"$work/jobs.sh"
+    step bash -e "$work/jobs.sh"
+    mkdir -p .config
+    guide_block 'ci.md' '# .config/nextest.toml' >.config/nextest.toml
     step cargo nextest run
     step cargo run --release -- explore transfers --seeds 2000
     finds cargo run --release -- explore transfers --mutant persist_instead_of_force
@@ -173,13 +187,16 @@ check_documents() {
   )
   git clone --quiet . "$work/tribunal"
   mkdir "$work/on-trial"
-  sed -n '/^# Cargo.toml$/,/^tribunal = /p' docs/guides/published-crates.md >"$work/on-trial/Cargo.toml"
+  guide_block 'published-crates.md' '# Cargo.toml' >"$work/on-trial/Cargo.toml"
   (
     cd "$work/on-trial"
     mkdir src && cp ../tribunal/examples/crates/yrs.rs src/main.rs
     finds cargo run -- explore yrs --seeds 1000 --repros tests/repros
     sed -i 's/=0.24.0/=0.25.0/' Cargo.toml
     step cargo run -- replay tests/repros/yrs/*.toml
+    sed -i 's/^status = "open"/status = "fixed"/' tests/repros/yrs/*.toml
+    guide_block 'published-crates.md' '#[test]' >>src/main.rs
+    step cargo test saved_cases
   )
 
   # This one changes source files, so it gets the clone.

@@ -1,8 +1,13 @@
-//! Tests of the documentation: every command runs, every link and file exists, and the tutorials
-//! print what they show.
+//! Tests of the documentation: every command and example runs, every link and file exists, and the
+//! tutorials print what they show.
 
+#[path = "common/blocks.rs"]
+mod blocks;
 #[path = "documents/commands.rs"]
 mod commands;
+#[cfg(systems)]
+#[path = "documents/examples.rs"]
+mod examples;
 #[path = "documents/names.rs"]
 mod names;
 #[path = "documents/tutorials.rs"]

@@ -14,6 +14,8 @@ use tribunal::{Client, Failure, Machine, Trial};
 
 #[path = "tickets/commands.rs"]
 mod commands;
+#[path = "tickets/guide.rs"]
+mod guide;
 #[path = "tickets/reports.rs"]
 mod reports;
 

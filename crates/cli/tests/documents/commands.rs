@@ -238,7 +238,7 @@ fn every_command_runs() {
 }
 
 /// The scripts and workflows of continuous integration, without their comments.
-fn scripts() -> String {
+pub(crate) fn scripts() -> String {
     let dirs = ["ci", ".github/workflows"].map(|name| root().join(name));
     let files = dirs.iter().flat_map(|dir| fs::read_dir(dir).expect("scripts")).flatten();
     let text: String = files.map(|file| fs::read_to_string(file.path()).expect("a text")).collect();

@@ -1,6 +1,7 @@
 //! Follows each tutorial as a reader would: writes its files, applies its diffs, runs its commands
 //! and compares their output.
 
+use crate::blocks::{blocks, matches};
 use crate::{documents, root};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -20,24 +21,6 @@ fn builds_a_package(text: &str) -> bool {
 /// Returns whether a tutorial needs PostgreSQL and Python's packages.
 fn needs_a_stack(text: &str) -> bool {
     text.contains("/pip install ")
-}
-
-/// Returns whether `printed` matches the output that a page shows.
-///
-/// Output without `…` must be exact. Otherwise it is an excerpt, which stays valid when a seed
-/// draws another case: its lines and words must appear in order, and numbers may differ.
-fn matches(shown: &str, printed: &str) -> bool {
-    if !shown.contains('…') {
-        return shown == printed;
-    }
-    let mut printed = printed.lines();
-    let mut shown = shown.lines().filter(|line| line.trim() != "…");
-    shown.all(|shown| printed.any(|printed| has_words(shown, printed)))
-}
-
-fn has_words(shown: &str, mut printed: &str) -> bool {
-    let mut words = shown.split(|c: char| c == '…' || c.is_whitespace() || c.is_ascii_digit());
-    words.all(|word| printed.split_once(word).map(|(_, rest)| printed = rest).is_some())
 }
 
 /// Runs the commands of a `console` block. `dir` follows the reader's working directory.
@@ -84,8 +67,7 @@ fn follow(text: &str) {
     let status = Command::new("sh").args(["-c", setup]).arg(root()).current_dir(&dir).status();
     assert!(status.expect("a shell").success());
 
-    for block in text.split("```").skip(1).step_by(2) {
-        let (language, body) = block.split_once('\n').expect("a code block");
+    for (language, body) in blocks(text) {
         // Any other block names its file in its first line, after a comment sign or `---`.
         let (header, rest) = body.split_once('\n').expect("a line");
         let file = dir.join(header.split_once(' ').map_or("", |(_, name)| name));
@@ -93,11 +75,11 @@ fn follow(text: &str) {
             "console" => run(body, &mut dir),
             _ if language == "python" || file.ends_with("tribunal.toml") => {
                 let text = fs::read_to_string(file).expect("the quoted file");
-                assert!(text.contains(rest), "the file does not have this text:\n{block}");
+                assert!(text.contains(rest), "the file does not have this text:\n{body}");
             }
             "rust" | "toml" => fs::write(file, body).expect("a file name in the first line"),
             "diff" => patch(&file, rest),
-            _ => panic!("this block is not checked:\n{block}"),
+            _ => panic!("this block is not checked:\n{body}"),
         }
     }
 }

@@ -1,10 +1,13 @@
 //! `tribunal test`, in directories outside the checkout and with an empty `PATH`. The programs need
 //! `/usr/bin/python3`.
 
+#[path = "../../common/blocks.rs"]
+mod blocks;
 mod checks;
 mod ci;
 mod evidence;
 mod faults;
+mod guides;
 mod machines;
 mod maelstrom;
 mod mistakes;
@@ -13,6 +16,7 @@ mod saved;
 mod snapshots;
 
 use crate::common::{Ran, copy, files, json, run, tribunal};
+use blocks::{guide_block, matches};
 use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
@@ -132,16 +136,20 @@ impl Project {
     }
 }
 
+/// Asserts that a guide's block is an excerpt of a command's output.
+#[track_caller]
+fn assert_shows(block: &str, ran: &Ran) {
+    let is_excerpt = matches(&format!("{block}…"), &ran.out);
+    assert!(is_excerpt, "the guide shows\n{block}but the command prints\n{}", ran.out);
+}
+
 #[test]
 fn the_template_fails_replays_from_a_copy_and_holds_once_fixed() {
     let (first, second) = (Project::empty(), Project::empty());
     first.expect("init --programs", 0, &["test my-system"]);
-    let replay = "replay my-system/tests/repros/tribunal-toml/";
-    first.expect(
-        "test my-system",
-        1,
-        &["not linearizable", "rename to value", "invoke write", replay],
-    );
+    let ran = first.run("test my-system").exits(1);
+    assert_shows(&guide_block("any-language.md", "my-system/tribunal.toml"), &ran);
+    assert!(ran.out.contains("replay my-system/tests/repros/tribunal-toml/"), "{}", ran.out);
     assert!(files(&first.path("my-system/target/tribunal/view")).len() >= 4);
 
     fs::remove_dir_all(first.path("my-system/target")).expect("the page");
