@@ -335,8 +335,8 @@ impl Explored {
         reports
     }
 
-    /// Asserts that a failure was found, as expected of an exhibit or a planted bug. Nothing is
-    /// saved.
+    /// Asserts that a failure was found, as expected of a naive protocol or a planted bug.
+    /// Nothing is saved.
     ///
     /// # Panics
     /// If no failure was found.

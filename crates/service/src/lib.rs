@@ -148,6 +148,11 @@ pub fn kinds(list: &str) -> Result<Faults, String> {
     Ok(if kinds.is_empty() { DEFAULT_KINDS } else { kinds })
 }
 
+/// Picks one of `all`, which must not be empty.
+fn pick<T: Copy>(rng: &mut node::Rng, all: &[T]) -> T {
+    all[rng.below(all.len() as u64) as usize]
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

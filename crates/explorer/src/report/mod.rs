@@ -1,4 +1,4 @@
-//! Presents failures to people: shrunk exhibits, stories, explanations, and replays of saved cases.
+//! Presents failures to people: counterexamples, stories, explanations, and replays of saved cases.
 
 mod certainty;
 pub(crate) mod counterexample;

@@ -5,6 +5,7 @@
 //! all their times or by lengthening one fault.
 
 use super::{Service, ServiceCase, starts};
+use crate::pick;
 use node::{Rng, mix};
 use std::time::Duration;
 use world::{Fault, Kind, Origin, Place};
@@ -88,10 +89,6 @@ pub(crate) fn recovery_time(case: &ServiceCase) -> Duration {
     };
     let first = lasting.filter_map(earliest).min().unwrap_or(case.heal_at);
     case.heal_at.saturating_sub(first).saturating_sub(FAULT_PERIOD)
-}
-
-fn pick(rng: &mut Rng, all: &[u64]) -> u64 {
-    all[rng.below(all.len() as u64) as usize]
 }
 
 pub(super) fn moment(rng: &mut Rng, before: Duration) -> Duration {

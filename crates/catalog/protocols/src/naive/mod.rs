@@ -1,6 +1,5 @@
-//! Deliberately broken protocols, called *exhibits*: designs that are common in tutorials and in
-//! production, run with the same operations and checks as the correct ones. Each module explains
-//! the idea and the bug.
+//! Deliberately broken protocols: designs that are common in tutorials and in production, run with
+//! the same operations and checks as the correct ones. Each module explains the idea and the bug.
 //!
 //! Like the designs they model, most have no timeouts, retries or recovery.
 

@@ -138,7 +138,7 @@ impl Scheduler {
     }
 
     fn pick<T: Copy>(&mut self, all: &[T]) -> Option<T> {
-        (!all.is_empty()).then(|| style::pick(&mut self.rng, all))
+        (!all.is_empty()).then(|| crate::pick(&mut self.rng, all))
     }
 
     /// Returns the time for the next decision. No two have the same, so their order is fixed.

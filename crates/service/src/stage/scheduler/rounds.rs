@@ -2,8 +2,9 @@
 
 use super::calls::Role;
 use super::faults::swap;
-use super::style::{Aim, Target, pick};
+use super::style::{Aim, Target};
 use super::{MILLISECOND, Scheduler, odds};
+use crate::pick;
 use node::NodeId;
 use std::time::Duration;
 use world::parts::{Syscall, nanos};

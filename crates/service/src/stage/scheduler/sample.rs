@@ -1,6 +1,7 @@
 //! What the nodes do for one update. The next update will probably be much the same, so this says
 //! which node leads, and at which system calls a fault can hit.
 
+use crate::pick;
 use crate::scenario::event::EventData;
 use crate::stage::trace::Trace;
 use node::{NodeId, Rng};
@@ -84,14 +85,14 @@ impl Sample {
         };
         places.retain(|site, _| matters(site.syscall));
         let (site, calls) = places.iter().nth(rng.below(places.len().max(1) as u64) as usize)?;
-        let earlier = &sites[..=super::style::pick(rng, calls)];
+        let earlier = &sites[..=pick(rng, calls)];
         let nth = earlier.iter().filter(|other| other.syscall == site.syscall).count();
         let edges = match site.syscall {
             Syscall::Sync => [During, During, During, After],
             Syscall::Write => [During, After, After, After],
             _ => [Before, After, After, After],
         };
-        Some((site.syscall, nth as u32, super::style::pick(rng, &edges)))
+        Some((site.syscall, nth as u32, pick(rng, &edges)))
     }
 
     /// Picks one of the update's messages, as a message of `call`.

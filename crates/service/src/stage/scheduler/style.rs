@@ -6,7 +6,7 @@
 use self::Aim::{AfterReply, Before, InFlight, Syscall};
 use self::Target::{Any, Leader, Same};
 use super::odds::Percent;
-use crate::AIMED_KINDS;
+use crate::{AIMED_KINDS, pick};
 use node::Rng;
 use world::FaultKind::{Crash, Cut, Pause, PowerLoss, Reboot, Restart};
 use world::{FaultKind, Faults};
@@ -204,8 +204,4 @@ fn draw_kinds(rng: &mut Rng, allowed: Faults, preferred: &[FaultKind]) -> Vec<Fa
 
 fn pick_odds(rng: &mut Rng, percents: &[u64]) -> Percent {
     Percent(pick(rng, percents))
-}
-
-pub(super) fn pick<T: Copy>(rng: &mut Rng, all: &[T]) -> T {
-    all[rng.below(all.len() as u64) as usize]
 }
