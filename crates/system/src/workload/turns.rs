@@ -101,6 +101,8 @@ impl<'a> Turns<'a> {
 
     /// Returns the call of an operation that starts. `is_busy` is whether another one is open.
     pub(super) async fn take(&self, is_busy: bool) -> Option<Turn> {
+        // The first run has no calls to take, and advancing would drop lines of its plan.
+        self.run.driver.seed()?;
         let is_paced = self.run.driver.is_paced();
         // A wait would also stall the client's other operations, if it has only one thread.
         if !self.reads_plan.get() && self.ready.borrow().is_none() && !(is_paced && is_busy) {

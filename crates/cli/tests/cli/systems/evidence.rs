@@ -65,6 +65,14 @@ fn results_that_nobody_judges_make_the_verdict_unknown() {
     );
 }
 
+/// The first run has no case, so it makes up its plan.
+#[test]
+fn a_client_without_a_history_gets_its_whole_plan() {
+    let script = r#"while read -r number _; do seen="$seen$number "; done <$TRIBUNAL_PLAN
+        set -- $seen; [ $# = $TRIBUNAL_OPERATIONS ] && checked"#;
+    Project::of_client(script, "operations = 4").expect("test", 0, &["HOLDS"]);
+}
+
 #[test]
 fn only_a_majority_of_unchecked_cases_spoils_a_campaign() {
     let with_odds = |test: &str| {
