@@ -7,7 +7,8 @@ use std::os::unix::process::ExitStatusExt as _;
 use std::process::ExitStatus;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// A process that is killed when this is dropped.
+/// A process that is killed when this is dropped. `drop` waits until it has ended: its threads
+/// could otherwise take a wake-up that is meant for the next users of their slots.
 ///
 /// Usually it is our child, and only `drop` reaps it, so its id is not reused until then. A process
 /// that comes from a snapshot is *adopted*: another process reaps it, so we signal it by a pidfd.
@@ -46,11 +47,8 @@ impl Child {
     pub(super) fn status(&self) -> Option<ExitStatus> {
         let (id, pidfd) = &*self.lock();
         if let Some(pidfd) = pidfd {
-            let mut fd = libc::pollfd { fd: pidfd.as_raw_fd(), events: libc::POLLIN, revents: 0 };
-            // SAFETY: the pointer is to one local `pollfd`.
-            let has_ended = unsafe { libc::poll(&raw mut fd, 1, 0) } > 0;
             // Only its parent learns the real status.
-            return has_ended.then(|| ExitStatus::from_raw(libc::SIGKILL));
+            return (poll(pidfd, 0) > 0).then(|| ExitStatus::from_raw(libc::SIGKILL));
         }
         let flags = libc::WEXITED | libc::WNOHANG | libc::WNOWAIT | libc::__WALL;
         // SAFETY: all zeros is a valid `siginfo_t`, which the call fills in if the child has ended.
@@ -64,6 +62,14 @@ impl Child {
     }
 }
 
+/// Waits up to `timeout_ms` for a process to end, or without a limit if that is negative. Returns 1
+/// if it has ended.
+fn poll(pidfd: &OwnedFd, timeout_ms: i32) -> i32 {
+    let mut fd = libc::pollfd { fd: pidfd.as_raw_fd(), events: libc::POLLIN, revents: 0 };
+    // SAFETY: the pointer is to one local `pollfd`.
+    unsafe { libc::poll(&raw mut fd, 1, timeout_ms) }
+}
+
 impl Drop for Child {
     fn drop(&mut self) {
         let (id, pidfd) = &*self.lock();
@@ -71,13 +77,30 @@ impl Drop for Child {
             Some(pidfd) => (libc::SYS_pidfd_send_signal, pidfd.as_raw_fd()),
             None => (libc::SYS_kill, *id),
         };
-        // SAFETY: neither call is given any memory.
-        unsafe {
-            raw::syscall(number, [target as usize, libc::SIGKILL as usize, 0, 0, 0, 0]);
-            while pidfd.is_none()
-                && libc::waitpid(*id, std::ptr::null_mut(), libc::__WALL) < 0
-                && raw::errno() == libc::EINTR
-            {}
+        // SAFETY: the call is given no memory.
+        unsafe { raw::syscall(number, [target as usize, libc::SIGKILL as usize, 0, 0, 0, 0]) };
+        let wait = || match pidfd {
+            Some(pidfd) => poll(pidfd, -1),
+            // SAFETY: the call is given no memory.
+            None => unsafe { libc::waitpid(*id, std::ptr::null_mut(), libc::__WALL) },
+        };
+        while wait() < 0 && raw::errno() == libc::EINTR {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Child;
+    use std::process::Command;
+
+    #[test]
+    fn an_adopted_process_has_ended_once_it_is_dropped() {
+        for _ in 0..20 {
+            let mut process = Command::new("sleep").arg("60").spawn().expect("`sleep` starts");
+            let child = Child::new(process.id() as i32);
+            child.adopt(child.id()).expect("a pidfd");
+            drop(child);
+            assert!(process.try_wait().expect("a status").is_some());
         }
     }
 }
