@@ -70,6 +70,7 @@ repeat_pinned() {
   expect 'JournalRecovery' lose_appended_page
   expect 'next start: .*Did not find meta page' inject jammdb new write:signal=KILL:when=1
   expect 'next start: .*INVALID PAGE TYPE' inject jammdb existing fsync:error=EIO:when=1 '1 0'
+  expect 'commit 4 .*no entry found for key' "$programs/deletion" "$(mktemp -d -p "$work")"
   expect 'next start: .*magic code' inject okaywal new write:signal=KILL:when=1
   expect 'next start: .*crc check failed' inject okaywal existing write:signal=KILL:when=3
   expect 'commit 1: Err.*status 124 next' inject okaywal existing fdatasync:error=EIO:when=1

@@ -50,10 +50,22 @@ fn a_commit_after_a_failed_sync_damages_the_file() -> Sweep {
     Sweep::key_value::<Jammdb>().expect_failure("cannot open after an I/O error")
 }
 
-#[tribunal::test]
-fn survives_crashes_once_created() -> Sweep {
+/// Returns a sweep without the failures above.
+fn crashes_once_created() -> Sweep {
     Sweep::key_value::<Jammdb>()
         .io_errors(false)
         .ignore("cannot create")
         .ignore("after a power loss")
+}
+
+const DELETION: &str = "panic in bucket.rs: no entry found for key";
+
+#[tribunal::test]
+fn a_commit_of_deletions_panics() -> Sweep {
+    crashes_once_created().expect_failure(DELETION)
+}
+
+#[tribunal::test]
+fn survives_crashes_once_created() -> Sweep {
+    crashes_once_created().ignore(DELETION)
 }

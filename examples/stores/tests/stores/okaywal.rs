@@ -1,6 +1,6 @@
-//! Tests okaywal, with an entry for each batch. A workload writes too little for a checkpoint.
+//! Tests okaywal, with an entry for each batch. The log is the only copy, so checkpoints are off.
 
-use okaywal::{Entry, EntryId, LogManager, SegmentReader, WriteAheadLog};
+use okaywal::{Configuration, Entry, EntryId, LogManager, SegmentReader, WriteAheadLog};
 use std::sync::mpsc::{Sender, channel};
 use std::{io, path::Path};
 use tribunal::store::{Log, Result, Sweep};
@@ -29,7 +29,8 @@ impl LogManager for Recovered {
 impl Log for Okaywal {
     fn open(directory: &Path) -> Result<Self> {
         let (sender, entries) = channel();
-        let log = WriteAheadLog::recover(directory, Recovered(sender))?;
+        let configuration = Configuration::default_for(directory).checkpoint_after_bytes(u64::MAX);
+        let log = configuration.open(Recovered(sender))?;
         Ok(Self(log, entries.try_iter().flatten().collect()))
     }
 
