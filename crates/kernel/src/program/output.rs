@@ -38,8 +38,10 @@ impl Kernel {
             return;
         }
         if self.config.echo {
-            let name = &self.machines[machine.0].name;
-            write_stream(libc::STDERR_FILENO, format!("{name}: {text}\n").as_bytes());
+            // This must not allocate. Closures share the heap, and some hash their addresses.
+            for part in [&self.machines[machine.0].name, ": ", &text, "\n"] {
+                write_stream(libc::STDERR_FILENO, part.as_bytes());
+            }
         }
         if job.is_none() {
             let last = self.programs.last_lines.entry(machine).or_default();
