@@ -28,9 +28,9 @@ pub struct Explored {
     /// The replays of the subject's own saved cases.
     pub(crate) replayed: Vec<Replayed>,
     /// The problems in `contradicted` with cases that no test claims.
+    #[cfg_attr(not(feature = "processes"), expect(dead_code, reason = "only scenarios run"))]
     pub(crate) unclaimed: Vec<String>,
     /// The result for `merge`, if the campaign is a shard.
-    #[cfg_attr(not(feature = "processes"), expect(dead_code, reason = "only scenarios run"))]
     pub(crate) shard: Option<String>,
     files: Files,
     pub(crate) caller: Caller,
