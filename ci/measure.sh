@@ -273,7 +273,7 @@ readme_test() {
 
 # Usage: ci/check compare COMMIT
 # Compares HEAD with an earlier commit, in CPU seconds of one paired run: the builds of the README's
-# first command and service test, and a fixed number of random cases.
+# first command and service test, `cargo test`, and a fixed number of random cases.
 check_compare() {
   [ $# = 1 ] || fail 'usage: ci/check compare COMMIT' 64
   need jq
@@ -287,6 +287,8 @@ check_compare() {
   printf '%-28s %8s %8s %7s\n' 'CPU seconds' "$1" HEAD ratio
   pair 'cargo run --release' cargo run --release -- --version
   pair "the README's service test" readme_test
+  pair 'cargo test: the build' env CI=true CARGO_INCREMENTAL=0 cargo test --no-run
+  pair 'cargo test: the tests' env CI=true CARGO_INCREMENTAL=0 cargo test
   # The correct scenarios of the earlier commit. One case each is too few for a verdict.
   scenarios=$(cd "$work/old" && { target/release/tribunal explore --seeds 1 --json || true; } |
     jq -r 'select(.kind == "report" and (.scenario | startswith("naive::") | not)).scenario')
