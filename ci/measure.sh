@@ -277,7 +277,8 @@ readme_test() {
 check_compare() {
   [ $# = 1 ] || fail 'usage: ci/check compare COMMIT' 64
   need jq
-  unset CARGO_TARGET_DIR
+  # An earlier commit may fail on shared inputs that were added since, so neither side reads them.
+  unset CARGO_TARGET_DIR TRIBUNAL_SHARED
   for side in "old:$1" new:HEAD; do
     git clone --quiet --no-checkout . "$work/${side%%:*}"
     git -C "$work/${side%%:*}" checkout --quiet "$(git rev-parse "${side#*:}")"
