@@ -1,6 +1,6 @@
 //! The environment variables with which a nightly job extends every trial's search.
 
-use explorer::Budget;
+use explorer::{Budget, SeedToken};
 use std::num::NonZero;
 use std::time::Duration;
 
@@ -41,7 +41,7 @@ fn apply_from(mut budget: Budget, expects_pass: bool, env: Lookup<'_>) -> Result
     let seeds = read(env, "TRIBUNAL_SEEDS", parse_number)?;
     let time = read(env, "TRIBUNAL_BUDGET", parse_time)?.filter(|_| expects_pass);
     let strategy = read(env, "TRIBUNAL_STRATEGY", str::parse)?.filter(|_| expects_pass);
-    budget.campaign = budget.campaign.or(read(env, "TRIBUNAL_CAMPAIGN", parse_number)?);
+    budget.campaign = budget.campaign.or(read(env, "TRIBUNAL_CAMPAIGN", parse_campaign)?);
     budget.seeds = seeds.or(time.map(|_| UNLIMITED)).unwrap_or(budget.seeds);
     budget.time = time.or(budget.time);
     budget.jobs = read(env, "TRIBUNAL_JOBS", parse_jobs)?.or(budget.jobs);
@@ -60,6 +60,14 @@ fn read<T>(
 
 fn parse_number(text: &str) -> Result<u64, String> {
     text.parse().map_err(|_| "expected a number".into())
+}
+
+/// Parses a number as `--campaign` does, so that a report's hexadecimal one can be pasted.
+fn parse_campaign(text: &str) -> Result<u64, String> {
+    match text.parse() {
+        Ok(SeedToken::Seed(number)) => Ok(number.0),
+        _ => Err("expected a number, decimal or 0x…".into()),
+    }
 }
 
 fn parse_jobs(text: &str) -> Result<NonZero<usize>, String> {
@@ -114,6 +122,11 @@ mod tests {
     }
 
     #[test]
+    fn a_campaign_may_be_hexadecimal() {
+        assert_eq!(with(&[("TRIBUNAL_CAMPAIGN", "0x29")], true).expect("valid").campaign, Some(41));
+    }
+
+    #[test]
     fn an_invalid_value_is_named() {
         for (name, value) in [
             ("TRIBUNAL_BUDGET", "1M"),
@@ -122,6 +135,7 @@ mod tests {
             ("TRIBUNAL_STRATEGY", "best"),
             ("TRIBUNAL_SEEDS", "many"),
             ("TRIBUNAL_JOBS", "0"),
+            ("TRIBUNAL_CAMPAIGN", "sweep-4"),
         ] {
             let error = with(&[(name, value)], true).expect_err("invalid");
             assert!(error.starts_with(&format!("{name}={value:?}: ")), "{error}");
