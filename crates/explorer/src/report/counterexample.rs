@@ -134,11 +134,14 @@ pub(crate) fn exhibit_finding(
 ) -> Result<Counterexample, Broken> {
     let kept = text::parse_case(scenario, &finding.case);
     let case = kept.unwrap_or_else(|_| case_of(scenario, finding.seed, narrow));
-    let exhibit = exhibit_case(Runner::new(scenario, narrow.engine.as_ref()), case, effort)?;
-    exhibit.ok_or_else(|| Broken::Nondeterminism {
+    let runner = Runner::new(scenario, narrow.engine.as_ref());
+    let exhibit = exhibit_case(runner, case, effort)?.ok_or_else(|| Broken::Nondeterminism {
         seed: finding.seed,
         event: format!("it failed ({}), but not on a second run", finding.anomaly),
-    })
+    })?;
+    // The shrinker's snapshots can change a digest. The campaign has confirmed its own without one.
+    let digest = if runner.has_snapshots() { finding.digest } else { exhibit.digest };
+    Ok(Counterexample { digest, ..exhibit })
 }
 
 /// Shrinks and describes a failing case. Returns `None` if it does not fail.

@@ -38,7 +38,7 @@ impl Kernel {
             return;
         }
         if self.config.echo {
-            // This must not allocate. Closures share the heap, and some hash their addresses.
+            // This must not allocate. Closures share the heap, and some depend on addresses.
             for part in [&self.machines[machine.0].name, ": ", &text, "\n"] {
                 write_stream(libc::STDERR_FILENO, part.as_bytes());
             }

@@ -242,8 +242,9 @@ impl Processes {
         }
         let seed = toml::from_str::<ServiceCase>(&cold.case).ok()?.seed;
         self.disable(format!(
-            "a run of seed {seed} from a snapshot differed from its cold run. That is a bug in \
-             Tribunal: please report it. The test went on without snapshots"
+            "a run of seed {seed} from a snapshot differed from its cold run. The test went on \
+             without snapshots. Unless its Rust code depends on heap addresses, this is a bug in \
+             Tribunal: please report it"
         ));
         Some(ran)
     }
