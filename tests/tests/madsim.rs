@@ -219,15 +219,17 @@ fn impostor(name: &str, says: &str, then: &str) -> Result<PathBuf, Failed> {
 }
 
 fn hello() -> String {
-    let version = env!("CARGO_PKG_VERSION");
-    format!(r#"{{"worker":"engine-madsim","protocol":1,"tribunal":"{version}","madsim":true}}"#)
+    let (release, number) = (env!("CARGO_PKG_VERSION"), worker::protocol::VERSION);
+    format!(
+        r#"{{"worker":"engine-madsim","protocol":{number},"tribunal":"{release}","madsim":true}}"#
+    )
 }
 
 fn strangers_are_refused() -> Result<(), Failed> {
     let ours = hello();
     for (name, says, why) in [
         ("flag", ours.replace("true", "false"), "without `--cfg madsim`"),
-        ("protocol", ours.replace(":1", ":2"), "version 2 of the protocol, expected 1"),
+        ("protocol", ours.replace("protocol\":", "protocol\":99"), "of the protocol, expected"),
         ("version", ours.replace(env!("CARGO_PKG_VERSION"), "0.0.9"), "to Tribunal 0.0.9"),
         ("name", ours.replace("engine-", "other-"), "\"other-madsim\", expected"),
         ("garbage", "hello".to_owned(), "did not identify itself"),
