@@ -135,13 +135,12 @@ pub(crate) fn exhibit_finding(
     let kept = text::parse_case(scenario, &finding.case);
     let case = kept.unwrap_or_else(|_| case_of(scenario, finding.seed, narrow));
     let runner = Runner::new(scenario, narrow.engine.as_ref());
-    let exhibit = exhibit_case(runner, case, effort)?.ok_or_else(|| Broken::Nondeterminism {
+    // The campaign has confirmed its digest without a snapshot.
+    let cold_digest = runner.has_snapshots().then_some(finding.digest);
+    shrink_and_describe(runner, case, effort, cold_digest)?.ok_or_else(|| Broken::Nondeterminism {
         seed: finding.seed,
         event: format!("it failed ({}), but not on a second run", finding.anomaly),
-    })?;
-    // The shrinker's snapshots can change a digest. The campaign has confirmed its own without one.
-    let digest = if runner.has_snapshots() { finding.digest } else { exhibit.digest };
-    Ok(Counterexample { digest, ..exhibit })
+    })
 }
 
 /// Shrinks and describes a failing case. Returns `None` if it does not fail.
@@ -152,6 +151,19 @@ pub(crate) fn exhibit_case(
     runner: Runner<'_>,
     case: AnyCase,
     effort: Option<&Effort>,
+) -> Result<Option<Counterexample>, Broken> {
+    let takes_snapshots = runner.has_snapshots() && effort.is_some();
+    let cold_digest = takes_snapshots.then(|| runner.judge(&case).digest);
+    shrink_and_describe(runner, case, effort, cold_digest)
+}
+
+/// Implements [`exhibit_case`]. The shrinker's snapshots can change the original case's digest, so
+/// `cold_digest` is reported instead, if there is one.
+fn shrink_and_describe(
+    runner: Runner<'_>,
+    case: AnyCase,
+    effort: Option<&Effort>,
+    cold_digest: Option<u64>,
 ) -> Result<Option<Counterexample>, Broken> {
     let seed = case.seed;
     let unrepeatable = |event| Broken::Nondeterminism { seed, event };
@@ -179,7 +191,7 @@ pub(crate) fn exhibit_case(
     let is_confirmed =
         is_thrifty && repeat::agree(&outcome, &runner.for_shrinking().judge(&shrunk.case));
     if !is_confirmed && runner.blame_snapshots(&shrunk.case) {
-        return exhibit_case(runner, case, Some(effort));
+        return shrink_and_describe(runner, case, Some(effort), cold_digest);
     }
     if !outcome.verdict.is_violated() {
         return Err(unrepeatable(repeat::explain(runner, &shrunk.case, &first, &outcome)));
@@ -187,8 +199,9 @@ pub(crate) fn exhibit_case(
     if !is_confirmed {
         repeat::check(runner, &shrunk.case, &outcome).map_err(unrepeatable)?;
     }
+    let digest = cold_digest.unwrap_or(first.digest);
     let exhibit = describe(runner, shrunk, &outcome, record);
-    Ok(exhibit.map(|exhibit| Counterexample { seed, digest: first.digest, ..exhibit }))
+    Ok(exhibit.map(|exhibit| Counterexample { seed, digest, ..exhibit }))
 }
 
 fn unshrunk(case: AnyCase) -> Shrunk<AnyCase> {

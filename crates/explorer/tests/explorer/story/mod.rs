@@ -2,6 +2,7 @@
 
 mod pair;
 mod search;
+mod snapshots;
 mod stopped;
 mod sweep;
 mod why;

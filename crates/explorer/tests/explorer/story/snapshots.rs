@@ -1,0 +1,85 @@
+//! Tests that a shrunk failure has the digests of cold runs, whatever snapshots change.
+
+use super::case;
+use super::pair::{Pair, Pairs};
+use checkers::{Anomaly, Verdict};
+use explorer::{AnyScenario, Counterexample, Engine, Outcome, Record, Repro, Run, Shape};
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use world::Faults;
+
+const COLD: u64 = 1;
+
+/// Fails every case. From a snapshot, a case that contains `sensitive` has another digest.
+#[derive(Debug)]
+struct Forking {
+    sensitive: &'static str,
+    is_blamed: AtomicBool,
+}
+
+fn failure(digest: u64) -> Outcome {
+    Outcome { digest, ..Outcome::violated("pair", "lost", "") }
+}
+
+impl Engine for Forking {
+    fn name(&self) -> &'static str {
+        "forking"
+    }
+
+    fn kinds(&self) -> Faults {
+        Faults::NONE
+    }
+
+    fn is_deterministic(&self) -> bool {
+        true
+    }
+
+    fn sees_syscalls(&self) -> bool {
+        true
+    }
+
+    fn has_snapshots(&self) -> bool {
+        !self.is_blamed.load(Ordering::Relaxed)
+    }
+
+    fn blame_snapshots(&self, _: &str) -> bool {
+        !self.is_blamed.swap(true, Ordering::Relaxed)
+    }
+
+    fn judge(&self, _: &str, _: &str, _: bool) -> (Outcome, Record) {
+        (failure(COLD), Record::default())
+    }
+
+    fn judge_for_shrinking(&self, _: &dyn AnyScenario, case: &str) -> Outcome {
+        failure(COLD + u64::from(self.has_snapshots() && case.contains(self.sensitive)))
+    }
+
+    fn record_for_shrinking(&self, scenario: &dyn AnyScenario, case: &str) -> (Outcome, Record) {
+        (self.judge_for_shrinking(scenario, case), Record::default())
+    }
+}
+
+/// Shrinks a saved case. Also returns whether the engine still uses snapshots.
+fn shrink(sensitive: &'static str) -> (Counterexample, bool) {
+    let check = |_: &Run<'_, Pair>| Verdict::Holds;
+    let scenario = Pairs { name: "pair", shape: Shape::default(), check };
+    let engine: Arc<dyn Engine> = Arc::new(Forking { sensitive, is_blamed: false.into() });
+    let repro = Repro::open(&Anomaly::new("pair", "lost", ""), COLD, case(Vec::new()));
+    let text = repro.to_text().expect("a case");
+    let shrunk = scenario.shrink(Some(&engine), Path::new("pair"), &text).expect("a repro");
+    (shrunk.expect("it fails"), engine.has_snapshots())
+}
+
+#[test]
+fn the_original_case_keeps_its_cold_digest() {
+    // The shrinker removes every call with an amount.
+    let (shrunk, has_snapshots) = shrink("amount");
+    assert_eq!((shrunk.digest, shrunk.small_digest, has_snapshots), (COLD, COLD, true));
+}
+
+#[test]
+fn shrinking_starts_again_without_snapshots_if_they_change_its_result() {
+    let (shrunk, has_snapshots) = shrink("pair");
+    assert_eq!((shrunk.digest, shrunk.small_digest, has_snapshots), (COLD, COLD, false));
+}
