@@ -45,6 +45,7 @@ pub fn host() -> Result<String, Error> {
 /// If cargo cannot be started, or fails.
 pub fn run(cargo: &mut Command, progress: Progress<'_>) -> Result<Vec<Artifact>, Error> {
     cargo.args(["--message-format=json", "--color=never"]).stdin(Stdio::null());
+    remove_package_variables(cargo);
     let child = cargo.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
     let mut child = child.map_err(|error| Error::Tool("cargo", error))?;
     let stdout = BufReader::new(child.stdout.take().expect("standard output is piped"));
@@ -74,5 +75,44 @@ pub fn run(cargo: &mut Command, progress: Progress<'_>) -> Result<Vec<Artifact>,
     match child.wait().map_err(|error| Error::Tool("cargo", error))? {
         status if status.success() => Ok(executables),
         status => Err(Error::Failed(format!("{errors}{other}cargo ended with {status}"))),
+    }
+}
+
+/// Removes the variables with which `cargo run` and `cargo test` describe the running package. Some
+/// build scripts, such as `ring`'s, watch them, so cargo would rebuild those crates and their
+/// dependents, and again in the user's next build.
+fn remove_package_variables(cargo: &mut Command) {
+    let prefixes = ["CARGO_MANIFEST_", "CARGO_PKG_"];
+    for (name, _) in std::env::vars_os() {
+        let text = name.to_string_lossy();
+        if text == "OUT_DIR" || prefixes.iter().any(|prefix| text.starts_with(prefix)) {
+            cargo.env_remove(name);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::fs;
+
+    #[test]
+    fn a_build_from_a_shell_stays_fresh_under_cargo() -> io::Result<()> {
+        let directory = tempfile::tempdir()?;
+        let root = directory.path();
+        fs::write(root.join("Cargo.toml"), "package = { name = 'app' }\n[workspace]")?;
+        let script = "fn main() { println!(\"cargo:rerun-if-env-changed=CARGO_PKG_NAME\") }";
+        fs::write(root.join("build.rs"), script)?;
+        fs::create_dir(root.join("src"))?;
+        fs::write(root.join("src/main.rs"), "fn main() {}")?;
+        let build = || {
+            let mut cargo = Command::new("cargo");
+            cargo.current_dir(root).args(["build", "--target-dir=target"]);
+            cargo
+        };
+        assert!(build().env_remove("CARGO_PKG_NAME").output()?.status.success());
+        let built = run(&mut build(), &mut |_| {}).expect("it compiles");
+        assert!(built[0].fresh);
+        Ok(())
     }
 }
