@@ -250,15 +250,15 @@ pair() {
   for side in old new; do
     (
       cd "$work/$side"
-      TIMEFORMAT='%U %S'
-      { time "$@" >"../$side.log" 2>&1; } 2>"../$side.time" || { tail "../$side.log" && false; }
+      python3 "$root/ci/cpu.py" "../$side.log" bash -ec '"$@"' _ "$@" >"../$side.time" ||
+        { tail "../$side.log" && false; }
     ) &
     pids+=($!)
   done
   wait "${pids[0]}"
   wait "${pids[1]}"
   paste "$work/old.time" "$work/new.time" | awk -v name="$name" \
-    '{ old = $1 + $2; new = $3 + $4; printf "%-28s %8.1f %8.1f %7.2f\n", name, old, new, new / old }'
+    '{ printf "%-28s %8.1f %8.1f %7.2f\n", name, $1, $2, $2 / $1 }'
 }
 
 # Builds the README's service test in a new package, with the README's manifest.
@@ -276,7 +276,8 @@ readme_test() {
 # first command and service test, `cargo test`, and a fixed number of random cases.
 check_compare() {
   [ $# = 1 ] || fail 'usage: ci/check compare COMMIT' 64
-  need jq
+  need jq python3
+  export -f readme_test
   # An earlier commit may fail on shared inputs that were added since, so neither side reads them.
   unset CARGO_TARGET_DIR TRIBUNAL_SHARED
   for side in "old:$1" new:HEAD; do
