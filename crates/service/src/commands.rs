@@ -1,7 +1,7 @@
 //! The API for real servers: preparing their disks, waiting until they are ready, and running
 //! commands beside them.
 
-use crate::stage;
+use crate::execution;
 use crate::trial::{Client, Machine};
 use std::borrow::Borrow;
 use std::io;
@@ -18,14 +18,14 @@ impl Machine {
     /// machine the disk that the command has left, all synced, and takes no time. So the command
     /// must not change anything else. If it fails, so does the test, with its output.
     pub async fn setup(&self, command: impl Borrow<Command>) {
-        self.stage.set_up(self.id, command.borrow()).await;
+        self.shared.set_up(self.id, command.borrow()).await;
     }
 
     /// Replaces the machine's disk with a directory of the host, which is read once per test and
     /// never changed. A relative path starts at the package. Call this before the machine runs
     /// anything.
     pub fn load_disk(&self, directory: impl AsRef<Path>) {
-        self.stage.load_disk(self.id, directory.as_ref());
+        self.shared.load_disk(self.id, directory.as_ref());
     }
 
     /// Runs a command to its end, beside the machine's own process. Its output also appears in the
@@ -34,7 +34,7 @@ impl Machine {
     /// # Errors
     /// If the machine is down.
     pub async fn exec(&self, command: impl Borrow<Command>) -> io::Result<Output> {
-        self.stage.exec(self.id, command.borrow()).await
+        self.shared.exec(self.id, command.borrow()).await
     }
 
     /// Waits until the machine listens on a TCP port.
@@ -42,12 +42,12 @@ impl Machine {
     /// This and the other waits give up after a minute without faults, or after `startup_time` if
     /// that is longer. The test then fails with the machine's last output.
     pub async fn wait_for_port(&self, port: u16) {
-        self.stage.await_port(self.id, port).await;
+        self.shared.await_port(self.id, port).await;
     }
 
     /// Runs a command, such as `pg_isready`, on the machine again and again until it succeeds.
     pub async fn wait_for_command(&self, command: impl Borrow<Command>) {
-        self.stage.await_command(self.id, command.borrow()).await;
+        self.shared.await_command(self.id, command.borrow()).await;
     }
 }
 
@@ -58,6 +58,6 @@ impl Client {
     /// # Errors
     /// If this is called outside a trial.
     pub async fn exec(&self, command: impl Borrow<Command>) -> io::Result<Output> {
-        stage::exec_here(command.borrow()).await
+        execution::exec_here(command.borrow()).await
     }
 }

@@ -9,7 +9,7 @@
 //! The test program is started again in the roles of [`worker::test_program`]. As the subject, it
 //! runs the body without faults until the clients start, to learn which nodes and operations the
 //! body declares. Those become a [`scenario`], whose cases `engine` sends to fork servers. A fork
-//! server runs each case in a child process (`stage`), so statics, hasher seeds and heap addresses
+//! server runs each case in a child process (`execution`), so statics, hasher seeds and heap addresses
 //! start out the same in every run.
 //!
 //! The body uses the API in [`trial`]. There, operations have the test's own type; cases store them
@@ -19,12 +19,6 @@ mod commands;
 mod connections;
 mod engine;
 mod evidence;
-mod options;
-mod report;
-mod request;
-pub mod scenario;
-mod script;
-mod sequence;
 #[cfg(not(all(
     target_os = "linux",
     target_env = "gnu",
@@ -32,9 +26,15 @@ mod sequence;
     not(madsim)
 )))]
 #[path = "nowhere.rs"]
-mod stage;
+mod execution;
 #[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64", not(madsim)))]
-mod stage;
+mod execution;
+mod options;
+mod report;
+mod request;
+pub mod scenario;
+mod script;
+mod sequence;
 mod subject;
 pub mod trial;
 
@@ -45,13 +45,13 @@ pub mod data {
 
 pub use connections::keep_connection;
 pub use engine::{Limits, Service, answer, campaign, run_in_process};
+#[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64", not(madsim)))]
+pub use execution::driver;
+pub use execution::exit;
 pub use options::{ClientKind, Options, configure};
 pub use request::Request;
 pub use script::Script;
 pub use sequence::sequence;
-#[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64", not(madsim)))]
-pub use stage::driver;
-pub use stage::exit;
 pub use subject::Trials;
 pub use trial::{Body, Client, Ending, Failure, Judgement, Machine, Trial};
 pub use world::parts::DiskModel;

@@ -66,7 +66,7 @@ pub(crate) fn run(body: Body<'_>, job: Job, shown: Shown, _: Option<&Server>) ->
     let _never = (job.case, job.course, job.detail, job.deadline, job.snapshots);
     let _never = (job.options, ClientKind::can_be_partitioned);
     let _never = (Server::next_job, crate::scenario::starts::prefix);
-    let _never = |stage: SharedRun| body(Trial::on(stage));
+    let _never = |shared: SharedRun| body(Trial::on(shared));
     let _never = (EventData::store, Choices::fires, recovery_time, close_idle, shown.echo);
     Outcome::unknown(WHY.to_owned()).into()
 }

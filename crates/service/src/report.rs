@@ -2,7 +2,7 @@
 
 use crate::evidence::rules::{Campaign, NETWORK_FAULTS, NO_TRAFFIC};
 use crate::evidence::{Check, Count, Fact, Hit};
-use crate::{ClientKind, DiskModel, NOT_EXERCISED, stage};
+use crate::{ClientKind, DiskModel, NOT_EXERCISED, execution};
 use explorer::story::plural;
 use explorer::{Counterexample, Report};
 use serde_json::{Value, json};
@@ -259,7 +259,7 @@ impl Campaign<'_> {
         let states =
             is_narrowed.then(|| format!("disk states that were observed, but not on {disk}"));
         let always = [threads, posix, statics, corruption, states].into_iter().flatten();
-        let here = stage::gaps().into_iter().map(|gap| format!("  not on this host   {gap}"));
+        let here = execution::gaps().into_iter().map(|gap| format!("  not on this host   {gap}"));
         always.map(|what| format!("  not exercised   {what}")).chain(here).collect()
     }
 }

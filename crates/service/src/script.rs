@@ -1,8 +1,8 @@
 //! The API for scripted scenarios: faults and calls that a test's body makes itself.
 
 use crate::evidence::Fact;
+use crate::execution::{self, SharedRun};
 use crate::request::Request;
-use crate::stage::{self, SharedRun};
 use crate::trial::{Answered, Client, Failure, Machine, Trial, Workload, to_data, typed};
 use history::History;
 use proptest::strategy::Strategy;
@@ -39,7 +39,7 @@ pub(crate) enum LinkAction {
 ///
 /// Its calls come from a machine that no partition affects, so they reach any node that is up.
 pub struct Script<Op, Ret> {
-    stage: SharedRun,
+    shared: SharedRun,
     workload: Workload,
     types: PhantomData<fn(Op) -> Ret>,
 }
@@ -57,7 +57,7 @@ where
     /// # Panics
     /// If the operation cannot be serialized.
     pub async fn call(&self, machine: &Machine, op: Op) -> Result<Ret, Failure> {
-        self.stage.call(machine.id, to_data(&op), Self::result).await
+        self.shared.call(machine.id, to_data(&op), Self::result).await
     }
 
     /// Sends an operation to each machine in turn, and returns the results. Use it for final reads
@@ -73,14 +73,14 @@ where
     ) -> Vec<Result<Ret, Failure>> {
         let (op, mut results) = (to_data(&op), Vec::new());
         for machine in machines {
-            let mut result = self.stage.call(machine.id, op.clone(), Self::result).await;
+            let mut result = self.shared.call(machine.id, op.clone(), Self::result).await;
             for _ in 1..TRIES {
                 let Err(Failure::Info(_)) = result else { break };
-                stage::sleep(RETRY_DELAY).await;
-                result = self.stage.call(machine.id, op.clone(), Self::result).await;
+                execution::sleep(RETRY_DELAY).await;
+                result = self.shared.call(machine.id, op.clone(), Self::result).await;
             }
             if let Err(Failure::Info(_)) = result {
-                self.stage.add_fact(Fact::Unanswered);
+                self.shared.add_fact(Fact::Unanswered);
             }
             results.push(result);
         }
@@ -96,13 +96,13 @@ where
     where
         S: Strategy<Value = Op> + 'static,
     {
-        self.stage.work(self.workload.clone().generating(count, ops)).await;
+        self.shared.work(self.workload.clone().generating(count, ops)).await;
     }
 
     /// Returns the history of all calls, scripted and generated.
     #[must_use]
     pub fn history(self) -> History<Op, Ret> {
-        typed(self.stage.take_history())
+        typed(self.shared.take_history())
     }
 
     fn result(answered: &Answered) -> Result<Ret, Failure> {
@@ -141,34 +141,34 @@ impl Trial {
         Fut: Future<Output = Result<Ret, Failure>> + 'static,
     {
         let workload = Workload::new(ask);
-        self.stage.declare_script(workload.clone());
-        Script { stage: self.stage.clone(), workload, types: PhantomData }
+        self.shared.declare_script(workload.clone());
+        Script { shared: self.shared.clone(), workload, types: PhantomData }
     }
 
     /// Drops all packets between two machines, until [`repair`](Self::repair).
     pub fn partition(&self, a: &Machine, b: &Machine) {
-        self.stage.act_on_links(a.id, Some(b.id), LinkAction::Cut);
+        self.shared.act_on_links(a.id, Some(b.id), LinkAction::Cut);
     }
 
     /// Drops the packets from one machine to another, until [`repair`](Self::repair).
     #[doc(alias = "partition_oneway")]
     pub fn partition_one_way(&self, from: &Machine, to: &Machine) {
-        self.stage.act_on_links(from.id, Some(to.id), LinkAction::CutOneWay);
+        self.shared.act_on_links(from.id, Some(to.id), LinkAction::CutOneWay);
     }
 
     /// Ends the scripted partition between two machines.
     pub fn repair(&self, a: &Machine, b: &Machine) {
-        self.stage.act_on_links(a.id, Some(b.id), LinkAction::Repair);
+        self.shared.act_on_links(a.id, Some(b.id), LinkAction::Repair);
     }
 
     /// Holds back all packets between two machines, until [`release`](Self::release).
     pub fn hold(&self, a: &Machine, b: &Machine) {
-        self.stage.act_on_links(a.id, Some(b.id), LinkAction::Hold);
+        self.shared.act_on_links(a.id, Some(b.id), LinkAction::Hold);
     }
 
     /// Delivers the held packets between two machines, in order.
     pub fn release(&self, a: &Machine, b: &Machine) {
-        self.stage.act_on_links(a.id, Some(b.id), LinkAction::Release);
+        self.shared.act_on_links(a.id, Some(b.id), LinkAction::Release);
     }
 }
 
@@ -177,47 +177,47 @@ impl Machine {
     /// Kills the machine's process, which stays down until [`restart`](Self::restart). Its file
     /// writes are kept.
     pub fn crash(&self) {
-        self.stage.act_on_machine(self.id, MachineAction::Crash);
+        self.shared.act_on_machine(self.id, MachineAction::Crash);
     }
 
     /// Cuts the machine's power until [`restart`](Self::restart). Each case decides which unsynced
     /// writes are lost.
     pub fn cut_power(&self) {
-        self.stage.act_on_machine(self.id, MachineAction::CutPower);
+        self.shared.act_on_machine(self.id, MachineAction::CutPower);
     }
 
     /// Starts the machine's process, after killing it if it is running. This does not wait for it
     /// to listen.
     #[doc(alias = "bounce")]
     pub fn restart(&self) {
-        self.stage.act_on_machine(self.id, MachineAction::Restart);
+        self.shared.act_on_machine(self.id, MachineAction::Restart);
     }
 
     /// Stops the process's threads until [`resume`](Self::resume). Its clocks keep running.
     pub fn pause(&self) {
-        self.stage.act_on_machine(self.id, MachineAction::Pause);
+        self.shared.act_on_machine(self.id, MachineAction::Pause);
     }
 
     /// Ends a scripted pause.
     pub fn resume(&self) {
-        self.stage.act_on_machine(self.id, MachineAction::Resume);
+        self.shared.act_on_machine(self.id, MachineAction::Resume);
     }
 
     /// Partitions the machine from all other nodes, until [`rejoin`](Self::rejoin). Clients still
     /// reach it.
     pub fn isolate(&self) {
-        self.stage.act_on_links(self.id, None, LinkAction::Cut);
+        self.shared.act_on_links(self.id, None, LinkAction::Cut);
     }
 
     /// Ends all scripted partitions of the machine.
     pub fn rejoin(&self) {
-        self.stage.act_on_links(self.id, None, LinkAction::Repair);
+        self.shared.act_on_links(self.id, None, LinkAction::Repair);
     }
 
     /// Waits until the machine next reaches a mark, counting from this call and not from the first
     /// poll. Its thread then waits at the mark for 100 µs, so a fault that follows hits it there.
     pub fn wait_for_mark(&self, label: &str) -> impl Future<Output = ()> + use<> {
-        self.stage.await_mark(self.id, label)
+        self.shared.await_mark(self.id, label)
     }
 
     /// Waits until the machine's program has printed a line that contains `text`, and returns the
@@ -226,6 +226,6 @@ impl Machine {
     /// # Panics
     /// If the machine runs a closure, whose output is not captured.
     pub async fn wait_for_output(&self, text: &str) -> String {
-        self.stage.await_output(self.id, text).await
+        self.shared.await_output(self.id, text).await
     }
 }

@@ -48,7 +48,7 @@ pub fn wound_wait() -> Trial<TwoPhaseCommit, Bank> {
 /// Broken: waits for locks with no deadlock handling.
 pub fn in_any_order() -> Trial<TwoPhaseLocking, Bank> {
     let about = "locks are taken in any order, with no deadlock handling";
-    Trial::exhibit("naive::two_phase_locking", about, shape(), PLAIN)
+    Trial::naive("naive::two_phase_locking", about, shape(), PLAIN)
 }
 
 /// The bank over Paxos Commit, with permanent node failures.

@@ -46,13 +46,13 @@ pub fn conditional_requests() -> Trial<ConditionalRequests, Records> {
 /// Broken: writes have no condition.
 pub fn on_reads() -> Trial<EtagOnReads, Records> {
     let about = "only reads are conditional: the second of two writers overwrites the first";
-    Trial::exhibit("naive::etag_on_reads", about, usual_shape(), Records)
+    Trial::naive("naive::etag_on_reads", about, usual_shape(), Records)
 }
 
 /// Broken: a rejected write is retried.
 pub fn retried() -> Trial<EtagRetried, Records> {
     let about = "412 is taken to mean not applied: a retried write is applied twice";
-    Trial::exhibit("naive::etag_retried", about, usual_shape(), Records)
+    Trial::naive("naive::etag_retried", about, usual_shape(), Records)
 }
 
 impl<N> Scenario for Trial<N, Records>

@@ -63,14 +63,14 @@ pub fn coordination() -> Trial<ZooKeeper, Coordination> {
 pub fn without_sync() -> Trial<ZooKeeper, Coordination> {
     let about = "decisions are read from any server without a sync: some are missed";
     let setup = Coordination { sync: false, ..CORRECT };
-    Trial::exhibit("naive::decision_without_sync", about, shape(), setup)
+    Trial::naive("naive::decision_without_sync", about, shape(), setup)
 }
 
 /// Broken: lock znodes are not ephemeral.
 pub fn plain_nodes() -> Trial<ZooKeeper, Coordination> {
     let about = "the lock znode is not ephemeral: a dead holder keeps the lock forever";
     let setup = Coordination { ephemeral: false, ..CORRECT };
-    Trial::exhibit("naive::lock_plain_node", about, shape(), setup)
+    Trial::naive("naive::lock_plain_node", about, shape(), setup)
 }
 
 /// Returns the scenario's settings, which allow one server or worker to fail permanently.

@@ -55,13 +55,13 @@ pub fn data_sync() -> Trial<AntiEntropy, DataSync> {
 /// Broken: last writer wins, ordered by the wall clock.
 pub fn wall_clock() -> Trial<SyncWallClock, DataSync> {
     let about = "the last writer by the wall clock wins: acknowledged writes are lost";
-    Trial::exhibit("naive::sync_wall_clock", about, shape(), DataSync)
+    Trial::naive("naive::sync_wall_clock", about, shape(), DataSync)
 }
 
 /// Broken: last writer wins, ordered by a Lamport counter on which two writes can tie.
 pub fn lamport() -> Trial<SyncLamport, DataSync> {
     let about = "last writer wins by a counter with no node id: replicas diverge";
-    Trial::exhibit("naive::sync_lamport", about, shape(), DataSync)
+    Trial::naive("naive::sync_lamport", about, shape(), DataSync)
 }
 
 /// Returns the scenario's settings, which allow every clock fault.

@@ -50,13 +50,13 @@ pub fn idempotency() -> Trial<IdempotencyKey, Payments> {
 /// Broken: looks up the key, pays, then stores the key.
 pub fn check_then_act() -> Trial<IdempotencyCheckThenAct, Payments> {
     let about = "the key is checked first and stored after the effect: duplicates pay twice";
-    Trial::exhibit("naive::idempotency_check_then_act", about, usual_shape(), Payments)
+    Trial::naive("naive::idempotency_check_then_act", about, usual_shape(), Payments)
 }
 
 /// Broken: stores the key, then pays.
 pub fn key_first() -> Trial<IdempotencyKeyFirst, Payments> {
     let about = "the key is stored before the effect: a crash in between loses the payment";
-    Trial::exhibit("naive::idempotency_key_first", about, usual_shape(), Payments)
+    Trial::naive("naive::idempotency_key_first", about, usual_shape(), Payments)
 }
 
 impl<N> Scenario for Trial<N, Payments>

@@ -62,25 +62,25 @@ pub fn lease_lock() -> Trial<LeaseLock, LeaseLocks> {
 /// Broken: the store ignores fencing tokens.
 pub fn unfenced() -> Trial<Lock<Unfenced>, LeaseLocks> {
     let about = "a lease without fencing: a paused holder overwrites later updates";
-    Trial::exhibit("naive::lease_lock_unfenced", about, shape(), LeaseLocks)
+    Trial::naive("naive::lease_lock_unfenced", about, shape(), LeaseLocks)
 }
 
 /// Broken: any client can delete the lock's Redis key.
 pub fn redis() -> Trial<Lock<Redis>, LeaseLocks> {
     let about = "SET NX, then DEL without checking the owner: two holders";
-    Trial::exhibit("naive::lock_redis", about, shape(), LeaseLocks)
+    Trial::naive("naive::lock_redis", about, shape(), LeaseLocks)
 }
 
 /// Broken: the lock goes to the smallest random id.
 pub fn smallest_id() -> Trial<Lock<SmallestId>, LeaseLocks> {
     let about = "the smallest random id gets the lock, even while it is held";
-    Trial::exhibit("naive::lock_smallest_id", about, shape(), LeaseLocks)
+    Trial::naive("naive::lock_smallest_id", about, shape(), LeaseLocks)
 }
 
 /// Broken: the lock table ignores the key.
 pub fn first_free_node() -> Trial<Lock<FirstFreeNode>, LeaseLocks> {
     let about = "the first free node grants the lock, regardless of the key";
-    Trial::exhibit("naive::lock_first_free_node", about, shape(), LeaseLocks)
+    Trial::naive("naive::lock_first_free_node", about, shape(), LeaseLocks)
 }
 
 /// Returns the scenario's settings, which allow one holder to fail permanently, and keep clock

@@ -46,7 +46,7 @@ pub fn login() -> Trial<Sessions, Logins> {
 /// Broken: a login is a lock with a TTL.
 pub fn lock() -> Trial<LoginLock, Logins> {
     let about = "login as a lock with a TTL: a late action lands in the next user's session";
-    Trial::exhibit("naive::login_lock", about, usual_shape(), Logins)
+    Trial::naive("naive::login_lock", about, usual_shape(), Logins)
 }
 
 impl<N> Scenario for Trial<N, Logins>

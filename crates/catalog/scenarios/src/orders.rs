@@ -116,14 +116,14 @@ pub fn tcc() -> Trial<TryConfirmCancel, Orders> {
 pub fn undo_in_memory() -> Trial<SagaUndoInMemory, Orders> {
     let about = "a saga without a log: a crash or a lost response skips compensation";
     let entry = Entry::Orchestrator;
-    Trial::exhibit("naive::saga_undo_in_memory", about, shape(entry), Orders { entry })
+    Trial::naive("naive::saga_undo_in_memory", about, shape(entry), Orders { entry })
 }
 
 /// Broken: services do not deduplicate calls.
 pub fn without_rows() -> Trial<TryWithoutRows, Orders> {
     let about = "try-confirm-cancel without deduplication: late and repeated calls take effect";
     let entry = Entry::Coordinator;
-    Trial::exhibit("naive::try_without_rows", about, shape(entry), Orders { entry })
+    Trial::naive("naive::try_without_rows", about, shape(entry), Orders { entry })
 }
 
 /// Broken: relies on a lock alone.
@@ -134,7 +134,7 @@ pub fn lock_only() -> Trial<OrderLockOnly, Orders> {
     let spared = Faults::of(&[FaultKind::Duplicate]);
     let entry = Entry::Workers;
     let shape = Shape { faults: shape(entry).faults.without(spared), ..shape(entry) };
-    Trial::exhibit("naive::order_lock_only", about, shape, Orders { entry })
+    Trial::naive("naive::order_lock_only", about, shape, Orders { entry })
 }
 
 /// Returns the scenario's settings. Only a worker may fail permanently, since every other node has

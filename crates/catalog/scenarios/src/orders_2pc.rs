@@ -58,7 +58,7 @@ pub fn orders_2pc() -> Trial<TwoPhaseCommit, Orders> {
 /// Broken: leaves prepared participants without a decision.
 pub fn forgetful() -> Trial<TwoPhaseCommitD, Orders> {
     let about = "a refused order leaves the prepared participants waiting forever";
-    Trial::exhibit("naive::orders_2pc", about, shape(), Orders)
+    Trial::naive("naive::orders_2pc", about, shape(), Orders)
 }
 
 fn moved((at, from, to): (u16, u16, u16), (taken, given): (i64, i64)) -> [Item; 2] {

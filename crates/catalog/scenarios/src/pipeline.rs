@@ -56,14 +56,14 @@ pub fn transactional() -> Trial<PartitionedLog, Pipeline> {
 pub fn unfenced() -> Trial<PartitionedLog, Pipeline> {
     let about = "epochs are not checked: a replaced worker keeps writing";
     let setup = Pipeline { fencing: false, ..CORRECT };
-    Trial::exhibit("naive::pipeline_unfenced", about, shape(), setup)
+    Trial::naive("naive::pipeline_unfenced", about, shape(), setup)
 }
 
 /// Broken: offsets are committed after the transaction.
 pub fn offsets_apart() -> Trial<PartitionedLog, Pipeline> {
     let about = "offsets are committed after the transaction: a crash duplicates outputs";
     let setup = Pipeline { offsets: Offsets::Apart, ..CORRECT };
-    Trial::exhibit("naive::pipeline_offsets_apart", about, shape(), setup)
+    Trial::naive("naive::pipeline_offsets_apart", about, shape(), setup)
 }
 
 /// Returns the scenario's settings, which allow one worker to fail permanently. Such a failure may

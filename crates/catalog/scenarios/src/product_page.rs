@@ -53,13 +53,13 @@ pub fn product_page() -> Trial<VersionedCache, ProductPages> {
 /// Broken: deletes the cache entry, then writes.
 pub fn delete_then_write() -> Trial<CacheDeleteThenWrite, ProductPages> {
     let about = "delete the cache entry, then write: a reader in between caches the old page";
-    Trial::exhibit("naive::cache_delete_then_write", about, usual_shape(), ProductPages)
+    Trial::naive("naive::cache_delete_then_write", about, usual_shape(), ProductPages)
 }
 
 /// Broken: also deletes the entry again after a delay.
 pub fn double_delete() -> Trial<CacheDoubleDelete, ProductPages> {
     let about = "delayed double delete: a slow reader still caches the old page";
-    Trial::exhibit("naive::cache_double_delete", about, usual_shape(), ProductPages)
+    Trial::naive("naive::cache_double_delete", about, usual_shape(), ProductPages)
 }
 
 impl<N> Scenario for Trial<N, ProductPages>

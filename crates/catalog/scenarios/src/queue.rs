@@ -55,13 +55,13 @@ pub fn queue() -> Trial<DurableQueue, Jobs> {
 /// Broken: workers pop a job, then process it.
 pub fn pop_then_process() -> Trial<QueuePopThenProcess, Jobs> {
     let about = "a job is popped and then processed: a crash between loses it";
-    Trial::exhibit("naive::queue_pop_then_process", about, usual_shape(), Jobs)
+    Trial::naive("naive::queue_pop_then_process", about, usual_shape(), Jobs)
 }
 
 /// Broken: workers acknowledge a job, then process it.
 pub fn acknowledge_first() -> Trial<QueueAcknowledgeFirst, Jobs> {
     let about = "a job is acknowledged and then processed: a crash between loses it";
-    Trial::exhibit("naive::queue_acknowledge_first", about, usual_shape(), Jobs)
+    Trial::naive("naive::queue_acknowledge_first", about, usual_shape(), Jobs)
 }
 
 impl<N> Scenario for Trial<N, Jobs>

@@ -86,21 +86,21 @@ pub fn redlock() -> Trial<Redlock, Redlocks> {
 pub fn clock_jump() -> Trial<Redlock, Redlocks> {
     let about = "Redlock with a wall-clock jump: keys expire early, two holders";
     let profile = Profile::Jumps;
-    Trial::exhibit("naive::redlock_clock_jump", about, shape(profile), Redlocks { profile })
+    Trial::naive("naive::redlock_clock_jump", about, shape(profile), Redlocks { profile })
 }
 
 /// Broken: Redlock with servers that forget their keys and answer right after a restart.
 pub fn amnesiac() -> Trial<Redlock, Redlocks> {
     let about = "Redlock with volatile keys and immediate restarts: two holders";
     let profile = Profile::Amnesia;
-    Trial::exhibit("naive::redlock_amnesiac", about, shape(profile), Redlocks { profile })
+    Trial::naive("naive::redlock_amnesiac", about, shape(profile), Redlocks { profile })
 }
 
 /// Broken: Redlock checked for lost updates, which it cannot prevent without fencing.
 pub fn unfenced() -> Trial<Redlock, Redlocks> {
     let about = "Redlock has no fencing token: a late write loses an update";
     let profile = Profile::Effects;
-    Trial::exhibit("naive::redlock_unfenced", about, shape(profile), Redlocks { profile })
+    Trial::naive("naive::redlock_unfenced", about, shape(profile), Redlocks { profile })
 }
 
 /// Returns the scenario's settings, which allow the profile's faults, and one permanent failure.

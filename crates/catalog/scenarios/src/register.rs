@@ -34,7 +34,7 @@ pub fn register() -> Trial<QuorumRegister, QuorumRegisters> {
 /// Broken: reads do not write back.
 pub fn without_write_back() -> Trial<RegisterWithoutWriteBack, QuorumRegisters> {
     let about = "reads ask a majority and do not write back: two reads can see new, then old";
-    Trial::exhibit("naive::register_without_write_back", about, shape(), QuorumRegisters)
+    Trial::naive("naive::register_without_write_back", about, shape(), QuorumRegisters)
 }
 
 /// Returns the scenario's settings, which allow a minority to fail permanently.

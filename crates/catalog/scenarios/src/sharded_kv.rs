@@ -49,7 +49,7 @@ pub fn sharded() -> Trial<Shards, KeyValue> {
 /// Broken: moves have no epochs.
 pub fn without_epochs() -> Trial<ShardsWithoutEpochs, KeyValue> {
     let about = "ranges move without epochs: a delayed transfer creates a second owner";
-    Trial::exhibit("naive::shards_without_epochs", about, usual_shape(), KeyValue)
+    Trial::naive("naive::shards_without_epochs", about, usual_shape(), KeyValue)
 }
 
 /// Builds a cluster: the authority, the servers, then the routers. Ranges are assigned to the

@@ -74,26 +74,26 @@ pub fn row_lock() -> Trial<RowLock, Stock> {
 /// Broken: GET, then an unconditional SET.
 pub fn get_set() -> Trial<OptimisticGetSet, Stock> {
     let about = "GET, then SET, without a version: the second of two writers overwrites the first";
-    Trial::exhibit("naive::optimistic_get_set", about, usual_shape(), Stock)
+    Trial::naive("naive::optimistic_get_set", about, usual_shape(), Stock)
 }
 
 /// Broken: compares values instead of versions.
 pub fn by_value() -> Trial<OptimisticByValue, Stock> {
     let about = "compares the value instead of a version: the ABA problem";
-    Trial::exhibit("naive::optimistic_by_value", about, usual_shape(), Stock)
+    Trial::naive("naive::optimistic_by_value", about, usual_shape(), Stock)
 }
 
 /// Broken: never sends EXEC.
 pub fn without_exec() -> Trial<WatchWithoutExec, Stock> {
     let about = "WATCH, MULTI, SET and no EXEC: acknowledged writes are never applied";
-    Trial::exhibit("naive::watch_without_exec", about, usual_shape(), Stock)
+    Trial::naive("naive::watch_without_exec", about, usual_shape(), Stock)
 }
 
 /// Broken: takes a session-level lock over a pooled connection, so all tasks that share the session
 /// get the lock.
 pub fn pooled() -> Trial<RowLockPooled, Stock> {
     let about = "a session lock through a connection pool: tasks that share a session all get it";
-    Trial::exhibit("naive::row_lock_pooled", about, usual_shape(), Stock)
+    Trial::naive("naive::row_lock_pooled", about, usual_shape(), Stock)
 }
 
 impl<N> Scenario for Trial<N, Stock>

@@ -65,7 +65,7 @@ pub fn asynchronous() -> Trial<ThreePhaseCommit, FreeVotes> {
     };
     let about = "three-phase commit without synchrony: false suspicions split the outcome";
     let setup = FreeVotes { timing, ..FreeVotes::PLAIN };
-    Trial::exhibit("naive::three_phase_commit_asynchronous", about, shape, setup)
+    Trial::naive("naive::three_phase_commit_asynchronous", about, shape, setup)
 }
 
 /// Broken: participants execute before the final round, each based only on its own vote.

@@ -125,7 +125,7 @@ pub fn write_skew() -> Trial<Percolator, Transactions> {
         level: Level::STRICT_SERIALIZABLE,
         ..Transactions::snapshot(Workload::Lists)
     };
-    Trial::exhibit("naive::snapshot_isolation", about, shape(), setup)
+    Trial::naive("naive::snapshot_isolation", about, shape(), setup)
 }
 
 /// File system metadata, stored in rows across several servers.
@@ -138,7 +138,7 @@ pub fn file_system() -> Trial<Percolator, Transactions> {
 pub fn cross_renames() -> Trial<Percolator, Transactions> {
     let about = "a file system under snapshot isolation: two directories are moved into each other";
     let setup = Transactions::snapshot(Workload::FileSystem);
-    Trial::exhibit("naive::file_system_snapshot", about, shape(), setup)
+    Trial::naive("naive::file_system_snapshot", about, shape(), setup)
 }
 
 /// Append-only patient records, and the rule that at least one doctor is on call.
@@ -152,7 +152,7 @@ pub fn both_leave() -> Trial<Percolator, Transactions> {
     let about =
         "doctors on call under snapshot isolation: each leaves, expecting the other to stay";
     let setup = Transactions::snapshot(Workload::Patients);
-    Trial::exhibit("naive::on_call_snapshot", about, shape(), setup)
+    Trial::naive("naive::on_call_snapshot", about, shape(), setup)
 }
 
 /// Parcel tracking with late, duplicated and reordered scans.
@@ -165,7 +165,7 @@ pub fn parcels() -> Trial<Percolator, Transactions> {
 pub fn last_event() -> Trial<Percolator, Transactions> {
     let about = "a parcel's status is set by the last event to arrive, however stale";
     let setup = Transactions::snapshot(Workload::Parcels { looks: false });
-    Trial::exhibit("naive::parcels_last_event", about, shape(), setup)
+    Trial::naive("naive::parcels_last_event", about, shape(), setup)
 }
 
 /// Returns the scenario's settings, which allow one worker to fail permanently.

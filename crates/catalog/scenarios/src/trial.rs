@@ -32,7 +32,7 @@ impl<N: Node, S: Clone> Trial<N, S> {
     }
 
     /// Creates a scenario that is expected to fail. Its campaigns need not reach any coverage mark.
-    pub(crate) fn exhibit(name: &'static str, about: &'static str, shape: Shape, setup: S) -> Self {
+    pub(crate) fn naive(name: &'static str, about: &'static str, shape: Shape, setup: S) -> Self {
         Self::new(name, about, Shape { expected: Expected::Violated, marks: &[], ..shape }, setup)
     }
 

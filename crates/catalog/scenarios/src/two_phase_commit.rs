@@ -39,7 +39,7 @@ impl FreeVotes {
 
     /// Returns the scenario of a commit protocol that is expected to fail.
     pub fn exhibit<N: Commit>(name: &'static str, about: &'static str) -> Trial<N, Self> {
-        Trial::exhibit(name, about, commit::shape(), Self::PLAIN)
+        Trial::naive(name, about, commit::shape(), Self::PLAIN)
     }
 }
 

@@ -1,4 +1,10 @@
 //! Freezes a simulation, and continues it any number of times in forks of its process.
+//!
+//! The thread that has started the simulation freezes it, and forks once for each further case. A
+//! fork has one thread and still shares its parent's shared memory, so it completes itself. It
+//! copies every memory file, orders each program's loader to fork, and maps the copies in place of
+//! the originals. It then restarts every thread from the signal frame in which it was parked. A
+//! fork dies with its parent, and its programs with their pipe to it.
 
 #[cfg(target_arch = "x86_64")]
 use super::parked::{self, Parked};

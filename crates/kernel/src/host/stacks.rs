@@ -182,7 +182,7 @@ struct Frame {
 impl Frame {
     /// Returns whether the frame is worth showing: not an internal of the harness, std or tokio.
     fn is_informative(&self) -> bool {
-        const PLUMBING: &str = "kernel:: service::stage:: backtrace:: core:: alloc:: std::panic \
+        const PLUMBING: &str = "kernel:: service::execution:: backtrace:: core:: alloc:: std::panic \
             std::sys:: std::thread::lifecycle std::thread::local tokio::runtime:: \
             tokio::task::coop tokio::loom __ syscall";
         const PLUMBING_FILES: [&str; 4] = ["/rustc/", "/tokio-", "service/src/", "kernel/src/"];

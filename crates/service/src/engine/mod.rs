@@ -11,7 +11,7 @@ pub(crate) use server::{Job, Server};
 
 use crate::scenario::{AnyService, ServiceCase};
 use crate::trial::Body;
-use crate::{AIMED_KINDS, KINDS, NAME, Options, options, stage};
+use crate::{AIMED_KINDS, KINDS, NAME, Options, execution, options};
 use checkers::Verdict;
 use explorer::engine::{Brief, Counted, Disk, Scheduled};
 use explorer::subject::Error;
@@ -71,15 +71,15 @@ pub fn campaign(
     // A released command line changes the directory later.
     let test = TestProgram { package: std::env::current_dir().ok(), ..TestProgram::own(name) };
     let mode = Mode::from_env().map_err(Error::Unsupported)?;
-    stage::hide_outputs(outputs());
+    execution::hide_outputs(outputs());
     let service = declare(name, body, options::current(), &limits)
         .map_err(|why| Error::NotStarted(format!("{name}: {why}")))?;
-    let disks = Arc::new(stage::export_disks());
+    let disks = Arc::new(execution::export_disks());
     let [quiet, loud, warm] = [Stdio::null, Stdio::inherit, Stdio::null].map(|stderr| {
         let (test, disks) = (test.clone(), disks.clone());
         Pool::new(move || {
             let mut server =
-                test.start(Role::ForkServer, |it| stage::disable_aslr(it.stderr(stderr())))?;
+                test.start(Role::ForkServer, |it| execution::disable_aslr(it.stderr(stderr())))?;
             server.send(&Opening::Serve(disks.0.clone()), &disks.1)?;
             server.receive::<()>(REPORT_TIME).map(|_| server)
         })
@@ -95,7 +95,7 @@ fn declare(
     limits: &Limits,
 ) -> Result<Service, String> {
     let service =
-        stage::declare(name, body, options, Some(limits.deadline), limits.strace.as_deref())?;
+        execution::declare(name, body, options, Some(limits.deadline), limits.strace.as_deref())?;
     let Some(traced) = limits.strace.as_deref() else { return Ok(service) };
     let groups = service.groups.iter().map(|group| &*group.name);
     let names: Vec<_> = groups.chain(["client"]).collect();
@@ -123,12 +123,12 @@ pub fn run_in_process(name: &str, body: Body<'_>, path: &Path) -> Result<Verdict
         helper.receive::<Result<_, String>>(SETUP_TIME)
     };
     let (names, images) = prepare().map_err(|exit| format!("the setup's process {exit}"))?;
-    stage::import_disks(names?, &images);
-    stage::hide_outputs(outputs());
+    execution::import_disks(names?, &images);
+    execution::hide_outputs(outputs());
     let shown = Shown { echo: true, strace: None, disk: None };
     let (options, course, detail) = (options::current(), Course::Planned, Detail::Outcome);
     let job = Job { case: saved.case, options, course, detail, deadline: None, snapshots: None };
-    Ok(stage::run(body, job, shown, None).outcome.verdict)
+    Ok(execution::run(body, job, shown, None).outcome.verdict)
 }
 
 impl Ran {
@@ -241,7 +241,7 @@ impl Engine for Processes {
     }
 
     fn inputs(&self, case: &str) -> BTreeMap<String, String> {
-        let mut inputs = stage::disk_hashes();
+        let mut inputs = execution::disk_hashes();
         for (name, value) in self.options.variables {
             // With 16 bits, a change is noticed but a secret cannot be guessed.
             let hash = value.bytes().fold(0, |hash, byte| node::mix(hash, byte.into())) >> 48;

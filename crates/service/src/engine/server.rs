@@ -4,7 +4,7 @@ use super::protocol::{Course, Detail, Opening, Ran, Reply, Request, Snapshots};
 use super::{MAX_DEADLINES, REPORT_TIME};
 use crate::scenario::ServiceCase;
 use crate::trial::Body;
-use crate::{NAME, Options, options, stage};
+use crate::{NAME, Options, execution, options};
 use explorer::Outcome;
 use std::io;
 use std::time::Duration;
@@ -39,13 +39,13 @@ pub(crate) struct Server {
 /// If a process cannot be forked, or a result cannot be sent.
 pub fn answer(body: Body<'_>) -> io::Result<()> {
     let server = Server { host: Role::ForkServer.connect()?, options: options::current() };
-    stage::hide_outputs(outputs());
+    execution::hide_outputs(outputs());
     match server.host.receive()? {
         None => return Ok(()),
-        Some((Opening::Serve(names), images)) => stage::import_disks(names, &images),
+        Some((Opening::Serve(names), images)) => execution::import_disks(names, &images),
         Some((Opening::Prepare, _)) => {
-            let declared = stage::declare(NAME, body, server.options, None, None);
-            let (names, images) = stage::export_disks();
+            let declared = execution::declare(NAME, body, server.options, None, None);
+            let (names, images) = execution::export_disks();
             return server.host.send(&declared.map(|_| names), &images);
         }
     }
@@ -54,12 +54,12 @@ pub fn answer(body: Body<'_>) -> io::Result<()> {
     let answer_one = || {
         let (job, Request { logs, shown, .. }) = server.receive()?;
         if logs {
-            stage::capture_logs();
+            execution::capture_logs();
         }
-        server.send_result(stage::run(body, job, shown, Some(&server))).ok()
+        server.send_result(execution::run(body, job, shown, Some(&server))).ok()
     };
     loop {
-        let status = stage::fork_each(|| answer_one().is_some())?;
+        let status = execution::fork_each(|| answer_one().is_some())?;
         if status.success() {
             return Ok(());
         }

@@ -1,4 +1,7 @@
 //! Lets the cases of a batch share their start, so that one snapshot serves all of them.
+//!
+//! A batch is a run of consecutive cases. Its start is a seed for the time in which the machines
+//! get ready and the clients load. A cold run takes the same steps without a fork.
 
 use super::config::{Choices, Config, Start};
 use super::timing::{self, CALL_TIMEOUT};

@@ -83,7 +83,7 @@ pub fn raft_decisions() -> Trial<Raft<DecisionLog>, Rafts<DecisionLog>> {
 pub fn single_server() -> Trial<SingleServer<Registers>, Rafts<Registers>> {
     let about = "one in-memory server: a restart forgets acknowledged writes";
     let setup = Rafts { changes: false, machine: PhantomData };
-    Trial::exhibit("naive::single_server", about, shape(), setup)
+    Trial::naive("naive::single_server", about, shape(), setup)
 }
 
 /// Returns the scenario's settings, which allow up to two servers to fail permanently, if a

@@ -19,9 +19,9 @@ pub(super) fn serve(
     order: &SharedOrder,
     server: &Server,
 ) -> Result<(), String> {
-    let Some(stage) = SharedRun::current() else { return Ok(()) };
+    let Some(shared) = SharedRun::current() else { return Ok(()) };
     // A thread may be waiting while it holds the lock.
-    let Some(mut state) = stage.try_state() else { return Ok(()) };
+    let Some(mut state) = shared.try_state() else { return Ok(()) };
     let is_start = state.binding.is_pending;
     let is_prepared = paused.prepare();
     if is_prepared.as_ref().is_ok_and(|it| *it) {

@@ -3,9 +3,9 @@
 use super::calls::AddedCall;
 use super::{MILLISECOND, Scheduler, odds};
 use crate::AIMED_KINDS;
+use crate::execution::agenda::Due;
+use crate::execution::state::State;
 use crate::scenario::timing::length;
-use crate::stage::agenda::Due;
-use crate::stage::state::State;
 use kernel::control;
 use node::NodeId;
 use std::time::Duration;
@@ -35,7 +35,7 @@ impl Scheduler {
 
     /// Returns whether the test allows a kind of fault on a node.
     pub(super) fn can_hit(&self, node: NodeId, kind: FaultKind) -> bool {
-        let state = self.stage.state();
+        let state = self.shared.state();
         let group = state.groups.iter().find(|it| it.name == state.names[node.index()].0);
         self.allows(kind) && group.is_none_or(|group| group.allows(kind))
     }
@@ -55,7 +55,7 @@ impl Scheduler {
     }
 
     pub(super) fn available(&self) -> Vec<NodeId> {
-        let state = self.stage.state();
+        let state = self.shared.state();
         self.nodes.iter().copied().filter(|node| self.is_available(&state, *node)).collect()
     }
 
@@ -132,7 +132,7 @@ impl Scheduler {
             // A thread is on its way to the fault's edge, such as the end of a sync.
             self.until(2 * self.sync + MILLISECOND, was_injected).await;
         }
-        let mut kind = self.stage.state().faults.plan.fault(index).kind.clone();
+        let mut kind = self.shared.state().faults.plan.fault(index).kind.clone();
         let mut nodes: Vec<_> = kind.nodes_mut().into_iter().map(|node| *node).collect();
         nodes.retain(|node| self.nodes.contains(node));
         self.outages.push(Outage { index, nodes, kind: kind.kind() });
@@ -149,7 +149,7 @@ impl Scheduler {
     }
 
     pub(super) fn origin(&self, index: usize) -> Origin {
-        Origin::Fault(self.stage.state().faults.plan.fault(index).id)
+        Origin::Fault(self.shared.state().faults.plan.fault(index).id)
     }
 
     /// Sometimes delays one of a call's messages past the next failover, and makes its client send
@@ -157,7 +157,7 @@ impl Scheduler {
     pub(super) async fn disturb(&mut self, call: AddedCall) {
         let sample = self.sample.filter(|_| self.allows(FaultKind::Delay));
         if let Some(sample) = sample.filter(|_| self.chance(self.style.hold)) {
-            let address = sample.message(&self.stage.state().trace, call.id, &mut self.rng);
+            let address = sample.message(&self.shared.state().trace, call.id, &mut self.rng);
             let by = self.pick(&[200, 600, 1500, 3000]).unwrap_or_default() * MILLISECOND;
             if let Some(mut address) = address {
                 for end in [&mut address.from, &mut address.to] {
@@ -196,7 +196,7 @@ impl Scheduler {
         }
         let mut time = 0;
         if outages.iter().any(|outage| !outage.keeps_process()) {
-            time = self.stage.options().startup_time.map_or(8 * self.sync, nanos);
+            time = self.shared.options().startup_time.map_or(8 * self.sync, nanos);
         }
         if !outages.is_empty() {
             time += self.pick(&[3, 3, 30, 300]).unwrap_or_default() * MILLISECOND;

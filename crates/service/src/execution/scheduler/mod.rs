@@ -55,12 +55,12 @@ const MILLISECOND: u64 = 1000 * MICROSECOND;
 pub(super) type Scheduling = Pin<Box<dyn Future<Output = ()>>>;
 
 /// Starts the scheduler.
-pub(super) fn start(draft: Draft, stage: SharedRun) -> Scheduling {
-    Box::pin(async move { Scheduler::new(draft, stage).run().await })
+pub(super) fn start(draft: Draft, shared: SharedRun) -> Scheduling {
+    Box::pin(async move { Scheduler::new(draft, shared).run().await })
 }
 
 struct Scheduler {
-    stage: SharedRun,
+    shared: SharedRun,
     draft: Draft,
     rng: Rng,
     style: Style,
@@ -101,8 +101,8 @@ struct Scheduler {
 }
 
 impl Scheduler {
-    fn new(draft: Draft, stage: SharedRun) -> Self {
-        let case = stage.state().case.clone().expect("a scheduled run has a case");
+    fn new(draft: Draft, shared: SharedRun) -> Self {
+        let case = shared.state().case.clone().expect("a scheduled run has a case");
         let mut rng = Rng::new(mix(case.seed.0, KEY));
         let first_read = draft.bounds.first_read.min(draft.ops.len());
         Self {
@@ -128,7 +128,7 @@ impl Scheduler {
             outages: Vec::new(),
             victim: None,
             held_until: 0,
-            stage,
+            shared,
             draft,
         }
     }
@@ -150,21 +150,21 @@ impl Scheduler {
     /// Changes the run's case, unless the run is to end before that decision.
     async fn decide<T>(&mut self, change: impl FnOnce(&mut State) -> T) -> T {
         if self.draft.decisions_left == 0 {
-            self.stage.state().found(Verdict::Unknown(CUT_SHORT.into()));
+            self.shared.state().found(Verdict::Unknown(CUT_SHORT.into()));
             std::future::pending::<()>().await;
         }
         self.draft.decisions_left -= 1;
-        change(&mut self.stage.state())
+        change(&mut self.shared.state())
     }
 
     /// Waits until `done`, for at most `time`, and returns whether it is done. No wait outlasts the
     /// period of faults or the last call.
     async fn until(&self, time: u64, done: impl Fn(&State) -> bool) -> bool {
-        let limit = if self.stage.state().faults.healed { u64::MAX } else { self.limit };
+        let limit = if self.shared.state().faults.healed { u64::MAX } else { self.limit };
         let deadline = kernel::now().saturating_add(time).min(limit);
-        self.stage.state().agenda.add(deadline, Due::Wake);
+        self.shared.state().agenda.add(deadline, Due::Wake);
         poll_fn(|_| {
-            let state = &mut *self.stage.state();
+            let state = &mut *self.shared.state();
             state.catch_up();
             let is_idle = self.calls_left + self.reserved == 0
                 && (0..self.latest.len()).all(|it| self.is_free(state, it));

@@ -37,14 +37,14 @@ impl SharedRun {
     /// because the thread would never release std's hook lock.
     pub(super) fn exit_soon(&self, machine: kernel::Id, why: String) {
         let Some(id) = self.state().column(machine) else { return };
-        let process = move |stage: &Self| {
-            let machine = &stage.state().machines[id.index()];
+        let process = move |shared: &Self| {
+            let machine = &shared.state().machines[id.index()];
             machine.up.then_some(machine.incarnation)
         };
-        let (stage, before) = (self.clone(), process(self));
+        let (shared, before) = (self.clone(), process(self));
         kernel::start(kernel::Id(0), move || {
-            if before.is_some() && process(&stage) == before {
-                stage.ended(id, Exit::of_closure(why));
+            if before.is_some() && process(&shared) == before {
+                shared.ended(id, Exit::of_closure(why));
             }
         });
     }
@@ -97,12 +97,12 @@ impl SharedRun {
             if may_exit { exited.incarnation } else { exited.crash_loop.map_or(0, |it| it.1) };
         let delay = RESTART_DELAY << (starts / 2).min(6);
         drop(state);
-        let stage = self.clone();
+        let shared = self.clone();
         kernel::start(kernel::Id(0), move || {
             kernel::sleep_until(kernel::now() + delay);
-            if stage.state().machines[id.index()].host.token == token {
-                stage.boot(id);
-                stage.state().notify();
+            if shared.state().machines[id.index()].host.token == token {
+                shared.boot(id);
+                shared.state().notify();
             }
         });
         // On one of the node's own threads, this does not return.

@@ -47,11 +47,11 @@ impl SharedRun {
             (machine.id, machine.incarnation)
         };
         control::terminate(machine);
-        let (stage, deadline) = (self.clone(), kernel::now().saturating_add(nanos(grace)));
+        let (shared, deadline) = (self.clone(), kernel::now().saturating_add(nanos(grace)));
         kernel::start(kernel::Id::TEST, move || {
             kernel::sleep_until(deadline);
-            if stage.state().machines[id.index()].incarnation == incarnation {
-                stage.stopped(id, "is killed at the end of its grace period");
+            if shared.state().machines[id.index()].incarnation == incarnation {
+                shared.stopped(id, "is killed at the end of its grace period");
             }
         });
     }

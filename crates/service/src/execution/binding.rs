@@ -84,14 +84,14 @@ impl SharedRun {
         let locked = order.lock();
         let Job { case, options, .. } = &locked.job;
         let prefix = starts::prefix(case);
-        let stage = Self::new(Some(prefix.as_ref().unwrap_or(case)), *options);
-        let mut state = stage.state();
+        let shared = Self::new(Some(prefix.as_ref().unwrap_or(case)), *options);
+        let mut state = shared.state();
         (state.binding.order, state.binding.is_pending) = (Some(order.clone()), prefix.is_some());
         if prefix.is_none() {
             state.set_course(&locked);
         }
         drop(state);
-        stage
+        shared
     }
 
     /// Waits until the clients of a shared start are due. Returns whether the run has one.

@@ -165,9 +165,9 @@ impl SharedRun {
         };
         for client in 0..clients {
             let machine = self.state().clients.machines[usize::from(client)];
-            let stage = self.clone();
+            let shared = self.clone();
             kernel::start(machine, move || {
-                _ = block_on(&mut Builder::new_current_thread(), stage.run_client(client));
+                _ = block_on(&mut Builder::new_current_thread(), shared.run_client(client));
             });
         }
         self.until(|state| state.clients.working == 0).await;

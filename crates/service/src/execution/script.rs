@@ -62,7 +62,7 @@ impl Script {
 
 /// A scripted call in progress. If the body drops it, its outcome is unknown.
 struct OpenCall<'a> {
-    stage: &'a SharedRun,
+    shared: &'a SharedRun,
     call: &'a Call<Data>,
     process: u32,
     number: u32,
@@ -72,8 +72,8 @@ struct OpenCall<'a> {
 impl Drop for OpenCall<'_> {
     fn drop(&mut self) {
         let result = self.result.take().unwrap_or_else(|| Err(Failure::Info(NO_ANSWER.into())));
-        let next = self.stage.end(self.call, self.process, self.number, result);
-        self.stage.state().script.idle.push(next);
+        let next = self.shared.end(self.call, self.process, self.number, result);
+        self.shared.state().script.idle.push(next);
     }
 }
 
@@ -103,7 +103,7 @@ impl SharedRun {
             (Call { id, at: Duration::ZERO, client, to, op }, process, workload, give_up)
         };
         let number = self.begin(&call, process, &workload);
-        let mut open = OpenCall { stage: self, call: &call, process, number, result: None };
+        let mut open = OpenCall { shared: self, call: &call, process, number, result: None };
         let result = timeout(give_up, Attempts::start(self, &workload, &call).outcome()).await;
         read(open.result.insert(result.unwrap_or_else(|_| Err(Failure::Info(NO_ANSWER.into())))))
     }
@@ -168,10 +168,10 @@ impl SharedRun {
 
     /// Starts to look for a mark, and returns the future that waits for it.
     pub(crate) fn await_mark(&self, node: NodeId, label: &str) -> impl Future<Output = ()> + use<> {
-        let (stage, marks) = (self.clone(), &mut self.state().script.marks);
+        let (shared, marks) = (self.clone(), &mut self.state().script.marks);
         let index = marks.len();
         marks.push(Some((node, label.to_owned())));
-        async move { stage.until(|state| state.script.marks[index].is_none()).await }
+        async move { shared.until(|state| state.script.marks[index].is_none()).await }
     }
 }
 

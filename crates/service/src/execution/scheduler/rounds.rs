@@ -16,8 +16,8 @@ const READS: usize = 3;
 impl Scheduler {
     pub(super) async fn run(mut self) {
         self.until(u64::MAX / 2, |state| state.clients.workload.is_some()).await;
-        if !self.stage.state().has_loaded() {
-            self.sleep(self.stage.options().startup_time.map_or(0, nanos)).await;
+        if !self.shared.state().has_loaded() {
+            self.sleep(self.shared.options().startup_time.map_or(0, nanos)).await;
         }
         self.limit = self.limit.min(kernel::now() + nanos(self.draft.period));
         self.style.patience = self.style.patience.min(self.draft.period.as_millis() as u64 / 4);
@@ -26,7 +26,7 @@ impl Scheduler {
         // Only a refusal shows whether the other nodes serve clients.
         let mut others = self.available();
         others.retain(|node| Some(*node) != self.responder);
-        let has_traffic = !self.heartbeats(&self.stage.state()).is_empty();
+        let has_traffic = !self.heartbeats(&self.shared.state()).is_empty();
         if let Some(other) = self.pick(&others).filter(|_| has_traffic && !self.has_leader) {
             self.ask(Role::Read, other).await;
         }
@@ -129,9 +129,9 @@ impl Scheduler {
         nodes.retain(|node| !self.kinds_for(*node).is_empty());
         let wanted = match pick(&mut self.rng, self.style.targets) {
             Target::Leader if self.has_leader && self.responder.is_some() => self.responder,
-            Target::Leader => {
-                self.sample.map(|sample| sample.leader(&self.stage.state().trace, self.nodes.len()))
-            }
+            Target::Leader => self
+                .sample
+                .map(|sample| sample.leader(&self.shared.state().trace, self.nodes.len())),
             Target::Same => self.victim,
             Target::Any => None,
         };
@@ -195,7 +195,7 @@ impl Scheduler {
         }
         let sample = self.sample.filter(|_| aim == Aim::Syscall);
         let place = sample.and_then(|sample| {
-            let state = self.stage.state();
+            let state = self.shared.state();
             let is_leader =
                 sample.leader(&state.trace, self.nodes.len()) == victim && sample.to != victim;
             let is_unaddressed = self.draft.client_kind.is_program();

@@ -25,8 +25,8 @@ pub(super) fn install() {
 /// Runs `action` with the calling thread's machine, if the thread is part of a run.
 fn in_run<T: Default>(action: impl FnOnce(&mut State, kernel::Id) -> T) -> T {
     match (kernel::here(), SharedRun::current()) {
-        (Some(machine), Some(stage)) => {
-            kernel::uninterrupted(|| action(&mut stage.state(), machine))
+        (Some(machine), Some(shared)) => {
+            kernel::uninterrupted(|| action(&mut shared.state(), machine))
         }
         _ => T::default(),
     }

@@ -98,14 +98,14 @@ fn observe(info: &PanicHookInfo<'_>) -> bool {
     let panic = Panic { file, line, message, uncaught: false };
     // Outside a run, only forward to the inner hook. This hook is never removed, because a crashed
     // thread may still hold std's hook lock.
-    let (Some(stage), Some(machine)) = (SharedRun::current(), kernel::here()) else { return true };
+    let (Some(shared), Some(machine)) = (SharedRun::current(), kernel::here()) else { return true };
     panics().seen.push(panic.clone());
-    if panic.is_internal(stage.options()) {
+    if panic.is_internal(shared.options()) {
         fail(panic);
-    } else if stage.options().allow_caught_panics {
+    } else if shared.options().allow_caught_panics {
         return machine != kernel::Id(0);
     } else if control::was_refused(machine) {
-        stage.exit_soon(machine, panic.text());
+        shared.exit_soon(machine, panic.text());
     } else {
         fail(panic);
     }
@@ -139,8 +139,8 @@ pub(super) async fn supervise<T>(future: impl Future<Output = T>) -> Option<T> {
         let panic = Panic { uncaught: true, message, ..seen.unwrap_or_default() };
         let refused = kernel::here().filter(|machine| control::was_refused(*machine));
         kernel::uninterrupted(|| match (SharedRun::current(), refused) {
-            (Some(stage), Some(machine)) if !panic.is_internal(stage.options()) => {
-                stage.exit_soon(machine, panic.text());
+            (Some(shared), Some(machine)) if !panic.is_internal(shared.options()) => {
+                shared.exit_soon(machine, panic.text());
             }
             _ => fail(panic),
         });
@@ -170,7 +170,8 @@ impl Panic {
         const CRATES: [&str; 7] =
             ["check", "checkers", "explorer", "history", "kernel", "service", "world"];
         // The crate's directory is `service` in a checkout, and `tribunal-service-0.1.0` otherwise.
-        let own = file!().strip_suffix("stage/panics.rs").and_then(|it| it.rsplit_once("service"));
+        let own =
+            file!().strip_suffix("execution/panics.rs").and_then(|it| it.rsplit_once("service"));
         let is_in = |name| own.is_some_and(|(a, b)| self.file.starts_with(&[a, name, b].concat()));
         // A system has no Rust code of the user's.
         options.client_kind.is_system()

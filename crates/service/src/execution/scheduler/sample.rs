@@ -1,9 +1,9 @@
 //! What the nodes do for one update. The next update will probably be much the same, so this says
 //! which node leads, and at which system calls a fault can hit.
 
+use crate::execution::trace::Trace;
 use crate::pick;
 use crate::scenario::event::EventData;
-use crate::stage::trace::Trace;
 use node::{NodeId, Rng};
 use std::collections::BTreeMap;
 use world::parts::Syscall;

@@ -2,8 +2,8 @@
 
 use super::sample::Sample;
 use super::{MILLISECOND, Scheduler, odds};
-use crate::stage::causes::Transfer;
-use crate::stage::state::State;
+use crate::execution::causes::Transfer;
+use crate::execution::state::State;
 use node::NodeId;
 use world::parts::nanos;
 use world::{Address, Call};
@@ -52,12 +52,12 @@ impl Scheduler {
         };
         let mut clients: Vec<usize> = (0..self.latest.len()).collect();
         clients.retain(|client| self.missing_calls(*client) != Some(0));
-        if clients.iter().any(|client| reaches(&self.stage.state(), *client)) {
-            clients.retain(|client| reaches(&self.stage.state(), *client));
+        if clients.iter().any(|client| reaches(&self.shared.state(), *client)) {
+            clients.retain(|client| reaches(&self.shared.state(), *client));
         }
         let is_any_free = |state: &State| clients.iter().any(|it| self.is_free(state, *it));
         self.until(u64::MAX / 2, is_any_free).await;
-        clients.retain(|client| self.is_free(&self.stage.state(), *client));
+        clients.retain(|client| self.is_free(&self.shared.state(), *client));
         // Session guarantees show only in the calls of one client.
         let is_loyal = self.chance(odds::FIRST_FREE_CLIENT) && !self.draft.client_kind.is_program();
         let client = if is_loyal { *clients.first()? } else { self.pick(&clients)? };
@@ -65,7 +65,7 @@ impl Scheduler {
     }
 
     fn missing_calls(&self, client: usize) -> Option<u16> {
-        self.draft.missing_calls(self.stage.state().case.as_ref()?, client as u16)
+        self.draft.missing_calls(self.shared.state().case.as_ref()?, client as u16)
     }
 
     /// Gives client programs the rest of their calls.
@@ -105,7 +105,7 @@ impl Scheduler {
             None => u64::MAX / 2,
         };
         self.until(patience, |state| state.clients.queues.ends.contains_key(&call.id)).await;
-        let end = self.stage.state().clients.queues.ends.get(&call.id).copied();
+        let end = self.shared.state().clients.queues.ends.get(&call.id).copied();
         let Some((ended_at, true)) = end else {
             // A node that is not out refuses at once, although another answers.
             let is_refusal = end.is_some() && self.available().contains(&call.to);
@@ -140,7 +140,7 @@ impl Scheduler {
         if nodes.iter().any(|node| !self.refusers.contains(node)) {
             nodes.retain(|node| !self.refusers.contains(node));
         }
-        let leader = self.heartbeats(&self.stage.state()).pop().filter(|it| nodes.contains(it));
+        let leader = self.heartbeats(&self.shared.state()).pop().filter(|it| nodes.contains(it));
         leader.or_else(|| self.pick(&nodes)).unwrap_or(NodeId(0))
     }
 
@@ -179,7 +179,7 @@ impl Scheduler {
         self.has_leader &= !self.draft.client_kind.is_program();
         let mut left = 2 * self.style.patience * MILLISECOND;
         while self.has_leader && left > 0 {
-            let senders = self.heartbeats(&self.stage.state());
+            let senders = self.heartbeats(&self.shared.state());
             self.has_heartbeats |= senders.len() > 2;
             match senders[..] {
                 [.., one, two] if one == two && !self.refusers.contains(&two) => {
@@ -204,7 +204,7 @@ impl Scheduler {
     pub(super) async fn settle(&mut self) {
         let nodes = self.available();
         self.sleep(4 * self.latency).await;
-        let since = self.stage.state().trace.transfers.len();
+        let since = self.shared.state().trace.transfers.len();
         let have_talked = |state: &State| {
             let mut links =
                 state.trace.transfers[since..].iter().map(|it| (it.address.from, it.address.to));
@@ -214,7 +214,7 @@ impl Scheduler {
         let is_link = |it: &Transfer| {
             self.nodes.contains(&it.address.from) && self.nodes.contains(&it.address.to)
         };
-        let are_peers = self.stage.state().trace.transfers.iter().any(is_link);
+        let are_peers = self.shared.state().trace.transfers.iter().any(is_link);
         let mut left = match (are_peers, self.sample) {
             (true, _) => self.style.patience * MILLISECOND,
             (false, None) => self.style.patience.min(1000) * MILLISECOND,

@@ -2,11 +2,11 @@
 
 use super::{KEY, MILLISECOND, odds};
 use crate::data::Data;
+use crate::execution::adversary::Adversary;
+use crate::execution::state::State;
 use crate::options::{ClientKind, Options};
 use crate::scenario::ServiceCase;
 use crate::scenario::starts::is_wrong_clock;
-use crate::stage::adversary::Adversary;
-use crate::stage::state::State;
 use explorer::engine::{Brief, Scheduled};
 use node::{NodeId, Rng, mix};
 use std::collections::BTreeSet;
@@ -19,7 +19,7 @@ const FAULT_PERIOD: Duration = Duration::from_secs(20);
 
 /// The scheduler's input.
 #[derive(Clone)]
-pub(in crate::stage) struct Draft {
+pub(in crate::execution) struct Draft {
     pub(super) bounds: Brief,
     pub(super) ops: Arc<[Data]>,
     pub(super) client_kind: ClientKind,
@@ -31,7 +31,7 @@ pub(in crate::stage) struct Draft {
 
 /// The scheduler's decisions, as far as the run's case does not show them.
 #[derive(Default)]
-pub(in crate::stage) struct Decisions {
+pub(in crate::execution) struct Decisions {
     /// For each call that it has added, the index of its operation.
     pub(super) chosen_ops: Vec<usize>,
     /// The indices of the faults that it has taken back.
@@ -40,7 +40,7 @@ pub(in crate::stage) struct Decisions {
 
 impl Draft {
     /// Takes the operations out of a case, and removes all faults but wrong clocks.
-    pub(in crate::stage) fn new(
+    pub(in crate::execution) fn new(
         case: &mut ServiceCase,
         options: &Options,
         bounds: Brief,
@@ -107,7 +107,7 @@ impl Decisions {
 
 impl State {
     /// Returns the case that the scheduler has chosen, once the run has ended.
-    pub(in crate::stage) fn scheduled_case(&self, draft: &Draft) -> Option<Scheduled> {
+    pub(in crate::execution) fn scheduled_case(&self, draft: &Draft) -> Option<Scheduled> {
         let case = self.case.as_ref()?;
         let ended_at = self.trace.events.last().map_or(0, |event| event.at);
         Some(Scheduled {
@@ -122,7 +122,7 @@ impl State {
     /// Returns the case without the faults that were never injected, for [`recovery_time`].
     ///
     /// [`recovery_time`]: crate::scenario::timing::recovery_time
-    pub(in crate::stage) fn case_as_run(&self) -> Option<ServiceCase> {
+    pub(in crate::execution) fn case_as_run(&self) -> Option<ServiceCase> {
         let mut case = self.case.clone()?;
         if !self.decisions.chosen_ops.is_empty() {
             let mut indices = 0..;

@@ -46,12 +46,12 @@ pub(crate) fn declare(
     }
     let config = Config { deadline, strace, unsimulated, ..Config::default() };
     let declared = kernel::simulate(config, || {
-        let stage = SharedRun::new(None, options);
-        let verdict = play(&stage, body, |stage| {
-            let state = stage.state();
+        let shared = SharedRun::new(None, options);
+        let verdict = play(&shared, body, |shared| {
+            let state = shared.state();
             state.clients.workload.is_some() || matches!(state.wrong, Some(Verdict::Unknown(_)))
         });
-        let mut state = stage.state();
+        let mut state = shared.state();
         state.add_assumptions();
         // The first case also lists the calls that only clients provoke. But a failure of this run
         // may be the consequence of one.
@@ -60,10 +60,10 @@ pub(crate) fn declare(
             control::forget_missing_calls();
         }
         drop(state);
-        (stage, verdict)
+        (shared, verdict)
     });
-    let (stage, verdict) = declared.map_err(|halt| halt.to_string())?;
-    let mut state = stage.state();
+    let (shared, verdict) = declared.map_err(|halt| halt.to_string())?;
+    let mut state = shared.state();
     let mut failures = std::mem::take(&mut state.driven.failures);
     if let Some(Verdict::Unknown(why)) = state.wrong.clone() {
         // A false assertion stands, although the run could not go on.
@@ -122,15 +122,15 @@ pub(crate) fn run(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server
     let config = configure(&order.lock().job, &shown);
     let (sources, is_cold) = (config.backtraces, !config.snapshots);
     let simulation = || {
-        let stage = SharedRun::of_order(&order);
-        stage.state().export = shown.disk.clone().map(|disk| (disk, None));
-        let verdict = play(&stage, body, |stage| stage.state().wrong.is_some());
+        let shared = SharedRun::of_order(&order);
+        shared.state().export = shown.disk.clone().map(|disk| (disk, None));
+        let verdict = play(&shared, body, |shared| shared.state().wrong.is_some());
         let (calls, inputs) = (control::program_calls(), control::program_inputs());
-        calls.iter().for_each(|call| stage.state().trace.hash(call));
-        let outcome = conclude(&mut stage.state(), verdict, sources);
-        let evidence = stage.state().take_evidence();
-        stage.state().keep_disk(None);
-        (stage, outcome, evidence, calls, inputs, control::lookups())
+        calls.iter().for_each(|call| shared.state().trace.hash(call));
+        let outcome = conclude(&mut shared.state(), verdict, sources);
+        let evidence = shared.state().take_evidence();
+        shared.state().keep_disk(None);
+        (shared, outcome, evidence, calls, inputs, control::lookups())
     };
     let ran = kernel::simulate_with_snapshots(config, simulation, &mut |paused| {
         let served = server.map(|server| snapshots::serve(paused, &order, server));
@@ -144,14 +144,14 @@ pub(crate) fn run(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server
         state.bind_for_report();
         state.scheduled_case(draft.as_ref()?)
     };
-    let (stage, outcome, evidence, calls, inputs, lookups) = match ran {
+    let (shared, outcome, evidence, calls, inputs, lookups) = match ran {
         Ok(ran) => ran,
         Err(halt) => {
             let scheduled = SharedRun::current().and_then(|it| finish(&mut *it.try_state()?));
             return Ran { scheduled, ..Outcome::unknown(halt.to_string()).into() };
         }
     };
-    let state = &mut *stage.state();
+    let state = &mut *shared.state();
     let scheduled = finish(state);
     let mut record = Record::default();
     if detail != Detail::Outcome {
@@ -255,15 +255,15 @@ fn conclude(state: &mut State, verdict: Verdict, stacks: bool) -> Outcome {
 }
 
 /// Runs the test's body and the adversary until the body ends, or `enough` returns true.
-fn play(stage: &SharedRun, body: Body<'_>, enough: fn(&SharedRun) -> bool) -> Verdict {
-    SharedRun::set_current(Some(stage.clone()));
+fn play(shared: &SharedRun, body: Body<'_>, enough: fn(&SharedRun) -> bool) -> Verdict {
+    SharedRun::set_current(Some(shared.clone()));
     panics::install();
     probes::install();
-    let adversary = stage.clone();
+    let adversary = shared.clone();
     kernel::start(kernel::Id(0), move || drive(&adversary));
-    let supervisor = stage.clone();
+    let supervisor = shared.clone();
     kernel::start(kernel::Id(0), move || supervisor.supervise());
-    let watched = stage.clone();
+    let watched = shared.clone();
     let mut runtime = Builder::new_current_thread();
     runtime.on_thread_unpark(move || {
         let state = &mut *watched.state();
@@ -273,20 +273,20 @@ fn play(stage: &SharedRun, body: Body<'_>, enough: fn(&SharedRun) -> bool) -> Ve
         }
     });
     let main = async {
-        let mut body = pin!(async { body(Trial::on(stage.clone())).await });
+        let mut body = pin!(async { body(Trial::on(shared.clone())).await });
         poll_fn(|cx| {
             if let Poll::Ready(verdict) = body.as_mut().poll(cx) {
                 return Poll::Ready(verdict);
             }
-            let enough = enough(stage) || panics::has_failed(cx.waker());
-            if enough { Poll::Ready(Verdict::Holds) } else { stage.wait(cx) }
+            let enough = enough(shared) || panics::has_failed(cx.waker());
+            if enough { Poll::Ready(Verdict::Holds) } else { shared.wait(cx) }
         })
         .await
     };
     let played = catch_unwind(AssertUnwindSafe(|| block_on(&mut runtime, main)));
     SharedRun::set_current(None);
-    let verdict = panics::take_verdict(stage.options()).or(played.ok().flatten());
-    if stage.state().overtime.is_some() {
+    let verdict = panics::take_verdict(shared.options()).or(played.ok().flatten());
+    if shared.state().overtime.is_some() {
         let why =
             "the test's body was still waiting at the time limit: set a longer `finish_timeout`";
         return Verdict::Unknown(why.into());

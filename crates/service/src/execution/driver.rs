@@ -133,12 +133,12 @@ impl Driver {
     /// Takes control of a run, and creates the files below `/dev` through which programs report.
     pub fn new(trial: &Trial, files: &[&'static str]) -> Self {
         files.iter().copied().for_each(control::add_report_file);
-        if trial.stage.options().client_kind.is_program() {
-            trial.stage.declare_script(workload());
-            trial.stage.state().driven.setup_end = Some(u64::MAX);
+        if trial.shared.options().client_kind.is_program() {
+            trial.shared.declare_script(workload());
+            trial.shared.state().driven.setup_end = Some(u64::MAX);
             control::add_feed(PLAN);
         }
-        Self(trial.stage.clone())
+        Self(trial.shared.clone())
     }
 
     /// Returns the case's seed, or `None` in the first run, which has no case.

@@ -87,22 +87,22 @@ enum MachineAction {
 /// Performs the scheduled actions in order. Between actions, a thread may stop at a system call
 /// that has a fault placed on it. This function then injects that fault. It also polls the
 /// scheduler, if there is one, whenever it has woken up.
-pub(super) fn drive(stage: &SharedRun) {
+pub(super) fn drive(shared: &SharedRun) {
     let mut scheduling: Option<Scheduling> = None;
     loop {
-        let draft = stage.state().binding.draft.take();
-        scheduling = scheduling.or(draft.map(|draft| scheduler::start(draft, stage.clone())));
+        let draft = shared.state().binding.draft.take();
+        scheduling = scheduling.or(draft.map(|draft| scheduler::start(draft, shared.clone())));
         let cx = &mut Context::from_waker(Waker::noop());
         scheduling.take_if(|scheduler| scheduler.as_mut().poll(cx).is_ready());
         let next = {
-            let mut state = stage.state();
+            let mut state = shared.state();
             if scheduling.is_none() && !state.binding.is_pending {
                 state.clients.dismiss_if_idle();
             }
             state.agenda.next_time()
         };
         let stop = kernel::next_stop(next).map(|fault| Due::Act(Act::Strike(fault)));
-        let (mut state, now) = (stage.state(), kernel::now());
+        let (mut state, now) = (shared.state(), kernel::now());
         if let Some((_, seed)) = state.faults.branch.take_if(|(at, _)| *at <= now) {
             state.branch_off(seed);
         }
@@ -120,7 +120,7 @@ pub(super) fn drive(stage: &SharedRun) {
             Some(Due::Wake) | None => {}
         }
         drop(state);
-        stage.perform_deferred();
+        shared.perform_deferred();
     }
 }
 

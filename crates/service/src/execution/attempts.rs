@@ -24,7 +24,7 @@ struct Attempt {
 
 /// The attempts at one operation, which together have one outcome.
 pub(super) struct Attempts<'a> {
-    stage: &'a SharedRun,
+    shared: &'a SharedRun,
     workload: &'a Workload,
     call: &'a Call<Data>,
     /// The server of the latest attempt.
@@ -42,18 +42,18 @@ pub(super) struct Attempts<'a> {
 impl<'a> Attempts<'a> {
     /// Starts the first attempt, and schedules the others.
     pub(super) fn start(
-        stage: &'a SharedRun,
+        shared: &'a SharedRun,
         workload: &'a Workload,
         call: &'a Call<Data>,
     ) -> Self {
         let mut attempts = Self {
-            stage,
+            shared,
             workload,
             call,
             server: call.to,
             started: 0,
             running: Vec::new(),
-            repeats: stage.schedule_repeats(call.id),
+            repeats: shared.schedule_repeats(call.id),
             refused: None,
             unknown: None,
         };
@@ -79,14 +79,14 @@ impl<'a> Attempts<'a> {
                 Err(Failure::Info(why)) => self.unknown.insert(why).clone(),
             };
             if !self.is_over() {
-                self.stage.note_attempt(self.call, format!("attempt {number} failed: {why}"));
+                self.shared.note_attempt(self.call, format!("attempt {number} failed: {why}"));
             }
         }
         if self.is_over() {
             let refused = Failure::Fail(self.refused.take().unwrap_or_default());
             return Poll::Ready(Err(self.unknown.take().map_or(refused, Failure::Info)));
         }
-        if self.repeats.is_empty() { Poll::Pending } else { self.stage.wait(cx) }
+        if self.repeats.is_empty() { Poll::Pending } else { self.shared.wait(cx) }
     }
 
     /// Returns whether all attempts have ended and no more will start. A client does not retry
@@ -107,9 +107,9 @@ impl<'a> Attempts<'a> {
 
     fn send(&mut self) {
         self.started += 1;
-        let nodes = 0..self.stage.state().names.len() as u16;
-        let servers = nodes.map(|node| self.stage.address(NodeId(node))).collect();
-        let server = self.stage.address(self.server);
+        let nodes = 0..self.shared.state().names.len() as u16;
+        let servers = nodes.map(|node| self.shared.address(NodeId(node))).collect();
+        let server = self.shared.address(self.server);
         let client = Client { id: self.call.client, server, servers };
         let request = Request { id: self.call.id, attempt: self.started, client };
         let task = (self.workload.ask)(request, &self.call.op);
@@ -121,7 +121,7 @@ impl<'a> Attempts<'a> {
     /// run a different service.
     fn repeat(&mut self, index: usize) {
         let (is_retry, name) = {
-            let mut state = self.stage.state();
+            let mut state = self.shared.state();
             state.faults.plan.effective(index);
             let (fault, names) = (state.faults.plan.fault(index), &state.names);
             let seed = state.case.as_ref().map_or(0, |case| case.seed.0);
@@ -139,7 +139,7 @@ impl<'a> Attempts<'a> {
             self.unknown = Some("an attempt timed out".into());
         }
         let (id, number) = (self.call.id, self.started + 1);
-        self.stage.note_attempt(self.call, format!("request {id}, attempt {number} ─▶ {name}"));
+        self.shared.note_attempt(self.call, format!("request {id}, attempt {number} ─▶ {name}"));
         self.send();
     }
 }
@@ -196,10 +196,10 @@ impl SharedRun {
         repeats.sort_unstable_by(|a, b| b.cmp(a));
         // Sleep in the kernel, because tokio's timers round up to 1 ms and miss shorter races.
         for &(at, _) in &repeats {
-            let stage = self.clone();
+            let shared = self.clone();
             kernel::start(kernel::Id(0), move || {
                 kernel::sleep_until(at);
-                stage.state().notify();
+                shared.state().notify();
             });
         }
         repeats

@@ -192,8 +192,8 @@ impl SharedRun {
         self.0.1.try_lock().ok()
     }
 
-    pub(super) fn set_current(stage: Option<Self>) {
-        *CURRENT.lock().unwrap_or_else(PoisonError::into_inner) = stage;
+    pub(super) fn set_current(shared: Option<Self>) {
+        *CURRENT.lock().unwrap_or_else(PoisonError::into_inner) = shared;
     }
 
     pub(super) fn state(&self) -> MutexGuard<'_, State> {
@@ -274,7 +274,7 @@ impl SharedRun {
             (machine, code)
         };
         match (code, self.clone()) {
-            (Code::Closure(life), stage) => kernel::start(machine, move || stage.live(id, &life)),
+            (Code::Closure(life), shared) => kernel::start(machine, move || shared.live(id, &life)),
             (Code::Program(program), _) => self.start_program(id, machine, &program),
         }
     }

@@ -27,8 +27,8 @@ impl Drop for Running {
 /// Runs a command on the machine of the calling thread.
 pub(crate) async fn exec_here(command: &Command) -> io::Result<Output> {
     let outside = || io::Error::other("`exec` works only in a trial");
-    let (stage, machine) = SharedRun::current().zip(kernel::here()).ok_or_else(outside)?;
-    Ok(stage.run_job(machine, &Program::new(command, "/tmp".as_ref()), false).await)
+    let (shared, machine) = SharedRun::current().zip(kernel::here()).ok_or_else(outside)?;
+    Ok(shared.run_job(machine, &Program::new(command, "/tmp".as_ref()), false).await)
 }
 
 impl SharedRun {
