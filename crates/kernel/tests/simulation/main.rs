@@ -199,6 +199,8 @@ fn a_deadlock_and_a_spin_are_told_apart() {
     }
     #[inline(never)]
     fn spin_forever() {
+        // A function's first instruction resolves to the function before it, so loop after that.
+        std::hint::black_box(0);
         loop {
             std::hint::spin_loop();
         }

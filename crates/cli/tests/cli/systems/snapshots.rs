@@ -1,8 +1,9 @@
 //! Snapshots save time, and change nothing else.
 
 use super::Project;
-use crate::common::{Ran, files, run};
+use crate::common::{Ran, copy, run};
 use std::fs;
+use std::path::Path;
 use std::process::Stdio;
 use std::thread::sleep;
 use std::time::Duration;
@@ -60,13 +61,17 @@ fn shrinking_and_why_get_the_same_runs_from_snapshots() {
     project.edit("tribunal.toml", "python3 ", "python3 -S ");
     let ran = with_snapshots(&project, "verify", "test --seeds 200").exits(1);
     assert!(ran.out.contains("  verified ") && !ran.out.contains("warning"), "{}", ran.out);
+}
 
-    // Some cases have no shared start, like all that 5171450a has saved.
-    let saved = fs::read_to_string(&files(&project.path("tests"))[0]).expect("a case");
-    let (before, start) = saved.split_once("[case.nodes.choices.start]").expect("a start");
-    let after = start.split_once("\n\n").expect("further tables").1;
-    let project = project.with("own.toml", format!("{before}{after}"));
-    let why = |mode| with_snapshots(&project, mode, "why own.toml").exits(1).out;
+#[test]
+fn why_gets_the_same_answer_for_a_case_without_a_shared_start() {
+    // No case that 5171450a has saved has one.
+    let project = Project::empty();
+    let saved = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/saved-systems/python");
+    copy(&saved, &project.path(""));
+    project.edit("tribunal.toml", "python3 ", "python3 -S ");
+    let line = "why tests/repros/tribunal-toml/eb849090.toml";
+    let why = |mode| with_snapshots(&project, mode, line).exits(1).out;
     assert_eq!(why("on"), why("off"));
 }
 
