@@ -182,8 +182,8 @@ struct Frame {
 impl Frame {
     /// Returns whether the frame is worth showing: not an internal of the harness, std or tokio.
     fn is_informative(&self) -> bool {
-        const PLUMBING: &str = "kernel:: service::execution:: backtrace:: core:: alloc:: std::panic \
-            std::sys:: std::thread::lifecycle std::thread::local tokio::runtime:: \
+        const PLUMBING: &str = "kernel:: service::execution:: backtrace:: core:: alloc:: \
+            std::panic std::sys:: std::thread::lifecycle std::thread::local tokio::runtime:: \
             tokio::task::coop tokio::loom __ syscall";
         const PLUMBING_FILES: [&str; 4] = ["/rustc/", "/tokio-", "service/src/", "kernel/src/"];
         let function = self.function.trim_start_matches('<').trim_start_matches("tribunal_");

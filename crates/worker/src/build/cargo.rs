@@ -101,7 +101,7 @@ mod tests {
         let directory = tempfile::tempdir()?;
         let root = directory.path();
         fs::write(root.join("Cargo.toml"), "package = { name = 'app' }\n[workspace]")?;
-        let script = "fn main() { println!(\"cargo:rerun-if-env-changed=CARGO_PKG_NAME\") }";
+        let script = "fn main() { println! { \"cargo:rerun-if-env-changed=CARGO_PKG_NAME\" } }";
         fs::write(root.join("build.rs"), script)?;
         fs::create_dir(root.join("src"))?;
         fs::write(root.join("src/main.rs"), "fn main() {}")?;
