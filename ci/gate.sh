@@ -69,6 +69,7 @@ check_template() {
 # Other projects' histories are not in this repository. Without them their tests are ignored.
 check_test() {
   cargo test # the README's command, word for word
+  cargo test --tests -- --ignored --skip '[unavailable]'
   local listed
   listed=$(cargo test --test expected -- --list --ignored --format terse)
   [[ $listed != *': test'* ]] || skip_part 'no third-party histories in ../shared or TRIBUNAL_SHARED'

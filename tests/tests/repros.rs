@@ -21,7 +21,7 @@ fn main() -> ExitCode {
             }
             Ok(())
         });
-        trial.with_ignored_flag(elsewhere)
+        if elsewhere { trial.with_kind("unavailable").with_ignored_flag(true) } else { trial }
     });
     libtest_mimic::run(&Arguments::from_args(), trials.collect()).exit_code()
 }

@@ -5,6 +5,7 @@ use explorer::{Budget, CaseOptions, Progress};
 
 /// The search needs about 1,500 cases for either bug. The budget leaves room for bad luck.
 #[test]
+#[ignore = "slow"]
 fn a_test_finds_rare_bugs_with_scheduled_cases_and_their_seeds_repeat_them() {
     for bug in scenario::bugs::<ledger::Server>() {
         let budget = Budget { first: true, ..Budget::seeds(10_000) };
@@ -18,6 +19,7 @@ fn a_test_finds_rare_bugs_with_scheduled_cases_and_their_seeds_repeat_them() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_correct_protocol_holds() {
     let correct = scenario::correct::<ledger::Server>();
     correct.explore(&Budget::seeds(1_000), &Progress::default()).assert_holds();

@@ -62,7 +62,8 @@ fn main() -> ExitCode {
             hold(&folder.ok_or("no directory `shared` above this checkout, nor TRIBUNAL_SHARED")?);
             Ok(())
         };
-        Trial::test(format!("{name}_get_their_expected_verdicts"), run).with_ignored_flag(missing)
+        let trial = Trial::test(format!("{name}_get_their_expected_verdicts"), run);
+        if missing { trial.with_kind("unavailable").with_ignored_flag(true) } else { trial }
     });
     libtest_mimic::run(&Arguments::from_args(), trials.into()).exit_code()
 }

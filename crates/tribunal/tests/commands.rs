@@ -211,6 +211,7 @@ impl Package {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_command_works_on_every_subject() {
     if let Ok(subject) = std::env::var("SUBJECT") {
         let words = std::env::var("WORDS").unwrap_or_default();
@@ -287,6 +288,7 @@ fn children(parents: &str) -> String {
 
 /// Ctrl-C ends cargo and the test at once, but the search still reports and saves what it has.
 #[test]
+#[ignore = "slow"]
 fn an_interrupted_test_keeps_its_failure() {
     let explore = format!("explore {NAME}");
     for (subject, words) in [("service", ""), ("store", ""), ("program", &explore)] {

@@ -64,33 +64,39 @@ async fn check_unique(trial: &Trial, history: &Tickets) -> Verdict {
 }
 
 #[tribunal::test(seeds = 100)]
+#[ignore = "slow"]
 async fn a_durable_counter_holds_under_every_fault(trial: Trial) -> Verdict {
     one_server(trial, "durable").await
 }
 
 /// The server also calls `tracing_subscriber::fmt().init()` in each incarnation.
 #[tribunal::test(seeds = 50, faults = "crash,slow_sync")]
+#[ignore = "slow"]
 async fn a_static_lock_and_rayons_pool_work_after_a_crash(trial: Trial) -> Verdict {
     one_server(trial, "statics").await
 }
 
 #[tribunal::test(seeds = 5, faults = "delay")]
+#[ignore = "slow"]
 async fn a_spin_that_waits_for_another_thread_ends_and_repeats(trial: Trial) -> Verdict {
     one_server(trial, "handshake").await
 }
 
 #[tribunal::test(faults = "crash,power_loss", expected = "tickets / given twice", shrink = false)]
+#[ignore = "slow"]
 async fn state_in_a_static_is_lost(trial: Trial) -> Verdict {
     one_server(trial, "memory").await
 }
 
 #[tribunal::test(faults = "cut", expected = "tickets / given twice", shrink = false)]
+#[ignore = "slow"]
 async fn machines_do_not_share_a_static(trial: Trial) -> Verdict {
     trial.nodes("tickets", 3..=3).iter().for_each(|it| it.run(tickets(it, "memory")));
     unique(&trial).await
 }
 
 #[tribunal::test(seeds = 30, faults = "crash,restart")]
+#[ignore = "slow"]
 async fn sigterm_lets_a_program_save_its_state(trial: Trial) -> Verdict {
     trial.node("tickets").stop_with_sigterm(Duration::from_secs(30));
     one_server(trial, "graceful").await

@@ -30,6 +30,7 @@ fn checks() -> Vec<(String, Vec<Line>)> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn nothing_holds_without_a_result() {
     for (flags, lines) in checks() {
         // Keeps the outcome of each operation that `keeps` selects, and gives the others `kind`.
@@ -95,6 +96,7 @@ fn assert_decided(name: &str, flag: &str, flags: &str, operations: usize) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn anomalies_of_objects_are_decided_in_linear_steps() {
     let models = ["cas-register", objects::FEW_VALUES, "multi-register", "kv", "counter", "set"];
     for name in models.into_iter().chain(["fetch-and-add", "queue", "stack", "log"]) {
@@ -104,6 +106,7 @@ fn anomalies_of_objects_are_decided_in_linear_steps() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn anomalies_of_transactions_are_decided_in_linear_steps() {
     for name in TXNS.iter().map(|txn| txn.name) {
         for level in ["strict-serializable", "serializable", "snapshot-isolation"] {

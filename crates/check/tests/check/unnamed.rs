@@ -107,6 +107,7 @@ fn a_timeout_that_names_its_argument_explains_only_that() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_size_of_the_set_does_not_matter() {
     const SIZE: usize = 200;
     let adds: String = (0..SIZE).map(|it| done(&format!("add {it} -> {it}"))).collect();
@@ -166,6 +167,7 @@ fn draw(random: &mut Random, operations: &[&str], change: &str) -> String {
 /// With an unknown argument, a history must be valid exactly if some concrete argument makes it
 /// valid. The test tries each concrete argument to find the expected verdict.
 #[test]
+#[ignore = "slow"]
 fn the_verdict_is_the_best_of_all_arguments() {
     let set = ["add X -> nil", "remove X -> nil", "contains X -> false", "read nil -> #{X}"];
     let mut random = Random(0x5eed);
@@ -195,6 +197,7 @@ fn the_verdict_is_the_best_of_all_arguments() {
 /// `--model set` has its own state representation and algorithm, so compare its verdicts with those
 /// of the simpler `ListedSet` model.
 #[test]
+#[ignore = "slow"]
 fn the_set_model_agrees_with_the_plain_one() {
     use check::recorded::{Dialect, Recording};
     use checkers::models::{ListedSet, ListedSetOp};

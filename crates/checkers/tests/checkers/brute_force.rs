@@ -273,6 +273,7 @@ fn registers() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn registers_with_keys() {
     let (ops, rets) = register();
     let ops: Vec<_> = ["x", "y"]
@@ -284,6 +285,7 @@ fn registers_with_keys() {
 
 /// The history has more operations than a word has bits, including optional ones.
 #[test]
+#[ignore = "slow"]
 fn registers_with_a_past() {
     let (ops, rets) = register();
     let past = (0..200).map(|nth| {
@@ -298,12 +300,14 @@ fn registers_with_a_past() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn mutexes() {
     let ops = [1, 2].map(|owner| [MutexOp::Acquire(owner), MutexOp::Release(owner)]).concat();
     trial(&Mutex, &ops, &[MutexRet::Done, MutexRet::Refused], CASES, vec![]);
 }
 
 #[test]
+#[ignore = "slow"]
 fn fenced_mutexes() {
     let mut ops = [1, 2].map(|owner| vec![FencedOp::Acquire { owner }; 3]).concat();
     for fence in 1..4 {
@@ -315,6 +319,7 @@ fn fenced_mutexes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn counters() {
     let ops = [CounterOp::Read, CounterOp::Add(1), CounterOp::Add(2), CounterOp::Add(-1)];
     let mut rets = vec![CounterRet::Done];

@@ -107,6 +107,7 @@ fn implies(stronger: Criterion, weaker: Criterion) -> bool {
 }
 
 #[test]
+#[ignore = "slow"]
 fn verdicts_are_monotone_within_any_budget() {
     for seed in 0..300 {
         let mut dice = Dice(seed);

@@ -72,6 +72,7 @@ fn agrees(txns: &[Txn]) -> [u32; 2] {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_order_agrees() {
     let mut tally = [0; 2];
     for seed in 0..6_000 {
@@ -83,6 +84,7 @@ fn every_order_agrees() {
 
 /// A stronger level implies every guarantee, and lists expose every violation that registers do.
 #[test]
+#[ignore = "slow"]
 fn stronger_levels_keep_them_all() {
     for seed in 0..600 {
         let txns = medium(&mut Dice(seed));

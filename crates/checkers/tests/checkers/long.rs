@@ -37,6 +37,7 @@ fn assert_same_levels<M: Transactional + Clone>(
 }
 
 #[test]
+#[ignore = "slow"]
 fn unrelated_transactions_change_no_level() {
     let mut dice = txn::Dice(1);
     for _ in 0..100 {
@@ -72,6 +73,7 @@ where
 }
 
 #[test]
+#[ignore = "slow"]
 fn conflicts_in_long_histories_are_violations() {
     assert_true_conflicts(&objects::multi_register(), |_, value| {
         (vec![Access::Write(99, value.into())], vec![None])

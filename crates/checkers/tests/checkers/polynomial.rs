@@ -43,12 +43,14 @@ fn logs() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn multi_registers() {
     check(&objects::multi_register(), [40, 0, 60]);
 }
 
 /// Unknown outcomes accumulate in a long history. They must not make each step more expensive.
 #[test]
+#[ignore = "slow"]
 fn long_histories_with_timeouts_take_linear_steps() {
     fn holds<M>(object: &Object<M>, operations: u64)
     where
@@ -80,6 +82,7 @@ fn sets() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn additions() {
     check(&objects::fetch_and_add(), [40, 5, 10]);
     check(&objects::counter(), [40, 5, 0]);
@@ -88,6 +91,7 @@ fn additions() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn texts() {
     check(&objects::texts(), [40, 0, 60]);
     check(&objects::repeated_texts(), [20, 0, 80]);

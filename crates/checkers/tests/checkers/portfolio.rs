@@ -47,6 +47,7 @@ fn spoil(history: &mut History<RegisterOp, RegisterRet>, numbers: &mut Numbers) 
 }
 
 #[test]
+#[ignore = "slow"]
 fn methods_agree_on_registers_of_forty_to_eighty_operations() {
     let mut numbers = Numbers(5);
     let mut tally = [0; 2];
@@ -89,6 +90,7 @@ where
 }
 
 #[test]
+#[ignore = "slow"]
 fn long_histories_come_with_an_order() {
     let shape = Shape::new(12_000, 16);
     assert_eq!(judged_by(&Queue::new(), &queue(&shape)), Some(Method::Decision));
@@ -304,6 +306,7 @@ Read by client 6 (call 0) -> Value(4) [11..12] cannot be linearized.
 
 /// The online checker soon has too many configurations to track. One valid order is then enough.
 #[test]
+#[ignore = "slow"]
 fn a_hard_queue_is_decided_line_by_line() {
     let mut undecided = 0;
     for seed in 1..=5 {

@@ -18,6 +18,7 @@ fn interrupted(command: &mut Command, signal: &str) -> Ran {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_interrupted_campaign_leaves_its_results_and_proves_nothing() {
     for signal in ["-INT", "-TERM"] {
         let dir = scratch_dir("interrupted");
@@ -34,6 +35,7 @@ fn an_interrupted_campaign_leaves_its_results_and_proves_nothing() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn skipped_scenarios_are_named() {
     let arguments = ["explore", "register", "bank", "--seeds", "1000000000"];
     let ran = interrupted(tribunal(&arguments).current_dir(scratch_dir("left")), "-INT").exits(2);
@@ -43,6 +45,7 @@ fn skipped_scenarios_are_named() {
 
 /// The default command runs every scenario in turn, in one table.
 #[test]
+#[ignore = "slow"]
 fn without_arguments_everything_is_explored() {
     let ran = interrupted(tribunal(&[]).current_dir(scratch_dir("plain")), "-INT").exits(2);
     let mut lines = ran.out.lines();
@@ -55,6 +58,7 @@ fn without_arguments_everything_is_explored() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn power_stops_on_an_interrupt() {
     let arguments = ["power", "register", "--mutants", "drop_force", "--seeds", "1000000000"];
     let ran = interrupted(tribunal(&arguments).current_dir(scratch_dir("power")), "-INT").exits(2);

@@ -48,7 +48,9 @@ struct Found {
 fn found() -> &'static Found {
     static FOUND: OnceLock<Found> = OnceLock::new();
     FOUND.get_or_init(|| {
-        let dir = scratch_dir("found");
+        // Under nextest, each test is a process with its own campaign.
+        let test = std::thread::current().name().unwrap_or_default().replace(':', "-");
+        let dir = scratch_dir(&format!("found-{test}"));
         let arguments = ["explore", EXHIBIT, "--seeds", "20000", "--out", "r.jsonl"];
         let ran = run(tribunal(&arguments).current_dir(&dir)).exits(1);
         let text = fs::read_to_string(dir.join("r.jsonl")).expect("the results");
@@ -286,6 +288,7 @@ fn replay_has_three_outcomes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn control_characters_never_reach_the_terminal() {
     const NASTY: &str = "\x1b]0;title\x07\u{9b}2J";
     let signed = changed("nasty-signature", |table| {
@@ -332,6 +335,7 @@ fn refit_places_a_drifted_fault_again() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_repro_is_found_by_the_start_of_its_id() {
     let Found { dir, saved, failure, .. } = found();
     let line = failure["replay"].as_str().expect("a line to paste");
@@ -361,6 +365,7 @@ fn a_failure_fits_forty_lines_and_ends_with_commands() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_printed_seed_leads_to_the_same_failure() {
     let finding = &found().report["findings"][0];
     let seed = finding["seed"].as_str().expect("a seed");
@@ -381,6 +386,7 @@ fn the_printed_seed_leads_to_the_same_failure() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_repro_is_saved_atomically_and_once_per_signature() {
     let Found { dir, saved, .. } = found();
     let text = repro::read(saved).expect("it was saved");
@@ -398,6 +404,7 @@ fn a_repro_is_saved_atomically_and_once_per_signature() {
 
 /// An unshrunk case in `tests/repros` would keep a smaller one from being saved.
 #[test]
+#[ignore = "slow"]
 fn a_single_seed_is_saved_in_the_source_tree_only_if_shrunk() {
     let seed = found().report["findings"][0]["seed"].as_str().expect("a seed");
     for (flags, root) in [(&[][..], "target/tribunal/repros"), (&["--shrink"], "tests/repros")] {
@@ -424,6 +431,7 @@ fn ci_machines_write_below_target() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn json_lines_carry_their_version_and_do_not_depend_on_jobs() {
     let dir = scratch_dir("jobs");
     let lines = |jobs: &str| {
@@ -444,6 +452,7 @@ fn json_lines_carry_their_version_and_do_not_depend_on_jobs() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn logs_are_colored_only_on_request() {
     let saved = shown(&found().saved);
     let replay = |names: &[&str]| {
@@ -460,6 +469,7 @@ fn logs_are_colored_only_on_request() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn shrinking_again_saves_beside_and_prints_a_test() {
     let copy = changed("shrink", |_| {});
     let ran = ran(&["shrink", shown(&copy), "--emit-test"]).exits(1);

@@ -43,6 +43,7 @@ fn merged_shards_equal_an_unsharded_campaign() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_shard_that_is_missing_is_named() {
     let dir = scratch_dir("missing-shard");
     let ran = |words: &str| typed(words, &dir);
@@ -61,6 +62,7 @@ fn a_shard_that_is_missing_is_named() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_shard_is_merged_only_as_it_was_written() {
     let dir = scratch_dir("changed-shard");
     let ran = |words: &str| typed(words, &dir);
@@ -91,6 +93,7 @@ fn a_shard_is_merged_only_as_it_was_written() {
 #[cfg(unix)]
 #[test]
 #[expect(clippy::disallowed_methods, reason = "the scripts look for `tribunal` where a shell does")]
+#[ignore = "slow"]
 fn the_files_for_clusters_divide_a_campaign() {
     use std::process::Command;
 

@@ -50,12 +50,14 @@ fn durations_parse_with_and_without_units() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn until_works_without_trace() {
     let out = ran(&["replay", shown(&found().saved), "--until", "3"]).exits(1).out;
     assert!(out.contains("\n    3 ") && !out.contains("\n    4 "), "{out}");
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_known_bug_can_be_ignored() {
     let text = |key: &str| found().failure[key].as_str().expect("a text");
     let explore = ["explore", EXHIBIT, "--seed", text("seed"), "--except", text("signature")];

@@ -20,6 +20,7 @@ fn pasted(line: &str, dir: &Path) -> Command {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_installed_program_names_itself() {
     let dir = scratch_dir("installed");
     let mut explore = tribunal(&["explore", EXHIBIT, "--seeds", "20000", "--no-shrink"]);
@@ -44,6 +45,7 @@ fn a_path_with_blanks_is_pasted_whole() {
 
 /// If two scenarios have a repro with the same id, the command uses the path instead.
 #[test]
+#[ignore = "slow"]
 fn an_ambiguous_id_is_printed_as_a_path() {
     let dir = scratch_dir("two");
     let name = found().saved.file_name().expect("a name");
@@ -79,6 +81,7 @@ fn tables_fit_the_terminal() {
 
 /// For a user's scenario, the error names the package that can run it.
 #[test]
+#[ignore = "slow"]
 fn a_case_of_another_package_says_where_it_runs() {
     let foreign = changed("another-package", |table| {
         case(table).insert("scenario".into(), "counting".into());
@@ -97,6 +100,7 @@ fn a_case_of_another_package_says_where_it_runs() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_id_works_in_any_directory_of_a_package() {
     let package = scratch_dir("subfolder");
     fs::create_dir_all(package.join("tests/repros")).expect("a directory");

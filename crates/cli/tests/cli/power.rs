@@ -26,6 +26,7 @@ fn a_planted_bug_is_found_and_the_correct_protocol_holds() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn several_bugs_get_a_total() {
     let bugs = "--mutants=drop_force,persist_instead_of_force";
     let flags = ["--strategies=portfolio", "--campaigns=1", "--seeds=2000"];
@@ -34,6 +35,7 @@ fn several_bugs_get_a_total() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_page_keeps_its_text_and_the_rows_that_were_not_measured() {
     let page = crate::common::scratch_dir("power-table").join("bugs.md");
     std::fs::write(&page, "# Bugs\n").expect("a page");

@@ -36,6 +36,7 @@ fn a_good_file_outlives_a_run_that_cannot_write() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn two_runs_at_once_leave_the_results_of_one() {
     let dir = scratch_dir("twice");
     let start = |seeds: &str| {

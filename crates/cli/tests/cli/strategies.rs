@@ -20,6 +20,7 @@ fn a_strategy_that_cannot_place_the_faults_proves_nothing() {
 
 /// For every strategy, the printed `rerun` command finds the same failure in a new process.
 #[test]
+#[ignore = "slow"]
 fn the_printed_command_reproduces_the_failure() {
     let dir = scratch_dir("strategy-seed");
     let failure = |ran: Ran| {

@@ -15,6 +15,7 @@ fn why_says_what_a_failure_needs_and_which_step_decides_it() {
 
 /// The files go below the current directory, not into the checkout that built the program.
 #[test]
+#[ignore = "slow"]
 fn a_run_is_written_for_other_tools() {
     let dir = tempfile::tempdir().expect("a directory");
     for (format, begin) in [
@@ -54,6 +55,7 @@ fn a_history_has_a_page() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_campaign_has_a_page_that_leads_to_its_failures() {
     let dir = scratch_dir("report");
     let arguments = ["explore", EXHIBIT, "--seeds", "20000", "--no-shrink", "--report", "out"];

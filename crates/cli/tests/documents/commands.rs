@@ -206,6 +206,7 @@ impl Reader {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_command_runs() {
     let scratch = Path::new(env!("CARGO_TARGET_TMPDIR")).join("documents");
     let _gone = fs::remove_dir_all(&scratch);

@@ -87,6 +87,7 @@ fn follow(text: &str) {
 /// Tutorials that build a package need the feature `long-tests`, as in `ci/check documents`. Those
 /// that need a stack run instead if `TUTORIALS_WITH_STACK` is set, as in `ci/check tutorial`.
 #[test]
+#[ignore = "slow"]
 fn tutorials_print_what_they_show() {
     let with_stack = std::env::var_os("TUTORIALS_WITH_STACK").is_some();
     let mut pages = documents();

@@ -75,6 +75,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn a_prefix_is_read_as_far_as_it_goes_or_refused(
         history in well_formed(),
         cut in any::<prop::sample::Index>(),

@@ -191,6 +191,7 @@ fn a_missing_part_of_proc_is_not_reported_as_absent() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_deadlock_and_a_spin_are_told_apart() {
     #[inline(never)]
     fn lock_twice() {

@@ -86,6 +86,7 @@ impl<S: BuildHasher + Clone> Placement for Hashring<S> {
 /// Replicas are the next *points*, so a node can appear twice when virtual nodes are set up as the
 /// crate's documentation shows.
 #[test]
+#[ignore = "slow"]
 fn hashring_repeats_nodes_among_replicas() {
     let violations = quick().violations(Hashring::empty(POINTS, true));
     assert_eq!(broken(&violations), [Replicas]);
@@ -107,6 +108,7 @@ fn hashring_gives_one_replica_too_many() {
 
 /// A node that is added twice and removed once still serves.
 #[test]
+#[ignore = "slow"]
 fn hashring_counts_a_node_twice() {
     let violations = quick().violations(Hashring::empty(POINTS, false));
     assert_eq!(broken(&violations), [Set, Replicas]);
@@ -114,6 +116,7 @@ fn hashring_counts_a_node_twice() {
 
 /// Colliding points are kept in join order, and removing one may remove the other instead.
 #[test]
+#[ignore = "slow"]
 fn hashring_does_not_order_equal_points() {
     let empty = || Hashring {
         ring: HashRing::with_hasher(Narrow),
@@ -214,6 +217,7 @@ impl RingHash for Narrow {
 
 /// Equal points are ordered by node, replicas are distinct, an empty ring has no owner.
 #[test]
+#[ignore = "slow"]
 fn consistent_hash_holds() {
     let wide = ConsistentHash::empty(consistent_hash::DefaultHash);
     assert_eq!(broken(&quick().violations(wide)), []);

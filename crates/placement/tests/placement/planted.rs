@@ -258,6 +258,7 @@ fn set_alone_finds_points_in_order_of_arrival() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_equal_point_overwrites() {
     assert_eq!(found_by(&[], Planted::empty(Bug::Overwrite, narrow)), [Set, Monotone]);
     assert_eq!(planted(Bug::Overwrite), [], "64 bits hide it");
@@ -266,6 +267,7 @@ fn an_equal_point_overwrites() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn monotone_alone_finds_points_that_depend_on_the_cluster() {
     assert_eq!(planted(Bug::PointsOfCluster), [Monotone]);
 }
@@ -297,6 +299,7 @@ fn weights_alone_finds_that_they_are_ignored() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn load_alone_finds_one_key_too_many() {
     assert_eq!(found(Full::empty(FullBug::OneMore)), [Load]);
 }

@@ -36,11 +36,13 @@ fn broken<P: Placement>(trial: &Trial, empty: impl Fn() -> P) -> Vec<Property> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn ring_holds() {
     assert_eq!(broken(&Trial { golden: &RING, ..quick() }, Ring::default), []);
 }
 
 #[test]
+#[ignore = "slow"]
 fn rendezvous_holds() {
     let trial = Trial { golden: &RENDEZVOUS, ..quick() };
     assert_eq!(broken(&trial, Rendezvous::default), []);
@@ -52,6 +54,7 @@ fn jump_holds() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn bounded_loads_hold() {
     let trial = Trial { golden: &RING, ..quick() };
     for epsilon in [50, 100, 250, 1000] {
@@ -60,6 +63,7 @@ fn bounded_loads_hold() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn rings_of_other_sizes_hold() {
     for points in [40, 160, 500] {
         let trial = Trial { rounds: 5, ..quick() };
@@ -123,6 +127,7 @@ impl<P: Placement> Placement for Boast<P> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn claims_are_waived_for_a_reason() {
     use Property::{Balance, Load, Monotone, Moves, Replicas, Weights};
     fn found<P: Placement + Default>(more: fn(&mut Claims)) -> Vec<Property> {

@@ -470,6 +470,7 @@ proptest! {
     })]
 
     #[test]
+    #[ignore = "slow"]
     fn synced_records_survive_any_faults(steps in prop::collection::vec(step(), 0..60)) {
         let mut model = Model::new();
         steps.iter().for_each(|step| model.apply(step));

@@ -207,6 +207,7 @@ async fn a_second_connection_replaces_the_first() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_silent_peer_times_out_but_keepalives_prevent_it() {
     let quick = Limits { silence: MS(600), ..limits() };
     let (mut server, address) = listen_with(0, quick.clone()).await;

@@ -47,6 +47,7 @@ impl<const BLIND: bool> Document for Largest<BLIND> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn documents_converge_or_are_found_out() {
     let right = DocumentScenario::<Largest<false>>::new("largest");
     explore(&right, Budget::seeds(600)).assert_holds();
@@ -134,6 +135,7 @@ impl<const DELIVERY: usize> Document for Picky<DELIVERY> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn updates_arrive_as_the_crate_demands_and_symptoms_tell_bugs_apart() {
     let [early, twice] =
         ["early", "twice"].map(|it| format!("convergence / replicas differ / {it}"));

@@ -157,12 +157,14 @@ fn patient<const DECIDES: u8>() -> LogScenario<Primary<DECIDES>> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_log_that_asks_a_majority_holds() {
     explore(&patient::<MAJORITY>(), Budget::seeds(600)).assert_holds();
 }
 
 /// A decision counts only once it is on disk. An earlier crash undoes both.
 #[test]
+#[ignore = "slow"]
 fn a_log_that_decides_alone_once_it_is_on_disk_holds() {
     explore(&patient::<ALONE>(), Budget::seeds(600)).assert_holds();
 }
@@ -176,6 +178,7 @@ fn a_log_that_decides_too_early_is_found_broken() {
 
 /// Ordered links stay ordered in every case, including the shrunk one.
 #[test]
+#[ignore = "slow"]
 fn ordered_links_stay_ordered() {
     let mut scenario = primary::<EARLY>();
     scenario.shape.ordered = true;
@@ -209,6 +212,7 @@ fn signatures(scenario: &dyn AnyScenario, cases: u64) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_sync_in_a_later_handler_makes_writes_durable() {
     let scenario = primary::<LATER>();
     let (_, record) = judge_recorded(&scenario, &calm(&scenario));
@@ -239,6 +243,7 @@ fn a_leader_without_a_majority_or_with_slow_links_is_given_time() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_message_to_no_server_is_named_and_can_be_set_aside() {
     let scenario = primary::<STRAY>();
     let verdict = judge(&scenario, &calm(&scenario)).verdict;

@@ -58,6 +58,7 @@ fn beats<const BUG: u8>() -> MembershipScenario<Beats<BUG>> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn lists_of_members_become_right_or_are_found_out() {
     explore(&beats::<NONE>(), Budget::seeds(500)).assert_holds();
     assert_eq!(signatures(&beats::<NEVER_FORGIVES>(), 100), ["membership / members stay apart"]);
@@ -65,6 +66,7 @@ fn lists_of_members_become_right_or_are_found_out() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_message_from_before_heal_arrives_once_a_run_has_settled() {
     let (scenario, mut late) = (beats::<NONE>(), 0);
     for seed in (0..200).map(Seed) {

@@ -112,6 +112,7 @@ fn a_follower_that_gives_up_on_a_live_leader_is_found() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn random_cases_find_the_stall() {
     let mut scenario = LogScenario::<Stalling<LEADER>>::new("stalling");
     scenario.shape.may_lose = 0;

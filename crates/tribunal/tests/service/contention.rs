@@ -47,6 +47,7 @@ async fn no_count_wraps(trial: Trial) -> Verdict {
 }
 
 #[test]
+#[ignore = "slow"]
 fn random_cases_miss_a_bug_on_a_hot_key() {
     const NAME: &str = "service::contention::random_cases_miss_a_bug_on_a_hot_key";
     if std::env::var_os("TRIBUNAL_STRATEGY").is_none() {

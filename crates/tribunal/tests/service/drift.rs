@@ -30,6 +30,7 @@ pub(crate) fn tribunal_for(test: &str, folder: &Path, words: &str) -> (Option<i3
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_old_repro_that_passes_now_has_drifted_and_can_be_refitted() {
     let folder = &Path::new(env!("CARGO_TARGET_TMPDIR")).join("drift");
     fs::create_dir_all(folder).unwrap();

@@ -73,6 +73,7 @@ fn finds(name: &'static str, faults: &'static str, atomic: bool, shared: bool) -
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_duplicate_finds_check_then_act() {
     let name = "service::duplicates::a_duplicate_finds_check_then_act";
     let text = finds(name, "duplicate_request", false, true);
@@ -89,6 +90,7 @@ fn a_retry_finds_check_then_act() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_attempt_can_go_to_another_server() {
     let name = "service::duplicates::an_attempt_can_go_to_another_server";
     let text = finds(name, "duplicate_request", true, false);
@@ -96,6 +98,7 @@ fn an_attempt_can_go_to_another_server() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_atomic_check_holds() {
     let faults = "duplicate_request,retry,crash,pause,client_crash";
     let test = Test { faults, ..named("service::duplicates::an_atomic_check_holds") };

@@ -36,6 +36,7 @@ async fn logs(trial: Trial) {
 macro_rules! takes_effect {
     ($($kind:ident)*) => {$(
         #[test]
+        #[ignore = "slow"]
         fn $kind() {
             let name = concat!(module_path!(), "::", stringify!($kind));
             let kind = stringify!($kind);
@@ -74,6 +75,7 @@ fn overflow(depth: u64) -> u64 {
 
 /// The decisions of the scheduler die with the case's process, and have to be recovered.
 #[test]
+#[ignore = "slow"]
 fn a_scheduled_case_that_kills_its_process_is_a_failure() {
     let name = "service::effects::a_scheduled_case_that_kills_its_process_is_a_failure";
     let report = failure(&Test { calls: 20, faults: "restart", ..named(name) }, async |trial| {

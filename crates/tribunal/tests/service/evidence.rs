@@ -92,6 +92,7 @@ reports!(only_the_expected_failure_passes, {faults: "crash", violated: true},
 
 /// After the heal, requests are prompt: on new connections, and on one that was busy throughout.
 #[tribunal::test(seeds = 150, faults = "delay,loss,cut,slow_link,pause", finish_timeout = "10s")]
+#[ignore = "slow"]
 async fn nothing_is_slow_after_the_heal(trial: Trial) {
     let (server, relay) = (trial.node("server"), trial.node("relay"));
     server.serve(count);
@@ -126,6 +127,7 @@ async fn nothing_is_slow_after_the_heal(trial: Trial) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn saved_cases_are_named_unless_they_pass() {
     const NAME: &str = "service::evidence::saved_cases_are_named_unless_they_pass";
     if let Ok(repros) = std::env::var("AS_USER") {

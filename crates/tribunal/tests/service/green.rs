@@ -12,9 +12,10 @@ use tribunal::service::{Options, Test, tell_with};
 
 /// Defines a test that runs a trial, and checks that its report contains each text.
 macro_rules! reports {
-    ($name:ident, {$($field:ident: $value:expr),*}, {$($option:ident: $set:expr),*}, $body:expr,
+    ($(#[$attribute:meta])* $name:ident, {$($field:ident: $value:expr),*}, {$($option:ident: $set:expr),*}, $body:expr,
      [$($expected:expr),+ $(,)?]) => {
         #[test]
+        $(#[$attribute])*
         fn $name() {
             let test = $crate::named(concat!(module_path!(), "::", stringify!($name)));
             // In a shared folder, each trial would warn about the cases of tests from macros.
@@ -98,12 +99,15 @@ async fn caught_panics_can_be_allowed_and_reach_the_hook(trial: Trial) -> Verdic
     .await
 }
 
-reports!(an_uncaught_panic_is_never_allowed, {seeds: 1}, {allow_caught_panics: true},
+reports!(
+    #[ignore = "slow"]
+    an_uncaught_panic_is_never_allowed, {seeds: 1}, {allow_caught_panics: true},
     |trial| once(trial, async || panic!("a bug")),
     ["VIOLATED   panic: panics at green.rs:", "a bug\n"]);
 
 /// The node must be restarted, although its hook would exit and it sets a new one.
 #[tribunal::test(seeds = 20, faults = "failed_sync,full_disk")]
+#[ignore = "slow"]
 async fn a_panic_after_a_disk_error_ends_the_process(trial: Trial) {
     let machine = trial.node("server");
     let file = machine.folder().join("log");
@@ -150,11 +154,13 @@ async fn leased<const SECONDS: u64>() {
 }
 
 #[tribunal::test(faults = "pause", expected = "violated", shrink = false)]
+#[ignore = "slow"]
 async fn a_pause_outlasts_a_lease(trial: Trial) -> Verdict {
     once(trial, leased::<3>).await
 }
 
 #[tribunal::test(seeds = 60, faults = "pause", fault_period = "2s")]
+#[ignore = "slow"]
 async fn the_fault_period_bounds_a_pause(trial: Trial) -> Verdict {
     once(trial, leased::<3>).await
 }
@@ -188,7 +194,9 @@ reports!(a_limit_that_the_test_sets_is_enforced,
     |trial| waits(trial, 1),
     ["VIOLATED   no end", ", thread 0, waits in epoll_pwait"]);
 
-reports!(a_body_that_polls_forever_is_stuck, {seeds: 1}, {},
+reports!(
+    #[ignore = "slow"]
+    a_body_that_polls_forever_is_stuck, {seeds: 1}, {},
     async |trial: Trial| {
         _ = once(trial, async || ()).await;
         loop {

@@ -36,6 +36,7 @@ async fn run(trial: &Trial, clients: u16) -> History<u32, u32> {
 }
 
 #[tribunal::test(seeds = 8, calls = 300, faults = "none")]
+#[ignore = "slow"]
 async fn a_connection_lasts_until_an_outcome_is_unknown(trial: Trial) {
     for (position, it) in (0..).zip(run(&trial, 1).await.operations()) {
         assert_eq!(*it.op, position);
@@ -47,6 +48,7 @@ async fn a_connection_lasts_until_an_outcome_is_unknown(trial: Trial) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn hundreds_of_operations_shrink_to_those_that_matter() {
     let name = concat!(module_path!(), "::hundreds_of_operations_shrink_to_those_that_matter");
     let test = Test { calls: 300, faults: "none", violated: true, shrink: true, ..named(name) };

@@ -165,6 +165,7 @@ where
 
 /// Every kind of fault hits a call, in a service that always holds.
 #[test]
+#[ignore = "slow"]
 fn every_kind_of_fault_meets_calls() {
     // All of them, including those that must be named.
     let faults = "delay,loss,cut,slow_link,crash,restart,crash_loop,pause,power_loss,failed_sync,\
@@ -252,6 +253,7 @@ fn a_node_that_ends_is_a_finding() {
 
 /// The limit in real time is the harness's, so reaching it is no violation.
 #[test]
+#[ignore = "slow"]
 fn a_run_without_an_end_is_unknown() {
     let name = "service::a_run_without_an_end_is_unknown";
     let text = failure(&Test { seeds: 1, deadline_s: 1, ..named(name) }, async |trial: Trial| {
@@ -382,6 +384,7 @@ fn what_was_not_synced_is_lost_by_a_power_loss_alone() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn what_was_written_outlives_a_crash() {
     let test = named("service::what_was_written_outlives_a_crash");
     let test = Test { seeds: 60, faults: "crash,restart,pause", ..test };
@@ -429,6 +432,7 @@ fn clocks_differ() {
 
 /// The trial's process shares the test's standard error, which therefore ends when both have.
 #[test]
+#[ignore = "slow"]
 fn a_killed_trial_leaves_nothing_behind() {
     let room = Path::new(env!("CARGO_TARGET_TMPDIR")).join("killed");
     let _gone = std::fs::remove_dir_all(&room);
@@ -470,6 +474,7 @@ async fn logs_and_fails(trial: Trial) -> Verdict {
 }
 
 #[test]
+#[ignore = "slow"]
 fn logs_appear_in_the_story_and_leave_the_digest_alone() {
     const NAME: &str = "service::logs_appear_in_the_story_and_leave_the_digest_alone";
     if std::env::var_os("TRIBUNAL_SEED").is_some() {

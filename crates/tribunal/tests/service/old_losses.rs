@@ -23,11 +23,13 @@ fn noisy(file: &Path) -> io::Result<u32> {
 }
 
 #[tribunal::test(faults = "power_loss", expected = "violated", shrink = false)]
+#[ignore = "slow"]
 async fn pages_are_reordered(trial: Trial) -> Verdict {
     tickets(trial, noisy).await
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_old_repro_loses_the_same_writes() {
     let folder = &Path::new(env!("CARGO_TARGET_TMPDIR")).join("old-losses");
     fs::create_dir_all(folder).unwrap();

@@ -61,7 +61,9 @@ fn buggify_finds_a_bug_and_shrinks_to_one_call() {
     assert!(text.contains("(new block)"), "{text}");
 }
 
-reports!(marks_and_sites_are_counted, {faults: "pause"}, {marks: &["new block"]},
+reports!(
+    #[ignore = "slow"]
+    marks_and_sites_are_counted, {faults: "pause"}, {marks: &["new block"]},
     |trial| numbers_grow(trial, false),
     ["HOLDS", "reached (cases): \"new block\" ", "fired (cases): \"block is used up\" "]);
 
@@ -98,6 +100,7 @@ async fn buggify_fires_only_on_nodes_and_before_the_heal(trial: Trial) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_search_with_a_time_budget_reports_every_signature() {
     const NAME: &str = "service::probes::a_search_with_a_time_budget_reports_every_signature";
     if std::env::var_os("TRIBUNAL_BUDGET").is_none() {

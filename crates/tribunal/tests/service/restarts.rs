@@ -37,7 +37,9 @@ async fn expect_response(machine: &Machine) {
     stream.read_u32().await.expect("it responds");
 }
 
-reports!(a_slow_start_is_unknown, {seeds: 200, faults: "crash"}, {},
+reports!(
+    #[ignore = "slow"]
+    a_slow_start_is_unknown, {seeds: 200, faults: "crash"}, {},
     async |trial: Trial| {
         start_slowly(&trial);
         numbers_are_unique(trial).await
@@ -45,12 +47,14 @@ reports!(a_slow_start_is_unknown, {seeds: 200, faults: "crash"}, {},
     [UNTESTED, "`startup_time`"]);
 
 #[tribunal::test(seeds = 40, faults = "crash", startup_time = "9s", expected = "violated")]
+#[ignore = "slow"]
 async fn startup_time_exposes_a_bug_behind_a_slow_start(trial: Trial) -> Verdict {
     start_slowly(&trial);
     numbers_are_unique(trial).await
 }
 
 #[tribunal::test(seeds = 100, faults = "crash,pause,rate", startup_time = "9s")]
+#[ignore = "slow"]
 async fn heal_waits_for_the_startup_time(trial: Trial) {
     let machine = start_slowly(&trial);
     trial.clients(2, asks, counted).await;
@@ -58,7 +62,9 @@ async fn heal_waits_for_the_startup_time(trial: Trial) {
     expect_response(&machine).await;
 }
 
-reports!(a_stale_lock_file_is_unknown, {seeds: 150, faults: "crash"}, {},
+reports!(
+    #[ignore = "slow"]
+    a_stale_lock_file_is_unknown, {seeds: 150, faults: "crash"}, {},
     async |trial: Trial| {
         let machine = trial.node("server");
         let lock = machine.folder().join("lock");
@@ -70,7 +76,9 @@ reports!(a_stale_lock_file_is_unknown, {seeds: 150, faults: "crash"}, {},
     },
     [UNTESTED]);
 
-reports!(a_static_lock_is_unknown, {seeds: 150, faults: "crash"}, {},
+reports!(
+    #[ignore = "slow"]
+    a_static_lock_is_unknown, {seeds: 150, faults: "crash"}, {},
     async |trial: Trial| {
         static LOCK: Mutex<()> = Mutex::new(());
         trial.node("server").serve(async |address| {
@@ -83,6 +91,7 @@ reports!(a_static_lock_is_unknown, {seeds: 150, faults: "crash"}, {},
 
 /// Only the first call can succeed, but the body sees the restarted service.
 #[tribunal::test(seeds = 150, faults = "crash")]
+#[ignore = "slow"]
 async fn a_request_from_the_body_tests_the_restart(trial: Trial) {
     static HAS_CALLED: Mutex<bool> = Mutex::new(false);
     let machine = trial.node("server");
@@ -97,6 +106,7 @@ async fn a_request_from_the_body_tests_the_restart(trial: Trial) {
 }
 
 #[tribunal::test(seeds = 30, faults = "crash,restart,power_loss")]
+#[ignore = "slow"]
 async fn a_machine_without_faults_is_never_restarted(trial: Trial) {
     let (spared, other) = (trial.node("spared"), trial.node("other"));
     spared.limit_faults("none");

@@ -37,7 +37,9 @@ reports!(correct_locking_holds, {faults: "pause,crash"}, {},
     |trial| once(trial, async || add_twice(false)),
     ["HOLDS"]);
 
-reports!(clients_are_preempted_too, {faults: "pause", shrink: true, calls: 1}, {},
+reports!(
+    #[ignore = "slow"]
+    clients_are_preempted_too, {faults: "pause", shrink: true, calls: 1}, {},
     async |trial: Trial| {
         trial.node("server").serve(super::count);
         trial.clients(1, asks, async |_, _| {
@@ -71,6 +73,7 @@ fn tasks_run_in_order() -> bool {
 }
 
 #[tribunal::test(faults = "pause", calls = 2, marks = ["another order"])]
+#[ignore = "slow"]
 async fn tasks_start_in_any_order(trial: Trial) -> Verdict {
     once(trial, async || {
         if !thread::spawn(tasks_run_in_order).join().expect("no panic") {

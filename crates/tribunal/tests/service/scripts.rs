@@ -138,6 +138,7 @@ async fn a_script_can_wait_for_output(trial: Trial) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_scripted_failure_has_a_story_and_replays() {
     let name = "service::scripts::a_scripted_failure_has_a_story_and_replays";
     let test = Test { faults: "pause,delay", shrink: true, ..named(name) };
@@ -186,6 +187,7 @@ async fn final_read(trial: Trial, writes: Writes) -> Verdict {
 }
 
 #[tribunal::test(seeds = 60, faults = "crash,cut,power_loss")]
+#[ignore = "slow"]
 async fn final_reads_hold_on_a_correct_service(trial: Trial) -> Verdict {
     final_read(trial, Writes::First).await
 }

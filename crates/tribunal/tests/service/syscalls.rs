@@ -56,11 +56,14 @@ fn replace(file: &Path, old: &[u8], before_rename: impl Fn()) -> io::Result<u32>
     posix = true,
     io_errors = true
 )]
+#[ignore = "slow"]
 async fn a_correct_replacement_survives_every_fault(trial: Trial) -> Verdict {
     tickets(trial, |file| replace(file, &load(file)?, || {})).await
 }
 
-reports!(a_crash_falls_between_unlink_and_rename, {faults: "crash", seeds: 200, shrink: true}, {},
+reports!(
+    #[ignore = "slow"]
+    a_crash_falls_between_unlink_and_rename, {faults: "crash", seeds: 200, shrink: true}, {},
     |trial| tickets(trial, |file| replace(file, &load(file)?, || _ = fs::remove_file(file))),
     ["VIOLATED   given twice", "fsync ", "(removes n)", "FAULT crash"]);
 
@@ -80,7 +83,9 @@ pub(crate) fn three_pages(file: &Path) -> io::Result<u32> {
     file.sync_all().map(|()| first[0].into())
 }
 
-reports!(a_power_loss_shrinks_to_one_lost_write,
+reports!(
+    #[ignore = "slow"]
+    a_power_loss_shrinks_to_one_lost_write,
     {faults: "power_loss", seeds: 200, shrink: true}, {},
     |trial| tickets(trial, three_pages),
     ["lost #0 n · 1 byte at 0 · rule page-order · ",
@@ -94,16 +99,21 @@ fn append(file: &Path) -> io::Result<u32> {
     file.write_all(b"x").and_then(|()| file.sync_all()).map(|()| old.len() as u32)
 }
 
-reports!(an_append_can_read_as_zeros, {faults: "power_loss", seeds: 200, shrink: true}, {},
+reports!(
+    #[ignore = "slow"]
+    an_append_can_read_as_zeros, {faults: "power_loss", seeds: 200, shrink: true}, {},
     |trial| tickets(trial, append),
     ["grown without its data", "rule size-before-data: observed on ext4", " 1 fault"]);
 
 #[tribunal::test(seeds = 100, faults = "power_loss", disk = "xfs")]
+#[ignore = "slow"]
 async fn xfs_leaves_no_zeros_at_the_end(trial: Trial) -> Verdict {
     tickets(trial, append).await
 }
 
-reports!(a_report_names_the_states_that_were_left_out,
+reports!(
+    #[ignore = "slow"]
+    a_report_names_the_states_that_were_left_out,
     {faults: "power_loss", seeds: 100}, {disk: DiskModel::Btrfs},
     |trial| tickets(trial, append),
     ["set `posix = true`", "observed, but not on Btrfs", "were_left_out   HOLDS"]);
@@ -117,12 +127,16 @@ fn reread(file: &Path) -> io::Result<u32> {
     Ok(count)
 }
 
-reports!(the_pages_of_a_failed_sync_can_be_evicted,
+reports!(
+    #[ignore = "slow"]
+    the_pages_of_a_failed_sync_can_be_evicted,
     {faults: "client_crash", seeds: 400, shrink: true}, {io_errors: true},
     |trial| tickets(trial, reread),
     ["VIOLATED   given twice", "rule eviction: observed on ext4, XFS and Btrfs"]);
 
-reports!(a_full_disk_counts_only_if_a_write_meets_it, {faults: "full_disk", seeds: 300}, {},
+reports!(
+    #[ignore = "slow"]
+    a_full_disk_counts_only_if_a_write_meets_it, {faults: "full_disk", seeds: 300}, {},
     |trial| tickets(trial, |file| {
         static NEXT: std::sync::atomic::AtomicU32 = std::sync::atomic::AtomicU32::new(0);
         File::create(file).map(|_| NEXT.fetch_add(1, std::sync::atomic::Ordering::Relaxed))

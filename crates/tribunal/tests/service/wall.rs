@@ -34,6 +34,7 @@ async fn waits(trial: Trial, wait: fn(&libc::timespec)) {
 }
 
 #[tribunal::test(seeds = 60, faults = "wall_jump,wall_drift", call_timeout = "60s")]
+#[ignore = "slow"]
 async fn a_sleep_never_ends_early(trial: Trial) {
     // SAFETY: the time is borrowed, and the remainder may be null.
     let sleep = |until: &_| unsafe {
@@ -48,6 +49,7 @@ async fn a_sleep_never_ends_early(trial: Trial) {
 }
 
 #[tribunal::test(seeds = 60, faults = "wall_jump,wall_drift", call_timeout = "60s")]
+#[ignore = "slow"]
 async fn a_futex_wait_never_ends_early(trial: Trial) {
     let wait = |until: &libc::timespec| {
         let operation = libc::FUTEX_WAIT_BITSET | libc::FUTEX_CLOCK_REALTIME;

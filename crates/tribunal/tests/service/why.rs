@@ -84,6 +84,7 @@ fn proxy_and_backend(trial: &Trial) -> SocketAddr {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_right_machine_is_blamed_and_messages_are_shown() {
     let name = "service::why::the_right_machine_is_blamed_and_messages_are_shown";
     let report = failure(&Test { shrink: true, ..named(name) }, async |trial: Trial| {
@@ -96,6 +97,7 @@ fn the_right_machine_is_blamed_and_messages_are_shown() {
 
 /// Only a long pause can make a call so slow, because a random delay lasts a second at most.
 #[test]
+#[ignore = "slow"]
 fn a_pause_that_only_delays_shrinks_to_one_late_message() {
     let name = "service::why::a_pause_that_only_delays_shrinks_to_one_late_message";
     let test = Test { faults: "pause,delay", seeds: 400, shrink: true, ..named(name) };

@@ -137,11 +137,13 @@ pub(crate) fn sweep<W: Way>() -> Sweep {
 }
 
 #[tribunal::test]
+#[ignore = "slow"]
 fn the_right_way_holds() -> Sweep {
     sweep::<Right>().workloads(1).batches(3)
 }
 
 #[tribunal::test]
+#[ignore = "slow"]
 fn the_right_way_holds_on_posix() -> Sweep {
     sweep::<Right>().workloads(1).batches(3).posix()
 }
@@ -161,6 +163,7 @@ reports!(
 );
 
 #[tribunal::test]
+#[ignore = "slow"]
 fn fdatasync_syncs_a_rename_on_xfs() -> Sweep {
     sweep::<DatasyncAfterRename>().workloads(1).batches(3).xfs()
 }
@@ -194,6 +197,7 @@ reports!(
 );
 
 reports!(
+    #[ignore = "slow"]
     a_short_write_must_not_be_ignored,
     true,
     sweep::<ShortWriteIgnored>().expect_failure("after a short write"),

@@ -9,6 +9,7 @@ use std::path::Path;
 use tribunal::explorer::repro;
 
 reports!(
+    #[ignore = "slow"]
     one_failure_does_not_hide_the_next,
     false,
     sweep::<TruncatedInPlace>(),
@@ -101,6 +102,7 @@ fn a_case_is_saved_replayed_exported_and_fixed() {
 const RENAMED: &str = "store::findings::saved_cases_are_named_unless_they_pass";
 
 #[test]
+#[ignore = "slow"]
 fn saved_cases_are_named_unless_they_pass() {
     if let Some(ignored) = std::env::var_os("IGNORE") {
         let sweep = sweep::<SyncedAfterRename>().workloads(1).batches(2).io_errors(false);

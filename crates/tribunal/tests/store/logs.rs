@@ -162,6 +162,7 @@ fn sweep<const BUG: u8>() -> Sweep {
 }
 
 reports!(
+    #[ignore = "slow"]
     a_correct_log_holds_and_the_report_says_what_was_covered,
     true,
     sweep::<CORRECT>(),
@@ -169,6 +170,7 @@ reports!(
 );
 
 reports!(
+    #[ignore = "slow"]
     an_append_can_read_as_zeros,
     true,
     sweep::<NO_CHECKSUM>().max_value(100).expect_failure("after a power loss"),
@@ -190,6 +192,7 @@ reports!(
 );
 
 reports!(
+    #[ignore = "slow"]
     the_pages_of_a_failed_sync_can_be_evicted,
     true,
     sweep::<REREADS>().expect_failure("after an I/O error"),
@@ -211,6 +214,7 @@ reports!(
 );
 
 reports!(
+    #[ignore = "slow"]
     a_read_can_be_short,
     true,
     sweep::<READS_ONCE>().expect_failure("after a short read"),
@@ -239,6 +243,7 @@ reports!(
 );
 
 reports!(
+    #[ignore = "slow"]
     single_entries_need_no_atomic_batch,
     true,
     sweep::<SPLITS_BATCH>().max_batch(1),
@@ -246,6 +251,7 @@ reports!(
 );
 
 reports!(
+    #[ignore = "slow"]
     a_hang_is_a_finding,
     true,
     sweep::<HANGS_AFTER_ERROR>().expect_failure("hang after an I/O error"),
@@ -253,6 +259,7 @@ reports!(
 );
 
 reports!(
+    #[ignore = "slow"]
     a_panic_after_an_error_is_only_noted,
     true,
     sweep::<PANICS_AFTER_ERROR>(),
@@ -281,6 +288,7 @@ reports!(
 );
 
 reports!(
+    #[ignore = "slow"]
     a_long_workload_reaches_compaction,
     true,
     sweep::<COMPACTS>().growth(400_000).io_errors(false),
@@ -288,6 +296,7 @@ reports!(
 );
 
 reports!(
+    #[ignore = "slow"]
     a_bug_in_compaction_is_found,
     true,
     sweep::<COMPACTS_WITHOUT_SYNC>().growth(400_000).io_errors(false).expect_failure("lost write"),
@@ -309,6 +318,7 @@ reports!(
 );
 
 reports!(
+    #[ignore = "slow"]
     a_store_need_not_promise_durability,
     true,
     sweep::<NEVER_SYNCS>().max_value(100).durable(false),

@@ -34,8 +34,9 @@ fn run(name: &'static str, sweep: &Sweep) -> (bool, String) {
 
 /// Defines a test that runs a sweep of one workload, and checks its report.
 macro_rules! reports {
-    ($name:ident, $passes:literal, $sweep:expr, [$($expected:expr),* $(,)?]) => {
+    ($(#[$attribute:meta])* $name:ident, $passes:literal, $sweep:expr, [$($expected:expr),* $(,)?]) => {
         #[test]
+        $(#[$attribute])*
         fn $name() {
             let name = concat!(module_path!(), "::", stringify!($name));
             let _absent = std::fs::remove_dir_all($crate::package(name));

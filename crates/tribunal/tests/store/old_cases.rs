@@ -75,6 +75,7 @@ fn replay(name: &'static str, sweep: Sweep, case: &str) -> (Option<i32>, String,
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_list_names_the_same_writes() {
     let (name, case) =
         ("store::old_cases::a_list_names_the_same_writes", include_str!("old_cases/list.toml"));
@@ -87,6 +88,7 @@ fn a_list_names_the_same_writes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_posix_list_names_the_same_writes() {
     let name = "store::old_cases::a_posix_list_names_the_same_writes";
     let (code, story, _) =
@@ -96,6 +98,7 @@ fn a_posix_list_names_the_same_writes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_fix_of_the_store_is_no_drift() {
     let case = include_str!("old_cases/list.toml")
         .replace("a_list_names_the_same_writes", "a_fix_of_the_store_is_no_drift");
@@ -106,6 +109,7 @@ fn a_fix_of_the_store_is_no_drift() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_lost_unlink_has_drifted() {
     let name = "store::old_cases::a_lost_unlink_has_drifted";
     let (code, story, report) =
@@ -115,6 +119,7 @@ fn a_lost_unlink_has_drifted() {
 }
 
 #[tribunal::test]
+#[ignore = "slow"]
 fn an_unlink_survives_a_sync_of_its_file() -> Sweep {
     sweep::<Undo>().workloads(1).batches(3).io_errors(false)
 }

@@ -74,6 +74,7 @@ fn a_find_is_shrunk_and_saved_once_per_signature() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_saved_case_is_not_overwritten_and_counts_only_while_it_fails() {
     let (root, bytes) = (folder("fuzz-known"), first_failing(&CARELESS));
     report(&[&CARELESS], &bytes, &saving_in(&root));
@@ -167,6 +168,7 @@ fn run_target(package: &Path, input: &str, ci: &str) -> Option<String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_printed_command_replays_the_repro() {
     if let Some(input) = std::env::var_os("FUZZ_INPUT") {
         return fuzz(&CARELESS, &fs::read(input).expect("an input"));

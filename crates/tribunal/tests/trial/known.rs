@@ -4,6 +4,7 @@ use super::{edit, failed, folder, forgetful};
 use tribunal::prelude::*;
 
 #[test]
+#[ignore = "slow"]
 fn a_known_bug_does_not_keep_the_test_red() {
     let (_, saved) = failed("known");
     let root = saved.ancestors().nth(2).expect("the folder of all repros");

@@ -165,6 +165,7 @@ fn a_failure_is_a_story_and_a_file_that_replays() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_signature_is_saved_once() {
     let (_, saved) = failed("once");
     let root = saved.ancestors().nth(2).expect("the folder of repros");
@@ -179,6 +180,7 @@ fn a_signature_is_saved_once() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_open_case_that_passes_says_so() {
     let (_, saved) = failed("open");
     let mended = Keeps { name: "open", syncs: true };
@@ -201,6 +203,7 @@ fn an_open_case_that_passes_says_so() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_fixed_case_that_fails_says_so() {
     let (_, saved) = failed("fixed");
     edit(&saved, "status = \"open\"", "status = \"fixed\"");
@@ -218,6 +221,7 @@ fn a_fixed_case_that_fails_says_so() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_case_whose_fault_finds_no_event_has_drifted() {
     let (_, saved) = failed("drifted");
     edit(&saved, "status = \"open\"", "status = \"fixed\"");
@@ -235,6 +239,7 @@ fn a_case_whose_fault_finds_no_event_has_drifted() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn what_cannot_be_read_names_the_file_and_what_was_expected() {
     let (_, saved) = failed("unread");
     edit(&saved, "version = 1", "version = 9");
@@ -247,6 +252,7 @@ fn what_cannot_be_read_names_the_file_and_what_was_expected() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_planted_bug_is_found_and_nothing_is_written() {
     let root = folder("planted");
     let narrow =
@@ -264,6 +270,7 @@ fn a_planted_bug_is_found_and_nothing_is_written() {
 
 /// Runs itself in a child process, which has its own environment: once normally, and once as in CI.
 #[test]
+#[ignore = "slow"]
 fn nothing_is_written_to_the_source_tree_in_ci() {
     let tree = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/repros/as_ci");
     if std::env::var_os("TRIAL_AS_CI").is_some() {

@@ -94,6 +94,7 @@ fn with(kinds: &[FaultKind]) -> Explored {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_time_on_disk_outlives_its_clock() {
     let crashes = [FaultKind::Crash, FaultKind::Restart, FaultKind::PowerLoss];
     with(&crashes).assert_holds();

@@ -119,11 +119,13 @@ fn trial<New: Node<Op = u32, Ret = u32, Config = ()>>() -> Explored {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_version_that_the_other_can_read_holds() {
     trial::<Highest<Plain>>().assert_holds();
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_version_that_cannot_be_rolled_back_is_found() {
     let trial = trial::<Highest<Numbered>>();
     let found = &trial.assert_violated().anomaly;

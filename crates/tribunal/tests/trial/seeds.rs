@@ -61,6 +61,7 @@ impl Scenario for Sums {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_token_of_every_strategy_gives_the_same_run() {
     let scenario = forgetful("tokens");
     for (strategy, campaign) in Search::ALL.into_iter().flat_map(|s| [(s, None), (s, Some(7))]) {
@@ -103,6 +104,7 @@ fn line<'a>(text: &'a str, start: &str) -> &'a str {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_printed_command_fails_the_same_way_in_one_run() {
     if std::env::var_os("TRIAL_CHILD").is_some() {
         return child();
@@ -147,6 +149,7 @@ fn a_single_seed_saves_its_case_outside_the_source_tree() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn log_lines_appear_with_node_and_time_and_change_nothing() {
     let _page = PAGE.lock();
     let (plain, logged) = (run_child(&[]), run_child(&[("RUST_LOG", "info")]));
@@ -161,6 +164,7 @@ fn log_lines_appear_with_node_and_time_and_change_nothing() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_passing_sweep_prints_its_bound() {
     if std::env::var_os("TRIAL_CHILD").is_some() {
         let budget = Budget { strategy: Search::Sweep, ..Budget::seeds(3_000) };

@@ -76,6 +76,7 @@ impl Scenario for Probe {
 }
 
 #[test]
+#[ignore = "slow"]
 fn search_and_shrinking_use_only_values_of_the_strategy() {
     let mut signatures = BTreeSet::new();
     for (campaign, strategy) in (0..).zip([Search::Random, Search::Portfolio].repeat(3)) {
@@ -127,6 +128,7 @@ fn a_failure_that_does_not_repeat_is_nondeterminism() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_fixed_case_of_a_renamed_scenario_is_reported() {
     // The old name must not appear in this package's source.
     let (_, saved) = failed(String::leak("emandlo".chars().rev().collect()));

@@ -193,6 +193,7 @@ fn a_case_reads_like_a_story() {
 
 /// Cases come from untrusted files, so validation must reject any that would cause a panic.
 #[test]
+#[ignore = "slow"]
 fn no_case_that_passes_its_check_makes_the_engine_panic() {
     let (mut ran, mut refused) = (0, 0);
     for seed in 0..30_000 {

@@ -23,6 +23,7 @@ async fn stdout(machine: &Machine, script: &str) -> String {
 
 /// The setup never syncs, and each case changes what it has left.
 #[tribunal::test(seeds = 20, faults = "power_loss")]
+#[ignore = "slow"]
 async fn every_case_starts_from_the_prepared_disk(trial: Trial) -> Verdict {
     let (machine, began) = (trial.node("tickets"), Instant::now());
     machine.load_disk("tests/stack/nginx");
@@ -137,6 +138,7 @@ refused!(
 );
 
 #[test]
+#[ignore = "slow"]
 fn a_machine_that_does_not_recover_is_a_violation() {
     let test = test("tickets::commands::a_machine_that_does_not_recover_is_a_violation");
     let report = failure(&Test { shrink: false, ..test }, async |trial| {

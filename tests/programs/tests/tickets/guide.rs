@@ -10,6 +10,7 @@ async fn request(client: Client, _: FetchAndAddOp) -> Result<Fetched, Failure> {
 }
 
 #[tribunal::test(seeds = 20, faults = "crash,power_loss,pause,cut")]
+#[ignore = "slow"]
 async fn tickets_count_up(trial: Trial) -> Verdict {
     let server = trial.node("server");
     let mut command = Command::new(env!("CARGO_BIN_EXE_tickets")); // a binary of this package

@@ -54,6 +54,7 @@ pub fn assert_has(report: &str, parts: &[&str]) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn one_run_lists_every_unmodelled_call() {
     let test = test("tickets::reports::one_run_lists_every_unmodelled_call");
     let report = failure(&test, |trial| one_server(trial, "unmodelled"));
@@ -69,6 +70,7 @@ fn one_run_lists_every_unmodelled_call() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_endless_spin_is_unknown() {
     let test = Test { seeds: 1, ..test("tickets::reports::an_endless_spin_is_unknown") };
     let report = failure(&test, |trial| one_server(trial, "spin"));
@@ -85,6 +87,7 @@ fn a_missing_program_is_named() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_exit_is_reported_with_the_last_output() {
     let test = test("tickets::reports::an_exit_is_reported_with_the_last_output");
     let report = failure(&test, |trial| one_server(trial, "nonsense"));
@@ -92,6 +95,7 @@ fn an_exit_is_reported_with_the_last_output() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn two_runs_that_differ_show_the_first_different_call() {
     let test = test("tickets::reports::two_runs_that_differ_show_the_first_different_call");
     let report = failure(&test, |trial| one_server(trial, "rdrand"));
@@ -121,6 +125,7 @@ fn checkout(directory: &Path) -> PathBuf {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_repro_travels_and_names_the_file_that_has_changed() {
     const NAME: &str = "reports::a_repro_travels_and_names_the_file_that_has_changed";
     const NOBODY: u32 = 65_534;
@@ -191,6 +196,7 @@ fn eventually<T>(what: &str, poll: impl Fn() -> Option<T>) -> T {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_process_outlives_an_interrupted_or_killed_run() {
     const NAME: &str = "reports::no_process_outlives_an_interrupted_or_killed_run";
     if std::env::var_os("ENDLESS").is_some() {

@@ -214,11 +214,13 @@ fn holds_on_every_walk(locking: Locking, labels: &[&str]) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn presumed_abort_holds_on_every_walk() {
     holds_on_every_walk(Locking::NoWait, &[]);
 }
 
 #[test]
+#[ignore = "slow"]
 fn wound_wait_holds_on_every_walk() {
     let labels = [
         "a wounded transaction began again",

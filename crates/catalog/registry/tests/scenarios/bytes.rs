@@ -25,6 +25,7 @@ proptest! {
     })]
 
     #[test]
+    #[ignore = "slow"]
     fn every_input_is_a_valid_case_and_always_the_same(
         bytes in prop::collection::vec(any::<u8>(), 0..=4096)
     ) {
@@ -37,6 +38,7 @@ proptest! {
 
     /// Covers inputs that fuzzers often try: a single repeated byte, at lengths from zero up.
     #[test]
+    #[ignore = "slow"]
     fn so_is_every_dull_input(byte in any::<u8>(), length in 0..=4096usize) {
         for scenario in registry::all() {
             let text = scenario.bytes_text(&vec![byte; length], &CaseOptions::default());
@@ -55,6 +57,7 @@ fn no_bytes_are_the_simplest_case() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn crash_partition_and_duplicate_request_are_reached_with_effect() {
     let wanted = Faults::of(&[FaultKind::Crash, FaultKind::Cut, FaultKind::DuplicateRequest]);
     for scenario in registry::all() {
@@ -69,6 +72,7 @@ fn crash_partition_and_duplicate_request_are_reached_with_effect() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_find_becomes_a_repro_that_replays() {
     let exhibit = scenario("naive::register_without_write_back");
     let find = corpus(5_000)

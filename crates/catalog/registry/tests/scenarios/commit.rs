@@ -131,27 +131,32 @@ fn where_commit_is_presumed_one_no_voter_costs_4n_minus_2_messages_and_two_force
 }
 
 #[test]
+#[ignore = "slow"]
 fn two_phase_commit_holds() {
     holds(&two_phase_commit());
 }
 
 #[test]
+#[ignore = "slow"]
 fn presumed_commit_holds() {
     holds(&presumed_commit());
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_bank_holds() {
     holds(&bank());
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_bank_holds_where_locks_are_waited_for() {
     holds(&wound_wait());
 }
 
 /// No fault is needed: each transaction waits for a lock that another one holds.
 #[test]
+#[ignore = "slow"]
 fn locks_in_any_order_end_in_deadlock() {
     let calm = CaseOptions { faults: Some(Faults::NONE), ..CaseOptions::default() };
     let report = campaign(&in_any_order(), 100, calm.clone());
@@ -161,6 +166,7 @@ fn locks_in_any_order_end_in_deadlock() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_few_faults_break_neither() {
     holds_with_few(&two_phase_commit());
     holds_with_few(&bank());
@@ -168,6 +174,7 @@ fn a_few_faults_break_neither() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_exhibit_shows_its_errors_within_100_seeds() {
     breaks(&version_a(), 100, &["commit / AC1 agreement", "commit / AC2 validity"], (3, 2));
     breaks(&version_b(), 100, &["commit / AC2 validity", "commit / applied twice"], (3, 2));
@@ -178,6 +185,7 @@ fn every_exhibit_shows_its_errors_within_100_seeds() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_generic_mutant_is_found_but_the_one_that_does_no_harm() {
     for mutant in [
         "drop_force",
@@ -192,6 +200,7 @@ fn every_generic_mutant_is_found_but_the_one_that_does_no_harm() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_bank_shows_money_made_and_lost() {
     let found = signatures(&campaign(&bank(), 1_000, planted("lose_on_restart")));
     for error in ["conservation / read_all", "conservation / negative balance"] {
@@ -223,6 +232,7 @@ fn verdict(case: &Case<Op, Config>) -> String {
 /// Sending the decision before forcing it to the log breaks agreement after one coordinator crash,
 /// but never without a fault.
 #[test]
+#[ignore = "slow"]
 fn a1_commit_sent_before_it_is_forced_needs_one_fault() {
     let crash = Kind::Restart { node: COORDINATOR };
     let place = after(0, "Send(Decision)");

@@ -63,6 +63,7 @@ fn without_a_condition_updates_are_lost() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_refused_write_may_have_been_done() {
     breaks(&retried(), 1_000, &["idempotency / double effect"], (4, 3));
 }

@@ -71,6 +71,7 @@ small_campaigns!(coordination());
 /// The read goes to a follower that has not learned the decision yet. The case is not shrunk here,
 /// since that is slow.
 #[test]
+#[ignore = "slow"]
 fn a_decision_that_is_read_without_a_sync_is_missed() {
     let found = signatures(&campaign(&without_sync(), 1_000, CaseOptions::default()));
     assert_eq!(found, ["linearizable / not linearizable"]);
@@ -78,6 +79,7 @@ fn a_decision_that_is_read_without_a_sync_is_missed() {
 
 /// A worker dies while holding the lock, and its non-ephemeral znode blocks all others.
 #[test]
+#[ignore = "slow"]
 fn a_plain_node_is_held_for_ever() {
     let found = signatures(&campaign(&plain_nodes(), 100, CaseOptions::default()));
     assert!(found.iter().any(|found| found == "progress / lock never free"), "{found:?}");

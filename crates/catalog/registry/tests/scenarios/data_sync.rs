@@ -68,6 +68,7 @@ fn a_write_is_synced_for_2_or_3_messages_and_1_force() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_small_campaign_holds_and_is_measured() {
     let report = campaign(&data_sync(), 2_000, CaseOptions::default());
     report.assert_holds();
@@ -80,6 +81,7 @@ fn a_small_campaign_holds_and_is_measured() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn planted_bugs_are_found_by_the_property_that_they_break() {
     finds(&data_sync(), "send_before_force(Written)", "convergence / acknowledged, not written");
     finds(&data_sync(), "persist_instead_of_force(Merged)", "convergence / replica went back");
@@ -90,6 +92,7 @@ fn planted_bugs_are_found_by_the_property_that_they_break() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_exhibits_are_found_and_made_small() {
     let lost = ["convergence / older version wins", "convergence / acknowledged write lost"];
     breaks(&wall_clock(), 1_000, &lost, (4, 3));

@@ -15,6 +15,7 @@ fn cases(count: u64) -> impl Iterator<Item = (Seed, toml::Table)> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_fault_that_is_drawn_often_has_an_effect() {
     let report = scenario("register").explore(&Budget::seeds(2_000), &Progress::default());
     report.assert_holds();
@@ -25,6 +26,7 @@ fn a_fault_that_is_drawn_often_has_an_effect() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn in_a_share_of_cases_only_a_core_heals() {
     let core = cases(1_000).filter(|(_, case)| {
         let faults = case.get("faults").and_then(toml::Value::as_array);
@@ -40,6 +42,7 @@ fn in_a_share_of_cases_only_a_core_heals() {
 /// Some partitions must cut off clients together with servers, so that an isolated server gets the
 /// chance to serve stale data.
 #[test]
+#[ignore = "slow"]
 fn a_cut_divides_the_clients_in_half_of_the_cases() {
     let (mut with, mut cuts) = (0, 0);
     for (_, case) in cases(1_000) {
@@ -65,6 +68,7 @@ fn miscast(mut case: toml::Table) -> Option<toml::Table> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_case_that_nobody_draws_is_refused_and_not_judged() {
     let path = std::path::Path::new("miscast.toml");
     let mut refused = 0;

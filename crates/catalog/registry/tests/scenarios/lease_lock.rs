@@ -119,6 +119,7 @@ fn a_late_release_deletes_the_next_holders_key() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn naive_locks_are_found_and_shrunk() {
     let lost = ["lock / lost update"];
     breaks(&unfenced(), 100, &lost, (3, 1));

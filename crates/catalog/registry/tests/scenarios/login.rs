@@ -100,11 +100,13 @@ fn the_same_act_is_done_where_a_login_is_a_lock() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_small_campaign_holds() {
     holds(&login());
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_login_lock_is_found_and_made_small() {
     breaks(&lock(), 1_000, &["login / act of an earlier session"], (4, 3));
 }

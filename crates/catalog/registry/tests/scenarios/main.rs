@@ -2,16 +2,23 @@
 //! forced (synced) log writes, run a small campaign that must pass, and check that known bugs are
 //! found.
 
-/// Defines two tests for correct scenarios: a small campaign finds no violation, and it still finds
-/// none when messages are handled twice.
+/// Defines the tests for correct scenarios: a campaign finds no violation, and it still finds none
+/// when messages are handled twice.
 macro_rules! small_campaigns {
     ($($scenario:expr),+) => {
         #[test]
+        fn a_few_cases_hold() {
+            $(crate::campaign(&$scenario, 50, Default::default()).assert_holds();)+
+        }
+
+        #[test]
+        #[ignore = "slow"]
         fn a_small_campaign_holds() {
             $(crate::holds(&$scenario);)+
         }
 
         #[test]
+        #[ignore = "slow"]
         fn a_message_that_is_handled_twice_does_no_harm() {
             $(crate::copies_do_no_harm(&$scenario);)+
         }
@@ -183,6 +190,7 @@ fn copies_do_no_harm(scenario: &dyn AnyScenario) {
 
 /// Correct protocols also hold when a reboot resets a machine's clock.
 #[test]
+#[ignore = "slow"]
 fn reboots_do_no_harm() {
     let kinds = [FaultKind::Reboot, FaultKind::Crash, FaultKind::Cut, FaultKind::Delay];
     let narrow = CaseOptions { faults: Some(Faults::of(&kinds)), ..CaseOptions::default() };
@@ -259,6 +267,7 @@ fn costs(costs: &[(&str, usize)]) -> Map<String, usize> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_register_handles_messages_twice() {
     copies_do_no_harm(&scenarios::register::register());
 }

@@ -24,6 +24,7 @@ const WATCHED: [(&str, &[&str]); 16] = [
 ];
 
 #[test]
+#[ignore = "slow"]
 fn what_should_end_soon_is_measured() {
     for (name, metrics) in WATCHED {
         let report = campaign(&*scenario(name), 400, CaseOptions::default());

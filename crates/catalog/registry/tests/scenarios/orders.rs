@@ -205,12 +205,14 @@ fn what_an_order_by_try_confirm_cancel_costs() {
 small_campaigns!(saga(), tcc(), locked());
 
 #[test]
+#[ignore = "slow"]
 fn a_few_faults_do_not_break_it() {
     holds_with_few(&saga());
     holds_with_few(&locked());
 }
 
 #[test]
+#[ignore = "slow"]
 fn planted_bugs_are_found_by_the_property_that_they_break() {
     for (mutant, signature) in [
         ("send_before_force(Started)", "conservation / leaked reservation"),
@@ -223,6 +225,7 @@ fn planted_bugs_are_found_by_the_property_that_they_break() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn undo_in_memory_is_found_and_made_small() {
     let errors = ["conservation / leaked reservation", "conservation / reserved twice"];
     breaks(&undo_in_memory(), 1_000, &errors, (4, 3));
@@ -237,12 +240,14 @@ fn calls_without_rows_are_found_and_made_small() {
 /// If the lease expires in the middle of an order, either the order's steps run again or the order
 /// is never finished.
 #[test]
+#[ignore = "slow"]
 fn a_lock_alone_is_found_and_made_small() {
     let errors = ["conservation / reserved twice", "conservation / leaked reservation"];
     breaks(&lock_only(), 1_000, &errors, (4, 3));
 }
 
 #[test]
+#[ignore = "slow"]
 fn planted_bugs_under_a_lock_are_found() {
     for (mutant, signature) in [
         ("send_before_force(Did)", "conservation / paid without reservation"),

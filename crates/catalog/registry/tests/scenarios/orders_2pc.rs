@@ -61,6 +61,7 @@ fn a_report_costs_12_messages_and_no_force() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_small_campaign_holds() {
     holds(&orders_2pc());
     holds_with_few(&orders_2pc());
@@ -79,6 +80,7 @@ fn an_order_ends_once() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_part_of_an_order_is_found() {
     let found = signatures(&campaign(&orders_2pc(), 1_000, planted("lose_on_restart")));
     assert!(found.iter().any(|found| found == "orders / partial order"), "{found:?}");

@@ -68,6 +68,7 @@ fn one_no_voter_costs_one_message_less_and_a_force_at_each_participant() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_generic_mutant_is_found_but_the_one_that_does_no_harm() {
     for mutant in [
         "drop_force(Accepted)",
@@ -86,11 +87,13 @@ fn every_generic_mutant_is_found_but_the_one_that_does_no_harm() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn it_holds_also_when_nodes_are_lost_for_good() {
     holds(&paxos_commit());
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_bank_holds_over_it() {
     holds(&bank::agreed());
 }

@@ -53,12 +53,14 @@ small_campaigns!(transactional());
 
 /// Two workers consume the same inputs, and both write outputs.
 #[test]
+#[ignore = "slow"]
 fn a_zombie_that_nobody_fences_writes_again() {
     breaks(&unfenced(), 1_000, &["delivery / duplicate"], (2, 2));
 }
 
 /// The outputs are committed without their offset, so the next worker processes the inputs again.
 #[test]
+#[ignore = "slow"]
 fn offsets_behind_the_transaction_double_outputs() {
     breaks(&offsets_apart(), 1_000, &["delivery / duplicate"], (2, 2));
 }

@@ -78,6 +78,7 @@ fn a_write_costs_4_messages_and_1_force() {
 small_campaigns!(product_page());
 
 #[test]
+#[ignore = "slow"]
 fn planted_bugs_are_found_by_the_property_that_they_break() {
     finds(&product_page(), "send_before_force(Committed)", "idempotency / effect lost");
     finds(&product_page(), "drop_force(Committed)", "cache / newer than the store");
@@ -87,6 +88,7 @@ fn planted_bugs_are_found_by_the_property_that_they_break() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_exhibits_are_found_and_made_small() {
     let errors = ["cache / stale at rest", "cache / version went back"];
     breaks(&delete_then_write(), 1_000, &errors, (4, 3));

@@ -73,11 +73,13 @@ fn a_reply_costs_5_messages_and_1_force_more() {
 small_campaigns!(queue());
 
 #[test]
+#[ignore = "slow"]
 fn a_few_faults_do_not_break_it() {
     holds_with_few(&queue());
 }
 
 #[test]
+#[ignore = "slow"]
 fn planted_bugs_are_found_by_the_property_that_they_break() {
     finds(&queue(), "send_before_force(Published)", "delivery / lost");
     finds(&queue(), "send_before_force(Committed)", "delivery / lost");
@@ -86,6 +88,7 @@ fn planted_bugs_are_found_by_the_property_that_they_break() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_exhibits_are_found_and_made_small() {
     breaks(&pop_then_process(), 1_000, &["delivery / lost", "delivery / wrong reply"], (4, 3));
     breaks(&acknowledge_first(), 1_000, &["delivery / lost", "delivery / duplicate"], (4, 3));

@@ -99,6 +99,7 @@ fn a_leader_of_a_minority_serves_no_read() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn small_campaigns_hold() {
     holds(&raft_register());
     holds(&raft_lock());
@@ -106,6 +107,7 @@ fn small_campaigns_hold() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn planted_bugs_are_found_by_the_property_that_they_break() {
     finds(&raft_register(), "drop_force(Term)", "raft / election safety");
     finds(&raft_register(), "lose_on_restart", "raft / term goes back");
@@ -118,6 +120,7 @@ fn planted_bugs_are_found_by_the_property_that_they_break() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_message_that_is_handled_twice_does_no_harm() {
     copies_do_no_harm(&raft_register());
 }

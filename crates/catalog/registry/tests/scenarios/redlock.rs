@@ -163,11 +163,13 @@ fn a_restart_that_is_not_delayed_lets_a_second_holder_in() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_small_campaign_holds() {
     holds(&redlock());
 }
 
 #[test]
+#[ignore = "slow"]
 fn redlock_is_found_broken_outside_its_profile_and_made_small() {
     breaks(&clock_jump(), 1_000, &["linearizable / not linearizable"], (4, 3));
     breaks(&amnesiac(), 1_000, &["linearizable / not linearizable"], (4, 3));

@@ -54,6 +54,7 @@ small_campaigns!(sharded());
 
 /// Without epochs, a late duplicate of a handover creates a second owner.
 #[test]
+#[ignore = "slow"]
 fn moves_that_nobody_counts_make_two_owners() {
     breaks(&without_epochs(), 1_000, &["ownership / two owners"], (4, 3));
 }

@@ -62,6 +62,7 @@ impl Scenario for Restless {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_run_without_an_end_is_made_smaller_by_parts_of_runs() {
     const LIVELOCK: &str = "progress / livelock";
     let mut cases = (0..).map(|index| {

@@ -66,11 +66,13 @@ fn unchanged<S: Scenario>(scenario: &S, cases: u64, prepare: impl Fn(&mut CaseFo
 }
 
 #[test]
+#[ignore = "slow"]
 fn two_phase_commit_keeps_other_outcomes() {
     assert!(unchanged(&scenarios::two_phase_commit::two_phase_commit(), 300, |_| {}) >= 950);
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_register_with_a_heartbeat_keeps_other_outcomes() {
     let register = scenarios::register::register();
     let heartbeat = |case: &mut CaseFor<Register>| {

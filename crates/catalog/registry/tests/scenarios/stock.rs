@@ -98,6 +98,7 @@ fn what_a_calm_look_past_a_row_lock_costs() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn small_campaigns_hold() {
     holds(&optimistic());
     holds(&watch());
@@ -110,6 +111,7 @@ fn without_a_version_updates_are_lost() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_same_value_again_is_not_the_same_value_still() {
     breaks(&by_value(), 1_000, &["linearizable / not linearizable"], (3, 1));
 }

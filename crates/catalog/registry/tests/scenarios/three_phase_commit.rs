@@ -63,6 +63,7 @@ fn one_no_voter_costs_3n_messages_two_forces_for_each_yes_and_one_for_the_no() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn it_holds_in_synchrony() {
     holds(&three_phase_commit());
 }
@@ -97,6 +98,7 @@ fn struck_wherever(kind: impl Fn(NodeId) -> Kind) -> (Map<String, u32>, Set<Stri
 }
 
 #[test]
+#[ignore = "slow"]
 fn it_holds_whichever_two_nodes_are_lost_wherever() {
     let (ends, marks) = struck_wherever(|node| Kind::Retire { node });
     assert_eq!(ends.into_keys().collect::<Vec<_>>(), ["holds"]);
@@ -108,6 +110,7 @@ fn it_holds_whichever_two_nodes_are_lost_wherever() {
 /// Any two nodes may restart during or after the transaction, although the synchronous profile
 /// never generates restarts.
 #[test]
+#[ignore = "slow"]
 fn it_holds_whichever_two_nodes_start_again_wherever() {
     for down in [1, 150, 400, 1_000].map(Duration::from_millis) {
         let (ends, _) = struck_wherever(|node| Kind::Crash { node, down });
@@ -129,6 +132,7 @@ fn the_profile_holds_a_case_to_its_bound() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn two_false_suspicions_split_it_and_no_crash() {
     let faults = Scenario::shape(&asynchronous()).faults;
     let crashes = [FaultKind::Crash, FaultKind::Restart, FaultKind::CrashLoop, FaultKind::Retire];
@@ -141,6 +145,7 @@ fn two_false_suspicions_split_it_and_no_crash() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_naive_version_fails_within_300_seeds() {
     let its = ["commit / AC1 agreement", "commit / AC2 validity", "commit / AC3 stability"];
     breaks(&version_a(), 300, &its, (4, 3));

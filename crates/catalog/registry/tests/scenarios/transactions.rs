@@ -90,6 +90,7 @@ fn what_a_calm_rename_costs() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn small_campaigns_hold() {
     holds(&percolator());
     holds(&registers());
@@ -101,12 +102,14 @@ fn small_campaigns_hold() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn messages_that_come_twice_do_no_harm() {
     copies_do_no_harm(&percolator());
 }
 
 /// Write skew: two transactions each read a key that the other writes. No fault is needed.
 #[test]
+#[ignore = "slow"]
 fn snapshot_isolation_is_not_serializable() {
     breaks(&write_skew(), 100, &["isolation / G2-item"], (2, 0));
 }
@@ -114,6 +117,7 @@ fn snapshot_isolation_is_not_serializable() {
 /// Two individually valid renames combine into a cycle, or a directory is removed while an entry is
 /// added to it.
 #[test]
+#[ignore = "slow"]
 fn snapshot_isolation_keeps_no_tree() {
     breaks(&cross_renames(), 1_000, &["file system / cycle", "file system / orphan"], (2, 0));
 }
@@ -122,12 +126,14 @@ fn snapshot_isolation_keeps_no_tree() {
 /// although two can be enough: the shrinker does not merge operations, because a merged one might
 /// be impossible to generate.
 #[test]
+#[ignore = "slow"]
 fn snapshot_isolation_leaves_nobody_on_call() {
     breaks(&both_leave(), 100, &["patients / nobody on call"], (3, 0));
 }
 
 /// A late event moves a parcel back to an earlier stage, and a duplicate is counted twice.
 #[test]
+#[ignore = "slow"]
 fn the_last_event_is_not_the_newest() {
     breaks(&last_event(), 100, &["parcels / went back", "parcels / handled twice"], (2, 0));
 }

@@ -15,6 +15,7 @@ fn a_nonzero_exit_is_a_violation() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_history_has_the_entries_of_the_final_command() {
     for (end, read, code) in
         [("ok", 1, 0), ("ok", 0, 1), ("info", 0, 0), ("info", 1, 0), ("fail", 1, 1)]
@@ -37,6 +38,7 @@ fn a_client_can_have_concurrent_processes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn operations_wait_only_if_they_are_paced() {
     let script = "began=$(date +%s%N)
         for _ in $(seq $TRIBUNAL_OPERATIONS)
@@ -50,6 +52,7 @@ fn operations_wait_only_if_they_are_paced() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_kind_of_assertion_has_its_verdict() {
     for (record, code) in [
         ("always true true true", 0),
@@ -103,6 +106,7 @@ fn a_malformed_report_is_named() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn shrinking_keeps_the_reason_of_an_exit() {
     let script =
         "n=$TRIBUNAL_OPERATIONS; [ $n -ge 4 ] && echo lost job $n || echo no such file; false";

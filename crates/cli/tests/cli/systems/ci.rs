@@ -10,6 +10,7 @@ fn with_odds(byte: u8) -> Project {
 }
 
 #[test]
+#[ignore = "slow"]
 fn merged_shards_find_what_one_run_finds() {
     for (byte, code) in [(0, 0), (40, 1)] {
         let (whole, divided) = (with_odds(byte), with_odds(byte));

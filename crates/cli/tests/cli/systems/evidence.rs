@@ -11,6 +11,7 @@ const FORGETFUL: &str =
     r#""ok " + value if f == "add" else "fail" if is_restarted else f"ok [{','.join(items)}]""#;
 
 #[test]
+#[ignore = "slow"]
 fn a_fault_is_checked_only_by_a_later_result() {
     const COMMAND: &str = "test --faults crash,pause --seeds 20";
     let asserts =
@@ -31,6 +32,7 @@ fn a_fault_is_checked_only_by_a_later_result() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_operation_that_never_succeeds_makes_the_verdict_unknown() {
     let answer = r#""fail " + value if f == "write" else "ok 0""#;
     let script = "for n in 1 2 3 4; do call write $n; call read; done";
@@ -44,6 +46,7 @@ fn an_operation_that_never_succeeds_makes_the_verdict_unknown() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn results_that_nobody_judges_make_the_verdict_unknown() {
     let adds = "entry invoke add 1; entry ok add 1; entry invoke read; entry ok read [1]";
     let list = format!("{adds}; entry invoke list; entry ok list [2]");
@@ -74,6 +77,7 @@ fn a_client_without_a_history_gets_its_whole_plan() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn only_a_majority_of_unchecked_cases_spoils_a_campaign() {
     let with_odds = |test: &str| {
         let script = format!(
@@ -110,6 +114,7 @@ fn a_failure_of_the_first_run_is_reported() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_condition_is_true_as_in_python_and_an_id_stays_on_its_line() {
     for (condition, code) in [("[1]", 0), ("[]", 1), ("null", 1), ("0.0", 1), ("7", 0)] {
         Project::of_client(&format!("assert always true true {condition} a"), "").expect(
@@ -143,6 +148,7 @@ fn integers_beyond_64_bits_stay_exact() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn shrinking_does_not_invent_a_failure_between_objects() {
     let script = r#"left=$TRIBUNAL_OPERATIONS
         op() { [ $((left -= 1)) -ge 0 ] || exit 0
@@ -163,6 +169,7 @@ fn a_client_that_cannot_load_has_found_no_bug() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_known_failure_is_ignored_by_signature_and_message() {
     let machines = "[machines.db]\nready = 'test -d lock'\n\
         run = '[ -d lock ] && echo panic: stale lock 7 && exit 2; mkdir lock; sleep 1d'";
@@ -193,6 +200,7 @@ fn an_expected_failure_can_be_named() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_final_command_without_a_reply_checks_nothing() {
     let mute = r#"connection.close() if is_restarted else "ok 1""#;
     let script = "[ $1 ] && { ask read; checked; exit; }; ask add 1; sleep 1";

@@ -10,6 +10,7 @@ const BEAT: &str = "for n in $(seq $TRIBUNAL_OPERATIONS); do
     entry invoke write 1; sleep 0.1; entry ok write 1; entry invoke read; entry ok read 1; done";
 
 #[test]
+#[ignore = "slow"]
 fn a_machine_gets_only_its_own_kinds_of_faults() {
     let machines =
         format!("[machines.db]\n{COUNTING}\n[machines.worker]\n{COUNTING}\nfaults = 'crash'");
@@ -28,6 +29,7 @@ fn a_machine_gets_only_its_own_kinds_of_faults() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn only_the_listed_statuses_restart_a_machine() {
     let with_status = |status: u8| {
         let worker = format!("[machines.worker]\nrun = 'sleep 2; exit {status}'\nrestart = [0, 3]");
@@ -38,6 +40,7 @@ fn only_the_listed_statuses_restart_a_machine() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_machine_that_keeps_exiting_ends_the_case() {
     let worker = "[machines.worker]\nrestart = true\nready = 'true'\n\
         run = 'until [ -e /tmp/poison ]; do sleep 1; done; echo poisoned; exit 1'";
@@ -46,6 +49,7 @@ fn a_machine_that_keeps_exiting_ends_the_case() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_alias_stands_for_an_outside_service() {
     let project = Project::of_server("'ok 1'", "ask read && checked", "");
     project.edit("client.sh", "/dev/tcp/db/", "/dev/tcp/api.example.com/");
@@ -122,6 +126,7 @@ fn a_duplicate_request_finds_check_then_insert() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_refused_request_with_a_copy_may_have_taken_effect() {
     let add = "entry invoke add $number; http \"POST /charge/$number\"; entry fail add $number";
     let project = api(add);
@@ -144,6 +149,7 @@ fn a_refused_request_with_a_copy_may_have_taken_effect() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_crash_of_a_client_is_no_failed_exit() {
     let script = "while read n seed; do entry invoke write 1
         touch /tmp/$n; sleep 1; rm /tmp/$n; entry ok write 1; entry invoke read; entry ok read 1
@@ -156,6 +162,7 @@ fn a_crash_of_a_client_is_no_failed_exit() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_client_can_crash_late_in_a_long_operation() {
     let script = "while read -r n _; do
           entry invoke write $n; sleep 1; : >/tmp/held; sleep 9; rm /tmp/held; entry ok write $n
@@ -174,6 +181,7 @@ fn a_scripted_power_loss_keeps_what_a_setup_has_written() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_administrative_operation_is_not_checked() {
     let script = r#"entry invoke write 1; entry ok write 1
         entry invoke compact null ',"admin":true'; entry ok compact 7
@@ -182,6 +190,7 @@ fn an_administrative_operation_is_not_checked() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn some_outages_outlast_long_timers() {
     let machines = format!(
         "{IDLE}[machines.db]\nready = 'true'\nrun = '''
@@ -196,6 +205,7 @@ fn some_outages_outlast_long_timers() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_script_beside_clients_is_no_evidence() {
     let project = Project::of_client("true", "script = 'fault restart idle; sleep 1'");
     project.expect("test", 2, &["nothing was checked"]);
@@ -206,6 +216,7 @@ fn a_script_beside_clients_is_no_evidence() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_server_that_trusts_unsynced_data_after_a_restart_is_found() {
     let project = Project::empty();
     project.expect("init --programs .", 0, &[]);
@@ -217,6 +228,7 @@ fn a_server_that_trusts_unsynced_data_after_a_restart_is_found() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_slow_machine_stalls_between_any_two_calls() {
     let machine = r#"[machines.holder]
 ready = 'true'

@@ -40,6 +40,7 @@ fn the_node_client_follows_the_plan() {
 
 /// The example's `cas` has an unknown outcome, so a later read may see either of its values.
 #[test]
+#[ignore = "slow"]
 fn the_history_is_understood() {
     let lines = guide_block("any-language.md", "{");
     for (value, code) in [(3, 0), (4, 0), (5, 1)] {

@@ -35,6 +35,7 @@ fn a_machine_may_exit_only_with_restart() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_machine_that_does_not_recover_is_a_violation() {
     let machines = "[machines.db]\nready = { output = 'is up' }\n\
         run = 'trap \"rmdir lock; exit\" TERM; mkdir lock && echo is up; sleep 1d & wait'\n";
@@ -66,6 +67,7 @@ fn a_system_that_does_not_start_has_no_verdict() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn sigterm_reaches_the_server_and_not_its_children() {
     let server = r#". "$TRIBUNAL_PROJECT/functions.sh"
         trap 'sleep 0.1; kill $child && rm running; exit' TERM
@@ -90,6 +92,7 @@ fn sigterm_reaches_the_server_and_not_its_children() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_worker_that_only_fails_is_not_ready() {
     let worker = |run| format!("[machines.worker]\nrestart = true\nrun = '{run}'");
     for run in ["exit 2", "sleep 0.2; exit 1"] {
@@ -126,6 +129,7 @@ fn doubtful_settings_work_or_get_a_warning() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_test_can_name_the_error_of_a_call_that_is_not_simulated() {
     let project = Project::of_client("ipcmk -Q 2>&1 | grep 'not permitted' && checked", "");
     project.expect("test", 2, &["not simulated: msgget"]);
@@ -143,6 +147,7 @@ fn a_test_can_name_the_error_of_a_call_that_is_not_simulated() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn preemptions_do_not_keep_a_machine_from_getting_ready() {
     // After a restart, it is ready just in time, unless its threads' handovers are delayed.
     let machine = r#"[machines.db]

@@ -47,6 +47,7 @@ fn small(workload: &str, nodes: u16, handler: &[&str]) -> Project {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_workload_tells_a_correct_node_from_a_broken_one() {
     for (workload, failure) in [
         ("echo", "wrong reply"),
@@ -70,6 +71,7 @@ fn each_workload_tells_a_correct_node_from_a_broken_one() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn operations_shrink_one_by_one() {
     project("unique-ids", "--broken").expect("test", 1, &["2 ops, 0 faults"]);
 }
@@ -85,6 +87,7 @@ fn a_restarted_node_is_initialized_again() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_node_that_breaks_the_protocol_is_named() {
     for (key, code, message) in [
         ("run = 'echo hello; sleep 1d'", 2, "logs go to standard error"),
@@ -101,6 +104,7 @@ fn a_node_that_breaks_the_protocol_is_named() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_malformed_message_is_refused() {
     for (line, message) in [
         ("send(src, body, src='')", "\"n0\" as the message's src"),
@@ -119,6 +123,7 @@ fn a_malformed_message_is_refused() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_node_may_forward_a_request_with_its_sender() {
     let forward = "if me == 'n1': return send('n0', body, src=src)";
     let project = small("echo", 2, &[SETUP, forward, ECHO]);
@@ -127,12 +132,14 @@ fn a_node_may_forward_a_request_with_its_sender() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_banner_of_the_python_sdk_is_ignored() {
     let banner = r#"print('Assertion output will be sent to: "/dev/tribunal/sdk.jsonl"\n')"#;
     small("echo", 1, &[banner, SETUP, ECHO]).expect("test", 0, &[]);
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_cas_that_finds_no_key_counts_as_a_read() {
     let handler = [
         SETUP,
@@ -150,6 +157,7 @@ fn a_cas_that_finds_no_key_counts_as_a_read() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_node_must_return_every_kafka_message() {
     let handler = [
         SETUP,
@@ -169,6 +177,7 @@ fn every_node_must_return_every_kafka_message() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_reply_must_have_the_steps_of_its_transaction() {
     for (steps, code) in [
         ("txn", 0),
@@ -192,6 +201,7 @@ fn a_reply_must_have_the_steps_of_its_transaction() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn clients_keep_their_names_and_count_from_one() {
     for (id, code) in [("body['msg_id']", 1), ("src", 1), ("[src, body['msg_id']]", 0)] {
         let count = "data[src] = data.get(src, 0) + 1; assert body['msg_id'] == data[src]";
@@ -201,6 +211,7 @@ fn clients_keep_their_names_and_count_from_one() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn numbers_and_strings_arrive_unchanged() {
     let handler = [
         SETUP,
@@ -220,6 +231,7 @@ fn numbers_and_strings_arrive_unchanged() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_burst_is_not_dropped() {
     let handler = [
         SETUP,
@@ -237,6 +249,7 @@ fn a_burst_is_not_dropped() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn lww_kv_converges_before_the_final_read() {
     let handler = [
         SETUP,
@@ -251,6 +264,7 @@ fn lww_kv_converges_before_the_final_read() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn availability_is_required_only_of_a_node_that_clients_reach() {
     let total = |nodes, line| {
         let project = small("echo", nodes, &[SETUP, line, ECHO]);
@@ -273,6 +287,7 @@ fn availability_is_required_only_of_a_node_that_clients_reach() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn nodes_may_wait_for_each_other_in_init() {
     for wait in [
         "send(peer, {'type': 'hello'}); input()",

@@ -144,6 +144,7 @@ fn assert_shows(block: &str, ran: &Ran) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_template_fails_replays_from_a_copy_and_holds_once_fixed() {
     let (first, second) = (Project::empty(), Project::empty());
     first.expect("init --programs", 0, &["test my-system"]);
@@ -189,6 +190,7 @@ fn every_command_accepts_a_saved_case() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_digest_depends_on_neither_the_directory_nor_the_jobs_nor_the_encoding() {
     let file = format!(
         "# größe\nseeds = 6\nfaults = 'crash,pause'\nenv = {{ WORD = '鍵' }}\n{IDLE}[workload]\n\

@@ -41,6 +41,7 @@ fn a_story_shows_the_death_of_a_thread_among_many_errors() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_long_story_keeps_the_fault_and_the_cited_operations() {
     let project = forgetful();
     let ran = project.run("test").exits(1);
@@ -56,6 +57,7 @@ fn a_long_story_keeps_the_fault_and_the_cited_operations() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_folder_has_the_cited_history_and_the_logs() {
     let project = forgetful();
     let message = json(&project.run("test --json").exits(1))[0]["message"].clone();
@@ -70,6 +72,7 @@ fn the_folder_has_the_cited_history_and_the_logs() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_disk_is_exported_at_the_end_or_after_a_crash() {
     let machines = "[machines.db]\nrun = 'echo start >>starts; cp starts /tmp; sleep 1d'\n\
                     ready = 'test -e /tmp/starts'";
@@ -100,6 +103,7 @@ fn any_line_of_the_plan_can_be_removed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn why_does_not_claim_what_it_cannot_try() {
     let script = "for n in $(seq $TRIBUNAL_OPERATIONS); do entry invoke write $n; entry ok write $n
         done; [ $n -lt 4 ]";
@@ -112,6 +116,7 @@ fn why_does_not_claim_what_it_cannot_try() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn values_are_printed_as_they_were_recorded() {
     let value = r#"[1, 7, "a, b", 123456789012345678901234567890]"#;
     let script =
@@ -124,6 +129,7 @@ fn values_are_printed_as_they_were_recorded() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_lost_write_is_shown_if_the_program_then_needs_it() {
     let machines = "[machines.db]\nready = 'test -e /tmp/up'\nrun = '''\n\
         if [ -e /tmp/up ]; then [ -s f7 ] || exit 3; else\n\
@@ -135,6 +141,7 @@ fn a_lost_write_is_shown_if_the_program_then_needs_it() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_printed_command_runs_as_printed() {
     let outer = Project::empty();
     crate::common::copy(&forgetful().path(""), &outer.path("my system"));

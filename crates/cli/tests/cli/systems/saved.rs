@@ -22,6 +22,7 @@ fn with_saved_case() -> (Project, String) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_stale_case_hides_no_new_failure() {
     let (project, saved) = with_saved_case();
     project.edit("server.sh", "echo 1 >data", "echo x >log; echo y >>log; echo 1 >data");
@@ -30,6 +31,7 @@ fn a_stale_case_hides_no_new_failure() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_exit_code_the_text_and_the_json_agree() {
     let (project, saved) = with_saved_case();
     let agree = |flags: &str, code, verdict: &str| {
@@ -69,6 +71,7 @@ fn a_case_follows_its_machines() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_failure_is_on_the_disk_once_it_is_announced() {
     let project = Project::of_client("[ $TRIBUNAL_OPERATIONS -lt 2 ]", "");
     let mut command = tribunal(&["test", "--budget", "4s"]);
@@ -91,6 +94,7 @@ fn a_failure_is_on_the_disk_once_it_is_announced() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn programs_see_neither_our_output_nor_a_cache() {
     let project = Project::of_client("find . | sort; exit 1", "");
     let digest = |flags: &str| {
@@ -108,6 +112,7 @@ fn programs_see_neither_our_output_nor_a_cache() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_long_line_of_output_is_cut() {
     let project = Project::of_client("head -c 2000000 /dev/zero | tr '\\0' x; exit 1", "");
     assert!(project.run("test").exits(1).out.len() < 20_000);

@@ -42,6 +42,7 @@ fn with_snapshots(project: &Project, mode: &str, line: &str) -> Ran {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_case_gets_its_own_threads_and_shared_memory() {
     let project = counter();
     let ran = with_snapshots(&project, "verify", "test --seeds 8").exits(0);
@@ -55,6 +56,7 @@ fn each_case_gets_its_own_threads_and_shared_memory() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn shrinking_and_why_get_the_same_runs_from_snapshots() {
     let project = Project::empty();
     project.expect("init --programs .", 0, &[]);
@@ -64,6 +66,7 @@ fn shrinking_and_why_get_the_same_runs_from_snapshots() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn why_gets_the_same_answer_for_a_case_without_a_shared_start() {
     // No case that 5171450a has saved has one.
     let project = Project::empty();
@@ -76,6 +79,7 @@ fn why_gets_the_same_answer_for_a_case_without_a_shared_start() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_run_that_differs_from_its_snapshot_is_our_bug() {
     // A private map with a written page keeps showing the snapshot's copy of its file.
     let project = counter();
@@ -96,6 +100,7 @@ fn a_program_that_cannot_be_copied_runs_without_snapshots() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn clients_that_draw_their_operations_at_their_start_still_vary() {
     let client = "drawn=$(od -An -N1 -tu1 /dev/urandom); ask read; checked
         assert sometimes true true true drawn-$((drawn % 4))";

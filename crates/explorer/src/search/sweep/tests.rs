@@ -160,17 +160,20 @@ fn compare(programs: impl Iterator<Item = u32>, kinds: usize, depth: usize) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn pruning_loses_no_outcome_of_one_deviation() {
     compare(0..100, 40, 1);
     compare(0..300, 2, 1);
 }
 
 #[test]
+#[ignore = "slow"]
 fn pruning_loses_no_outcome_of_two_deviations() {
     compare((0..120).chain([1216]), 3, 2);
 }
 
 #[test]
+#[ignore = "slow"]
 fn pruning_loses_no_outcome_of_three_deviations() {
     compare((0..25).chain([121]), 2, 3);
 }

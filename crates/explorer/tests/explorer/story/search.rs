@@ -33,6 +33,7 @@ fn explore(budget: &Budget) -> Report {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_campaign_is_the_same_on_any_number_of_threads() {
     let with = |strategy, jobs| {
         explore(&Budget { strategy, jobs: NonZero::new(jobs), ..Budget::seeds(2_300) }).digest
@@ -43,6 +44,7 @@ fn a_campaign_is_the_same_on_any_number_of_threads() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_names_of_earlier_strategies_select_the_default() {
     let with = |strategy| explore(&Budget { strategy, ..Budget::seeds(200) }).digest;
     let default = explore(&Budget::seeds(200)).digest;
@@ -81,6 +83,7 @@ fn is_in_time(run: &Run<'_, Pair>) -> Verdict {
 /// Protocols may expire state, and they need time to answer. So no strategy may delay messages or
 /// calls by more than random cases do.
 #[test]
+#[ignore = "slow"]
 fn no_strategy_makes_anything_too_late() {
     let shape = Shape { nodes: 2, trouble: ms(20_000), deadline: ms(2_000), ..Shape::default() };
     let scenario = Pairs { name: "pair_in_time", shape, check: is_in_time };
@@ -94,6 +97,7 @@ fn no_strategy_makes_anything_too_late() {
 /// A campaign that passes gives a statistical bound on the failure rate. Three times as many
 /// passing cases make the bound three times as tight.
 #[test]
+#[ignore = "slow"]
 fn a_campaign_that_holds_bounds_what_it_has_not_seen() {
     let of = |cases, max_calls, strategy| {
         let narrow =

@@ -318,6 +318,7 @@ fn it_ends_by_itself_and_states_its_bound() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn threads_and_shards_do_not_change_the_report() {
     let scenario = Arrival(&[FaultKind::Loss, FaultKind::Delay, FaultKind::Crash], &[0]);
     let facts = |report: Report| (report.cases, report.digest, report.swept);

@@ -180,6 +180,7 @@ fn setting(name: &str, default: u64) -> u64 {
 }
 
 #[test]
+#[ignore = "slow"]
 fn random_sequences() {
     let start = setting("CONFORMANCE_FIRST_SEED", 0);
     let end = start + setting("CONFORMANCE_SEQUENCES", SEQUENCES);

@@ -99,6 +99,7 @@ fn the_stack_limit_decides_how_deep_a_program_can_recurse() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn cpu_time_is_limited() {
     compare(|_| {
         wait(spawn(|| {

@@ -49,6 +49,7 @@ fn count_through_a_register() {
 /// A thread that is taken to spin is suspended for a millisecond, at a point that varies.
 #[test]
 #[expect(clippy::disallowed_methods, reason = "the clock is what is tested")]
+#[ignore = "slow"]
 fn a_loop_that_counts_in_memory_is_not_a_spin() {
     let loops: [fn(); 4] = [
         count_on_the_stack,

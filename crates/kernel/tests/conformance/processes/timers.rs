@@ -78,6 +78,7 @@ fn a_periodic_timer_keeps_its_phase_and_counts_overruns() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn cpu_clocks_and_their_timers_advance_only_while_the_process_runs() {
     fn usage(who: i32) -> Duration {
         let mut usage: libc::rusage = zeroed();

@@ -318,6 +318,7 @@ fn run(seed: u64, millis: u64) -> Log {
 }
 
 #[test]
+#[ignore = "slow"]
 fn random_sequences_give_the_same_results() {
     let setting = |name, default| std::env::var(name).map_or(default, |text| text.parse().unwrap());
     let start: u64 = setting("CONFORMANCE_FIRST_SEED", 0);

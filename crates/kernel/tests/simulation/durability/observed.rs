@@ -120,6 +120,7 @@ fn manual_row(rule: Rule) -> Vec<&'static str> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_model_and_the_manual_agree_with_real_file_systems() {
     let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     let (mut lab, observed) = (Lab::new(directory.path()), observations());
