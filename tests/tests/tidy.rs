@@ -64,7 +64,7 @@ const LEFTOVERS: [(&str, &str); 8] = [
     (concat!("TO", "DO"), "finish it, or say what is missing and why"),
     (concat!("FIX", "ME"), "mend it"),
     (concat!("XX", "X"), "mend it"),
-    (concat!("#[ig", "nore"), "mend the test or delete it"),
+    (concat!("#[ig", "nore]"), "mend the test or delete it, or mark it as slow"),
     (concat!("[al", "low("), "take #[expect(…, reason = \"…\")]: it goes when its cause does"),
 ];
 

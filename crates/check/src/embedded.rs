@@ -16,9 +16,8 @@ pub struct Judgement {
     /// The line (from 1) of the latest invocation whose result could have been wrong, or else the
     /// reason why nothing was checked.
     pub checked: Result<usize, String>,
-    /// For each function (`f`) that the checker uses: its number of invocations, and how many gave
-    /// a result that the checker took as a success or an observation.
-    pub operations: BTreeMap<String, (u32, u32)>,
+    /// The lines whose functions (`f`) the checker uses, by their numbers.
+    pub operations: BTreeMap<usize, UsedLine>,
     /// The functions that the checker skipped although they completed with `ok` and a non-null
     /// value other than their argument.
     pub unjudged: BTreeSet<String>,
@@ -27,6 +26,15 @@ pub struct Judgement {
     /// For a violation, the lines of the invocations and completions that its message cites, in
     /// ascending order. Otherwise empty.
     pub cited: Vec<usize>,
+}
+
+/// An invocation or a completion that a checker has used.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct UsedLine {
+    /// The kind of its operation: usually its function.
+    pub kind: String,
+    /// Whether the checker took its result as a success or an observation.
+    pub is_success: bool,
 }
 
 /// A check of histories in JSON lines.
@@ -178,22 +186,20 @@ fn cited(finding: &Finding) -> Vec<usize> {
     lines.into_iter().collect()
 }
 
-/// The number of invocations and of results for each function.
-type Operations = BTreeMap<String, (u32, u32)>;
+type Operations = BTreeMap<usize, UsedLine>;
 
 /// Returns [`Judgement::operations`] and [`Judgement::unjudged`]. They come from the original
 /// lines, because the parser drops some operations and expands others.
 fn functions(text: &str, pass: &Pass) -> Result<(Operations, BTreeSet<String>), Misread> {
     let (skipped, results) = (pass.skipped.borrow(), pass.results.borrow());
     let (mut operations, mut unjudged) = (Operations::new(), BTreeSet::new());
-    let (mut arguments, mut has_invocations) = (BTreeMap::new(), false);
+    let mut arguments = BTreeMap::new();
     for line in read(Format::Json, text) {
         let line = line?;
         if !line.process.is_client() {
             continue;
         }
         let (f, invoked) = (line.f.to_ascii_lowercase(), line.kind == Kind::Invoke);
-        has_invocations |= invoked;
         if !skipped.contains(&f) {
             // Reads alone do not show that a transaction can commit.
             let is_read = |step: &Value<'_>| match step {
@@ -208,10 +214,8 @@ fn functions(text: &str, pass: &Pass) -> Result<(Operations, BTreeSet<String>), 
             // A refused `cas` is an observation, but does not show that one can succeed.
             let result = line.value.pair().map_or(&line.value, |(_, result)| result);
             let is_refused = f == "cas" && *result == Value::Bool(false);
-            let is_result = results.contains(&line.line) && !is_refused;
-            let counts = operations.entry(f).or_default();
-            counts.0 += u32::from(invoked || !has_invocations);
-            counts.1 += u32::from(is_result);
+            let is_success = results.contains(&line.line) && !is_refused;
+            operations.insert(line.line, UsedLine { kind: f, is_success });
         } else if invoked {
             arguments.insert(line.process, line.value.canonical());
         } else if line.kind == Kind::Ok

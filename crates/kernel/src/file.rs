@@ -28,6 +28,7 @@ pub(crate) struct File {
 /// A copy of a mapped file in real memory. Stores through the maps go to this copy, and are
 /// transferred to the file's pages later.
 struct Mirror {
+    on_change: Option<fn() -> !>,
     memory: MemoryFile,
     /// Whether a shared map has been writable.
     writable: bool,
@@ -63,7 +64,7 @@ impl File {
         match (&self.host, &self.mirror) {
             _ if count == 0 => Ok(Vec::new()),
             (Some(path), _) => host::read(path, offset, count).map_err(errno),
-            (_, Some(Mirror { memory, writable: true })) => Ok(memory.read(offset, count)),
+            (_, Some(Mirror { memory, writable: true, .. })) => Ok(memory.read(offset, count)),
             _ => Ok(self.pages.read(offset, count)),
         }
     }
@@ -119,6 +120,7 @@ impl File {
             Write::Length(len) => self.reserved = self.reserved.min(*len),
             Write::Hole(_) => self.reserved = 0,
         }
+        self.announce_change();
         if let Some(Mirror { memory, .. }) = &self.mirror {
             match write {
                 Write::Data { offset, bytes } => memory.write(*offset, bytes),
@@ -132,6 +134,7 @@ impl File {
     pub(crate) fn replace(&mut self, pages: Pages) {
         self.pages = pages;
         self.reserved = self.reserved.min(self.len());
+        self.announce_change();
         if let Some(mirror) = &self.mirror {
             fill(&mirror.memory, &self.pages);
         }
@@ -151,7 +154,7 @@ impl File {
             vacant => {
                 let memory = MemoryFile::new().map_err(exhausted)?;
                 fill(&memory, &self.pages);
-                vacant.insert(Mirror { memory, writable: false })
+                vacant.insert(Mirror { memory, writable: false, on_change: None })
             }
         };
         mirror.memory.share().map_err(exhausted)
@@ -159,15 +162,34 @@ impl File {
 
     /// Notes that a shared map has become writable.
     pub(crate) fn expect_stores(&mut self) {
+        self.announce_change();
         if let Some(mirror) = &mut self.mirror {
             mirror.writable = true;
+        }
+    }
+
+    /// Returns whether a shared map can change the file at any moment.
+    pub(crate) fn expects_stores(&self) -> bool {
+        self.mirror.as_ref().is_some_and(|mirror| mirror.writable)
+    }
+
+    /// Calls `handler` before the maps of this file have to show any change.
+    pub(crate) fn pin_mirror(&mut self, handler: fn() -> !) {
+        if let Some(mirror) = &mut self.mirror {
+            mirror.on_change = Some(handler);
+        }
+    }
+
+    fn announce_change(&self) {
+        if let Some(handler) = self.mirror.as_ref().and_then(|mirror| mirror.on_change) {
+            handler();
         }
     }
 
     /// Returns the pages that have been modified through maps, as writes.
     pub(crate) fn dirty_pages(&self) -> Vec<Write> {
         const CHUNK: u64 = 64 * PAGE;
-        let Some(Mirror { memory, writable: true }) = &self.mirror else { return Vec::new() };
+        let Some(Mirror { memory, writable: true, .. }) = &self.mirror else { return Vec::new() };
         let (mut writes, mut position) = (Vec::new(), 0);
         while let Some(start) = memory.next_data(position).filter(|start| *start < self.len()) {
             let count = CHUNK.min(self.len() - start);

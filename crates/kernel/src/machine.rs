@@ -27,6 +27,8 @@ pub(crate) struct Machine {
     pub(crate) paused: bool,
     /// Whether it pauses as soon as one of its programs tries to reach another machine.
     pub(crate) is_gated: bool,
+    /// Whether it has sent a packet since the harness last asked.
+    pub(crate) has_sent: bool,
     pub(crate) clock: Clock,
     pub(crate) schedule: Schedule,
     /// The resources of its closure. A program's processes have their own.
@@ -85,6 +87,7 @@ impl Machine {
             power_losses: 0,
             paused: false,
             is_gated: false,
+            has_sent: false,
             clock: Clock::default(),
             schedule: Schedule::default(),
             resources: Resources::default(),

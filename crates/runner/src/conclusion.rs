@@ -7,7 +7,7 @@ use crate::saved::{Replayed, warn};
 use crate::test::Settings;
 use explorer::page::folder::Folder;
 use explorer::story::plural;
-use explorer::subject::{Error, Summary};
+use explorer::subject::{Error, Summary, UNKNOWN_HELP};
 use explorer::{Anomaly, Broken, Budget, Counterexample, Verdict, signature};
 use serde_json::{Value, json};
 use worker::test_program::Searched;
@@ -168,6 +168,8 @@ impl Conclusion<'_> {
         }
         if verdict.holds() {
             lines.extend(self.summary.limits.iter().cloned());
+        } else if !verdict.is_violated() && !report.interrupted {
+            lines.push(UNKNOWN_HELP.to_owned());
         }
         lines
     }

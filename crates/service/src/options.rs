@@ -50,6 +50,9 @@ pub struct Options {
     /// The names and values of the shell's variables that a system gets.
     #[doc(hidden)]
     pub variables: &'static [(&'static str, &'static str)],
+    /// The host names of a system's machines, which are no secret even if a variable has them.
+    #[doc(hidden)]
+    pub hosts: &'static [&'static str],
 }
 
 /// The kind of a trial's clients.
@@ -68,6 +71,8 @@ pub enum ClientKind {
         may_pace: bool,
         /// Whether a script runs beside the clients.
         has_script: bool,
+        /// Whether a command runs after the heal.
+        has_final: bool,
     },
     /// Each node relays the messages of a program. No partition affects the clients.
     Maelstrom,

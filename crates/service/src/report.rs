@@ -82,6 +82,7 @@ impl Campaign<'_> {
             ("the history", totals.checked_by(|it| *it == Check::History)),
             ("assertions", totals.checked_by(|it| matches!(it, Check::Assertion(_)))),
             ("exit statuses", totals.checked_by(|it| matches!(it, Check::Exit(_)))),
+            ("only recovery", totals.checked_by(|it| *it == Check::Recovery)),
         ];
         checks.retain(|(_, cases)| *cases > 0);
         checks
@@ -100,14 +101,16 @@ impl Campaign<'_> {
     pub(crate) fn checked(&self) -> Vec<String> {
         let Self { report, totals, .. } = self;
         let mut lines = Vec::new();
-        let checks: Vec<_> = self.checks().iter().map(|(what, n)| format!("{what} {n}")).collect();
+        let describe = |(what, n): (_, u64)| format!("{what} in {}", plural(n as usize, "case"));
+        let checks: Vec<_> = self.checks().into_iter().map(describe).collect();
         if !checks.is_empty() {
-            lines.push(format!("  checked  (cases): {}", checks.join(", ")));
+            lines.push(format!("  checked  {}", checks.join(", ")));
         }
         if totals.faults_end > 0 && self.options.client_kind.is_system() {
-            let end = totals.faults_end as f64 / 1e9;
+            let [last, end] = [totals.last_fault, totals.faults_end].map(|it| it as f64 / 1e9);
             lines.push(format!(
-                "  faults   went on for at most {end:.1} s; `fault_period` sets that"
+                "  faults   began up to {last:.1} s into a case, and had ended by {end:.1} s; \
+                 `fault_period` sets that"
             ));
         }
         if let Some((Count { cases, seed }, all)) = totals.unchecked(&None) {
@@ -124,7 +127,7 @@ impl Campaign<'_> {
             lines.push(format!("  unchecked  {kind:?} succeeded in 0 of {attempts} attempts"));
         }
         for (fact, count) in &totals.facts {
-            if let Fact::Assumed(what) = fact {
+            if let Fact::Assumed(what) | Fact::Unsimulated(what) = fact {
                 let scope = match count.cases {
                     0 => "the setup".to_owned(),
                     cases => plural(cases as usize, "case"),
@@ -148,7 +151,7 @@ impl Campaign<'_> {
             (kind, json!({ "attempts": attempts, "successes": successes }))
         });
         let assumed = totals.facts.keys().filter_map(|fact| match fact {
-            Fact::Assumed(what) => Some(&**what),
+            Fact::Assumed(what) | Fact::Unsimulated(what) => Some(&**what),
             _ => None,
         });
         json!({
@@ -195,9 +198,18 @@ impl Campaign<'_> {
     pub(crate) fn warnings(&self) -> Vec<String> {
         let stray = stray_warning(self.totals.facts.keys(), self.options.client_kind, false);
         let mut warnings = Vec::from_iter(stray.map(|warning| format!("nodes wrote {warning}")));
-        for fact in self.totals.facts.keys() {
-            if let Fact::Unreachable(what) = fact {
-                warnings.push(what.clone());
+        for (fact, Count { cases, seed }) in &self.totals.facts {
+            let cases = format!("in {}, such as seed {seed}", plural(*cases as usize, "case"));
+            match fact {
+                Fact::Unreachable(what) => warnings.push(what.clone()),
+                Fact::SlowRecovery => warnings.push(format!(
+                    "recovery was slow {cases}: final got its answers only after an extra wait. \
+                     If that is expected, set `recovery_time` in [workload]"
+                )),
+                Fact::KeepsExiting(name) => warnings.push(format!(
+                    "{name} still exited with errors after the faults had ended, {cases}"
+                )),
+                _ => {}
             }
         }
         for key in self.unused_assumptions() {
@@ -212,14 +224,14 @@ impl Campaign<'_> {
     fn unused_assumptions(&self) -> Vec<&str> {
         let Self { report, totals, options } = self;
         let used = totals.facts.keys().filter_map(|fact| match fact {
-            Fact::Assumed(text) => Some(text.split_once(" is not simulated, ")?.0),
+            Fact::Unsimulated(text) => Some(text.split_once(" is not simulated, ")?.0),
             _ => None,
         });
         let used: Vec<&str> = used.collect();
         let mut keys: Vec<&str> = options.unsimulated.iter().map(|(key, _)| *key).collect();
-        // A use that is described by its flag may be due to any call's name. Facts with numbers are
-        // merged, and a run that is aborted returns none.
-        let is_attributed = |what: &&str| keys.contains(what) && !what.contains(char::is_numeric);
+        // A use that is described by its flag may be due to any call's name. A run that is aborted
+        // returns no facts.
+        let is_attributed = |what: &&str| keys.contains(what);
         let all_passed =
             report.unknown == 0 && report.findings.is_empty() && report.known.is_empty();
         if report.cases == 0 || !all_passed || !used.iter().all(is_attributed) {

@@ -1,13 +1,14 @@
 //! Reads the records that the Antithesis SDKs write when they run outside Antithesis.
 
+use crate::workload::name_of;
 use explorer::Verdict;
+use explorer::output::one_line;
 use node::NodeId;
 use serde::Deserialize;
 use serde_json::Value;
-use service::driver::{Check, Driver, Fact, Role, one_line};
-use std::cell::{Cell, RefCell};
-use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
+use service::driver::{Actor, Driver, Event, Fact};
+use std::cell::RefCell;
+use std::collections::BTreeSet;
 
 pub(crate) const DIRECTORY: &str = "/dev/tribunal";
 pub(crate) const FILE: &str = "/dev/tribunal/sdk.jsonl";
@@ -49,11 +50,6 @@ enum Type {
 pub(crate) struct Assertions {
     /// The machines and incarnations that have called `setup_complete`.
     complete: RefCell<BTreeSet<(NodeId, u32)>>,
-    /// When the clients have started. An earlier assertion says nothing about the workload.
-    pub(crate) clients_began: Cell<Option<Duration>>,
-    /// The assertions that machines have evaluated before that, and the latest incarnation of each
-    /// machine to evaluate them.
-    at_start: RefCell<BTreeMap<(NodeId, String), u32>>,
 }
 
 impl Assertions {
@@ -100,7 +96,8 @@ impl Assertions {
             driver.add_fact(Fact::Required(id.clone()));
         }
         if hit && assert_type == Type::Always {
-            self.count(driver, node, &id);
+            let (by, incarnation) = (driver.actor(node), driver.incarnation(node));
+            driver.report(Event::Assertion { by, id: id.clone(), incarnation });
         }
         let failure = match assert_type {
             _ if !hit => return,
@@ -110,44 +107,20 @@ impl Assertions {
             _ => return driver.mark(id),
         };
         driver.note(node, &format!("ASSERTION {id:?} {failure}"));
-        let mut message = format!("this assertion {failure} on {}", driver.name(node));
+        let mut message = match driver.actor(node) {
+            Actor::Machine(_) => format!("this assertion {failure} on {}", driver.name(node)),
+            Actor::Command(command) => format!("this assertion {failure} in {}", name_of(command)),
+        };
         if let Some(file) = location["file"].as_str().filter(|file| !file.is_empty()) {
             let file = one_line(file.trim_start_matches("/tribunal/.package/"));
             message += &format!(", at {file}:{}", location["begin_line"]);
         }
         if !details.is_null() && details.as_object().is_none_or(|fields| !fields.is_empty()) {
-            message += &format!(", with {:.1000}", details.to_string());
+            let details = details.to_string();
+            let more = if details.chars().count() > 1000 { "…" } else { "" };
+            message += &format!(", with {details:.1000}{more}");
         }
         driver.violate(Verdict::violated("assertion", id, message));
-    }
-
-    /// Counts an evaluated `always` as evidence, unless it only belongs to a program's start.
-    fn count(&self, driver: &Driver, node: NodeId, id: &str) {
-        let (key, incarnation) = ((node, id.to_owned()), driver.incarnation(node));
-        let at_start = &mut *self.at_start.borrow_mut();
-        let Some(began) = self.clients_began.get() else {
-            at_start.insert(key, incarnation);
-            return;
-        };
-        let (role, at) = match driver.client_on(node) {
-            Some(client) => match driver.last_reply(client, began) {
-                Some(at) => (Some(client.map_or(Role::Final, |_| Role::Client)), at),
-                // It has asserted something about a reply that never came.
-                None if driver.has_sent(client) => return,
-                None => (None, driver.now()),
-            },
-            None => {
-                let previous = at_start.get_mut(&key).map(|it| std::mem::replace(it, incarnation));
-                // A restart has something to recover only if a machine has served a client.
-                if previous.is_some_and(|it| it != incarnation) && !driver.has_served(began)
-                    || driver.are_clients_lost()
-                {
-                    return;
-                }
-                (None, driver.now())
-            }
-        };
-        driver.checked(Check::Assertion(role), at, at);
     }
 }
 

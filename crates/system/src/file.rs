@@ -170,6 +170,7 @@ pub(crate) struct Workload {
     #[serde(default, deserialize_with = "check")]
     pub(crate) check: Option<Check>,
     pub(crate) pace: Option<bool>,
+    pub(crate) recovery_time: Option<Time>,
     #[serde(default)]
     pub(crate) env: Variables,
 }

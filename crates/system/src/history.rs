@@ -3,10 +3,12 @@
 use crate::json;
 use check::{Check, Judgement};
 use explorer::Verdict;
+use explorer::output::one_line;
 use serde_json::Value;
-use service::driver::{self, Driver, Fact, one_line};
+use service::driver::{Driver, Event, Fact, Role};
 use std::collections::BTreeMap;
 use std::time::Duration;
+use world::parts::nanos;
 
 /// The invocations and completions so far, in the order in which they happened.
 #[derive(Clone, Default)]
@@ -21,6 +23,8 @@ pub(crate) struct Entry {
     /// An object with Jepsen's fields.
     pub(crate) fields: Value,
     pub(crate) at: Duration,
+    pub(crate) by: Role,
+    /// Its column: that of a client, or one of the body's.
     pub(crate) client: u16,
     /// The id of its operation's call.
     pub(crate) call: u32,
@@ -36,31 +40,29 @@ impl History {
         100 * (*count - 1) + u32::from(client)
     }
 
-    /// Returns the checker's verdict, and adds what it has checked to the case's evidence.
+    /// Returns the checker's verdict, and reports what it has seen.
     pub(crate) async fn judge(&self, driver: &Driver, check: &Check) -> Verdict {
-        let Judgement { verdict, checked, mut operations, unjudged, assumptions, .. } =
+        let Judgement { verdict, checked, operations, unjudged, assumptions, .. } =
             self.check(driver, check).await;
         match checked {
             Ok(line) => {
                 let mut rest = self.entries.iter().skip(line.saturating_sub(1));
                 if let Some(Entry { fields, at, .. }) = rest.next() {
                     let end = rest.find(|it| it.fields["process"] == fields["process"]);
-                    driver.checked(driver::Check::History, *at, end.map_or(*at, |it| it.at));
+                    let [start, end] = [*at, end.map_or(*at, |it| it.at)].map(nanos);
+                    driver.report(Event::Judged { start, end });
                 }
             }
-            Err(why) => driver.add_fact(Fact::Unchecked(one_line(&why))),
+            Err(why) => driver.report(Event::Unchecked(one_line(&why))),
         }
-        // A success of the setup or of `final` does not stand for the clients' own.
-        for (f, (_, successes)) in &mut operations {
-            let is_it =
-                |it: &&Entry| it.fields["f"].as_str().is_some_and(|it| it.eq_ignore_ascii_case(f));
-            let (clients, others): (Vec<_>, Vec<_>) =
-                self.entries.iter().filter(is_it).partition(|it| it.client < driver.client_count());
-            let others =
-                others.iter().filter(|it| it.fields["type"] == "ok" && !clients.is_empty());
-            *successes = successes.saturating_sub(others.count() as u32);
+        for (line, Entry { fields, at, by, .. }) in (1..).zip(&self.entries) {
+            let (used, by) = (operations.get(&line), *by);
+            if fields["type"] == "invoke" {
+                driver.report_at(*at, Event::Attempt { by, kind: used.map(|it| it.kind.clone()) });
+            } else if let Some(used) = used.filter(|it| it.is_success) {
+                driver.report_at(*at, Event::Success { by, kind: used.kind.clone() });
+            }
         }
-        driver.count_operations(operations);
         unjudged.into_iter().for_each(|f| driver.add_fact(Fact::Unjudged(f)));
         assumptions.iter().for_each(|what| driver.add_fact(Fact::Assumed(one_line(what))));
         verdict

@@ -1,7 +1,7 @@
 //! Prepares and starts a system's machines, and waits until they are ready.
 
 use crate::assertions::Assertions;
-use crate::file::{File, Group, REPEATS, Ready, Restart};
+use crate::file::{File, Group, Ready, Restart};
 use crate::shell;
 use futures_util::future::join_all;
 use node::NodeId;
@@ -28,6 +28,7 @@ pub(crate) struct Machines<'a> {
 pub(crate) struct Member<'a> {
     pub(crate) group_name: &'a str,
     pub(crate) group: &'a Group,
+    pub(crate) aliases: Vec<String>,
     /// Its position in its group, from 1.
     number: u16,
     pub(crate) id: NodeId,
@@ -49,18 +50,23 @@ impl<'a> Machines<'a> {
             let (group_name, count) = (name.get_ref(), group.count());
             for (number, machine) in (1..).zip(trial.nodes(group_name, count..=count)) {
                 let id = driver.id(&machine);
+                let mut aliases: Vec<_> =
+                    group.aliases.iter().map(|it| it.get_ref().clone()).collect();
                 // A group of one has the plain name, as if it had no `count`.
                 if group.count.is_some() && count == 1 {
-                    machine.add_alias(&format!("{group_name}-1"));
+                    aliases.insert(0, format!("{group_name}-1"));
                 }
-                group.aliases.iter().for_each(|alias| machine.add_alias(alias.get_ref()));
-                // The test has the kinds of all machines, which must not spread to this one.
-                let has_more =
-                    file.all_faults().without(REPEATS) != file.default_faults().without(REPEATS);
-                if let Some(kinds) = group.faults.or(has_more.then(|| file.default_faults())) {
+                for alias in &aliases {
+                    machine.add_alias(alias);
+                    if alias.contains('.') {
+                        machine.add_alias(&format!("{alias}."));
+                    }
+                }
+                if let Some(kinds) = group.faults {
                     driver.limit_faults(&machine, kinds);
                 }
                 members.push(Member {
+                    aliases,
                     group_name,
                     group,
                     number,
@@ -123,6 +129,7 @@ impl<'a> Machines<'a> {
     pub(crate) async fn await_ready(&self, member: &Member<'_>) {
         let Member { id, machine, ready, .. } = member;
         let incarnation = || self.driver.incarnation(*id);
+        until(|| !self.driver.is_stopping(*id)).await;
         match member.group.ready.as_ref().map(Spanned::get_ref) {
             Some(Ready::Port(port)) => machine.wait_for_port(port.get()).await,
             Some(Ready::Command(text)) if text.trim().parse::<u16>().is_ok() => {
@@ -134,7 +141,7 @@ impl<'a> Machines<'a> {
             }
             Some(Ready::Command(it)) => machine.wait_for_command(self.command(member, it)).await,
             Some(Ready::Output { output }) if ready.get() != incarnation() => {
-                machine.wait_for_output(output).await;
+                self.driver.await_ready_line(*id, output).await;
             }
             None if ready.get() == 0 => {
                 sleep(self.file.startup_time.map_or(STARTUP_TIME, |it| it.0)).await

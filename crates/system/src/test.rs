@@ -1,13 +1,14 @@
 //! A `tribunal.toml` as a test of the runner.
 
 use crate::assertions::{self, Assertions};
-use crate::file::{Expected, File};
+use crate::file::{Expected, File, REPEATS};
 use crate::{maelstrom, shell, validate, workload};
 use explorer::subject::{Error, Subject};
 use explorer::{Budget, CaseOptions, Verdict, signature};
 use runner::Settings;
 use service::driver::{Driver, Fact, set_project_root};
 use service::{ClientKind, Limits, Options, Trial, Trials};
+use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
 use std::time::Duration;
@@ -47,12 +48,16 @@ fn options(file: &File) -> Options {
     options.unsimulated = errors.collect::<Vec<_>>().leak();
     let variables = file.passed.iter().map(|(name, value)| (leak(name), leak(value)));
     options.variables = variables.collect::<Vec<_>>().leak();
+    let aliases = file.machines.values().flat_map(|group| &group.aliases);
+    let hosts = file.machines.keys().chain(aliases).map(|name| leak(name.get_ref()));
+    options.hosts = hosts.collect::<Vec<_>>().leak();
     options.client_kind =
         file.workload.as_ref().map_or(ClientKind::Maelstrom, |it| ClientKind::Programs {
             operations: it.operations(file),
             has_history: it.check.is_some(),
             may_pace: it.pace.unwrap_or(true),
             has_script: it.script.is_some(),
+            has_final: it.r#final.is_some(),
         });
     options
 }
@@ -85,6 +90,14 @@ impl runner::Test for Test {
         let seeds = file.and_then(|it| it.seeds).map_or(100, u64::from);
         let known = file.iter().flat_map(|it| &it.ignore);
         let except = known.map(|it| signature::pattern(it.signature.get_ref(), &it.message));
+        // Failures are masked before they are compared with the patterns.
+        let mask = |pattern: String| {
+            let passed = file.iter().flat_map(|it| &it.passed).filter(|it| it.1.len() >= 6);
+            let masked = passed
+                .fold(pattern.clone(), |it, (name, value)| it.replace(value, &format!("${name}")));
+            BTreeSet::from([pattern, masked])
+        };
+        let except = except.flat_map(mask);
         let expected = file.map_or(&Expected::Holds, |it| &it.expected);
         Settings {
             budget: Budget { except: except.collect(), ..Budget::seeds(seeds) },
@@ -118,6 +131,11 @@ impl runner::Test for Test {
             None => file.calls.map_or(40, |calls| calls.0),
         };
         service.faults = chosen.unwrap_or(file.all_faults());
+        // The test has the kinds of all machines, which must not spread to those without a list.
+        let usual = file.default_faults();
+        if chosen.is_none() && service.faults.without(REPEATS) != usual.without(REPEATS) {
+            service.limit_other_machines(usual);
+        }
         if file.expected != Expected::Holds {
             service.expected = explorer::Expected::Violated;
         }

@@ -87,6 +87,13 @@ pub(crate) fn warnings(file: &File) -> Vec<String> {
             warnings.push(format!("`env` cannot set {name}: assertions would not be seen"));
         }
     }
+    let commands =
+        file.workload.iter().flat_map(|it| [("script", &it.script), ("final", &it.r#final)]);
+    for (key, script) in commands {
+        if let Some(line) = script.as_ref().and_then(|it| ignored_check(it.get_ref())) {
+            warnings.push(format!("`{key}` goes on if `{line}` fails: start it with `set -e`"));
+        }
+    }
     let values = variables(file).flat_map(Variables::values);
     let commands = file.machines.values().map(|group| group.run.get_ref().as_str());
     let mut texts = variables(file).flat_map(Variables::values).map(String::as_str).chain(commands);
@@ -100,6 +107,20 @@ pub(crate) fn warnings(file: &File) -> Vec<String> {
         ));
     }
     warnings
+}
+
+/// Returns a line that looks like a check, although the shell ignores its exit status.
+fn ignored_check(script: &str) -> Option<&str> {
+    const CHECKS: [&str; 10] =
+        ["[", "test", "grep", "curl", "diff", "python", "node", "bash", "sh ", "./"];
+    let mut lines = script.trim().lines().map(str::trim);
+    lines.next_back().filter(|_| !script.contains("set -e") && !script.contains("$?"))?;
+    lines.find(|line| {
+        CHECKS.iter().any(|it| line.starts_with(it))
+            && !line.contains("||")
+            && !line.contains("<<")
+            && !line.ends_with(['&', '|', '\\', '"', '\''])
+    })
 }
 
 fn variables(file: &File) -> impl Iterator<Item = &Variables> {

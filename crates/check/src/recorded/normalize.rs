@@ -254,6 +254,12 @@ fn resolve_keys(
     if lines.iter().all(|line| line.key.is_none()) {
         return Ok(());
     }
+    // A client may learn an operation's key only from its result.
+    for (invocation, end) in ends(lines).into_iter().enumerate() {
+        if let (None, Some(end)) = (&lines[invocation].key, end) {
+            lines[invocation].key = lines[end].key.clone();
+        }
+    }
     let mut seen = FxHashSet::default();
     let mut keys = lines.iter().filter(|line| leads(line)).filter_map(|line| line.key.as_ref());
     if !pass.keys_are_objects && keys.all(|key| seen.insert(key.canonical())) {

@@ -116,7 +116,15 @@ fn checked_is_the_latest_invocation_with_a_checked_result() {
 
 #[test]
 fn operations_count_successes_and_observations() {
-    let counts = |flags, history| format!("{:?}", judge(flags, history).operations);
+    let counts = |flags, history| {
+        let mut counts = std::collections::BTreeMap::<_, (u32, u32)>::new();
+        for (line, used) in judge(flags, history).operations {
+            let (attempts, successes) = counts.entry(used.kind).or_default();
+            *attempts += line as u32 % 2;
+            *successes += u32::from(used.is_success);
+        }
+        format!("{counts:?}")
+    };
     let register = r#"write 1 ok 1; write 2 ok false; write null fail null; write 3 info 3;
         cas [7,8] fail [7,8] "error":"precondition-failed"; cas [7,8] fail [7,8];
         cas [1,1] ok [1,1]; read null ok null; read null ok 1"#;
@@ -134,7 +142,7 @@ fn operations_count_successes_and_observations() {
 fn skipped_observations_are_unjudged() {
     let history = "add 1 ok 1; read null ok [1]; scan null ok []; ping 1 ok 1; sync null ok null";
     let Judgement { operations, unjudged, assumptions, .. } = judge("--checker set", history);
-    assert!(operations.keys().eq(["add", "read"]));
+    assert!(operations.values().map(|it| &it.kind).eq(["add", "add", "read", "read"]));
     assert!(unjudged.iter().eq(["scan"]));
     assert!(assumptions.iter().any(|note| note.starts_with(":scan changes nothing")));
 }

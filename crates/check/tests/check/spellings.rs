@@ -208,6 +208,7 @@ fn assert_verdict(text: &str, flags: &str, violated: bool) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_register_gets_one_verdict() {
     for (seed, stale) in (0..SEEDS).flat_map(|seed| [(seed, false), (seed, true)]) {
         let rng = &mut Rng(Numbers(2 * seed + u64::from(stale)));

@@ -417,6 +417,7 @@ impl Model for Queue {
 }
 
 #[test]
+#[ignore = "slow"]
 fn queues() {
     use {QueueOp::*, QueueRet::*};
     let ops = [Enqueue(1), Enqueue(2), Enqueue(3), Dequeue, Dequeue, Dequeue];

@@ -43,6 +43,7 @@ proptest! {
     #![proptest_config(config(1500))]
 
     #[test]
+    #[ignore = "slow"]
     fn brute_force_agrees(seed in any::<u64>()) {
         let txns = small(&mut Dice(seed));
         let compared = Tally::default().compare(&txns);

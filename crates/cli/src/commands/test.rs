@@ -16,8 +16,8 @@ use explorer::{SeedToken, Shard};
 use std::num::NonZero;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
-use std::time::Duration;
-use worker::test_program::{Part, Search, Typed};
+use std::time::{Duration, Instant};
+use worker::test_program::{Part, Search, Searched, Typed};
 use world::{Faults, Seed};
 
 /// Test a system of programs in any language, which a tribunal.toml describes
@@ -106,10 +106,20 @@ pub(super) fn merge(
 }
 
 impl Arguments {
+    #[expect(clippy::disallowed_methods, reason = "JUnit's format requires the elapsed time")]
     fn run(&self, part: Part) -> Result<u8, Failure> {
         let Self { file, json, out, .. } = self;
         let file = if file.is_dir() { &file.join(systems::FILE) } else { file };
-        let (mut test, search) = (systems::open(file)?, Search { part, ..self.search(file)? });
+        let started = Instant::now();
+        let write_junit = |result: Result<&Searched, String>| match &self.junit {
+            Some(path) => {
+                let xml = junit::xml(&file.to_string_lossy(), result, started.elapsed());
+                page::write(path, &xml).map_err(|error| Failure::file(error.to_string()))
+            }
+            None => Ok(()),
+        };
+        let test = systems::open(file).inspect_err(|it| _ = write_junit(Err(it.message.clone())));
+        let (mut test, search) = (test?, Search { part, ..self.search(file)? });
         let mut results = Results::open(*json, out.as_deref())?;
         test.outputs = results.outputs(search.repros.as_deref());
         // The directory for cases may be the project itself, which stays visible.
@@ -117,11 +127,8 @@ impl Arguments {
         test.outputs.extend(folders.chain(self.junit.iter().flat_map(std::path::absolute)));
         let stop = progress::stop_on_interrupt()?;
         let searched = test.search(search, &stop);
-        if let Some(path) = &self.junit {
-            let result = searched.as_ref().map_err(Error::to_string);
-            let written = page::write(path, &junit::xml(&file.to_string_lossy(), result));
-            written.unwrap_or_else(|error| results.defer_error(Failure::file(error.to_string())));
-        }
+        let written = write_junit(searched.as_ref().map_err(Error::to_string));
+        written.unwrap_or_else(|error| results.defer_error(error));
         let code = match searched {
             Ok(mut searched) => {
                 if let Some((shard, result)) = self.shard.zip(searched.shard.take()) {

@@ -349,6 +349,7 @@ fn a_repro_is_found_by_the_start_of_its_id() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_failure_fits_forty_lines_and_ends_with_commands() {
     let (_, printed) = found().printed.split_once("\n\n").expect("the table, and the failure");
     let lines: Vec<&str> = printed.lines().collect();

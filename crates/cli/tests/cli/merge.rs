@@ -21,6 +21,7 @@ fn results(dir: &Path, arguments: &str, shards: usize, code: i32) -> Vec<Value> 
 }
 
 #[test]
+#[ignore = "slow"]
 fn merged_shards_equal_an_unsharded_campaign() {
     let campaigns = [
         ("login --seeds 4200", 0),

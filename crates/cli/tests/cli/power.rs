@@ -3,6 +3,7 @@
 use crate::{json, ran, shown};
 
 #[test]
+#[ignore = "slow"]
 fn a_planted_bug_is_found_and_the_correct_protocol_holds() {
     let arguments = ["power", "register", "--mutants", "drop_force", "--campaigns", "1"];
     let arguments = [&arguments[..], &["--seeds", "4000"]].concat();

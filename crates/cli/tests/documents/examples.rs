@@ -64,7 +64,8 @@ fn is_quote(language: &str, block: &str) -> bool {
     };
     let forms = [Some(block.to_owned()), as_doctest(block)];
     let is_in = |source: &String| forms.iter().flatten().any(|it| quotes(it, source, comment));
-    read_all(paths, extension).iter().any(is_in)
+    let without_tiers = |source: &String| source.replace("#[ignore = \"slow\"]\n", "");
+    read_all(paths, extension).iter().any(|source| is_in(&without_tiers(source)))
 }
 
 /// Validates a `tribunal.toml`, after adding the tables and the programs that it lacks.

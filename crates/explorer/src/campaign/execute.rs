@@ -7,7 +7,7 @@ use crate::case::erased::{AnyCase, Erased};
 use crate::case::runner::{RERUN_EVERY, Runner, runs_twice};
 use crate::case::{repeat, text};
 use crate::generate::seeds::{BATCH_CASES, POOL_CASES};
-use crate::run::engine::Counted;
+use crate::run::engine::{Counted, Judged};
 use crate::run::outcome::Outcome;
 use crate::run::scenario::Scenario;
 use crate::search::{Search, Strategy, Sweep};
@@ -187,14 +187,14 @@ impl Workers<'_> {
     }
 
     /// Returns the same as [`Search::run`].
-    fn run_case(&self, search: &mut Search<'_>, index: u64) -> (AnyCase, Outcome, bool) {
+    fn run_case(&self, search: &mut Search<'_>, index: u64) -> (AnyCase, Judged, bool) {
         let Some(sweep) = &self.sweep else {
             let seed = self.budget.effective_strategy().seed(self.runner, self.campaign, index);
             return search.run(self.budget.only.unwrap_or(seed), runs_twice(self.runner, index));
         };
         let case = search.swept(sweep, index);
-        let outcome = self.runner.judge(&case);
-        (case, outcome, false)
+        let judged = self.runner.judge_for_search(&case, true);
+        (case, judged, false)
     }
 
     fn block(&self, search: &mut Search<'_>, first: u64, end: u64) -> Stats {
@@ -202,7 +202,8 @@ impl Workers<'_> {
         let is_large = first >= self.blocks.large_from || self.runner.has_snapshots();
         for index in first..end {
             let is_random = self.budget.effective_strategy().is_random(index);
-            let (case, mut outcome, is_confirmed) = self.run_case(search, index);
+            let (case, Judged { mut outcome, evidence }, is_confirmed) =
+                self.run_case(search, index);
             stats.end = index + 1;
             self.progress.cases.fetch_add(1, Ordering::Relaxed);
             self.progress.steps.fetch_add(outcome.steps, Ordering::Relaxed);
@@ -227,7 +228,8 @@ impl Workers<'_> {
             let is_last = text.is_err() || violated && self.budget.first;
             if let Some(engine) = self.runner.engine() {
                 let (seed, verdict) = (case.seed, &outcome.verdict);
-                engine.count(Counted { index, seed, verdict, is_ignored: known, is_last });
+                engine
+                    .count(Counted { index, seed, verdict, is_ignored: known, is_last }, evidence);
             }
             stats.add(index, &case, outcome, known, text);
             if is_new && !known && stats.broken.is_none() {

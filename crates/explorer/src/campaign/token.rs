@@ -99,9 +99,11 @@ impl SeedToken {
         };
         let budget = Budget { only: Some(case.seed), campaign, ..budget.clone() };
         let (mut stats, known) = (Stats::default(), budget.is_known(&outcome.verdict));
-        if let Some(engine) = &budget.narrow.engine {
+        let runner = budget.narrow.runner(scenario);
+        if let Some(engine) = runner.engine().filter(|_| runner.sees_syscalls()) {
             let (seed, verdict) = (case.seed, &outcome.verdict);
-            engine.count(Counted { index, seed, verdict, is_ignored: known, is_last: true });
+            let counted = Counted { index, seed, verdict, is_ignored: known, is_last: true };
+            engine.count(counted, runner.judge_for_search(case, true).evidence);
         }
         stats.add(index, case, outcome, known, super::execute::round_trip(scenario, case));
         Report { strategy, ..stats.report(scenario, &budget, Duration::ZERO, false) }

@@ -3,7 +3,7 @@
 use super::erased::{AnyCase, Erased};
 use super::inputs::Inputs;
 use super::text;
-use crate::run::engine::Engine;
+use crate::run::engine::{Engine, Judged};
 use crate::run::logs::{self, Capture};
 use crate::run::look::Seen;
 use crate::run::outcome::{Outcome, Record};
@@ -46,7 +46,6 @@ pub(crate) struct Runner<'a> {
 #[derive(Clone, Copy, PartialEq)]
 enum Purpose {
     Story,
-    Search,
     Shrinking,
     Comparing,
 }
@@ -62,11 +61,6 @@ impl<'a> Runner<'a> {
     /// Includes the log lines that `RUST_LOG` selects in recorded runs.
     pub(crate) fn with_logs(self) -> Self {
         Self { logs: logs::is_enabled(), ..self }
-    }
-
-    /// Lets the engine start runs from a snapshot.
-    pub(crate) fn for_search(self) -> Self {
-        Self { purpose: Purpose::Search, ..self }
     }
 
     /// Lets the engine reuse earlier runs, and omit the details that are only for display.
@@ -108,6 +102,18 @@ impl<'a> Runner<'a> {
         match self.engine {
             None => self.scenario.run(case, self.watch(false)).0,
             Some(engine) => self.run_on_engine(&**engine, case, false).0,
+        }
+    }
+
+    /// Like [`Runner::judge`], for a case that a campaign counts. Unless `is_cold`, it may start
+    /// from a snapshot.
+    pub(crate) fn judge_for_search(&self, case: &AnyCase, is_cold: bool) -> Judged {
+        let engine = self.engine.filter(|engine| engine.sees_syscalls());
+        let is_own_mutant = matches!(case.mutant, Some(Mutant::Own(_)));
+        match engine.filter(|_| !is_own_mutant).and_then(|it| Some((it, text::to_toml(case).ok()?)))
+        {
+            Some((engine, text)) => engine.judge_for_search(&self.scenario, &text, is_cold),
+            None => self.judge(case).into(),
         }
     }
 
@@ -240,9 +246,6 @@ impl<'a> Runner<'a> {
             }
             Ok(text) if self.purpose == Purpose::Shrinking => {
                 (engine.judge_for_shrinking(&self.scenario, &text), Record::default())
-            }
-            Ok(text) if !recording && self.purpose == Purpose::Search => {
-                (engine.judge_for_search(&self.scenario, &text), Record::default())
             }
             Ok(text) if recording && self.logs => engine.record_with_logs(&self.scenario, &text),
             Ok(text) => engine.judge_scenario(&self.scenario, &text, recording),

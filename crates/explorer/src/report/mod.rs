@@ -5,6 +5,7 @@ pub(crate) mod counterexample;
 pub mod drafts;
 pub mod invocation;
 pub mod json;
+pub mod output;
 pub(crate) mod refit;
 pub(crate) mod replay;
 pub mod story;

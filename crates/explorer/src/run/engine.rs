@@ -9,6 +9,7 @@ use super::shape::Shape;
 use crate::any::AnyScenario;
 use checkers::Verdict;
 use serde::{Deserialize, Serialize};
+use std::any::Any;
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::num::NonZero;
@@ -64,6 +65,22 @@ pub struct Scheduled {
     pub calls: Vec<Call<usize>>,
     /// The faults.
     pub faults: Vec<Fault>,
+}
+
+/// The result of a run that a campaign counts.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct Judged {
+    /// Its outcome.
+    pub outcome: Outcome,
+    /// What else its engine knows about it, for [`Engine::count`].
+    pub evidence: Option<Box<dyn Any>>,
+}
+
+impl From<Outcome> for Judged {
+    fn from(outcome: Outcome) -> Self {
+        Self { outcome, evidence: None }
+    }
 }
 
 /// A case of a campaign, as [`Engine::count`] sees it.
@@ -147,10 +164,10 @@ pub trait Engine: Debug + Send + Sync {
         false
     }
 
-    /// Runs a case that a campaign has drawn.
+    /// Runs a case that a campaign has drawn. Unless `is_cold`, it may start from a snapshot.
     #[doc(hidden)]
-    fn judge_for_search(&self, scenario: &dyn AnyScenario, case: &str) -> Outcome {
-        self.judge_scenario(scenario, case, false).0
+    fn judge_for_search(&self, scenario: &dyn AnyScenario, case: &str, _is_cold: bool) -> Judged {
+        self.judge_scenario(scenario, case, false).0.into()
     }
 
     /// Runs a variant of a failing case. The outcome may be that of an earlier run.
@@ -169,14 +186,13 @@ pub trait Engine: Debug + Send + Sync {
     /// Runs a case with times and faults that the engine chooses during the run. The case's calls
     /// only supply operations. Returns `None` if the engine cannot do that with this `brief`.
     #[doc(hidden)]
-    fn schedule(&self, _case: &str, _brief: Brief) -> Option<(Scheduled, Outcome)> {
+    fn schedule(&self, _case: &str, _brief: Brief) -> Option<(Scheduled, Judged)> {
         None
     }
 
-    /// Notes that the case which this thread ran last belongs to a campaign. [`Outcome`] is
-    /// exhaustive, so an engine that knows more about a run adds it up here.
+    /// Adds up the [evidence](Judged::evidence) of a campaign's case.
     #[doc(hidden)]
-    fn count(&self, _case: Counted<'_>) {}
+    fn count(&self, _case: Counted<'_>, _evidence: Option<Box<dyn Any>>) {}
 
     /// Runs a case up to the time `at`, in nanoseconds. From there it runs with another seed, and
     /// without further faults.

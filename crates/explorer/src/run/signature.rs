@@ -59,10 +59,10 @@ pub fn pattern(signature: &str, text: &str) -> String {
 /// Returns whether an anomaly matches a [`pattern`].
 pub fn matches_pattern(anomaly: &Anomaly, pattern: &str) -> bool {
     let mut splits = pattern.match_indices(WITH_MESSAGE).map(|(at, _)| pattern.split_at(at));
-    matches(anomaly, pattern)
+    let has = |signature| matches(anomaly, signature) || starts_with(anomaly, signature);
+    has(pattern)
         || splits.any(|(signature, text)| {
-            (matches(anomaly, signature) || starts_with(anomaly, signature))
-                && anomaly.message.contains(&text[WITH_MESSAGE.len()..])
+            has(signature) && anomaly.message.contains(&text[WITH_MESSAGE.len()..])
         })
 }
 
@@ -183,6 +183,7 @@ mod tests {
             ("service / ended / db", "", false),
             ("service", "epoch", true),
             ("serv", "epoch", false),
+            ("service", "", true),
         ] {
             assert_eq!(matches_pattern(&exit, &pattern(signature, text)), is_match, "{signature}");
         }

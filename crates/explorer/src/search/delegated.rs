@@ -7,8 +7,7 @@ use crate::case::erased::AnyCase;
 use crate::case::runner::Runner;
 use crate::case::text::to_toml;
 use crate::generate::{CaseOptions, SeededChoices, from_seed};
-use crate::run::engine::{Brief, Scheduled};
-use crate::run::outcome::Outcome;
+use crate::run::engine::{Brief, Judged, Scheduled};
 use world::{Call, Seed};
 
 /// Runs the scheduled case of a seed, and returns it as an ordinary case with its outcome. Returns
@@ -18,7 +17,7 @@ pub(super) fn run(
     space: &Space<'_>,
     pool: &Pool,
     seed: Seed,
-) -> Option<(AnyCase, Outcome)> {
+) -> Option<(AnyCase, Judged)> {
     let engine = runner.engine().filter(|engine| engine.sees_syscalls())?;
     let narrow = CaseOptions { max_calls: Some(1), ..space.narrow.clone() };
     let mut case = from_seed(space.scenario, seed, &narrow);

@@ -28,7 +28,7 @@ use crate::case::repeat;
 use crate::case::runner::Runner;
 use crate::generate::seeds::{POOL_CASES, batched_seed, pool_of, scheduled_seed, seed_of};
 use crate::generate::{CaseOptions, DISKS, SeededChoices, from_seed};
-use crate::run::outcome::Outcome;
+use crate::run::engine::Judged;
 use checkers::Verdict;
 use space::Space;
 use std::str::FromStr;
@@ -171,14 +171,15 @@ impl<'a> Search<'a> {
     /// Generates and runs the case of a seed. A run under the scheduler or from a snapshot is
     /// replayed without either if it does not pass, or if `replays` is set. Also returns whether
     /// those two runs have shown that the case is deterministic.
-    pub(crate) fn run(&mut self, seed: Seed, replays: bool) -> (AnyCase, Outcome, bool) {
+    pub(crate) fn run(&mut self, seed: Seed, replays: bool) -> (AnyCase, Judged, bool) {
         let (runner, (case, scheduled)) = (self.runner, self.generate(seed));
-        let first =
-            scheduled.or_else(|| runner.has_snapshots().then(|| runner.for_search().judge(&case)));
-        let passed = first.clone().filter(|outcome| outcome.verdict.holds() && !replays);
-        let (is_replayed, mut is_confirmed) = (passed.is_none(), false);
-        let mut outcome = passed.unwrap_or_else(|| runner.judge(&case));
-        if let Some(first) = first.filter(|_| is_replayed && runner.sees_syscalls()) {
+        let mut first = scheduled
+            .or_else(|| runner.has_snapshots().then(|| runner.judge_for_search(&case, false)));
+        let passed = first.take_if(|first| first.outcome.verdict.holds() && !replays);
+        let Judged { mut outcome, evidence } =
+            passed.unwrap_or_else(|| runner.judge_for_search(&case, true));
+        let mut is_confirmed = false;
+        if let Some(Judged { outcome: first, .. }) = first.filter(|_| runner.sees_syscalls()) {
             is_confirmed = repeat::agree(&first, &outcome);
             if !is_confirmed
                 && !runner.blame_snapshots(&case)
@@ -192,7 +193,7 @@ impl<'a> Search<'a> {
         if pool_of(seed).is_some() {
             outcome.samples.clear();
         }
-        (case, outcome, is_confirmed)
+        (case, Judged { outcome, evidence }, is_confirmed)
     }
 
     /// Returns the case with this index in a sweep.
@@ -201,7 +202,7 @@ impl<'a> Search<'a> {
     }
 
     /// Returns the case of a seed, and its outcome if it has run under the scheduler.
-    fn generate(&mut self, seed: Seed) -> (AnyCase, Option<Outcome>) {
+    fn generate(&mut self, seed: Seed) -> (AnyCase, Option<Judged>) {
         let space = &self.space;
         let random = || from_seed(space.scenario, seed, space.narrow);
         let Some(key) = pool_of(seed).filter(|_| !space.narrow.limits_size()) else {
@@ -225,6 +226,6 @@ impl<'a> Search<'a> {
             return (case, None);
         }
         let scheduled = scheduled::run(&self.runner, space, pool, seed);
-        scheduled.map_or_else(|| (random(), None), |(case, outcome)| (case, Some(outcome)))
+        scheduled.map_or_else(|| (random(), None), |(case, outcome)| (case, Some(outcome.into())))
     }
 }

@@ -1,5 +1,6 @@
 //! Inodes.
 
+use super::sharing::FileChange;
 use crate::errno::{Errno, fail};
 use crate::file::File;
 use crate::id::{FileId, Id, Ino, Slot};
@@ -36,6 +37,7 @@ pub(crate) struct Inode {
     pub(crate) created: Timespec,
     /// The expected lifetime of its data, as `F_SET_RW_HINT` gives it.
     pub(crate) write_hint: u8,
+    pub(super) last_change: Option<FileChange>,
     /// Its hard links, oldest first.
     pub(super) names: Vec<(LinkId, Slot)>,
     /// Its last name, once it has been unlinked.

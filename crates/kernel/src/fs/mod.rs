@@ -14,6 +14,7 @@ mod names;
 mod overlay;
 mod path;
 mod proc;
+pub(crate) mod sharing;
 mod snapshot;
 mod system;
 mod views;
@@ -67,6 +68,7 @@ pub(crate) struct FileSystem {
     pub(crate) lookups: lookups::Lookups,
     pub(crate) maps: maps::Maps,
     stray_writes: BTreeSet<(Id, PathBuf)>,
+    sightings: sharing::Sightings,
     watches: inotify::Watches,
     /// The inode that was last generated for each name that only programs see.
     views: BTreeMap<(Id, Slot), Ino>,
@@ -124,6 +126,7 @@ impl FileSystem {
             lookups: lookups::Lookups::default(),
             maps: maps::Maps::default(),
             stray_writes: BTreeSet::new(),
+            sightings: BTreeMap::new(),
             watches: inotify::Watches::default(),
             views: BTreeMap::new(),
         };
@@ -187,6 +190,7 @@ impl FileSystem {
             changed: now,
             created: now,
             write_hint: 0,
+            last_change: None,
             names: Vec::new(),
             former_name: None,
             linkable: false,

@@ -1,5 +1,6 @@
 //! Operations that create, remove and rename. They check for errors in the same order as Linux.
 
+use super::sharing::FileChange;
 use super::{Body, Mount, Parent, ROOT};
 use crate::disk::Change;
 use crate::errno::{Errno, Stop, SysResult, fail};
@@ -250,6 +251,11 @@ impl Kernel {
             }
             let old = fs.set_entry(slot, *inode);
             fs[slot.directory].touch(now);
+            let made = Some(FileChange { writer: here, at: self.now });
+            fs[slot.directory].last_change = made;
+            if let Some(inode) = *inode {
+                fs[inode].last_change = fs[inode].last_change.or(made);
+            }
             old.iter().chain(inode).for_each(|inode| fs[*inode].changed = now);
             displaced.extend(old);
         }

@@ -138,7 +138,11 @@ impl Kernel {
     ) -> SysResult<(Parent, Option<Ino>)> {
         let mut walk = Walk { kernel: self, here, links: 0 };
         let parent = walk.parent(start, path)?;
-        walk.finish(parent, follow, create)
+        let (parent, inode) = walk.finish(parent, follow, create)?;
+        if let Some(inode) = inode.filter(|it| !create && !self.fs[*it].is_directory()) {
+            self.fs.note_sighting(here, inode, false);
+        }
+        Ok((parent, inode))
     }
 
     /// Returns the directory where a lookup of `path` starts: the root or the working directory.

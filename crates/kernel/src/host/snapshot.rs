@@ -11,7 +11,7 @@ use super::parked::{self, Parked};
 use super::process::MORE;
 use super::simulation::stay_on_this_core;
 use super::threads::{Locked, SIMULATION};
-use crate::id::ThreadId;
+use crate::id::{Ino, ThreadId};
 use crate::os::areas::available_memory;
 use crate::os::child::Frozen;
 use crate::os::raw;
@@ -24,6 +24,10 @@ use std::time::Duration;
 /// The most memory that a snapshot and those from which it descends may occupy, in bytes.
 const MEMORY_LIMIT: u64 = 2 << 30;
 
+/// The exit status of a fork that cannot go on, for the reason [`STALE_MAP`].
+const STALE: i32 = 101;
+const STALE_MAP: &str = "a file changes while a program has a private map of it";
+
 /// The memory of the snapshots from which this process descends.
 static INHERITED: AtomicU64 = AtomicU64::new(0);
 
@@ -32,6 +36,8 @@ pub struct Paused {
     /// The thread that has made the offer.
     thread: ThreadId,
     frozen: Option<Frozen>,
+    /// The files behind [`Frozen::pinned`].
+    pinned: Vec<Ino>,
     parked: Vec<(ThreadId, Parked)>,
     deadline: Option<Duration>,
 }
@@ -43,13 +49,13 @@ pub enum Forked {
     /// The fork has ended, and says whether another job of [`fork_each`](crate::fork_each) may
     /// follow.
     Done(bool),
-    /// The fork has crashed or was killed.
-    Died,
+    /// The fork has ended without a result, for this reason.
+    Failed(&'static str),
 }
 
 impl Paused {
     pub(super) fn new(thread: ThreadId) -> Self {
-        Self { thread, frozen: None, parked: Vec::new(), deadline: None }
+        Self { thread, frozen: None, pinned: Vec::new(), parked: Vec::new(), deadline: None }
     }
 
     /// Lets the simulation go on, and returns its new deadline if it has one.
@@ -99,6 +105,17 @@ impl Paused {
             let size = frozen.size >> 20;
             return Err(io::Error::other(format!("{size} MiB exceed the limit on their memory")));
         }
+        let fs = &mut Locked::new().kernel.fs;
+        for inode in fs.maps.inodes() {
+            let Ok(file) = fs[inode].file() else { continue };
+            let Some(mirror) = file.mirror() else { continue };
+            if frozen.pinned.contains(&mirror.inode()?) {
+                if file.expects_stores() {
+                    return Err(io::Error::other(STALE_MAP));
+                }
+                self.pinned.push(inode);
+            }
+        }
         self.frozen = Some(frozen);
         Ok(true)
     }
@@ -106,13 +123,33 @@ impl Paused {
     /// Forks the simulation, and waits until the fork has ended. From now on, the handler may
     /// return only in a fork. This process must end with [`exit`](Self::exit).
     ///
-    /// # Errors
-    /// If the fork cannot be made. Whichever process gets the error must end at once, with
-    /// [`abort`](Self::abort).
+    /// If the fork cannot be made, the process that notices calls `on_error` and ends.
     ///
     /// # Panics
     /// If [`prepare`](Self::prepare) has not returned `true`.
-    pub fn fork(&mut self) -> io::Result<Forked> {
+    pub fn fork(&mut self, on_error: impl FnOnce(io::Error)) -> Forked {
+        /// Ends the process when it is dropped, so that not even a panic drops a half-made fork.
+        struct Abort;
+        impl Drop for Abort {
+            fn drop(&mut self) {
+                Paused::abort()
+            }
+        }
+        assert!(self.frozen.is_some(), "it is prepared");
+        let guard = Abort;
+        match self.try_fork() {
+            Ok(forked) => {
+                std::mem::forget(guard);
+                forked
+            }
+            Err(error) => {
+                on_error(error);
+                Self::abort()
+            }
+        }
+    }
+
+    fn try_fork(&mut self) -> io::Result<Forked> {
         if self.parked.is_empty() {
             self.freeze()?;
         }
@@ -127,7 +164,8 @@ impl Paused {
             child => Ok(match reap_until(child as i32) {
                 Some(0) => Forked::Done(false),
                 Some(MORE) => Forked::Done(true),
-                _ => Forked::Died,
+                Some(STALE) => Forked::Failed(STALE_MAP),
+                _ => Forked::Failed("a case's process died after it was forked from one"),
             }),
         }
     }
@@ -156,9 +194,14 @@ impl Paused {
         }
         let all_cores = cores();
         stay_on_this_core();
-        // SAFETY: this is the only thread of a new fork, and `fork` documents what an error needs.
+        // SAFETY: this is the only thread of a new fork. After an error, `fork` ends the process.
         unsafe { self.frozen.as_ref().expect("it is prepared").thaw(&cores()) }?;
         let mut simulation = Locked::new();
+        for inode in &self.pinned {
+            if let Ok(file) = simulation.kernel.fs[*inode].file() {
+                file.pin_mirror(|| Self::exit_with(STALE));
+            }
+        }
         simulation.threads.iter_mut().for_each(|thread| thread.id = 0);
         for (index, parked) in &self.parked {
             // SAFETY: this is a new fork, and each thread is listed once.
@@ -179,9 +222,16 @@ impl Paused {
     }
 
     /// Ends this process, and leaves its programs to their lifelines.
-    pub fn abort() -> ! {
-        // SAFETY: `_exit` has no preconditions.
-        unsafe { libc::_exit(MORE) }
+    fn abort() -> ! {
+        Self::exit_with(MORE)
+    }
+
+    fn exit_with(status: i32) -> ! {
+        loop {
+            // SAFETY: the call takes no pointers. It bypasses the C library's `_exit`, which would
+            // only end a simulated process if a simulated thread called it.
+            unsafe { raw::syscall(libc::SYS_exit_group, [status as usize, 0, 0, 0, 0, 0]) };
+        }
     }
 }
 

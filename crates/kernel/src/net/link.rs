@@ -93,6 +93,7 @@ impl Kernel {
         (mut is_lost, mut delay): (bool, u64),
         describe: impl Fn() -> String,
     ) -> (bool, u64) {
+        self.machines[from.0].has_sent = true;
         let count = self.net.packets.entry(link).or_default();
         *count += 1;
         if !is_lost && delay == 0 && self.triggers.packets.is_empty() {

@@ -71,13 +71,43 @@ fn parse(line: &str) -> Option<Area> {
     Some(Area { addresses: hex(start)?..hex(end)?, protection, sharing, ..Area::default() })
 }
 
-/// Returns the memory that the host can still give out, in bytes.
+/// Returns the memory that the host and the container can still give out, in bytes.
 pub(crate) fn available_memory() -> Option<u64> {
-    let text = std::fs::read_to_string("/proc/meminfo").ok()?;
-    kilobytes(text.lines().find_map(|line| line.strip_prefix("MemAvailable:"))?)
+    available(|path| std::fs::read_to_string(path).ok())
+}
+
+fn available(read: impl Fn(&str) -> Option<String>) -> Option<u64> {
+    /// For each version of cgroups: the limit, the statistics, and those that cannot be reclaimed.
+    const CGROUPS: [(&str, &str, [&str; 2]); 2] = [
+        ("memory.max", "memory.stat", ["anon ", "shmem "]),
+        ("memory/memory.limit_in_bytes", "memory/memory.stat", ["total_rss ", "total_shmem "]),
+    ];
+    let field = |text: &str, name| Some(text.lines().find_map(|it| it.strip_prefix(name))?.into());
+    let number = |text: String| text.trim().parse::<u64>().ok();
+    let container = CGROUPS.iter().find_map(|(limit, statistics, names)| {
+        let limit = number(read(&format!("/sys/fs/cgroup/{limit}"))?)?;
+        let statistics = read(&format!("/sys/fs/cgroup/{statistics}")).unwrap_or_default();
+        let used = names.iter().filter_map(|name| number(field(&statistics, *name)?));
+        Some(limit.saturating_sub(used.sum()))
+    });
+    let host = read("/proc/meminfo").and_then(|it| kilobytes(&field(&it, "MemAvailable:")?));
+    host.into_iter().chain(container).min()
 }
 
 /// Converts a text such as `12 kB` to bytes.
 fn kilobytes(text: &str) -> Option<u64> {
     Some(text.strip_suffix("kB")?.trim().parse::<u64>().ok()? << 10)
+}
+
+#[test]
+fn a_container_limits_the_available_memory() {
+    let with_limit = |limit: &str| {
+        available(|path| match path {
+            "/proc/meminfo" => Some("MemTotal: 9 kB\nMemAvailable:  8 kB\n".to_owned()),
+            "/sys/fs/cgroup/memory.max" => Some(format!("{limit}\n")),
+            "/sys/fs/cgroup/memory.stat" => Some("anon 100\nfile 900\nshmem 20\n".to_owned()),
+            _ => None,
+        })
+    };
+    assert_eq!(["max", "1000", "50"].map(with_limit), [Some(8192), Some(880), Some(0)]);
 }

@@ -4,6 +4,7 @@ use crate::id::Pid;
 use crate::log::Activity;
 use crate::os::files::write_stream;
 use crate::state::Kernel;
+use std::borrow::Cow;
 
 /// The length at which a line is broken.
 const MAX_LINE: usize = 4096;
@@ -38,8 +39,13 @@ impl Kernel {
             return;
         }
         if self.config.echo {
-            // This must not allocate. Closures share the heap, and some depend on addresses.
-            for part in [&self.machines[machine.0].name, ": ", &text, "\n"] {
+            // Without a mask this must not allocate. Closures share the heap, and some depend on
+            // addresses.
+            let mut shown = Cow::from(&text);
+            if let Some(mask) = self.config.mask {
+                mask(shown.to_mut());
+            }
+            for part in [&self.machines[machine.0].name, ": ", &shown, "\n"] {
                 write_stream(libc::STDERR_FILENO, part.as_bytes());
             }
         }

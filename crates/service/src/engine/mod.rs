@@ -3,21 +3,24 @@
 
 mod processes;
 pub(crate) mod protocol;
+mod recovery;
 mod server;
 
-pub(crate) use protocol::{Course, Detail, Ran, Shown};
+pub(crate) use protocol::{Attempt, Course, Detail, Ran, Shown};
 pub use server::answer;
 pub(crate) use server::{Job, Server};
 
+use crate::evidence::Evidence;
 use crate::scenario::{AnyService, ServiceCase};
 use crate::trial::Body;
 use crate::{AIMED_KINDS, KINDS, NAME, Options, execution, options};
 use checkers::Verdict;
-use explorer::engine::{Brief, Counted, Disk, Scheduled};
+use explorer::engine::{Brief, Counted, Disk, Judged, Scheduled};
 use explorer::subject::Error;
 use explorer::{AnyScenario, Engine, Outcome, Record};
-use processes::{EVIDENCE, Mode, Pools, Processes, ask};
+use processes::{Mode, Pools, Processes, ask};
 use protocol::{Opening, Request};
+use std::any::Any;
 use std::collections::BTreeMap;
 use std::hash::Hasher as _;
 use std::path::Path;
@@ -127,13 +130,18 @@ pub fn run_in_process(name: &str, body: Body<'_>, path: &Path) -> Result<Verdict
     execution::hide_outputs(outputs());
     let shown = Shown { echo: true, strace: None, disk: None };
     let (options, course, detail) = (options::current(), Course::Planned, Detail::Outcome);
-    let job = Job { case: saved.case, options, course, detail, deadline: None, snapshots: None };
+    let (case, attempt) = (saved.case, Attempt::First);
+    let job = Job { case, options, course, attempt, detail, deadline: None, snapshots: None };
     Ok(execution::run(body, job, shown, None).outcome.verdict)
 }
 
 impl Ran {
     fn into_pair(self) -> (Outcome, Record) {
         (self.outcome, self.record)
+    }
+
+    fn into_judged(self) -> Judged {
+        Judged { outcome: self.outcome, evidence: Some(Box::new(self.evidence)) }
     }
 }
 
@@ -160,7 +168,7 @@ impl Engine for Processes {
         true
     }
 
-    fn schedule(&self, case: &str, bounds: Brief) -> Option<(Scheduled, Outcome)> {
+    fn schedule(&self, case: &str, bounds: Brief) -> Option<(Scheduled, Judged)> {
         if bounds.calls < MIN_SCHEDULED_CALLS || bounds.kinds.only(AIMED_KINDS).is_empty() {
             return None;
         }
@@ -170,31 +178,33 @@ impl Engine for Processes {
             return None;
         }
         let run = |steps| self.run_drawn(case, Course::Scheduled(bounds, steps));
-        let Ran { outcome, scheduled, .. } = run(u32::MAX);
-        if let Some(scheduled) = scheduled {
-            return Some((scheduled, outcome));
+        let mut whole = run(u32::MAX);
+        if let Some(scheduled) = whole.scheduled.take() {
+            return Some((scheduled, whole.into_judged()));
         }
         // A process that has died took the decisions with it. So bisect for the longest run that
         // ends in time: its decisions lead to the same death.
         let (mut untried, mut longest) = (0..MAX_DECISIONS, None);
         // A process that was killed from outside will probably get through a second time.
-        let mut steps = if outcome.verdict.is_violated() { MAX_DECISIONS / 2 } else { u32::MAX };
+        let mut steps =
+            if whole.outcome.verdict.is_violated() { MAX_DECISIONS / 2 } else { u32::MAX };
         while !untried.is_empty() {
-            let ran = run(steps);
-            match ran.scheduled {
+            let mut ran = run(steps);
+            match ran.scheduled.take() {
                 None => untried.end = untried.end.min(steps),
-                Some(whole) if ran.outcome.verdict != Verdict::Unknown(CUT_SHORT.into()) => {
-                    return Some((whole, ran.outcome));
+                Some(all) if ran.outcome.verdict != Verdict::Unknown(CUT_SHORT.into()) => {
+                    return Some((all, ran.into_judged()));
                 }
                 part => (untried.start, longest) = (steps + 1, part),
             }
             steps = untried.start.midpoint(untried.end);
         }
-        Some((longest?, outcome))
+        Some((longest?, whole.into_judged()))
     }
 
-    fn count(&self, case: Counted<'_>) {
-        self.ledger.add(case, EVIDENCE.take());
+    fn count(&self, case: Counted<'_>, evidence: Option<Box<dyn Any>>) {
+        let evidence = evidence.and_then(|it| it.downcast::<Evidence>().ok());
+        self.ledger.add(case, *evidence.unwrap_or_default());
     }
 
     fn branch(&self, case: &str, at: u64, seed: u64) -> Outcome {
@@ -209,8 +219,11 @@ impl Engine for Processes {
         self.audit(case)
     }
 
-    fn judge_for_search(&self, _: &dyn AnyScenario, case: &str) -> Outcome {
-        self.run_drawn(case, Course::Planned).outcome
+    fn judge_for_search(&self, _: &dyn AnyScenario, case: &str, is_cold: bool) -> Judged {
+        match is_cold {
+            true => self.run_cold(case, Detail::Outcome).into_judged(),
+            false => self.run_drawn(case, Course::Planned).into_judged(),
+        }
     }
 
     fn judge_for_shrinking(&self, _: &dyn AnyScenario, case: &str) -> Outcome {

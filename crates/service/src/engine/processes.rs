@@ -1,13 +1,12 @@
 //! Sends runs to fork servers. It decides which may use snapshots, and remembers recent results.
 
-use super::protocol::{Course, Detail, Ran, Reply, Request, Shown, Snapshots};
+use super::protocol::{Attempt, Course, Detail, Ran, Reply, Request, Shown, Snapshots};
 use super::{Limits, MAX_DEADLINES, REPORT_TIME};
-use crate::evidence::{Evidence, Fact, Ledger};
+use crate::evidence::{Answers, Fact, Ledger};
 use crate::options::Options;
 use crate::scenario::{ServiceCase, starts};
 use checkers::{Anomaly, Verdict};
 use explorer::Outcome;
-use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::hash::Hasher as _;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -20,14 +19,10 @@ use world::parts::nanos;
 /// halt is a run that is aborted without a verdict, for example by a timeout.
 const MAX_HALTS: u32 = 3;
 
-thread_local! {
-    /// The evidence of the run that this thread has asked for last.
-    pub(super) static EVIDENCE: Cell<Evidence> = Cell::default();
-}
-
 /// The value of `TRIBUNAL_SNAPSHOTS`.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(super) enum Mode {
+    #[default]
     On,
     Off,
     /// Every run from a snapshot is repeated cold.
@@ -72,8 +67,8 @@ pub(super) struct Processes {
 }
 
 /// What the engine remembers of earlier runs. Cases are known by the hashes of their texts.
-#[derive(Debug)]
-struct Memory {
+#[derive(Debug, Default)]
+pub(super) struct Memory {
     mode: Mode,
     /// The number of consecutive cases that have halted, and the last one's outcome.
     halts: (u32, Option<Outcome>),
@@ -89,9 +84,11 @@ struct Memory {
     inputs: Option<(u64, BTreeMap<String, String>)>,
     /// The latest variant that has failed. The next ones will probably be similar.
     failing: Option<ServiceCase>,
+    /// The answers in each control run.
+    pub(super) controls: BTreeMap<u64, Answers>,
 }
 
-fn hash(case: &str) -> u64 {
+pub(super) fn hash(case: &str) -> u64 {
     let mut digest = Digest::default();
     digest.write(case.as_bytes());
     digest.value()
@@ -124,9 +121,7 @@ pub(super) fn ask(servers: &Pool, request: &Request) -> Result<Ran, String> {
 
 impl Processes {
     pub(super) fn new(limits: Limits, pools: Pools, service: &super::Service, mode: Mode) -> Self {
-        let (halts, has_failed, has_run, outcomes, records, inputs, failing) = Default::default();
-        let memory =
-            Memory { mode, halts, has_failed, has_run, outcomes, records, inputs, failing };
+        let memory = Memory { mode, ..Memory::default() };
         Self {
             options: service.options,
             limits,
@@ -138,14 +133,15 @@ impl Processes {
         }
     }
 
-    fn memory(&self) -> MutexGuard<'_, Memory> {
+    pub(super) fn memory(&self) -> MutexGuard<'_, Memory> {
         self.memory.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the request for a cold run.
     pub(super) fn request(&self, case: &str, course: Course, detail: Detail) -> Request {
         let (case, deadline, shown) = (case.to_owned(), self.limits.deadline, Shown::default());
-        Request { case, course, deadline, detail, snapshots: None, logs: false, shown }
+        let attempt = Attempt::First;
+        Request { case, course, attempt, deadline, detail, snapshots: None, logs: false, shown }
     }
 
     /// Runs a case from its beginning.
@@ -191,7 +187,6 @@ impl Processes {
     pub(super) fn recorded(&self, case: &str, detail: Detail, run: impl FnOnce() -> Ran) -> Ran {
         let key = (hash(case), detail);
         if let Some((.., ran)) = self.memory().records.iter().find(|it| (it.0, it.1) == key) {
-            EVIDENCE.set(ran.evidence.clone());
             return ran.clone();
         }
         let (ran, mut memory) = (run(), self.memory());
@@ -226,17 +221,23 @@ impl Processes {
         }
         let warm = self.known_outcome(case);
         let warm = warm.unwrap_or_else(|| self.run_drawn(case, Course::Planned).outcome);
-        self.compare(&self.request(case, Course::Planned, Detail::Outcome), &warm).is_some()
+        self.compare(&self.request(case, Course::Planned, Detail::Outcome), &warm, Self::run)
+            .is_some()
     }
 
     /// Runs a request cold. If only the run from a snapshot differs, stops using snapshots, and
     /// returns the cold one.
-    fn compare(&self, cold: &Request, warm: &Outcome) -> Option<Ran> {
-        let ran = self.run(cold.clone());
+    fn compare(
+        &self,
+        cold: &Request,
+        warm: &Outcome,
+        run: fn(&Self, Request) -> Ran,
+    ) -> Option<Ran> {
+        let ran = run(self, cold.clone());
         // A halt has no digest.
         if agree(&ran.outcome, warm)
             || ran.outcome.steps.min(warm.steps) == 0
-            || !agree(&ran.outcome, &self.run(cold.clone()).outcome)
+            || !agree(&ran.outcome, &run(self, cold.clone()).outcome)
         {
             return None;
         }
@@ -272,10 +273,17 @@ impl Processes {
             return Some(ran);
         }
         self.ledger.verified.fetch_add(1, Ordering::Relaxed);
-        self.compare(&Request { snapshots: None, ..request.clone() }, &ran.outcome).or(Some(ran))
+        let cold = Request { snapshots: None, ..request.clone() };
+        self.compare(&cold, &ran.outcome, Self::run_once).or(Some(ran))
     }
 
-    pub(super) fn run(&self, mut request: Request) -> Ran {
+    pub(super) fn run(&self, request: Request) -> Ran {
+        let ran = self.check_recovery(&request, self.run_once(request.clone()));
+        self.memory().has_failed |= ran.outcome.verdict.is_violated();
+        ran
+    }
+
+    pub(super) fn run_once(&self, mut request: Request) -> Ran {
         let is_first = {
             let mut memory = self.memory();
             if let (MAX_HALTS.., Some(outcome)) = &memory.halts {
@@ -288,18 +296,17 @@ impl Processes {
         let is_planned = request.course == Course::Planned;
         // A run that captures logs is a rerun, so its output has already been shown.
         let is_loud =
-            self.limits.loud && !request.logs && is_planned || request.shown.strace.is_some();
+            request.shown.echo && !request.logs && is_planned || request.shown.strace.is_some();
         request.snapshots.take_if(|_| request.shown.strace.is_some());
         let ran = request.snapshots.and_then(|_| self.run_warm(&request)).unwrap_or_else(|| {
             request.snapshots = None;
             let pool = if is_loud { &self.pools.loud } else { &self.pools.quiet };
             let ran = ask(pool, &request).unwrap_or_else(|why| Outcome::unknown(why).into());
-            if is_planned && !ran.inputs.is_empty() {
+            if is_planned && !ran.inputs.is_empty() && request.attempt != Attempt::Control {
                 self.memory().inputs = Some((hash(&request.case), ran.inputs.clone()));
             }
             ran
         });
-        EVIDENCE.set(ran.evidence.clone());
         if is_planned || ran.outcome.verdict.holds() {
             self.count(&ran, request.snapshots.is_some());
         }
@@ -317,6 +324,5 @@ impl Processes {
             }
             _ => memory.halts = (0, None),
         }
-        memory.has_failed |= outcome.verdict.is_violated();
     }
 }

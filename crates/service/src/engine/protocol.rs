@@ -42,6 +42,16 @@ pub(crate) enum Course {
     Branched(u64, u64),
 }
 
+/// Which of a case's runs this is. See [`recovery`](super::recovery).
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) enum Attempt {
+    First,
+    /// The case has no faults, and those of a script do nothing.
+    Control,
+    /// The final command starts after the case's extra wait.
+    Patient,
+}
+
 /// The snapshots that a run leaves for later ones. Such a run may also start from one.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) enum Snapshots {
@@ -90,6 +100,7 @@ pub(super) struct Request {
     /// The case, as TOML.
     pub(super) case: String,
     pub(super) course: Course,
+    pub(super) attempt: Attempt,
     pub(super) deadline: Duration,
     pub(super) detail: Detail,
     pub(super) snapshots: Option<Snapshots>,

@@ -1,6 +1,6 @@
 //! A fork server, which runs each case in a new process.
 
-use super::protocol::{Course, Detail, Opening, Ran, Reply, Request, Snapshots};
+use super::protocol::{Attempt, Course, Detail, Opening, Ran, Reply, Request, Snapshots};
 use super::{MAX_DEADLINES, REPORT_TIME};
 use crate::scenario::ServiceCase;
 use crate::trial::Body;
@@ -22,6 +22,7 @@ pub(crate) struct Job {
     pub(crate) case: ServiceCase,
     pub(crate) options: Options,
     pub(crate) course: Course,
+    pub(crate) attempt: Attempt,
     pub(crate) detail: Detail,
     pub(crate) deadline: Option<Duration>,
     pub(crate) snapshots: Option<Snapshots>,
@@ -98,10 +99,11 @@ impl Server {
 
 impl Job {
     fn new(case: ServiceCase, options: Options, request: &Request) -> Self {
-        let Request { course, detail, snapshots, .. } = *request;
+        let Request { course, attempt, detail, snapshots, .. } = *request;
         // A long fault period needs more time, because more of the service's timers fire during it.
         // A scheduled case's length is not known yet. If it is too slow, it runs again as planned.
         let spans = match course {
+            _ if attempt == Attempt::Patient => MAX_DEADLINES.into(),
             Course::Scheduled(..) => 1,
             _ => case.heal_at.as_secs() / VIRTUAL_TIME_PER_DEADLINE.as_secs(),
         };
@@ -109,6 +111,6 @@ impl Job {
         // Allow extra time to collect stacks, because a timeout would make the failure look flaky.
         let extra = if detail == Detail::Sources { REPORT_TIME / 2 } else { Duration::ZERO };
         let deadline = Some(deadline.saturating_add(extra));
-        Self { case, options, course, detail, deadline, snapshots }
+        Self { case, options, course, attempt, detail, deadline, snapshots }
     }
 }

@@ -1,8 +1,10 @@
 //! What each case has shown besides its verdict, and the totals of a campaign.
 //!
 //! A case in which nothing fails may still have checked nothing. So every run returns its
-//! [`Evidence`], and `rules` decides from the totals whether the campaign holds.
+//! [`Evidence`], which `judge` derives from the run's events. `rules` decides from the totals
+//! whether the campaign holds.
 
+pub(crate) mod judge;
 pub(crate) mod rules;
 
 use checkers::Verdict;
@@ -25,30 +27,47 @@ pub(crate) struct Evidence {
     pub(crate) faults: Vec<(Hit, Checks)>,
     /// When the last generated fault ended, in nanoseconds.
     pub(crate) faults_end: u64,
+    /// When the last fault was injected.
+    #[serde(default)]
+    pub(crate) last_fault: u64,
+    #[serde(default)]
+    pub(crate) answers: Answers,
+}
+
+/// The operations of a system's final command, and whether each has got an answer.
+pub(crate) type Answers = BTreeMap<String, bool>;
+
+impl Evidence {
+    /// Iterates over the operations of the final command that got no answer.
+    pub(crate) fn unanswered(&self) -> impl Iterator<Item = &String> {
+        self.answers.iter().filter(|(_, is_answered)| !**is_answered).map(|(name, _)| name)
+    }
 }
 
 /// A way in which a wrong result would have failed a case.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
-pub enum Check {
+pub(crate) enum Check {
     /// The body of a Rust test has received a response.
     Body,
     /// The checker has seen a result that could have been wrong.
     History,
     /// An `always` assertion was evaluated: by a command of the workload after a machine had
     /// answered it, or else by anything.
-    Assertion(Option<Role>),
+    Assertion(Option<Checker>),
     /// A command of the workload has exited with 0, after a machine had answered.
-    Exit(Role),
+    Exit(Checker),
+    /// The machines were ready again after the heal, in a test that asks nothing else of them.
+    Recovery,
 }
 
 pub(crate) type Checks = BTreeSet<Check>;
 
-/// A command of a workload.
+/// The commands of a workload that check results.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
-pub enum Role {
+pub(crate) enum Checker {
     /// Any client.
     Client,
-    /// The command that runs after the heal.
+    /// The script, or the command that runs after the heal.
     Final,
 }
 
@@ -64,14 +83,22 @@ pub(crate) struct Hit {
 pub enum Fact {
     /// The case checked nothing, for this reason.
     Unchecked(String),
-    /// The checker or the simulation made this assumption.
+    /// The checker made this assumption.
     Assumed(String),
+    /// A call that is not simulated failed as this text says.
+    Unsimulated(String),
+    /// The final command got its answers only after an extra wait.
+    SlowRecovery,
+    /// This machine's program kept failing and restarting after the heal.
+    KeepsExiting(String),
     /// The checker skipped the results of this kind of operation.
     Unjudged(String),
     /// The clients wrote a history, but the test has no checker.
     UnjudgedHistory,
     /// Some case must satisfy this assertion.
     Required(String),
+    /// Some request must match this part of a `duplicate`, which is also its mark.
+    Duplicated(String),
     /// A fault other than a client's crash took effect.
     Effect,
     /// The body injected a fault.
@@ -103,13 +130,28 @@ pub enum Fact {
 }
 
 impl Fact {
-    /// Returns whether two facts differ at most in the counts and line numbers that they cite.
+    /// Returns whether two of a checker's notes differ at most in the counts and line numbers that
+    /// end them.
     fn is_like(&self, other: &Self) -> bool {
+        let subject =
+            |text| str::split(text, ' ').take_while(|it| !it.starts_with(char::is_numeric));
         match (self, other) {
             (Self::Unchecked(a), Self::Unchecked(b)) | (Self::Assumed(a), Self::Assumed(b)) => {
-                a.split(char::is_numeric).next() == b.split(char::is_numeric).next()
+                subject(a).eq(subject(b))
             }
             _ => false,
+        }
+    }
+
+    /// Returns its text, if it has one.
+    pub(crate) fn text_mut(&mut self) -> Option<&mut String> {
+        use Fact::*;
+        match self {
+            Unchecked(text) | Assumed(text) | Unsimulated(text) | Unjudged(text)
+            | Required(text) | Buggify(text) | Fallback(text) | StrayWrite(text)
+            | Unreachable(text) | KeepsExiting(text) | Duplicated(text) => Some(text),
+            SlowRecovery | UnjudgedHistory | Effect | ScriptedFault | Unanswered | IoError
+            | DiskWrite | Traffic | Program | Closure | Ignored | Undecided => None,
         }
     }
 }
@@ -129,7 +171,8 @@ pub(crate) struct Totals {
     pub(crate) operations: BTreeMap<String, (u64, u64, Seed)>,
     /// The cases by what they checked: after each kind of fault, and under `None` at any time.
     pub(crate) checks: BTreeMap<Option<Hit>, BTreeMap<Checks, Count>>,
-    /// The latest end of any case's faults.
+    /// The latest start and the latest end of any case's faults.
+    pub(crate) last_fault: u64,
     pub(crate) faults_end: u64,
 }
 
@@ -148,6 +191,7 @@ impl Totals {
             return;
         }
         self.faults_end = self.faults_end.max(evidence.faults_end);
+        self.last_fault = self.last_fault.max(evidence.last_fault);
         for (kind, (attempts, successes)) in evidence.operations {
             let total = self.operations.entry(kind).or_insert((0, 0, seed));
             total.0 += u64::from(attempts);

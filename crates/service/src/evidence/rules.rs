@@ -3,8 +3,8 @@
 //! These rules judge only whole campaigns. A replay, a shrunk case and a saved case keep their own
 //! verdicts.
 
-use super::{Count, Fact, Hit, Totals};
-use crate::options::Options;
+use super::{Check, Count, Fact, Hit, Totals};
+use crate::options::{ClientKind, Options};
 use crate::report::stray_warning;
 use explorer::Report;
 use world::{FaultKind, Seed};
@@ -61,6 +61,7 @@ impl Campaign<'_> {
     pub(crate) fn reasons(&self) -> Vec<Reason> {
         let mut reasons = Vec::from_iter(self.unjudged());
         reasons.extend(self.nothing_checked());
+        reasons.extend(self.idle_checker());
         reasons.extend(self.failed_operations());
         reasons.extend(self.unused_disks().map(Reason::from));
         reasons.extend(self.unchecked_faults());
@@ -104,6 +105,19 @@ impl Campaign<'_> {
         let (unchecked, all) = self.totals.unchecked(&None)?;
         let text = format!("nothing was checked: {}", self.commonest_cause());
         (unchecked.cases == all).then_some(Reason { text, seed: Some(unchecked.seed) })
+    }
+
+    /// Returns a reason if only the assertions of `final` have checked anything, beside a checker.
+    fn idle_checker(&self) -> Option<Reason> {
+        let (fact, count) =
+            self.totals.facts.iter().find(|it| matches!(it.0, Fact::Unchecked(_)))?;
+        let has_history =
+            matches!(self.options.client_kind, ClientKind::Programs { has_history: true, .. });
+        let is_idle = has_history && self.totals.checked_by(|it| *it == Check::History) == 0;
+        let Fact::Unchecked(why) = fact else { return None };
+        let text = format!("the checker judged no result in any case: {why}");
+        self.unless_intended("history", count.seed, text)
+            .filter(|_| is_idle && self.nothing_checked().is_none())
     }
 
     /// Returns the most common reason why a case checked nothing.
@@ -167,10 +181,15 @@ impl Campaign<'_> {
     }
 
     /// Returns the unchecked cases and the number of all, if the former are a clear majority: one
-    /// standard deviation above half.
+    /// standard deviation above half. A script does the same in each case, so few are enough if all
+    /// agree.
     fn mostly_unchecked(&self, hit: &Option<Hit>) -> Option<(Count, u64)> {
         let (unchecked, all) = self.totals.unchecked(hit)?;
-        (all >= MIN_CASES && 2 * unchecked.cases > all + all.isqrt()).then_some((unchecked, all))
+        let is_scripted =
+            self.options.client_kind.is_system() && self.totals.has(&Fact::ScriptedFault);
+        let is_always = is_scripted && unchecked.cases == self.report.cases;
+        let is_usual = all >= MIN_CASES && 2 * unchecked.cases > all + all.isqrt();
+        (is_always || is_usual).then_some((unchecked, all))
     }
 
     /// Returns a reason if disk faults could not hit any of the service's files.
@@ -233,10 +252,14 @@ impl Campaign<'_> {
         let is_reached = |mark: &str| self.report.marks.get(mark).is_some_and(|cases| *cases > 0);
         let mut reasons = Vec::new();
         for fact in self.totals.facts.keys() {
-            if let Fact::Required(id) = fact
-                && !is_reached(id)
-            {
-                reasons.push(format!("the assertion {id:?} was never reached, or never true"));
+            match fact {
+                Fact::Required(id) if !is_reached(id) => {
+                    reasons.push(format!("the assertion {id:?} was never reached, or never true"));
+                }
+                Fact::Duplicated(what) if !is_reached(what) => {
+                    reasons.push(format!("no request of a client matches {what}"));
+                }
+                _ => {}
             }
         }
         for mark in self.options.marks.iter().filter(|mark| !is_reached(mark)) {

@@ -6,9 +6,9 @@
 //! A disk fault is effective if it affected a system call.
 
 use super::agenda::Due;
-use super::evidence::STOPPING;
 use super::scheduler::{self, Scheduling};
 use super::state::{Code, SharedRun, State};
+use crate::evidence::judge::STOPPING;
 use crate::scenario::ServiceCase;
 use crate::scenario::starts::is_wrong_clock;
 use checkers::Verdict;

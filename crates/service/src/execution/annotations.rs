@@ -1,6 +1,7 @@
 //! Adds to a finished run's events what only its report needs.
 
 use super::state::State;
+use crate::evidence::judge::Role;
 use checkers::Verdict;
 use kernel::Lookup;
 use node::NodeId;
@@ -20,7 +21,8 @@ impl State {
         // A system's setup, script and final command share a machine, but each has its own column.
         if let Some(setup_end) = self.driven.setup_end {
             let body = self.client(self.clients.count());
-            let final_start = self.driven.final_start.unwrap_or(u64::MAX);
+            let last = self.collector.own_commands.last().filter(|it| it.1 == Role::Final);
+            let final_start = last.map_or(u64::MAX, |(start, _)| *start);
             for event in events.iter_mut().take_while(|event| event.at < final_start) {
                 let column = if event.at <= setup_end { 1 } else { 2 };
                 let ends = [&mut event.node].into_iter().chain(&mut event.peer);

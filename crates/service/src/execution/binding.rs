@@ -11,7 +11,7 @@ use super::agenda::{CALL_RANKS, Due, FAULT_RANKS};
 use super::scheduler::Draft;
 use super::state::{SharedRun, State};
 use crate::engine::protocol::Snapshots;
-use crate::engine::{Course, Job};
+use crate::engine::{Attempt, Course, Job};
 use crate::scenario::timing::recovery_time;
 use crate::scenario::{ServiceCase, starts};
 use kernel::control;
@@ -72,6 +72,9 @@ pub(super) struct Binding {
     has_loaded: bool,
     /// The limit and the numbers of operations that client programs have been told.
     quotas: Option<(u16, Vec<u16>)>,
+    /// What the body has been told about its [`Attempt`].
+    is_control: Option<bool>,
+    is_patient: Option<bool>,
     /// The draft for a scheduler that has not started yet.
     pub(super) draft: Option<Draft>,
     /// Whether the case has chosen the writes that a power loss discards.
@@ -138,6 +141,24 @@ impl State {
         self.binding.quotas.insert((most, quotas)).1.clone()
     }
 
+    fn is_attempt(&self, attempt: Attempt) -> bool {
+        self.binding.order.as_ref().is_some_and(|order| order.lock().job.attempt == attempt)
+    }
+
+    /// Returns whether this is the case's control run.
+    pub(super) fn is_control(&mut self) -> bool {
+        let is_control = self.is_attempt(Attempt::Control);
+        *self.binding.is_control.insert(is_control)
+    }
+
+    /// Returns how much longer than usual this run waits before its final command.
+    pub(super) fn extra_wait(&mut self) -> Duration {
+        let is_patient = self.is_attempt(Attempt::Patient);
+        self.binding.is_patient = Some(is_patient);
+        let wait = self.case.as_ref().and_then(|case| case.nodes.first()?.choices.extra_wait());
+        wait.filter(|_| is_patient).unwrap_or_default()
+    }
+
     /// Returns whether the start is over, so that the case is bound or is about to be.
     pub(super) fn has_loaded(&self) -> bool {
         self.binding.has_loaded
@@ -169,6 +190,13 @@ impl State {
     pub(super) fn fits(&self, order: &Order, now: u64) -> bool {
         let (Some(old), new) = (&self.case, &order.job.case) else { return false };
         if self.binding.quotas.as_ref().is_some_and(|(most, told)| order.quotas(*most) != *told) {
+            return false;
+        }
+        let differs =
+            |told: Option<bool>, it| told.is_some_and(|is| is != (order.job.attempt == it));
+        if differs(self.binding.is_control, Attempt::Control)
+            || differs(self.binding.is_patient, Attempt::Patient)
+        {
             return false;
         }
         if self.binding.is_pending {

@@ -1,19 +1,20 @@
 //! The controls that a trial from a `tribunal.toml` needs besides [`Trial`]. With them, the body
 //! runs programs as its clients, and tells the run what they report.
 
-pub use super::output::{describe_output, gist, one_line};
 pub use super::proxy::{CallFault, Sent};
-pub use crate::evidence::{Check, Fact, Role};
+pub use crate::evidence::Fact;
+pub use crate::evidence::judge::{Actor, Event, Parts, Role};
 pub use crate::report::LATENCY;
 pub use kernel::{DEFAULT_PATH, check_error_name, set_project_root};
 
-use super::causes::Transfer;
+use super::script::Watcher;
 use super::state::SharedRun;
 use crate::data::Data;
 use crate::sequence;
 use crate::trial::{Failure, Machine, Trial, Workload};
 use checkers::{Anomaly, Verdict};
 use explorer::Sample;
+use explorer::output::one_line;
 use kernel::{Program, control};
 use node::NodeId;
 use proptest::strategy::Just;
@@ -53,8 +54,6 @@ pub(super) struct Driven {
     pub(super) failures: Vec<Anomaly>,
     /// When the clients start, if they are programs.
     pub(super) setup_end: Option<u64>,
-    /// When the final command starts.
-    pub(super) final_start: Option<u64>,
     /// How long the machines can idle at an acceptable cost, as measured in the first run.
     pub(super) idle_limit: Duration,
     /// Whether a client has read the plan.
@@ -236,9 +235,20 @@ impl Driver {
         control::add_script(path, text);
     }
 
-    /// Records that the final command starts.
-    pub fn begin_final(&self) {
-        self.0.state().driven.final_start = Some(kernel::now());
+    /// Returns whether a machine's program has got `SIGTERM`, and is still there.
+    pub fn is_stopping(&self, node: NodeId) -> bool {
+        self.0.state().machines[node.index()].stopping.is_some()
+    }
+
+    /// Waits until a machine's current process has printed the text that means that it is ready.
+    pub async fn await_ready_line(&self, node: NodeId, text: &str) {
+        let limit = super::readiness::ready_timeout(self.0.options());
+        self.0.await_line(node, text, Watcher::Readiness, limit).await;
+    }
+
+    /// Waits for a machine's next line with a text, on behalf of the script.
+    pub async fn await_line(&self, node: NodeId, text: &str, limit: Duration) {
+        self.0.await_line(node, text, Watcher::Script, limit).await;
     }
 
     /// Waits for a machine, with the time limit of [`Machine::wait_for_port`]. `lack` says what it
@@ -250,7 +260,10 @@ impl Driver {
     /// Ends the run with a violation. The first run only records it, and goes on.
     pub fn violate(&self, verdict: Verdict) {
         let mut state = self.0.state();
+        // A script may check that its faults have an effect.
+        let is_control = state.is_control();
         match state.case {
+            Some(_) if is_control => {}
             Some(_) => state.found(verdict),
             None => state.driven.failures.extend(verdict.anomaly().cloned()),
         }
@@ -261,14 +274,39 @@ impl Driver {
         self.0.add_fact(fact);
     }
 
-    /// Records that a wrong result of something that ran between these times would fail the case.
-    pub fn checked(&self, check: Check, start: Duration, end: Duration) {
-        self.0.state().collector.check(check, nanos(start), nanos(end));
+    /// Reports something that has happened at a time.
+    pub fn report_at(&self, at: Duration, event: Event) {
+        self.0.state().collector.report(nanos(at), event);
     }
 
-    /// Records the attempts and the successes of each kind of operation that the checker uses.
-    pub fn count_operations(&self, operations: BTreeMap<String, (u32, u32)>) {
-        self.0.state().collector.evidence.operations = operations;
+    /// Reports something that happens now, after all that the commands have done so far.
+    pub fn report(&self, event: Event) {
+        self.observe_commands();
+        self.report_at(self.now(), event);
+    }
+
+    fn observe_commands(&self) {
+        let mut state = self.0.state();
+        let clients = (0..state.clients.count()).map(Role::Client);
+        let own = state.collector.own_commands.last().map(|(_, command)| *command);
+        clients.chain(own).for_each(|command| state.observe(command));
+    }
+
+    /// Returns the program that is running on a machine.
+    pub fn actor(&self, node: NodeId) -> Actor {
+        self.0.state().actor(node, kernel::now())
+    }
+
+    /// Returns whether a command has read a machine's reply since this time.
+    pub fn has_reply(&self, command: Role, since: Duration) -> bool {
+        self.observe_commands();
+        self.0.state().collector.has_contact(command, nanos(since), true)
+    }
+
+    /// Returns whether a command has used the network since this time.
+    pub fn has_contact(&self, command: Role, since: Duration) -> bool {
+        self.observe_commands();
+        self.0.state().collector.has_contact(command, nanos(since), false)
     }
 
     /// Attaches a history to the run, with the flags that check it.
@@ -308,49 +346,14 @@ impl Driver {
         *self.0.state().driven.messages.get_or_insert(0) += count;
     }
 
-    /// Returns when a node last sent something to a client, unless that was before `since`.
-    pub fn last_reply(&self, client: Option<u16>, since: Duration) -> Option<Duration> {
+    /// Returns whether a node has sent something to a client since this time, even if it is held.
+    pub fn has_sent_to(&self, client: u16, since: Duration) -> bool {
         let mut state = self.0.state();
         state.catch_up();
-        let to = state.client(client.unwrap_or(state.clients.count()));
+        let to = state.client(client);
         let mut recent = state.trace.transfers.iter().rev().take_while(|it| it.at >= nanos(since));
         let is_node = |id: NodeId| id.index() < state.machines.len();
-        let reply = recent.find(|it| it.is_send && it.address.to == to && is_node(it.address.from));
-        reply.map(|reply| Duration::from_nanos(reply.at))
-    }
-
-    /// Returns whether a node has sent something to any client since this time.
-    pub fn has_served(&self, since: Duration) -> bool {
-        let clients = self.0.state().clients.count();
-        (0..clients).any(|client| self.last_reply(Some(client), since).is_some())
-    }
-
-    /// Returns when a node last sent anything.
-    pub fn last_send(&self) -> Duration {
-        let state = self.0.state();
-        let is_it = |it: &&Transfer| it.is_send && it.is_traced;
-        Duration::from_nanos(state.trace.transfers.iter().rfind(is_it).map_or(0, |send| send.at))
-    }
-
-    /// Returns whether the clients have tried to reach a machine, and no node has heard from one.
-    pub fn are_clients_lost(&self) -> bool {
-        let state = self.0.state();
-        let clients = state.client(0)..state.client(state.clients.count());
-        let is_heard = |it: &Transfer| !it.is_send && clients.contains(&it.address.to);
-        state.clients.machines.iter().any(|it| control::has_sent(*it))
-            && !state.trace.transfers.iter().any(is_heard)
-    }
-
-    /// Returns whether a client has tried to reach a machine since the latest operation began.
-    pub fn has_sent(&self, client: Option<u16>) -> bool {
-        control::has_sent(self.machine(client))
-    }
-
-    /// Returns the client that runs on a machine, unless the machine is a node.
-    pub fn client_on(&self, machine: NodeId) -> Option<Option<u16>> {
-        let state = self.0.state();
-        let client = machine.0.checked_sub(state.machines.len() as u16)?;
-        Some(Some(client).filter(|it| usize::from(*it) < state.clients.machines.len()))
+        recent.any(|it| it.is_send && it.address.to == to && is_node(it.address.from))
     }
 
     /// Returns a warning if a machine has refused a connection because it listens on loopback.
@@ -394,13 +397,18 @@ impl Driver {
         Written { text: String::from_utf8_lossy(&report.bytes).into_owned(), node, report }
     }
 
-    /// Runs a command to its end on a client's machine.
-    pub async fn exec(&self, client: Option<u16>, command: &Command) -> Output {
+    /// Runs a command of the workload to its end.
+    pub async fn exec(&self, role: Role, command: &Command) -> Output {
         struct Running<'a>(&'a SharedRun, Option<u16>);
         impl Drop for Running<'_> {
             fn drop(&mut self) {
                 self.0.state().driven.running.retain(|other| *other != self.1);
             }
+        }
+        let client = role.client();
+        if client.is_none() {
+            self.observe_commands();
+            self.0.state().collector.own_commands.push((kernel::now(), role));
         }
         self.0.state().driven.running.push(client);
         let _running = Running(&self.0, client);
@@ -493,6 +501,17 @@ impl Driver {
     pub async fn heal_briefly(&self) {
         let has_loaded = self.0.state().has_loaded();
         self.0.await_recovery(!has_loaded).await;
+    }
+
+    /// Returns whether this run shows what the case does without any faults, even scripted ones.
+    pub fn is_control(&self) -> bool {
+        self.0.state().is_control()
+    }
+
+    /// Gives the machines this time to recover, and the case's extra wait if this run has that.
+    pub async fn allow_recovery(&self, time: Duration) {
+        let extra = self.0.state().extra_wait();
+        self.0.recover_until(kernel::now() + nanos(time + extra)).await;
     }
 
     /// Lets the machines idle, and returns for how long they could do so within [`IDLE_CALLS`].

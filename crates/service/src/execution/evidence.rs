@@ -1,35 +1,21 @@
-//! Collects a run's evidence: when faults were injected, and when results were checked.
+//! Collects the events from which [`judge`] derives a run's evidence.
 
 use super::state::State;
-use crate::evidence::{Check, Checks, Evidence, Fact, Hit, Role};
+use crate::evidence::judge::{Actor, Event, Role, STOPPING, judge};
+use crate::evidence::{Evidence, Fact};
 use crate::options::ClientKind;
 use kernel::control;
 use node::NodeId;
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use world::{EventKind, FaultKind, Faults};
-
-/// The kinds of faults that end a process.
-pub(super) const STOPPING: Faults = Faults::of(&[
-    FaultKind::Crash,
-    FaultKind::Restart,
-    FaultKind::CrashLoop,
-    FaultKind::PowerLoss,
-    FaultKind::Reboot,
-    FaultKind::FailedSync,
-]);
-
-const FINAL_ASSERTION: Check = Check::Assertion(Some(Role::Final));
 
 #[derive(Default)]
 pub(super) struct Collector {
     client_kind: ClientKind,
-    pub(super) evidence: Evidence,
-    /// When each of the case's kinds of faults was first injected.
-    injected: BTreeMap<Hit, u64>,
-    /// The same for the body's own faults.
-    scripted: BTreeMap<Hit, u64>,
-    /// For each check, the latest start and the latest end of a result that it has seen.
-    results: BTreeMap<Check, (u64, u64)>,
+    pub(super) facts: BTreeSet<Fact>,
+    events: Vec<(u64, Event)>,
+    /// The commands that have run on the body's machine, each with its start.
+    pub(super) own_commands: Vec<(u64, Role)>,
     /// The start of each operation, and its kind if that is known.
     operations: Vec<(u64, Option<String>)>,
     /// The number of times that a closure has started as a node.
@@ -42,20 +28,21 @@ impl Collector {
     }
 
     pub(super) fn add(&mut self, fact: Fact) {
-        self.evidence.facts.insert(fact);
+        match fact {
+            Fact::Unchecked(why) => self.report(kernel::now(), Event::Unchecked(why)),
+            fact => _ = self.facts.insert(fact),
+        }
     }
 
-    /// Records that a wrong result of something that ran between these times would fail the case.
-    pub(super) fn check(&mut self, check: Check, start: u64, end: u64) {
-        let latest = self.results.entry(check).or_default();
-        *latest = (latest.0.max(start), latest.1.max(end));
+    pub(super) fn report(&mut self, at: u64, event: Event) {
+        self.events.push((at, event));
     }
 
     /// Records a response to a Rust test. Its body may do anything with it, so it counts as
     /// checked.
-    pub(super) fn respond(&mut self, start: u64, end: u64) {
+    pub(super) fn respond(&mut self, started: u64, end: u64) {
         if !self.client_kind.is_system() {
-            self.check(Check::Body, start, end);
+            self.report(end, Event::Response { started });
         }
     }
 
@@ -65,44 +52,86 @@ impl Collector {
         let name = text.split(|c: char| !c.is_alphanumeric() && c != '_').next();
         let is_kind = |name: &&str| name.starts_with(char::is_uppercase);
         let kind = name.filter(is_kind).filter(|_| !self.client_kind.is_system());
-        if let Some(kind) = kind {
-            self.evidence.operations.entry(kind.to_owned()).or_default().0 += 1;
+        let (now, kind) = (kernel::now(), kind.map(str::to_owned));
+        if kind.is_some() {
+            self.report(now, Event::Attempt { by: Role::Client(0), kind: kind.clone() });
         }
-        self.operations.push((kernel::now(), kind.map(str::to_owned)));
+        self.operations.push((now, kind));
     }
 
     /// Records that the operation with this number has succeeded.
     pub(super) fn succeed(&mut self, number: u32) {
         let (start, kind) = self.operations[number as usize].clone();
         if let Some(kind) = kind {
-            self.evidence.operations.entry(kind).or_default().1 += 1;
+            self.report(kernel::now(), Event::Success { by: Role::Client(0), kind });
         }
         self.respond(start, kernel::now());
     }
 
-    /// Returns the checks of results that came after a fault. After a process has ended, a result
-    /// may still be its own, unless its operation started later.
-    fn checks_after(&self, kind: FaultKind, at: u64) -> Checks {
-        let is_later =
-            |&(start, end): &(u64, u64)| at <= if STOPPING.has(kind) { start } else { end };
-        let later = self.results.iter().filter(|(_, times)| is_later(times));
-        let mut checks: Checks = later.map(|(check, _)| *check).collect();
-        // An earlier assertion that holds does not make up for a history that ends too soon.
-        if self.results.contains_key(&Check::History) {
-            checks.retain(|check| [Check::History, FINAL_ASSERTION].contains(check));
-        }
-        checks
+    /// Returns whether a command has read a reply, or else sent a packet or seen a
+    /// machine's file, since this time.
+    pub(super) fn has_contact(&self, command: Role, since: u64, needs_reply: bool) -> bool {
+        self.events.iter().rev().take_while(|(at, _)| *at >= since).any(|(_, event)| match *event {
+            Event::Reply { to, .. } => to == command,
+            Event::Request(by) => by == command && !needs_reply,
+            Event::FileSeen { by, writer: Actor::Machine(_), .. } => by == command && !needs_reply,
+            _ => false,
+        })
     }
 }
 
 impl State {
     /// Records the injection of a fault, and the nodes that it stops.
     pub(super) fn note_injection(&mut self, kind: FaultKind, stops: &[NodeId], is_scripted: bool) {
-        let Collector { injected, scripted, .. } = &mut self.collector;
-        let times = if is_scripted { scripted } else { injected };
         let groups = stops.iter().filter_map(|node| self.names.get(node.index()));
-        for group in groups.map(|name| Some(name.0.clone())).chain([None]) {
-            times.entry(Hit { kind, group }).or_insert(kernel::now());
+        let groups = groups.map(|name| name.0.clone()).collect();
+        self.collector.report(kernel::now(), Event::Fault { kind, groups, is_scripted });
+    }
+
+    /// Returns the program that was running on a machine at a time.
+    pub(super) fn actor(&self, node: NodeId, at: u64) -> Actor {
+        match node.0.checked_sub(self.machines.len() as u16) {
+            None => Actor::Machine(node),
+            Some(client) if client < self.clients.count() => Actor::Command(Role::Client(client)),
+            Some(_) => {
+                let own = self.collector.own_commands.iter().rfind(|(start, _)| *start <= at);
+                Actor::Command(own.map_or(Role::Setup, |(_, command)| *command))
+            }
+        }
+    }
+
+    /// Reports what the kernel has seen a command do since this was last called for it.
+    pub(super) fn observe(&mut self, by: Role) {
+        self.catch_up();
+        let client = by.client().unwrap_or(self.clients.count());
+        let (machine, now) = (self.kernel_id(self.client(client)), kernel::now());
+        if control::take_has_sent(machine) {
+            self.collector.report(now, Event::Request(by));
+        }
+        for change in control::take_sightings(machine) {
+            let Some(node) = self.column(change.writer) else { continue };
+            let (writer, written) = (self.actor(node, change.at), change.at);
+            self.collector.report(now, Event::FileSeen { by, writer, written });
+        }
+    }
+
+    /// Reports the latest transfer, if a command sends or reads what a node has sent.
+    pub(super) fn note_reply(&mut self) {
+        let [earlier @ .., read] = &self.trace.transfers[..] else { return };
+        if !self.options.client_kind.is_program() {
+            return;
+        }
+        let Actor::Command(to) = self.actor(read.address.from, read.at) else { return };
+        if read.is_send {
+            return self.collector.report(read.at, Event::Sent(to));
+        }
+        let send = earlier.iter().rfind(|it| {
+            it.is_send
+                && it.message.stream == read.message.stream
+                && it.message.bytes.start < read.message.bytes.end
+        });
+        if let Some(send) = send.filter(|it| it.address.from.index() < self.machines.len()) {
+            self.collector.report(read.at, Event::Reply { to, sent: send.at });
         }
     }
 
@@ -118,48 +147,44 @@ impl State {
 
     /// Records the errors that calls which are not simulated have returned.
     pub(super) fn add_assumptions(&mut self) {
-        self.collector.evidence.facts.extend(control::assumptions().into_iter().map(Fact::Assumed));
+        self.collector.facts.extend(control::assumptions().into_iter().map(Fact::Unsimulated));
     }
 
-    /// Completes the evidence of a run that has ended.
+    /// Returns the evidence of a run that has ended.
     pub(super) fn take_evidence(&mut self) -> Evidence {
-        let unreachable = self.unreachable_listener().map(Fact::Unreachable);
         let effects = self.faults.plan.effects().without(Faults::of(&[FaultKind::ClientCrash]));
+        let mut evidence = judge(&self.take_reported(effects));
         let heal = self.trace.events.iter().rfind(|event| event.what == EventKind::Heal);
-        let faults_end = heal.filter(|_| !effects.is_empty()).map_or(0, |event| event.at);
-        let collector = &mut self.collector;
-        let facts = &mut collector.evidence.facts;
-        facts.extend(unreachable);
+        evidence.faults_end = heal.filter(|_| !effects.is_empty()).map_or(0, |event| event.at);
+        let facts = &mut evidence.facts;
+        facts.extend(self.collector.facts.iter().cloned());
+        facts.extend(self.unreachable_listener().map(Fact::Unreachable));
         facts.extend(control::fallbacks().into_iter().map(|call| Fact::Fallback(call.to_owned())));
         facts.extend((!effects.is_empty()).then_some(Fact::Effect));
-        if facts.iter().any(|fact| matches!(fact, Fact::Unchecked(_))) {
-            collector.results.retain(|check, _| *check == FINAL_ASSERTION);
-        } else if collector.results.is_empty() {
-            let why = match collector.client_kind.is_system() {
-                false => "no operation succeeded",
-                true => {
-                    "no machine answered a client, and no assertion was evaluated after the start. \
-                     Clients must use the machines' names"
-                }
-            };
-            facts.insert(Fact::Unchecked(why.to_owned()));
-        }
+        evidence
+    }
 
-        let mut faults = std::mem::take(&mut collector.injected);
-        faults.retain(|hit, _| effects.has(hit.kind));
-        // Random delays and repeated requests have no time of their own.
-        for kind in effects.iter() {
-            faults.entry(Hit { kind, group: None }).or_insert(0);
-        }
-        // A Rust body that makes no call after its own fault checks it in some other way.
-        let last_call = collector.operations.last().map_or(0, |(start, _)| *start);
-        let last_call = if collector.client_kind.is_system() { u64::MAX } else { last_call };
-        for (hit, at) in collector.scripted.iter().filter(|(_, at)| **at <= last_call) {
-            faults.entry(hit.clone()).or_insert(*at);
-        }
-        let checked = |(hit, at): (Hit, u64)| (hit.clone(), collector.checks_after(hit.kind, at));
-        let faults = faults.into_iter().map(checked).collect();
-        let checks = collector.results.keys().copied().collect();
-        Evidence { checks, faults, faults_end, ..collector.evidence.clone() }
+    /// Takes the events in order, with only the faults that need evidence. `effects` are the kinds
+    /// of generated faults that have had an effect.
+    fn take_reported(&mut self, effects: Faults) -> Vec<(u64, Event)> {
+        let Collector { client_kind, events, operations, .. } = &mut self.collector;
+        let (mut events, mut untimed) = (std::mem::take(events), effects);
+        let last_call = operations.last().map_or(0, |(start, _)| *start);
+        events.retain(|(at, event)| match *event {
+            Event::Fault { kind, is_scripted: false, .. } => {
+                untimed = untimed.without(Faults::of(&[kind]));
+                effects.has(kind)
+            }
+            // A Rust body can check its own fault in other ways, such as by a call that must fail.
+            Event::Fault { kind, .. } => {
+                client_kind.is_system() || STOPPING.has(kind) && *at <= last_call
+            }
+            _ => true,
+        });
+        // Random delays and losses have no time of their own.
+        let fault = |kind| (0, Event::Fault { kind, groups: Vec::new(), is_scripted: false });
+        events.splice(0..0, untimed.iter().map(fault));
+        events.sort_by_key(|(at, _)| *at);
+        events
     }
 }

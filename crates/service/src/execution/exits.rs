@@ -1,9 +1,10 @@
 //! Handles the end of a node's process: a failure, or else a restart.
 
-use super::output::{cause, gist, quote};
 use super::readiness::ready_timeout;
 use super::state::{Code, SharedRun, State};
+use crate::evidence::Fact;
 use checkers::{Anomaly, Verdict};
+use explorer::output::{cause, gist, quote};
 use kernel::control;
 use node::NodeId;
 use world::EventKind;
@@ -15,6 +16,8 @@ const RESTART_DELAY: u64 = 100_000_000;
 const LAST_WORDS_TIME: u64 = 1_000_000_000;
 /// How long a program must run after a failed exit to count as working again, in nanoseconds.
 const STABLE_TIME: u64 = 1_000_000_000;
+/// The number of failed exits after the heal that is worth a warning.
+const MANY_FAILURES: u32 = 2;
 
 /// How a process has ended.
 pub(super) struct Exit {
@@ -80,22 +83,30 @@ impl SharedRun {
                 })),
             };
         }
-        if let Some(verdict) = state.crash_loop(id, status, &why) {
+        // A list names the statuses with which the program is meant to end.
+        let is_listed = state.driven.supervised.get(&id).is_some_and(Option::is_some) && may_exit;
+        let is_failure = status != Some(0) && !is_listed;
+        if let Some(verdict) = state.crash_loop(id, is_failure, &why) {
             return state.found(verdict);
         }
         let text = format!("exits: {why}");
         state.note(EventKind::Mark, id, None, &text, || text.clone());
         state.set_down(id);
+        let is_late = may_exit && is_failure && !state.has_faults();
         let exited = &mut state.machines[id.index()];
         let was_stable = kernel::now() >= exited.started_at + STABLE_TIME;
-        exited.has_failed = may_exit && status != Some(0) && !was_stable;
-        state.machines[id.index()].host.token += 1;
-        let token = state.machines[id.index()].host.token;
-        // Each start costs real time, so a program that keeps exiting is restarted less often.
-        let exited = &state.machines[id.index()];
-        let starts =
-            if may_exit { exited.incarnation } else { exited.crash_loop.map_or(0, |it| it.1) };
-        let delay = RESTART_DELAY << (starts / 2).min(6);
+        exited.has_failed = may_exit && is_failure && !was_stable;
+        exited.quick_failures = if exited.has_failed { exited.quick_failures + 1 } else { 0 };
+        exited.late_failures += u32::from(is_late);
+        exited.host.token += 1;
+        let token = exited.host.token;
+        // Each start costs real time, so a program that keeps failing is restarted less often.
+        let failures =
+            if may_exit { exited.quick_failures } else { exited.crash_loop.map_or(0, |it| it.1) };
+        let delay = RESTART_DELAY << (failures / 2).min(6);
+        if exited.late_failures == MANY_FAILURES {
+            state.collector.add(Fact::KeepsExiting(name));
+        }
         drop(state);
         let shared = self.clone();
         kernel::start(kernel::Id(0), move || {
@@ -125,10 +136,10 @@ impl SharedRun {
 impl State {
     /// Counts an exit. Returns a violation if the node has kept failing for as long as it may take
     /// to get ready, although all faults have ended.
-    fn crash_loop(&mut self, node: NodeId, status: Option<i32>, why: &str) -> Option<Verdict> {
-        let (name, now, machine) =
-            (self.name(node), kernel::now(), &mut self.machines[node.index()]);
-        if !self.faults.healed || status == Some(0) || now >= machine.started_at + STABLE_TIME {
+    fn crash_loop(&mut self, node: NodeId, is_failure: bool, why: &str) -> Option<Verdict> {
+        let (name, now, has_faults) = (self.name(node), kernel::now(), self.has_faults());
+        let machine = &mut self.machines[node.index()];
+        if has_faults || !is_failure || now >= machine.started_at + STABLE_TIME {
             machine.crash_loop = None;
             return None;
         }

@@ -52,8 +52,7 @@ impl State {
 
     /// Appends a warning to `events` if nodes have changed paths outside their folders.
     pub(super) fn warn_of_stray_writes(&self, events: &mut Vec<TraceEvent>) {
-        let warning =
-            stray_warning(&self.collector.evidence.facts, self.options.client_kind, false);
+        let warning = stray_warning(&self.collector.facts, self.options.client_kind, false);
         if let (Some(warning), Some(last)) = (warning, events.last()) {
             let mut event = TraceEvent { origin: None, peer: None, ..last.clone() };
             event.node = node::NodeId(0);

@@ -11,7 +11,6 @@
 //! - `attempts`: retries and duplicates of a request
 //! - `programs`: unmodified executables as nodes
 //! - `exits`: the end of a node's process
-//! - `output`: the error in a program's output
 //! - `jobs`: commands that run to their end
 //! - `driver`: the controls for a trial from a `tribunal.toml`
 //! - `setup`: disks that are prepared once for all cases
@@ -20,7 +19,8 @@
 //! - `script`: the faults and calls that the test's body asks for
 //! - `preemptions`: of the nodes' and clients' threads
 //! - `limits`: shared statics, and writes outside the disks
-//! - `evidence`: when faults were injected, and when results were checked
+//! - `evidence`: the events from which a case's evidence is derived
+//! - `secrets`: masks the values of `pass_env`
 //! - `panics`: the panic hook
 //! - `probes`: `mark` and `buggify`
 //! - `logs`: the service's own `tracing` events
@@ -42,7 +42,6 @@ mod exits;
 mod jobs;
 mod limits;
 mod logs;
-mod output;
 mod panics;
 mod preemptions;
 mod probes;
@@ -53,6 +52,7 @@ mod repeats;
 mod run;
 mod scheduler;
 mod script;
+mod secrets;
 mod setup;
 mod snapshots;
 mod state;

@@ -1,10 +1,11 @@
 //! Waits until a machine is ready, and explains why it never is.
 
 use super::jobs::show;
-use super::output::{describe_output, quote};
+use super::script::Watcher;
 use super::state::{Code, SharedRun};
 use crate::options::Options;
 use checkers::Verdict;
+use explorer::output::{describe_output, quote};
 use kernel::control;
 use node::NodeId;
 use std::cell::Cell;
@@ -68,26 +69,45 @@ impl SharedRun {
     }
 
     pub(crate) async fn await_output(&self, node: NodeId, text: &str) -> String {
+        self.await_line(node, text, Watcher::Script, ready_timeout(self.options())).await
+    }
+
+    pub(super) async fn await_line(
+        &self,
+        node: NodeId,
+        text: &str,
+        by: Watcher,
+        limit: Duration,
+    ) -> String {
         let is_closure = matches!(self.state().machines[node.index()].code, Some(Code::Closure(_)));
         assert!(!is_closure, "`wait_for_output` needs `machine.run`: in a closure, use a mark");
         control::watch_output();
         self.state().script.awaits_output = true;
         let prints = poll_fn(|cx| {
-            let line = self.state().find_output(node, text);
+            let line = self.state().find_output(node, text, by);
             line.map_or_else(|| self.wait(cx), Poll::Ready)
         });
-        self.await_ready(node, prints, || format!("it has not printed {text:?}")).await
+        self.await_within(limit, node, prints, || format!("it has not printed {text:?}")).await
     }
 
-    /// Waits for `ready`. If that takes too long without faults, ends the run with what `explain`
-    /// returns.
     pub(super) async fn await_ready<T>(
         &self,
         node: NodeId,
         ready: impl Future<Output = T>,
         explain: impl FnOnce() -> String,
     ) -> T {
-        let limit = ready_timeout(self.options());
+        self.await_within(ready_timeout(self.options()), node, ready, explain).await
+    }
+
+    /// Waits for `ready`. If that takes longer than `limit` without faults, ends the run with what
+    /// `explain` returns.
+    async fn await_within<T>(
+        &self,
+        limit: Duration,
+        node: NodeId,
+        ready: impl Future<Output = T>,
+        explain: impl FnOnce() -> String,
+    ) -> T {
         let mut ready = pin!(ready);
         self.state().awaits_readiness += 1;
         // After a disk error, a server may take as long to exit as its successor does to start.
@@ -116,9 +136,10 @@ impl SharedRun {
                 let status = if is_up { "is still running" } else { "keeps exiting" };
                 text += &format!("\n  {name} {status}{}", quote(lines));
             }
-            // A machine that never gets ready is a mistake in the test, but one that does not
-            // recover is a finding.
-            let verdict = match state.case.is_none() || state.is_starting {
+            // A machine that never gets ready is a mistake in the test. One that does not recover,
+            // or a system's that has got ready in the first run, is a finding.
+            let is_system = self.options().client_kind.is_system();
+            let verdict = match state.case.is_none() || state.is_starting && !is_system {
                 true => Verdict::Unknown(text),
                 false => Verdict::violated("progress", "not ready", text),
             };

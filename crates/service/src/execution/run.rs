@@ -3,6 +3,7 @@
 use super::adversary::drive;
 use super::binding::{Order, SharedOrder};
 use super::block_on;
+use super::secrets::{SECRETS, Secrets};
 use super::state::{SharedRun, State};
 use super::{logs, panics, probes, setup, snapshots};
 use crate::engine::{Detail, Job, Ran, Server, Shown};
@@ -25,9 +26,6 @@ use world::{FaultKind, Faults};
 /// stuck.
 const MAX_OVERTIME_WAKEUPS: u32 = 10_000;
 
-/// The shortest value of a passed variable that is masked. Shorter ones also occur by chance.
-const MIN_SECRET: usize = 6;
-
 /// Runs a test's body without faults until it starts its clients, to learn what it declares. This
 /// also prepares the machines' disks.
 ///
@@ -40,11 +38,28 @@ pub(crate) fn declare(
     deadline: Option<Duration>,
     strace: Option<&str>,
 ) -> Result<Service, String> {
+    let declared = first_run(name, body, options, deadline, strace);
+    let mut service = declared.map_err(|why| SECRETS.masked(why))?;
+    let FirstRun { failures, facts, marks } = &mut service.first_run;
+    failures.iter_mut().for_each(|failure| SECRETS.mask_anomaly(failure));
+    marks.iter_mut().for_each(|mark| SECRETS.mask(mark));
+    SECRETS.mask_facts(facts);
+    Ok(service)
+}
+
+fn first_run(
+    name: &str,
+    body: Body<'_>,
+    options: Options,
+    deadline: Option<Duration>,
+    strace: Option<&str>,
+) -> Result<Service, String> {
     let (strace, unsimulated) = (strace.map(str::to_owned), options.unsimulated);
     for (call, error) in unsimulated {
         kernel::check_error_name(error).map_err(|why| format!("`unsimulated`, {call}: {why}"))?;
     }
-    let config = Config { deadline, strace, unsimulated, ..Config::default() };
+    let mask = Secrets::for_kernel(&options);
+    let config = Config { deadline, strace, mask, unsimulated, ..Config::default() };
     let declared = kernel::simulate(config, || {
         let shared = SharedRun::new(None, options);
         let verdict = play(&shared, body, |shared| {
@@ -74,7 +89,7 @@ pub(crate) fn declare(
         state.clients.workload = Some(workload.ok_or_else(|| failure.to_string())?);
     }
     failures.extend(state.wrong.iter().chain([&verdict]).filter_map(Verdict::anomaly).cloned());
-    let facts = std::mem::take(&mut state.collector.evidence.facts);
+    let facts = std::mem::take(&mut state.collector.facts);
     let runs_programs = facts.contains(&Fact::Program);
     let first_run = FirstRun { failures, facts, marks: state.marks.keys().cloned().collect() };
     setup::keep(&mut state);
@@ -118,6 +133,15 @@ pub(crate) fn declare(
 /// Runs a case and judges it. If the job leaves snapshots, this returns in a fork of the process
 /// for each further job that `server` has for them.
 pub(crate) fn run(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>) -> Ran {
+    let has_secrets = !job.options.variables.is_empty();
+    let mut ran = run_unmasked(body, job, shown, server);
+    if has_secrets {
+        SECRETS.mask_run(&mut ran);
+    }
+    ran
+}
+
+fn run_unmasked(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>) -> Ran {
     let (order, mut refusal) = (SharedOrder::new(Order::new(job)), None);
     let config = configure(&order.lock().job, &shown);
     let (sources, is_cold) = (config.backtraces, !config.snapshots);
@@ -197,6 +221,7 @@ fn configure(
         snapshots: snapshots.is_some(),
         echo: shown.echo,
         strace: shown.strace.clone(),
+        mask: Secrets::for_kernel(options),
         unsimulated: options.unsimulated,
         ..Config::default()
     }
@@ -219,11 +244,6 @@ fn conclude(state: &mut State, verdict: Verdict, stacks: bool) -> Outcome {
     if let Verdict::Violated(anomaly) = &mut verdict {
         for assumption in control::assumptions() {
             anomaly.message += &format!("\n  assumed  {assumption}");
-        }
-        // A message is saved with its case, and may quote a program that has printed a secret.
-        for (name, value) in state.options.variables.iter().filter(|it| it.1.len() >= MIN_SECRET) {
-            anomaly.message = anomaly.message.replace(value, &format!("${name}"));
-            anomaly.place = anomaly.place.replace(value, &format!("${name}")).into();
         }
     }
     // Resolving symbols takes longer than running most cases, so the shrinker's runs skip the

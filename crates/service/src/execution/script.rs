@@ -3,7 +3,7 @@
 
 use super::attempts::Attempts;
 use super::clients::NO_ANSWER;
-use super::state::{SharedRun, State};
+use super::state::{Machine, SharedRun, State};
 use crate::data::Data;
 use crate::evidence::Fact;
 use crate::scenario::timing::CALL_TIMEOUT;
@@ -40,8 +40,15 @@ pub(super) struct Script {
 pub(super) struct Scripted {
     pub(super) is_stopped: bool,
     pub(super) is_paused: bool,
-    /// The index of the first event in which to look for output.
-    pub(super) output_from: usize,
+    /// For each [`Watcher`], the index of the first event in which to look for output.
+    pub(super) output_from: [usize; 2],
+}
+
+/// Who waits for a machine's output. Each sees every line.
+#[derive(Clone, Copy)]
+pub(super) enum Watcher {
+    Script,
+    Readiness,
 }
 
 impl Script {
@@ -135,6 +142,10 @@ impl SharedRun {
             LinkAction::Release => (EventKind::Lifted, format!("hold of messages with {others}")),
         };
         state.note_scripted(what, node, text);
+        if what == EventKind::Fault {
+            let kind = if action == LinkAction::Hold { FaultKind::Delay } else { FaultKind::Cut };
+            state.note_injection(kind, &[], true);
+        }
         let all = (0..state.machines.len() as u16).map(NodeId);
         for other in all.filter(|it| *it != node && peer.is_none_or(|peer| peer == *it)) {
             state.act_on_link((node, other), action);
@@ -196,6 +207,9 @@ impl State {
             MachineAction::Resume => (EventKind::Lifted, "pause"),
         };
         let origin = self.note_scripted(what, node, text.to_owned());
+        if is_up && action == MachineAction::Pause {
+            self.note_injection(FaultKind::Pause, &[], true);
+        }
         let machine = &mut self.machines[node.index()];
         if let MachineAction::Pause | MachineAction::Resume = action {
             machine.scripted.is_paused = is_up && action == MachineAction::Pause;
@@ -226,6 +240,15 @@ impl State {
         self.machines[link.0.index()].allow_startup();
     }
 
+    /// Returns whether a generated or a scripted fault may still be in progress.
+    pub(super) fn has_faults(&self) -> bool {
+        let is_hit = |it: &Machine| it.scripted.is_stopped || it.scripted.is_paused;
+        !self.faults.healed
+            || !self.script.cuts.is_empty()
+            || !self.script.held.is_empty()
+            || self.machines.iter().any(is_hit)
+    }
+
     /// Returns whether the body has been waiting for this mark, and wakes it if so.
     pub(super) fn reach_mark(&mut self, node: NodeId, label: &str) -> bool {
         let is_it = |mark: &mut (NodeId, String)| mark.0 == node && mark.1 == label;
@@ -237,16 +260,16 @@ impl State {
     }
 
     /// Returns the next line of a node's output that contains `text`, and skips those before it.
-    pub(super) fn find_output(&mut self, node: NodeId, text: &str) -> Option<String> {
+    pub(super) fn find_output(&mut self, node: NodeId, text: &str, by: Watcher) -> Option<String> {
         self.catch_up();
-        let from = self.machines[node.index()].scripted.output_from;
+        let from = self.machines[node.index()].scripted.output_from[by as usize];
         let mut events = self.trace.events.iter().enumerate().skip(from);
         let found = events.find(|(_, it)| it.node == node && it.is_log() && it.text.contains(text));
         let (next, line) = match found {
             Some((index, event)) => (index + 1, Some(event.text.clone())),
             None => (self.trace.events.len(), None),
         };
-        self.machines[node.index()].scripted.output_from = next;
+        self.machines[node.index()].scripted.output_from[by as usize] = next;
         line
     }
 }

@@ -4,10 +4,10 @@
 //! gets the images before it forks, so its cases share their pages until they change one.
 
 use super::jobs::show;
-use super::output::describe_output;
 use super::state::{SharedRun, State};
 use checkers::Verdict;
 use explorer::engine::Disk;
+use explorer::output::describe_output;
 use kernel::{Image, control};
 use node::NodeId;
 use std::collections::BTreeMap;

@@ -47,18 +47,11 @@ pub(super) fn serve(
 
 /// Runs the current order in a fork. Returns `true` in the fork, and `false` once it has ended.
 fn fork(paused: &mut Paused, server: &Server) -> bool {
-    match paused.fork() {
-        Ok(Forked::Child) => true,
-        Ok(Forked::Done(true)) => false,
-        Ok(Forked::Done(false)) => paused.exit(false),
-        Ok(Forked::Died) => {
-            let why = "a case's process died after it was forked from one".to_owned();
-            let has_more = server.send(&Reply::NoSnapshot(why)).is_ok();
-            paused.exit(has_more)
-        }
-        Err(error) => {
-            let _hung_up = server.send(&Reply::NoSnapshot(error.to_string()));
-            Paused::abort()
-        }
+    let refuse = |why: String| server.send(&Reply::NoSnapshot(why)).is_ok();
+    match paused.fork(|error| _ = refuse(error.to_string())) {
+        Forked::Child => true,
+        Forked::Done(true) => false,
+        Forked::Done(false) => paused.exit(false),
+        Forked::Failed(why) => paused.exit(refuse(why.to_owned())),
     }
 }

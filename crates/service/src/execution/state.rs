@@ -67,6 +67,10 @@ pub(super) struct Machine {
     pub(super) started_at: u64,
     /// Whether its program, which may exit, last did so with an error soon after its start.
     pub(super) has_failed: bool,
+    /// The number of its latest processes that have all failed soon after their start.
+    pub(super) quick_failures: u32,
+    /// The number of its processes that have failed since all faults ended.
+    pub(super) late_failures: u32,
     /// When its processes began to fail soon after each start, without a fault, and how many have.
     pub(super) crash_loop: Option<(u64, u32)>,
     /// When its process should have recovered from its last restart, pause or disk fault.
@@ -207,7 +211,7 @@ impl SharedRun {
     pub(crate) fn limit_faults(&self, node: NodeId, kinds: Faults) {
         let State { groups, names, .. } = &mut *self.state();
         let group = groups.iter_mut().find(|group| group.name == names[node.index()].0);
-        group.into_iter().for_each(|group| group.faults = Some(kinds));
+        group.into_iter().for_each(|group| group.limit(kinds));
     }
 
     pub(crate) fn add_alias(&self, node: NodeId, name: &str) {
@@ -239,7 +243,7 @@ impl SharedRun {
             let (events, machine) = (state.trace.events.len(), &mut state.machines[id.index()]);
             let can_start = !machine.up && !machine.scripted.is_stopped;
             let Some(code) = machine.code.clone().filter(|_| can_start) else { return };
-            machine.scripted.output_from = events;
+            machine.scripted.output_from = [events; 2];
             if let Some(stopping) = &mut machine.stopping {
                 stopping.restart = true;
                 return;
@@ -317,7 +321,7 @@ impl SharedRun {
         }
     }
 
-    async fn recover_until(&self, at: u64) {
+    pub(super) async fn recover_until(&self, at: u64) {
         let left = at.saturating_sub(kernel::now());
         if left > 0 {
             self.state().faults.recovered_at = at;
@@ -377,7 +381,12 @@ impl State {
                 }
             }
             assert!(self.names.len() <= MAX_NODES, "{name}: expected at most {MAX_NODES} machines");
-            self.groups.push(Group { name: name.to_owned(), count, faults: None });
+            self.groups.push(Group {
+                name: name.to_owned(),
+                count,
+                faults: None,
+                has_io_errors: true,
+            });
         }
         let ids = (0..).map(NodeId).zip(&self.names).filter(|(_, there)| there.0 == name);
         let ids: Vec<NodeId> = ids.map(|(id, _)| id).collect();
@@ -399,6 +408,8 @@ impl State {
             incarnation: 0,
             started_at: 0,
             has_failed: false,
+            quick_failures: 0,
+            late_failures: 0,
             crash_loop: None,
             ready_at: 0,
             startup_time: nanos(self.options.startup_time.unwrap_or(STARTUP_TIME)),

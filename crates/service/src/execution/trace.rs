@@ -148,6 +148,7 @@ impl State {
                 text,
                 address,
             });
+            self.note_reply();
         }
         let Some(node) = node else {
             return self.trace.hash(&(activity, &text, payload));

@@ -1,11 +1,11 @@
 //! A machine's configuration in a case: its name, its thread preemptions, its `buggify` sites and
 //! its disk's behavior.
 
-use super::ServiceCase;
-use crate::options::Options;
+use super::{Service, ServiceCase};
 use node::{Rng, mix};
 use serde::{Deserialize, Serialize};
 use std::fmt;
+use std::time::Duration;
 use world::parts::{DiskModel, IoError, Syscall};
 
 /// The salt that makes this module's random choices independent of other uses of the case's seed.
@@ -75,6 +75,10 @@ pub(crate) struct Choices {
     /// machine's value counts.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) start: Option<Start>,
+    /// How much longer the machines get to recover if the final command lacks an answer. Without
+    /// this, the case does not check that they recover. Only the first machine's value counts.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) extra_wait_s: Option<u32>,
 }
 
 /// The part of a run that several cases share: the machines start, and the client programs load.
@@ -179,6 +183,16 @@ pub(crate) struct Firing {
 }
 
 impl Choices {
+    pub(crate) fn extra_wait(&self) -> Option<Duration> {
+        self.extra_wait_s.map(|seconds| Duration::from_secs(seconds.into()))
+    }
+
+    /// Removes the choices that disturb the machine.
+    pub(crate) fn remove_faults(&mut self) {
+        let Self { disk, posix, exact_calls, unpaced, start, extra_wait_s, .. } = *self;
+        *self = Self { disk, posix, exact_calls, unpaced, start, extra_wait_s, ..Self::default() };
+    }
+
     pub(crate) fn preempts_at_random(&self) -> bool {
         self.preempt_one_in.is_some() || self.slow
     }
@@ -211,7 +225,7 @@ pub(super) fn draw_choices(nodes: &mut [Config], seed: u64) {
 }
 
 /// Chooses how disks lose data, and places the I/O errors that the options ask for.
-pub(super) fn draw_disks(case: &mut ServiceCase, options: &Options) {
+pub(super) fn draw_disks(case: &mut ServiceCase, service: &Service) {
     use Syscall::{Create, Open, Read, Rename, Sync, Unlink, Write};
     const SYSCALLS: [Syscall; 10] =
         [Open, Read, Read, Write, Write, Write, Sync, Create, Rename, Unlink];
@@ -219,10 +233,13 @@ pub(super) fn draw_disks(case: &mut ServiceCase, options: &Options) {
     let calls: Vec<u32> =
         case.calls.iter().filter(|call| call.at < case.heal_at).map(|call| call.id).collect();
     let evict = Rng::at(case.seed.0, [KEY, 0]).below(2) == 0;
-    for Config { choices, .. } in &mut case.nodes {
+    let options = &service.options;
+    for Config { name, choices } in &mut case.nodes {
+        let has_errors =
+            options.io_errors && service.group(name).is_some_and(|it| it.has_io_errors);
         (choices.disk, choices.evict) = (Some(options.disk_model()), evict);
         choices.loss_seed = (rng.below(4) > 0).then(|| rng.below(1 << 16) as u32);
-        for _ in 0..if options.io_errors { rng.below(4) } else { 0 } {
+        for _ in 0..if has_errors { rng.below(4) } else { 0 } {
             let syscall = SYSCALLS[rng.below(SYSCALLS.len() as u64) as usize];
             let error = syscall.errors()[rng.below(syscall.errors().len() as u64) as usize];
             let since_call = calls.get(rng.below(calls.len() as u64 + 1) as usize).copied();

@@ -62,5 +62,6 @@ fn rearrange(case: &mut ServiceCase, sources: &[Option<usize>], names: &[Name]) 
         first.choices.exact_calls = choices.exact_calls;
         first.choices.unpaced = choices.unpaced;
         first.choices.start = choices.start;
+        first.choices.extra_wait_s = choices.extra_wait_s;
     }
 }

@@ -59,6 +59,8 @@ pub(crate) struct Group {
     pub(crate) count: RangeInclusive<u16>,
     /// The only kinds of faults that may hit its machines, if they are limited.
     pub(crate) faults: Option<Faults>,
+    /// Whether `io_errors` applies to its machines.
+    pub(crate) has_io_errors: bool,
 }
 
 /// A service, as its test declares it.
@@ -98,6 +100,13 @@ pub(crate) struct FirstRun {
 }
 
 impl Service {
+    /// Limits the kinds of faults on the machines that have no limit of their own.
+    pub fn limit_other_machines(&mut self, kinds: Faults) {
+        for group in &mut self.groups {
+            group.faults.get_or_insert(kinds);
+        }
+    }
+
     fn group(&self, Name(name): &Name) -> Option<&Group> {
         self.groups.iter().find(|group| group.name == *name)
     }
@@ -150,9 +159,12 @@ impl Scenario for Service {
         if left < usize::from(*self.group(name)?.count.start()) {
             return None;
         }
-        let (start, mut nodes) = (nodes[0].choices.start, nodes.to_vec());
+        let (config::Choices { start, extra_wait_s, .. }, mut nodes) =
+            (nodes[0].choices.clone(), nodes.to_vec());
         nodes.remove(node.index());
-        nodes.iter_mut().take(1).for_each(|first| first.choices.start = start);
+        if let Some(Config { choices, .. }) = nodes.first_mut() {
+            (choices.start, choices.extra_wait_s) = (start, extra_wait_s);
+        }
         Some(nodes)
     }
 
@@ -185,7 +197,7 @@ impl Scenario for Service {
             places::draw(case, self.runs_programs);
         }
         config::draw_choices(&mut case.nodes, case.seed.0);
-        config::draw_disks(case, &self.options);
+        config::draw_disks(case, self);
     }
 
     fn has_script(&self) -> bool {

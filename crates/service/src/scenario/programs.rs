@@ -18,22 +18,38 @@ const KEY: u64 = u64::from_be_bytes(*b"programs");
 const MIN_OUTAGE: Duration = Duration::from_secs(10);
 const MAX_OUTAGE: Duration = Duration::from_secs(150);
 
+/// The time that a system gets to recover, besides the usual wait.
+const EXTRA_WAIT_S: u32 = 300;
+
 /// One in this many cases has a slow machine.
 const SLOW_ONE_IN: u64 = 6;
 
 /// Chooses the calls of a case, its times, and the places of its faults.
 pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
     let (rng, options) = (&mut Rng::new(mix(case.seed.0, KEY)), &service.options);
-    let ClientKind::Programs { operations, has_history, may_pace, .. } = options.client_kind else {
+    let ClientKind::Programs { operations, has_history, may_pace, has_final, .. } =
+        options.client_kind
+    else {
         return;
     };
     deal_calls(case, operations, rng);
     timing::vary(case, service);
+    let mut late = Vec::new();
     if !may_pace || !has_history || service.faults.is_empty() || rng.below(3) == 0 {
+        let variant = rng.below(3);
+        if variant == 0 || variant == 1 && has_final {
+            late.extend(case.faults.iter().filter(|it| is_timed(it)).map(|it| it.kind.clone()));
+        }
+        // Without a final command, only the results of the clients can follow a fault.
+        case.faults.retain(|fault| !(variant == 1 && has_final && is_timed(fault)));
         unpace(case, service.setup, service.calm_length, rng);
     }
     let lasting = case.faults.clone();
     places::draw(case, true);
+    add_late_faults(case, late, service, rng);
+    if let Some(first) = case.nodes.first_mut().filter(|_| has_final) {
+        first.choices.extra_wait_s = Some(EXTRA_WAIT_S);
+    }
     if options.fault_period.is_none() && rng.below(3) == 0 {
         add_long_outage(case, &lasting, service.idle_limit, rng);
     }
@@ -49,6 +65,26 @@ pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
             *nth += std::mem::take(id);
         }
     }
+}
+
+fn is_timed(fault: &Fault) -> bool {
+    start(fault).is_some_and(|at| !at.is_zero())
+}
+
+/// Spreads faults over the whole fault period, to reach the work that follows the clients'.
+fn add_late_faults(case: &mut ServiceCase, kinds: Vec<Kind>, service: &Service, rng: &mut Rng) {
+    let period = service.options.fault_period.unwrap_or(timing::FAULT_PERIOD);
+    let (from, old_heal) = (service.setup + service.calm_length, case.heal_at);
+    for mut kind in kinds {
+        // Work that the clients have caused is most likely to come soon after them.
+        let reach = period / crate::pick(rng, &[1, 1, 1, 1, 10, 100]);
+        let at = from + moment(rng, reach);
+        let end = at + length(&mut kind).map_or(Duration::from_millis(1), |lasts| *lasts);
+        case.heal_at = case.heal_at.max(end.min(from + period));
+        let id = case.faults.iter().map(|it| it.id + 1).max().unwrap_or(0);
+        case.faults.push(Fault { id, place: Place::At(at), kind });
+    }
+    case.end_at += case.heal_at - old_heal;
 }
 
 /// Slows down a machine that may be paused, so that others overtake it between two of its calls.
@@ -122,7 +158,7 @@ fn unpace(case: &mut ServiceCase, from: Duration, took: Duration, rng: &mut Rng)
     for call in &mut case.calls {
         call.at = from + took * (call.id - call.id % clients) / count;
     }
-    for fault in case.faults.iter_mut().filter(|it| start(it).is_some_and(|at| !at.is_zero())) {
+    for fault in case.faults.iter_mut().filter(|it| is_timed(it)) {
         fault.place = Place::At(from + moment(rng, took));
         // A client that does not retry would otherwise end before most faults do.
         if let Some(lasts) = length(&mut fault.kind).filter(|_| rng.below(2) == 0) {

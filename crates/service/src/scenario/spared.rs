@@ -1,6 +1,7 @@
 //! Keeps generated faults off the machines that do not allow their kinds.
 
 use super::{Group, Service, ServiceCase};
+use crate::evidence::judge::STOPPING;
 use node::{NodeId, Rng, mix};
 use world::{FaultKind, Faults, Kind};
 
@@ -28,6 +29,12 @@ pub fn machine_kinds(kinds: Faults) -> Result<Faults, String> {
 }
 
 impl Group {
+    pub(crate) fn limit(&mut self, kinds: Faults) {
+        // An I/O error may end a process, so the machine must tolerate that or faults of its disk.
+        let implying = STOPPING.and(Faults::of(&[FaultKind::FullDisk]));
+        (self.faults, self.has_io_errors) = (Some(kinds), !kinds.only(implying).is_empty());
+    }
+
     pub(crate) fn allows(&self, kind: FaultKind) -> bool {
         self.faults.is_none_or(|own| own.has(kind))
     }

@@ -11,6 +11,7 @@ use explorer::{Sample, Verdict};
 use node::NodeId;
 use serde_json::{Value, json};
 use service::driver::LATENCY;
+use service::driver::Role;
 use service::{Failure, Request};
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -195,8 +196,10 @@ impl Session<'_> {
         fields["process"] = self.process.into();
         let source = format!("a reply of {}", self.node);
         let at = self.clients.network.driver.now();
+        let is_client = self.client < self.clients.network.driver.client_count();
+        let by = if is_client { Role::Client(self.client) } else { Role::Final };
         let entries = &mut lock(&self.clients.history).entries;
-        entries.push(Entry { fields, at, client: self.client, call: self.call, source });
+        entries.push(Entry { fields, at, by, client: self.client, call: self.call, source });
         entries.len() - 1
     }
 

@@ -1,16 +1,18 @@
 //! Follows one client program, and records its operations.
 
 use super::turns::Turns;
-use super::{HISTORY, Role, Run};
+use super::{HISTORY, Run, answers, name_of};
 use crate::history::Entry;
 use crate::json;
+use explorer::output::one_line;
 use futures_util::future::{FutureExt as _, join, maybe_done};
 use serde_json::Value;
 use service::Failure;
-use service::driver::{Operation, one_line};
+use service::driver::{Event, Operation, Role};
 use std::collections::BTreeMap;
 use std::future::pending;
 use std::process::{Command, Output};
+use std::time::Duration;
 
 pub(super) struct Client<'a> {
     run: &'a Run<'a>,
@@ -29,6 +31,7 @@ struct Open {
     /// The line and the fields of its invocation.
     line: u32,
     fields: Value,
+    start: Duration,
 }
 
 impl<'a> Client<'a> {
@@ -49,7 +52,7 @@ impl<'a> Client<'a> {
     /// Runs the program, and records what it reports. Returns `None` if a fault has killed it.
     pub(super) async fn run(&mut self, command: &Command) -> Option<Output> {
         let (driver, client, turns) = (self.run.driver, self.role.client(), self.turns);
-        let mut program = Box::pin(maybe_done(driver.exec(client, command)));
+        let mut program = Box::pin(maybe_done(driver.exec(self.role, command)));
         match client.filter(|_| driver.is_loading()) {
             Some(client) => self.load(client, program.as_mut()).await,
             None => turns.start(true).await,
@@ -87,6 +90,7 @@ impl<'a> Client<'a> {
             () = turns.crash() => None,
         };
         for open in std::mem::take(&mut self.open).into_values() {
+            self.report_final(&open.fields, false);
             driver.end(open.operation, Err(Failure::Info("the client has exited".into())));
         }
         if let Some(whole) = whole {
@@ -121,12 +125,14 @@ impl<'a> Client<'a> {
             if line.is_empty() {
                 continue;
             }
-            let source = format!("{}, line {} of $TRIBUNAL_HISTORY", self.role.name(), self.lines);
+            let source =
+                format!("{}, line {} of $TRIBUNAL_HISTORY", name_of(self.role), self.lines);
             match self.record(line, first).await {
                 Ok(None) => {}
                 Ok(Some((fields, call))) => self.run.history.borrow_mut().entries.push(Entry {
                     fields,
                     at: self.run.driver.now(),
+                    by: self.role,
                     client: self.number(),
                     call,
                     source,
@@ -171,7 +177,7 @@ impl<'a> Client<'a> {
             ("ok" | "fail" | "info", Some(open)) if open.line >= first => {
                 return Err("the invocation came in the same write: flush after each line".into());
             }
-            ("ok" | "fail" | "info", Some(open)) => self.complete(open, &kind, &mut fields),
+            ("ok" | "fail" | "info", Some(open)) => self.complete(open, &kind, &mut fields)?,
             _ => return Err(r#"expected a "type": "invoke", "ok", "fail" or "info""#.into()),
         }
         if self.open.is_empty() {
@@ -191,15 +197,45 @@ impl<'a> Client<'a> {
         let turn = self.turns.take(!self.open.is_empty()).await;
         let text = describe(fields, &["key", "value"], json::show);
         let operation = self.run.driver.begin(self.role.client(), turn, text);
-        self.open.insert(process, Open { operation, line: self.lines, fields: fields.clone() });
+        let (line, fields, start) = (self.lines, fields.clone(), self.run.driver.now());
+        if fields["admin"] == true {
+            let kind = Some(json::word(&fields["f"]));
+            self.run.driver.report(Event::Attempt { by: self.role, kind });
+        }
+        self.open.insert(process, Open { operation, line, fields, start });
     }
 
-    fn complete(&self, open: Open, kind: &str, fields: &mut Value) {
+    /// Reports the end of the operation with this invocation, if it is the final command's.
+    fn report_final(&self, fields: &Value, is_answered: bool) {
+        if self.role == Role::Final {
+            let name = one_line(&answers::name(fields));
+            self.run.driver.report(Event::FinalOperation { name, is_answered });
+        }
+    }
+
+    fn complete(&self, open: Open, kind: &str, fields: &mut Value) -> Result<(), String> {
         for name in ["f", "key"] {
             if let (None, Some(value)) = (fields.get(name), open.fields.get(name)) {
                 fields[name] = value.clone();
             }
         }
+        let driver = self.run.driver;
+        if kind == "ok" && open.fields["admin"] == true {
+            driver.report(Event::Success { by: self.role, kind: json::word(&open.fields["f"]) });
+        }
+        let is_refused = kind == "fail"
+            && answers::is_refusal(fields)
+            && driver.has_reply(self.role, open.start);
+        let is_judged = self.role == Role::Final && self.run.workload.check.is_some();
+        if is_refused
+            && is_judged
+            && answers::hides_loss(fields, &self.run.history.borrow().entries)
+        {
+            return Err("a key that was written is missing, but the checker ignores a \"fail\": \
+                        record a missing key as \"ok\" with the value null"
+                .into());
+        }
+        self.report_final(&open.fields, kind == "ok" || is_refused);
         let result = match kind {
             "ok" => Ok(fields
                 .get("value")
@@ -207,7 +243,8 @@ impl<'a> Client<'a> {
             "fail" => Err(Failure::Fail(describe(fields, &["error"], json::word))),
             _ => Err(Failure::Info(describe(fields, &["error"], json::word))),
         };
-        self.run.driver.end(open.operation, result);
+        driver.end(open.operation, result);
+        Ok(())
     }
 }
 

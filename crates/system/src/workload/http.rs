@@ -1,7 +1,5 @@
 //! Splits the bytes of a connection into plain HTTP/1 requests.
 
-use crate::file::Duplicate;
-
 /// The longest head of a request.
 const MAX_HEAD: usize = 64 << 10;
 
@@ -62,10 +60,15 @@ impl Request {
         self.head.split(" HTTP/1.").next().unwrap_or_default()
     }
 
-    pub(super) fn matches(&self, Duplicate { paths, header: name }: &Duplicate) -> bool {
+    /// Returns its target, without the scheme and the host of one that is meant for a proxy.
+    pub(super) fn path(&self) -> &str {
         let target = self.title().split(' ').nth(1).unwrap_or_default();
-        paths.iter().any(|path| target.starts_with(path))
-            || name.as_ref().is_some_and(|name| header(&self.head, name).is_some())
+        let url = target.split_once("://").filter(|_| !target.starts_with('/'));
+        url.map_or(target, |(_, rest)| rest.find('/').map_or("/", |start| &rest[start..]))
+    }
+
+    pub(super) fn has_header(&self, name: &str) -> bool {
+        header(&self.head, name).is_some()
     }
 }
 

@@ -1,5 +1,6 @@
 //! The trial of machines and client programs.
 
+mod answers;
 mod client;
 mod http;
 mod proxy;
@@ -12,12 +13,12 @@ use crate::history::History;
 use crate::machines::Machines;
 use crate::shell;
 use client::Client;
+use explorer::output::{describe_output, did_not_load, error_line, gist};
 use explorer::{Anomaly, Verdict};
 use futures_util::future::{join_all, join3};
 use service::Trial;
-use service::driver::{self, Check, Driver, Fact, PLAN, describe_output, gist};
+use service::driver::{Driver, Event, Fact, PLAN, Parts, Role};
 use std::cell::RefCell;
-use std::process::Output;
 use std::time::Duration;
 use tokio::time::timeout;
 use turns::Turns;
@@ -39,14 +40,6 @@ struct Run<'a> {
     history: RefCell<History>,
 }
 
-#[derive(Clone, Copy, PartialEq)]
-enum Role {
-    Setup,
-    Client(u16),
-    Script,
-    Final,
-}
-
 /// Runs the body of the trial.
 pub(crate) async fn run(
     file: &File,
@@ -60,43 +53,31 @@ pub(crate) async fn run(
     if let Some(setup) = &workload.setup {
         run.within_limit("the workload's setup", run.exec(Role::Setup, setup.get_ref(), 0)).await;
     }
-    let (began, setup_entries) = (driver.now(), run.history.borrow().entries.len());
-    assertions.clients_began.set(Some(began));
+    driver.report(Event::Start(Parts {
+        clients: workload.run.is_some() && !file.allow_unchecked.iter().any(|it| it == "clients"),
+        checker: workload.check.is_some(),
+        only_script: workload.run.is_none() && workload.r#final.is_none(),
+    }));
     let quotas = driver.clients(workload.clients(), async |quotas| run.clients(quotas).await).await;
     match workload.r#final {
         Some(_) => trial.heal().await,
         None => driver.heal_briefly().await,
     }
     machines.recover().await;
-    let is_idle = run.history.borrow().entries.len() == setup_entries;
+    driver.report(Event::Recovered);
     if let Some(last) = &workload.r#final {
-        driver.begin_final();
+        driver.allow_recovery(workload.recovery_time.map(|it| it.0).unwrap_or_default()).await;
         run.exec(Role::Final, last.get_ref(), quotas.iter().sum()).await;
-        // A command that needs no network checks the notes that others have left. Those are no
-        // newer than the machines' last sign of life.
-        if workload.check.is_none() && !driver.has_sent(None) && driver.has_served(began) {
-            driver.checked(
-                Check::Exit(driver::Role::Final),
-                driver.last_send(),
-                driver.last_send(),
-            );
-        }
     }
     let history = run.history.borrow().clone();
-    let Some(check) = &workload.check else {
-        if !history.entries.is_empty() {
+    match &workload.check {
+        _ if history.entries.is_empty() => Verdict::Holds,
+        Some(check) => history.judge(driver, check).await,
+        None => {
             driver.add_fact(Fact::UnjudgedHistory);
+            Verdict::Holds
         }
-        return Verdict::Holds;
-    };
-    let verdict = match history.entries.is_empty() {
-        true => Verdict::Holds,
-        false => history.judge(driver, check).await,
-    };
-    if is_idle {
-        driver.add_fact(Fact::Unchecked("no client wrote to $TRIBUNAL_HISTORY".to_owned()));
     }
-    verdict
 }
 
 /// A failure can end the run before the history is checked.
@@ -123,8 +104,9 @@ impl Run<'_> {
             () = self.driver.failure() => {}
             () = self.within_limit("a client", all) => {}
         }
+        let is_served = |client| self.driver.has_sent_to(client, began);
         if let Some(why) = self.driver.unreachable_listener()
-            && (self.driver.has_failures() || !self.driver.has_served(began))
+            && (self.driver.has_failures() || !(0..self.workload.clients()).any(is_served))
         {
             self.driver.refuse(why).await
         }
@@ -145,9 +127,13 @@ impl Run<'_> {
         self.driver.end_scripted_faults();
     }
 
+    fn finish_timeout(&self) -> Duration {
+        self.file.finish_timeout.map_or(CALM_TIMEOUT, |time| time.0)
+    }
+
     /// Limits the time of something that no fault can hit.
     async fn within_limit(&self, name: &str, work: impl Future) {
-        let limit = self.file.finish_timeout.map_or(CALM_TIMEOUT, |time| time.0);
+        let limit = self.finish_timeout();
         if timeout(limit, work).await.is_err() {
             let why = format!("{name} is still running after {limit:?} without faults");
             self.driver.refuse(why + ": it must exit, within `finish_timeout`").await
@@ -172,93 +158,38 @@ impl Run<'_> {
                 None => return turns.skip_unused().await,
             }
         };
-        let reply = driver.last_reply(role.client(), start);
-        let (who, checker) = match role {
-            Role::Setup => ("setup", None),
-            Role::Client(_) => ("client", Some(driver::Role::Client)),
-            Role::Script => ("script", Some(driver::Role::Final)),
-            Role::Final => ("final", Some(driver::Role::Final)),
-        };
-        if !output.status.success() {
-            let message = format!("{} ends with {}", role.name(), describe_output(&output));
-            // With these statuses, the shell could not start the program.
-            let is_missing = matches!(output.status.code(), Some(126 | 127));
-            if role == Role::Setup || is_missing || did_not_load(&output, reply.is_some()) {
-                let hint = driver.unreachable_listener().map(|why| format!("\n  {why}"));
-                return driver.refuse(message + &hint.unwrap_or_default()).await;
-            }
-            let place = format!("{who}, {} {}", output.status, gist(&error_line(&output)));
-            let anomaly = Anomaly::new("workload", "nonzero exit", message);
-            let place = place.trim_end().to_owned().into();
-            driver.violate(Verdict::Violated(Anomaly { place, ..anomaly }));
-        } else if let (Some(checker), Some(at), None) = (checker, reply, &self.workload.check) {
-            driver.checked(Check::Exit(checker), at, at);
-        } else if self.workload.run.is_none()
-            && self.workload.r#final.is_none()
-            && role == Role::Script
-            && !driver.has_sent(None)
-        {
-            // A script that is the whole test passes if the machines survive them.
-            driver.checked(Check::Exit(driver::Role::Final), driver.now(), driver.now());
+        if output.status.success() {
+            driver.report(Event::Exit(role));
+            return turns.skip_unused().await;
         }
+        let message = format!("{} ends with {}", name_of(role), describe_output(&output));
+        // With these statuses, the shell could not start the program.
+        let is_missing = matches!(output.status.code(), Some(126 | 127));
+        let who = match role {
+            Role::Setup => None,
+            _ if is_missing || did_not_load(&output, !driver.has_contact(role, start)) => None,
+            Role::Client(_) => Some("client"),
+            Role::Script => Some("script"),
+            Role::Final => Some("final"),
+        };
+        let Some(who) = who else {
+            let hint = driver.unreachable_listener().map(|why| format!("\n  {why}"));
+            return driver.refuse(message + &hint.unwrap_or_default()).await;
+        };
+        let place = format!("{who}, {} {}", output.status, gist(&error_line(&output)));
+        let anomaly = Anomaly::new("workload", "nonzero exit", message);
+        let place = place.trim_end().to_owned().into();
+        driver.violate(Verdict::Violated(Anomaly { place, ..anomaly }));
         turns.skip_unused().await;
     }
 }
 
-/// Returns whether a command has failed because its program could not be loaded.
-fn did_not_load(Output { stdout, stderr, .. }: &Output, has_reply: bool) -> bool {
-    const ERRORS: [&str; 10] = [
-        "IndentationError",
-        "TabError",
-        "syntax error near",
-        "No module named",
-        "MODULE_NOT_FOUND",
-        "Cannot find module",
-        " in @INC",
-        "Could not open input file",
-        "Could not find or load main class",
-        "Unable to access jarfile",
-    ];
-    /// A machine's reply can cause these too.
-    const AMBIGUOUS: [&str; 10] = [
-        "can't open file",
-        "SyntaxError",
-        "Syntax error",
-        "syntax error at",
-        "syntax error, unexpected",
-        "syntax error: unexpected",
-        "Parse error",
-        "ImportError",
-        "LoadError",
-        "NoClassDefFoundError",
-    ];
-    let text = String::from_utf8_lossy(&[&stdout[..], stderr].concat()).into_owned();
-    ERRORS.iter().chain(AMBIGUOUS.iter().filter(|_| !has_reply)).any(|error| text.contains(error))
-}
-
-/// Returns the line with a failed command's error. Saved signatures depend on this choice.
-fn error_line(Output { stdout, stderr, .. }: &Output) -> String {
-    let text =
-        String::from_utf8_lossy(if stderr.trim_ascii().is_empty() { stdout } else { stderr });
-    let mut lines = text.lines().filter(|line| line.starts_with(char::is_alphabetic)).rev();
-    // These runtimes print their version, a note or a stack after the error.
-    let is_trailer =
-        |line: &str| ["Node.js v", "note: run with"].iter().any(|it| line.starts_with(it));
-    let panic = lines.clone().find(|line| line.starts_with("panic: "));
-    panic.or_else(|| lines.find(|line| !is_trailer(line))).unwrap_or_default().to_owned()
-}
-
-impl Role {
-    fn client(self) -> Option<u16> {
-        if let Self::Client(index) = self { Some(index) } else { None }
-    }
-
-    fn name(self) -> String {
-        match self {
-            Self::Setup => "the workload's setup".to_owned(),
-            Self::Client(index) => format!("client {index}"),
-            Self::Script => "the script".to_owned(),
-            Self::Final => "final".to_owned(),
-        }
+/// Returns a command's name in messages.
+pub(crate) fn name_of(command: Role) -> String {
+    match command {
+        Role::Setup => "the workload's setup".to_owned(),
+        Role::Client(index) => format!("client {index}"),
+        Role::Script => "the script".to_owned(),
+        Role::Final => "final".to_owned(),
     }
 }

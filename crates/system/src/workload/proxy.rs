@@ -6,7 +6,9 @@
 use super::Run;
 use super::http::{Connection, Request, find};
 use super::turns::Turns;
-use crate::machines::Member;
+use crate::file::Duplicate;
+use crate::machines::{Member, until};
+use futures_util::FutureExt as _;
 use node::{NodeId, mix};
 use service::driver::{CallFault, Driver, Fact, Sent};
 use std::collections::BTreeMap;
@@ -16,10 +18,13 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
+use toml::Spanned;
 use world::Kind;
 
-/// How long each step of a copy may take.
+/// How long each step of a copy may take, unless the first attempt was slow too.
 const TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a retry waits for the reply to the first attempt.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Releases a client's link when it is dropped.
 struct Held<'a>(&'a Driver, u16, NodeId);
@@ -30,9 +35,17 @@ impl Drop for Held<'_> {
     }
 }
 
-/// Returns the mark that some case must reach, or else a mistyped path would test nothing.
-fn matched(member: &Member<'_>) -> String {
-    format!("a client's request matches `duplicate` of {}", member.group_name)
+/// Returns the marks of a machine's `duplicate` that a request reaches, or all of them. Some case
+/// must reach each, or else a mistyped path would test nothing.
+fn marks(member: &Member<'_>, request: Option<&Request>) -> Vec<String> {
+    let Some(Duplicate { paths, header }) = member.group.duplicate.as_ref().map(Spanned::get_ref)
+    else {
+        return Vec::new();
+    };
+    let paths = paths.iter().filter(|path| request.is_none_or(|it| it.path().starts_with(*path)));
+    let header = header.iter().filter(|name| request.is_none_or(|it| it.has_header(name)));
+    let mark = |it| format!("{it} in `duplicate` of {}", member.group_name);
+    paths.chain(header).map(mark).collect()
 }
 
 impl Run<'_> {
@@ -45,11 +58,20 @@ impl Run<'_> {
         };
         for member in &members {
             self.driver.tap(client, member.id);
-            self.driver.add_fact(Fact::Required(matched(member)));
+            marks(member, None)
+                .into_iter()
+                .for_each(|it| self.driver.add_fact(Fact::Duplicated(it)));
         }
         let mut connections = BTreeMap::<u64, Connection>::new();
+        // Requests that were sent during a copy may belong to operations that have ended.
+        let mut is_behind = false;
         loop {
-            let Sent { stream, to, bytes } = self.driver.sent_by(client).await;
+            let queued = self.driver.sent_by(client).now_or_never();
+            is_behind &= queued.is_some();
+            let Sent { stream, to, bytes } = match queued {
+                Some(sent) => sent,
+                None => self.driver.sent_by(client).await,
+            };
             let is_it = |it: &&&Member<'_>| self.driver.address_of(it.id, to.port()) == to;
             let Some(member) = members.iter().find(is_it) else { continue };
             let requests = match connections.entry(stream).or_default().add(&bytes) {
@@ -63,11 +85,12 @@ impl Run<'_> {
                 }
             };
             for request in requests {
-                if !member.group.duplicate.iter().any(|it| request.matches(it.get_ref())) {
+                let marks = marks(member, Some(&request));
+                if marks.is_empty() {
                     continue;
                 }
-                self.driver.mark(matched(member));
-                if let Some((call, fault)) = turns.repeat().await {
+                marks.into_iter().for_each(|mark| self.driver.mark(mark));
+                if let Some((call, fault)) = turns.repeat().await.filter(|_| !is_behind) {
                     let copy = self.copy_target(member, call);
                     let text = match fault.kind {
                         Kind::Retry { .. } => "retry after the reply",
@@ -75,7 +98,7 @@ impl Run<'_> {
                     };
                     let text =
                         format!("{text} of {} ─▶ {}", request.title(), self.driver.name(copy));
-                    if self.driver.inject(&fault, client, &service::driver::one_line(&text)) {
+                    if self.driver.inject(&fault, client, &explorer::output::one_line(&text)) {
                         turns.has_copy.set(true);
                         let (held, to) = (
                             Held(self.driver, client, member.id),
@@ -83,6 +106,7 @@ impl Run<'_> {
                         );
                         // The copy fails like any request if its machine is down.
                         let _outcome = self.deliver(&held, &fault, &request, to).await;
+                        is_behind = true;
                     }
                 }
             }
@@ -106,12 +130,12 @@ impl Run<'_> {
         let began = driver.now();
         if let Kind::Retry { .. } = fault.kind {
             driver.hold(client, node, false, true);
-            let is_answered = || driver.last_reply(Some(client), began).is_some();
-            let _late = timeout(TIMEOUT, crate::machines::until(is_answered)).await;
+            timeout(REPLY_TIMEOUT, until(|| driver.has_sent_to(client, began))).await?;
         } else {
             // The first attempt waits for the copy's connection, or it would be over by then.
             driver.hold(client, node, true, true);
         }
+        let limit = TIMEOUT.max(2 * (driver.now() - began));
         let mut stream = timeout(TIMEOUT, TcpStream::connect(to)).await??;
         let answer = async {
             stream.write_all(&request.bytes).await?;
@@ -130,6 +154,6 @@ impl Run<'_> {
             }
             Ok(())
         };
-        timeout(TIMEOUT, answer).await?
+        timeout(limit, answer).await?
     }
 }

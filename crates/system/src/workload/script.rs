@@ -2,7 +2,8 @@
 
 use super::{COMMANDS, Run};
 use crate::machines::Member;
-use service::driver::one_line;
+use explorer::output::one_line;
+use service::driver::{Event, Role};
 
 /// The directory of the command.
 pub(super) const DIRECTORY: &str = "/dev/tribunal/bin";
@@ -32,6 +33,7 @@ impl Run<'_> {
     async fn fault(&self, line: &str) -> Result<(), String> {
         let machine = |name| Ok::<_, String>(&self.member(name)?.machine);
         match line.splitn(3, ' ').collect::<Vec<_>>()[..] {
+            _ if self.driver.is_control() => {}
             ["heal"] => self.driver.end_scripted_faults(),
             ["crash", name] => machine(name)?.crash(),
             ["power-loss", name] => machine(name)?.cut_power(),
@@ -44,7 +46,13 @@ impl Run<'_> {
                 return Err(format!("{name} stays down until `fault restart {name}`"));
             }
             ["wait-ready", name] => self.machines.await_ready(self.member(name)?).await,
-            ["wait-for-output", name, text] => _ = machine(name)?.wait_for_output(text).await,
+            ["wait-for-output", name, text] => {
+                // This must end before the script's own time does.
+                let limit = self.finish_timeout() * 2 / 3;
+                self.driver.await_line(self.member(name)?.id, text, limit).await;
+                let sent = world::parts::nanos(self.driver.now());
+                self.driver.report(Event::Reply { to: Role::Script, sent });
+            }
             ["partition", a, b] => self.trial.partition(machine(a)?, machine(b)?),
             ["partition-one-way", a, b] => self.trial.partition_one_way(machine(a)?, machine(b)?),
             ["repair", a, b] => self.trial.repair(machine(a)?, machine(b)?),
@@ -59,7 +67,8 @@ impl Run<'_> {
         let members = &self.machines.members;
         let names: Vec<_> = members.iter().map(|member| self.driver.name(member.id)).collect();
         let index = names.iter().position(|other| other == name);
+        let alias = || members.iter().find(|member| member.aliases.iter().any(|it| it == name));
         let unknown = || format!("no machine {name:?}: expected one of {}", names.join(", "));
-        index.map(|index| &members[index]).ok_or_else(unknown)
+        index.map(|index| &members[index]).or_else(alias).ok_or_else(unknown)
     }
 }

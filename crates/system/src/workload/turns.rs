@@ -4,9 +4,9 @@
 //! line of the plan, or by writing an invocation. In a paced case, that returns only when the call
 //! is due.
 
-use super::{Role, Run};
+use super::Run;
 use node::mix;
-use service::driver::{CallFault, Turn};
+use service::driver::{CallFault, Role, Turn};
 use std::cell::{Cell, RefCell};
 use std::future::poll_fn;
 use std::task::Poll;

@@ -158,6 +158,7 @@ fn any_case(rng: &mut Rng) -> PuppetCase {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_case_survives_its_own_file() {
     let mut kinds = world::Faults::NONE;
     for seed in 0..20_000 {

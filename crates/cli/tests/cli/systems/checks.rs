@@ -33,7 +33,7 @@ fn a_client_can_have_concurrent_processes() {
     Project::of_client(script, REGISTER).expect(
         "test --faults pause --seeds 8",
         0,
-        &["the history 8"],
+        &["the history in 8"],
     );
 }
 

@@ -41,7 +41,7 @@ fn only_the_merge_judges_the_evidence() {
 fn junit_xml_has_the_verdict_and_the_escaped_report() {
     for (script, code, words) in [
         ("checked", 0, r#"failures="0" errors="0""#),
-        ("true", 2, r#"<error message="UNKNOWN"#),
+        ("true", 2, r#"<error type="unknown" message="UNKNOWN"#),
         ("echo '<b> & \"c\"'; exit 1", 1, "&lt;b&gt; &amp; &quot;c&quot;"),
     ] {
         let project = Project::of_client(script, "");

@@ -1,7 +1,7 @@
 //! A campaign holds only on evidence.
 
 use super::{IDLE, Project};
-use crate::common::json;
+use crate::common::{files, json};
 
 const REGISTER: &str = "check = '--model cas-register --initial 0'";
 const SET: &str = "check = '--checker set'\nfinal = 'bash client.sh final'";
@@ -21,14 +21,66 @@ fn a_fault_is_checked_only_by_a_later_result() {
         [(ADDS, SET), (&with_assertion, SET), (asserts, "final = 'bash client.sh 1'")]
     {
         let project = Project::of_server(FORGETFUL, script, keys);
+        project.set("allow_unchecked = ['recovery']");
         let words =
             ["the fault crash, no later result", "seed 0x", "allow_unchecked = [\"crash\"]"];
         project.expect(COMMAND, 2, &words);
     }
     let project = Project::of_server(FORGETFUL, ADDS, SET);
-    project.expect("test --faults crash,pause --seeds 6", 0, &["after a fault (cases): crash"]);
     project.set("allow_unchecked = ['crash']");
-    project.expect(COMMAND, 0, &[]);
+    project.expect(COMMAND, 0, &["after a fault (cases): crash"]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_system_that_never_answers_again_has_not_recovered() {
+    let project = Project::of_server(FORGETFUL, ADDS, SET);
+    project.edit("tribunal.toml", "shrink = false", "");
+    let words = ["signature  progress / no recovery / read", "1 op, 1 fault"];
+    project.expect("test --faults crash", 1, &words);
+    let [saved] = &files(&project.path("tests"))[..] else { panic!("expected one case") };
+    let saved = saved.strip_prefix(&project.0).expect("its own").display().to_string();
+    project.expect(&format!("replay {saved}"), 1, &["as saved"]);
+    // The cases of earlier releases have no extra wait.
+    project.edit(&saved, "extra_wait_s = 300\n", "");
+    project.expect(&format!("replay {saved}"), 0, &["passes"]);
+}
+
+#[test]
+fn a_slow_recovery_is_reported_with_its_setting() {
+    let answer = r#""fail" if is_restarted and time.monotonic() < started + 100 else "ok 0""#;
+    let keys = format!("{REGISTER}\nfinal = 'bash client.sh'");
+    let project = Project::of_server(answer, "call read", &keys);
+    project.edit(
+        "server.py",
+        "listener = ",
+        "import time; started = time.monotonic()\nlistener = ",
+    );
+    project.expect("test --faults crash", 0, &["recovery was slow", "`recovery_time`"]);
+    project.edit("tribunal.toml", "[workload]", "[workload]\nrecovery_time = '2m'");
+    assert!(!project.run("test --faults crash").exits(0).out.contains("slow"));
+}
+
+#[test]
+fn a_key_that_only_the_completion_has_is_used() {
+    let script = r#"op() { entry invoke $1 $3; entry ok $1 $4 ",\"key\":\"$2\""; }
+        op write a 1 1; op write b 2 2; op read a null $READ; op read b null 2"#;
+    for (read, code) in [(1, 0), (2, 1)] {
+        let project = Project::of_client(&format!("READ={read}; {script}"), REGISTER);
+        project.expect("test --seeds 1", code, &[]);
+    }
+}
+
+#[test]
+fn different_assumptions_are_reported_separately() {
+    let script = r#"python3 -S -c 'import fcntl
+for code in 0x7701, 0x7802:
+    try: fcntl.ioctl(open("client.sh"), code)
+    except OSError: pass'; checked"#;
+    let project = Project::of_client(script, "");
+    project.set("unsimulated = { ioctl = 'ENOTTY' }");
+    let out = project.run("test --seeds 1").exits(0).out;
+    assert_eq!(out.matches("assumed  in 1 case").count(), 2, "{out}");
 }
 
 #[test]
@@ -206,6 +258,7 @@ fn a_final_command_without_a_reply_checks_nothing() {
     let script = "[ $1 ] && { ask read; checked; exit; }; ask add 1; sleep 1";
     for last in ["final = 'rm -f /tmp/notes'", "final = 'bash client.sh final'"] {
         let project = Project::of_server(mute, script, last);
+        project.set("allow_unchecked = ['recovery']");
         project.expect("test --faults crash --seeds 20", 2, &["checked"]);
     }
 }

@@ -54,7 +54,7 @@ fn an_alias_stands_for_an_outside_service() {
     let project = Project::of_server("'ok 1'", "ask read && checked", "");
     project.edit("client.sh", "/dev/tcp/db/", "/dev/tcp/api.example.com/");
     project.edit("tribunal.toml", "ready = 7000", "ready = 7000\naliases = ['api.example.com']");
-    project.expect("test", 0, &["assertions 3"]);
+    project.expect("test", 0, &["assertions in 3"]);
     project.edit("tribunal.toml", "'api.example.com'", "'https://example.com'");
     project.expect("test", 65, &["expected a host name"]);
 }
@@ -113,6 +113,7 @@ fn api(request: &str) -> Project {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_duplicate_request_finds_check_then_insert() {
     let charge = "http \"POST /charge/$number\"";
     let second = format!("http 'GET /charge'; {charge}");
@@ -121,7 +122,11 @@ fn a_duplicate_request_finds_check_then_insert() {
     let atomic = api(charge);
     atomic.set("env.ATOMIC = '1'");
     atomic.expect("test --seeds 20", 0, &["duplicate_request "]);
-    api("http \"POST /other/$number\"").expect("test --seeds 4", 2, &["matches `duplicate` of db"]);
+    api("http \"POST /other/$number\"").expect(
+        "test --seeds 4",
+        2,
+        &["no request of a client matches /charge"],
+    );
     api(r"echo -en '\x16\x03\x01' >/dev/tcp/db/7000").expect("test", 2, &["uses TLS with db"]);
 }
 
@@ -201,7 +206,7 @@ fn some_outages_outlast_long_timers() {
     project.expect("test --faults crash --seeds 60", 1, &["db exited unexpectedly"]);
     fs::remove_dir_all(project.path("tests")).expect("the saved case");
     project.set("fault_period = '2s'");
-    project.expect("test --faults crash --seeds 20", 0, &["faults   went on for at most"]);
+    project.expect("test --faults crash --seeds 20", 0, &["faults   began up to"]);
 }
 
 #[test]

@@ -23,7 +23,7 @@ fn machines_start_in_order_from_their_prepared_disks() {
         Project::of_machines(machines, "[ $(cat /tmp/seen) = ab ] && sleep 1 && checked", setup);
     let project = project.with("disk/word", "a").with("bin/.keep", "");
     std::os::unix::fs::symlink("/bin/sleep", project.path("bin/nap")).expect("a link");
-    project.expect("test --faults crash,pause --seeds 12", 0, &["assertions 12"]);
+    project.expect("test --faults crash,pause --seeds 12", 0, &["assertions in 12"]);
 }
 
 #[test]

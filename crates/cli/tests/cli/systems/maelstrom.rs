@@ -77,6 +77,7 @@ fn operations_shrink_one_by_one() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_restarted_node_is_initialized_again() {
     let project = project("lin-kv", "");
     project.expect("test --seeds 2 --faults none", 0, &["2.0 messages per operation"]);

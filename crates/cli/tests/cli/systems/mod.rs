@@ -13,6 +13,7 @@ mod maelstrom;
 mod mistakes;
 mod reports;
 mod saved;
+mod secrets;
 mod snapshots;
 
 use crate::common::{Ran, copy, files, json, run, tribunal};

@@ -80,15 +80,21 @@ fn why_gets_the_same_answer_for_a_case_without_a_shared_start() {
 
 #[test]
 #[ignore = "slow"]
-fn a_run_that_differs_from_its_snapshot_is_our_bug() {
-    // A private map with a written page keeps showing the snapshot's copy of its file.
+fn a_written_private_map_of_a_file_that_changes_ends_the_snapshots() {
+    // Such a map would keep showing the snapshot's copy of its file.
     let project = counter();
     let stale = "stale = mmap.mmap(file, 8192, flags=mmap.MAP_PRIVATE)\nlistener = ";
     project.edit("server.py", "listener = ", stale);
     project.edit("server.py", "sum(counter[0] for counter in maps)", "(4 * stale[0])");
     assert!(!with_snapshots(&project, "verify", "test").exits(0).out.contains("warning"));
     project.edit("server.py", "listener = ", "stale[4096] = 1\nlistener = ");
-    project.expect("test --seeds 8", 0, &["bug in Tribunal", "went on without snapshots"]);
+    let warning = ["without snapshots", "a private map"];
+    project.expect("test --seeds 4", 0, &warning);
+    // Without a shared map, nothing shows at the snapshot that the file will change.
+    project.edit("server.py", "mmap.mmap(file, 4096)", "mmap.mmap(-1, 4096)");
+    let write = "os.pwrite(file, maps[0][:1], 0)\n            connection.sendall(";
+    project.edit("server.py", "connection.sendall(", write);
+    project.expect("test --seeds 4", 0, &warning);
 }
 
 #[test]

@@ -3,6 +3,7 @@
 //! that the verdict cites, and to the end of the run.
 
 use super::{LATE, LINE_WIDTH, LOG_WIDTH, Line, Rank, TIME_WIDTH, clip, plural};
+use crate::report::output::{is_error, is_uncaught};
 use history::sort::SortIndirectly as _;
 use rustc_hash::{FxHashMap, FxHashSet};
 use world::parts::Tag;
@@ -135,24 +136,6 @@ fn is_operation(event: &TraceEvent) -> bool {
 
 fn is_preemption(event: &TraceEvent) -> bool {
     event.what == EventKind::Mark && !event.is_log() && event.text.starts_with("preempt ")
-}
-
-/// Returns whether a log line reports a problem, and is no frame of a stack.
-fn is_error(line: &str) -> bool {
-    const WORDS: [&str; 8] =
-        ["error", "fatal", "panic", "exception", "warn", "corrupt", "fail", "lost"];
-    let line = line.to_lowercase();
-    // Python joins the tracebacks of chained exceptions with these words.
-    let is_frame = line.starts_with(char::is_whitespace) || line.contains("the above exception");
-    !is_frame && WORDS.iter().any(|word| line.contains(word))
-}
-
-/// Returns whether a log line says that an error has ended a thread or a task.
-fn is_uncaught(line: &str) -> bool {
-    const PHRASES: [&str; 5] =
-        ["exception in thread", "never retrieved", "panicked at", "uncaught", "unhandled"];
-    let line = line.to_lowercase();
-    !line.starts_with(char::is_whitespace) && PHRASES.iter().any(|phrase| line.contains(phrase))
 }
 
 impl<'a> Chooser<'a> {

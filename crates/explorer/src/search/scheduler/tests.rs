@@ -223,7 +223,7 @@ fn a_seed_identifies_a_scheduled_case() {
         assert_eq!(case.seed, seed);
         assert_eq!(
             judge(&scenario, &case_of_seed(&scenario, seed, &narrow)).digest,
-            outcome.digest
+            outcome.outcome.digest
         );
     }
 }

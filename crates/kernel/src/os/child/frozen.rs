@@ -10,7 +10,7 @@ use crate::memory::{Addr, Mapping};
 use crate::os::areas::{Area, Sharing, areas};
 use crate::os::files::MemoryFile;
 use crate::os::raw;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::os::fd::{AsFd, AsRawFd as _, IntoRawFd as _, RawFd};
 use std::sync::Arc;
@@ -23,6 +23,9 @@ pub(crate) struct Frozen {
     own: Vec<Area>,
     /// The descriptors of each memory file, by its inode.
     files: BTreeMap<u64, Vec<RawFd>>,
+    /// The inodes of the memory files that a process maps privately and has written to. A fork's
+    /// process keeps showing the original of such a file, so the copy must never change.
+    pub(crate) pinned: BTreeSet<u64>,
     /// The memory that all this occupies, in bytes.
     pub(crate) size: u64,
 }
@@ -47,6 +50,7 @@ impl Frozen {
     /// Examines the processes that have these threads. They can still run afterwards.
     pub(crate) fn new(processes: Vec<Vec<Arc<Thread>>>) -> io::Result<Self> {
         let (files, mut size) = MemoryFile::list()?;
+        let mut pinned = BTreeSet::new();
         let mut special_areas = |thread: usize| {
             let mut areas = areas(thread)?;
             size += areas.iter().map(|area| area.anonymous).sum::<u64>();
@@ -56,6 +60,7 @@ impl Frozen {
                     && (area.anonymous > 0 || !files.contains_key(&inode))
                 {
                     area.sharing = Sharing::Private;
+                    pinned.insert(inode);
                 }
             }
             areas.retain(|area| area.sharing != Sharing::Private || !area.fork_advice.is_empty());
@@ -79,7 +84,7 @@ impl Frozen {
             Ok(Process { threads: threads.collect::<io::Result<_>>()?, areas })
         };
         let processes = processes.into_iter().map(examine).collect::<io::Result<_>>()?;
-        Ok(Self { processes, own, files, size })
+        Ok(Self { processes, own, files, pinned, size })
     }
 
     /// Prepares the processes for [`thaw`](Self::thaw). They must not run afterwards.

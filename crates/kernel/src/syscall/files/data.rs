@@ -150,6 +150,7 @@ fn read_at(call: &mut Call<'_>, opened: Opened, buffers: &Buffers, at: Option<u6
         check_alignment(opened, offset, len)?;
     }
     call.enter_disk(Syscall::Read, opened.inode)?;
+    call.kernel.fs.note_sighting(call.here, opened.inode, true);
     if opened.has(libc::O_DIRECT) {
         // A direct read does not see the cached pages of a failed sync.
         let pages = offset / PAGE * PAGE..(offset + len as u64).next_multiple_of(PAGE);

@@ -152,6 +152,7 @@ fn list(call: &mut Call<'_>, fd: i32, buffer: Addr, size: u32, is_legacy: bool) 
         return fail(libc::ENOENT);
     }
     let (mut bytes, mut next) = (Vec::new(), opened.offset);
+    call.kernel.fs.note_sighting(call.here, opened.inode, false);
     let listing = call.kernel.list(call.here, opened.inode)?;
     for (position, name, inode) in listing.into_iter().skip_while(|(at, ..)| *at < opened.offset) {
         let (start, len) = (bytes.len(), (Dirent::SIZE + name.len() + 1).next_multiple_of(8));

@@ -226,7 +226,30 @@ impl Kernel {
             let pid = self.programs.task(thread).pid;
             self.signal_thread(thread, Info::sent(libc::SIGPIPE, pid));
         }
-        Ok(self.programs.find(thread).is_some() && !(preemptible && self.preempt(thread, true)))
+        if self.programs.find(thread).is_none() || self.throttle_retries(thread, number, value) {
+            return Ok(false);
+        }
+        Ok(!(preemptible && self.preempt(thread, true)))
+    }
+
+    /// Suspends a thread that keeps retrying a call for which it has no descriptor. Computing takes
+    /// no virtual time, so nothing would otherwise get to close one. Returns whether it has.
+    fn throttle_retries(&mut self, thread: ThreadId, number: i64, result: i64) -> bool {
+        const FREE_RETRIES: u32 = 50;
+        const DELAY: u64 = 20_000_000;
+        let failures = &mut self.programs.task(thread).descriptor_failures;
+        if result != -i64::from(libc::EMFILE) {
+            failures.take_if(|(failed, _)| *failed == number && result >= 0);
+            return false;
+        }
+        let (_, count) = failures.get_or_insert((number, 0));
+        *count = count.saturating_add(1);
+        if *count <= FREE_RETRIES {
+            return false;
+        }
+        self.use_cpu(thread, DELAY);
+        self.block(thread, &[], Some(self.now + DELAY));
+        true
     }
 
     /// Gives a thread the result of its call, and delivers any signal that interrupted the call.

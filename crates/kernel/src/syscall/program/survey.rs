@@ -16,11 +16,18 @@ const SURVEY_TIME: u64 = 10 * SECOND;
 const MAX_MISSING_CALLS: u32 = 10_000;
 
 /// Prints the calls of one thread, after this prefix.
-pub(super) struct Tracer(String);
+pub(super) struct Tracer {
+    prefix: String,
+    mask: Option<fn(&mut String)>,
+}
 
 impl Tracer {
     pub(super) fn print(&self, line: impl Display) {
-        write_stream(libc::STDERR_FILENO, format!("{} {line}\n", self.0).as_bytes());
+        let mut line = line.to_string();
+        if let Some(mask) = self.mask {
+            mask(&mut line);
+        }
+        write_stream(libc::STDERR_FILENO, format!("{} {line}\n", self.prefix).as_bytes());
     }
 }
 
@@ -32,7 +39,8 @@ impl Kernel {
         let is_member = rest.strip_prefix('-').is_some_and(|it| it.parse::<u16>().is_ok());
         let (tid, micros) = (self.programs.find(thread)?.tid, self.now / 1000);
         let time = format!("{}.{:06}", micros / 1_000_000, micros % 1_000_000);
-        (rest.is_empty() || is_member).then(|| Tracer(format!("{name} [pid {tid}] {time}")))
+        let prefix = format!("{name} [pid {tid}] {time}");
+        (rest.is_empty() || is_member).then_some(Tracer { prefix, mask: self.config.mask })
     }
 
     /// Records a call that is not modelled, and returns its likeliest error on a kernel without it.

@@ -20,8 +20,13 @@ use std::collections::BTreeSet;
 use world::parts::Syscall;
 use world::{Address, EventKind, FaultKind, Faults, Kind, Origin, Seed, TraceEvent};
 
-const PROGRAMS: ClientKind =
-    ClientKind::Programs { operations: 2, has_history: true, may_pace: true, has_script: false };
+const PROGRAMS: ClientKind = ClientKind::Programs {
+    operations: 2,
+    has_history: true,
+    may_pace: true,
+    has_script: false,
+    has_final: false,
+};
 
 /// An update from 10 to 20 ms, whose client has called node 0.
 const UPDATE: Sample = Sample { to: NodeId(0), begun_at: 10 * MILLISECOND, took: 10 * MILLISECOND };

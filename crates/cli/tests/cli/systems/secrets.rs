@@ -1,0 +1,71 @@
+//! A value of `pass_env` reaches no file and no terminal.
+
+use super::Project;
+use crate::common::{files, run};
+use node::Rng;
+use std::fs;
+
+/// Shows the value in a request, a reply, a file, a log, a history, assertions and an error.
+const CLIENT: &str = r#"
+flat=$(printf %s "$TOKEN" | tr -d '\n')
+ask add "$flat"
+entry invoke write "\"$flat\""; entry ok write "\"$flat\""
+entry invoke "$flat"; entry ok "$flat" 1
+assert sometimes true true true "id $flat"
+printf '%395s%s\n' : "$TOKEN"
+[ $TRIBUNAL_OPERATIONS -gt 0 ] && echo "Error: bad token $TOKEN" >&2 && exit 1
+"#;
+
+fn token(seed: u64, lines: usize, len: usize) -> String {
+    let (mut rng, letters) = (Rng::new(seed), b"abcdefghijkmnpqrstuvwxyzABCDEFGH23456789");
+    let mut letter = || char::from(letters[rng.below(letters.len() as u64) as usize]);
+    let lines: Vec<String> = (0..lines).map(|_| (0..len).map(|_| letter()).collect()).collect();
+    lines.join("\n") + if seed % 2 == 0 { "\n" } else { "" }
+}
+
+#[track_caller]
+fn assert_is_masked(token: &str) {
+    let answer = "print(value) or open(value[:200], 'w').write(value) and 'ok ' + value";
+    let project = Project::of_server(answer, CLIENT, "");
+    project.set("pass_env = ['TOKEN']");
+    let output = |line: &str| {
+        let ran = run(project.command(line).env("TOKEN", token).env("TRIBUNAL_STRACE", "db"));
+        let ran = ran.exits(1);
+        ran.out + &ran.err
+    };
+    let mut outputs = vec![output("test --junit junit.xml --out results.jsonl")];
+    let saved = files(&project.path("tests")).remove(0);
+    let id = saved.file_stem().and_then(|it| it.to_str()).expect("an id");
+    outputs.extend([format!("replay {id} --trace"), "test --seed 1".into()].map(|it| output(&it)));
+    assert!(outputs.iter().all(|it| it.contains("bad token $TOKEN")), "{outputs:#?}");
+    for file in files(&project.path("")) {
+        let text = String::from_utf8_lossy(&fs::read(&file).expect("a file")).into_owned();
+        outputs.push(format!("{}\n{text}", file.display()));
+    }
+    for piece in token.lines().flat_map(|line| line.as_bytes().windows(6)) {
+        let piece = str::from_utf8(piece).expect("ASCII");
+        assert_eq!(outputs.iter().find(|output| output.contains(piece)), None, "{piece}");
+    }
+}
+
+#[test]
+fn a_long_value_of_several_lines_is_in_no_output() {
+    assert_is_masked(&token(0, 8, 64));
+}
+
+#[test]
+#[ignore = "slow"]
+fn no_generated_value_is_in_any_output() {
+    for (seed, (lines, len)) in (1..).zip([(1, 6), (1, 20), (1, 900), (3, 7)]) {
+        assert_is_masked(&token(seed, lines, len));
+    }
+}
+
+#[test]
+fn the_name_of_a_machine_is_no_secret() {
+    let machines = "[machines.database]\nready = 'true'\nrun = 'sleep 1; exit 3'";
+    let project = Project::of_machines(machines, "sleep 2", "");
+    project.set("pass_env = ['HOST']");
+    let ran = run(project.command("test").env("HOST", "database")).exits(1);
+    assert!(ran.out.contains("service / ended / database, status 3"), "{}", ran.out);
+}

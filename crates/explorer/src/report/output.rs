@@ -1,0 +1,149 @@
+//! Interprets the output of programs: finds the error in it, and quotes it in messages.
+
+use std::process::Output;
+
+/// The number of lines that a message shows if it finds no error.
+const LAST_LINES: usize = 12;
+/// The number of lines that it shows before and after an error, and at the end.
+const CONTEXT: usize = 3;
+/// The number of characters of a line that a message shows.
+const MAX_LINE: usize = 400;
+
+/// Returns the index of the line that says why a program has failed, and the error in that line.
+pub fn cause(lines: &[impl AsRef<str>]) -> Option<(usize, &str)> {
+    /// Go's and Rust's panics, exceptions, and then servers' own words.
+    const FINDERS: [fn(&str) -> Option<usize>; 3] = [
+        |line| {
+            let is_go = line.starts_with("panic: ") || line.starts_with("fatal error: ");
+            if is_go { Some(0) } else { line.find("panicked at ") }
+        },
+        |line| {
+            let is_class = |word: &&str| {
+                let name = word.trim_end_matches(':');
+                // Node puts a code before the colon: `Error [ERR_MODULE_NOT_FOUND]: …`.
+                let is_named = name.contains('.')
+                    || word.ends_with(':')
+                    || line.starts_with(&format!("{word} ["));
+                is_named && (name.ends_with("Error") || name.ends_with("Exception"))
+            };
+            let is_frame = line.starts_with(char::is_whitespace);
+            line.split(' ').find(is_class).filter(|_| !is_frame).and_then(|word| line.find(word))
+        },
+        |line| ["PANIC", "FATAL", "Fatal", "fatal"].iter().find_map(|word| line.find(word)),
+    ];
+    FINDERS.iter().find_map(|find| {
+        let mut lines = lines.iter().map(AsRef::as_ref).enumerate().rev();
+        lines.find_map(|(index, line)| Some((index, &line[find(line)?..])))
+    })
+}
+
+/// Returns the line with a failed command's error. Saved signatures depend on this choice.
+pub fn error_line(Output { stdout, stderr, .. }: &Output) -> String {
+    let text =
+        String::from_utf8_lossy(if stderr.trim_ascii().is_empty() { stdout } else { stderr });
+    let mut lines = text.lines().filter(|line| line.starts_with(char::is_alphabetic)).rev();
+    // These runtimes print their version, a note or a stack after the error.
+    let is_trailer =
+        |line: &str| ["Node.js v", "note: run with"].iter().any(|it| line.starts_with(it));
+    let panic = lines.clone().find(|line| line.starts_with("panic: "));
+    panic.or_else(|| lines.find(|line| !is_trailer(line))).unwrap_or_default().to_owned()
+}
+
+/// Returns whether a command's last error says that its program could not be loaded. Bad data can
+/// cause a syntax error too, so that counts only if the command `has_no_data` from a machine.
+pub fn did_not_load(Output { stdout, stderr, .. }: &Output, has_no_data: bool) -> bool {
+    const MISSING: [&str; 11] = [
+        " in @INC",
+        "can't open file",
+        "Cannot find module",
+        "Could not find or load main class",
+        "Could not open input file",
+        "ImportError",
+        "IndentationError",
+        "MODULE_NOT_FOUND",
+        "No module named",
+        "TabError",
+        "Unable to access jarfile",
+    ];
+    const MALFORMED: [&str; 13] = [
+        "BEGIN failed",
+        "can't cd to",
+        "ClassNotFoundException",
+        "LoadError",
+        "NoClassDefFoundError",
+        "Parse error",
+        "syntax error at",
+        "Syntax error",
+        "syntax error near",
+        "syntax error, unexpected",
+        "syntax error: unexpected",
+        "SyntaxError",
+        "unexpected EOF while looking",
+    ];
+    let known = || MISSING.iter().chain(MALFORMED.iter().filter(|_| has_no_data));
+    let text = [stdout, stderr].map(|bytes| String::from_utf8_lossy(bytes)).join("\n");
+    let is_message = |line: &&str| line.starts_with(|c: char| !c.is_whitespace());
+    let lines: Vec<_> = text.lines().filter(is_message).collect();
+    // An earlier line may be about an optional import, without which the program has gone on.
+    let last = lines.len().saturating_sub(2);
+    let start = cause(&lines).map_or(last, |(index, _)| index);
+    let mut errors = lines[start..].iter().filter(|line| !line.to_lowercase().contains("warn"));
+    errors.any(|line| known().any(|error| line.contains(error)))
+}
+
+/// Returns whether a log line reports a problem, and is no frame of a stack.
+pub(crate) fn is_error(line: &str) -> bool {
+    const WORDS: [&str; 8] =
+        ["error", "fatal", "panic", "exception", "warn", "corrupt", "fail", "lost"];
+    let line = line.to_lowercase();
+    // Python joins the tracebacks of chained exceptions with these words.
+    let is_frame = line.starts_with(char::is_whitespace) || line.contains("the above exception");
+    !is_frame && WORDS.iter().any(|word| line.contains(word))
+}
+
+/// Returns whether a log line says that an error has ended a thread or a task.
+pub(crate) fn is_uncaught(line: &str) -> bool {
+    const PHRASES: [&str; 5] =
+        ["exception in thread", "never retrieved", "panicked at", "uncaught", "unhandled"];
+    let line = line.to_lowercase();
+    !line.starts_with(char::is_whitespace) && PHRASES.iter().any(|phrase| line.contains(phrase))
+}
+
+/// Returns the first words of an error, up to its first value. They can be part of a signature,
+/// because shrinking must not turn "lost job 7" into "no such file".
+pub fn gist(error: &str) -> String {
+    let is_word = |word: &&str| word.chars().all(|c| c.is_alphabetic() || ".:_".contains(c));
+    one_line(&error.split_whitespace().take_while(is_word).take(4).collect::<Vec<_>>().join(" "))
+}
+
+/// Describes how a command has ended, with the lines of its output that say why.
+pub fn describe_output(Output { status, stdout, stderr }: &Output) -> String {
+    let text = [stdout, stderr].map(|bytes| String::from_utf8_lossy(bytes)).join("\n");
+    let lines: Vec<_> = text.lines().filter(|line| !line.trim().is_empty()).collect();
+    format!("{status}{}", quote(&lines))
+}
+
+/// Formats lines of output as the end of a message: those around the error, and the last ones.
+pub fn quote(lines: &[impl AsRef<str>]) -> String {
+    let error = cause(lines).map(|(index, _)| index);
+    let is_shown = |index: usize| match error {
+        Some(error) => index.abs_diff(error) <= CONTEXT || lines.len() - index <= CONTEXT,
+        None => lines.len() - index <= LAST_LINES,
+    };
+    let mut text = String::new();
+    for (index, line) in lines.iter().enumerate() {
+        if is_shown(index) {
+            text += &format!("\n    │ {}", one_line(line.as_ref()));
+        } else if is_shown(index + 1) {
+            text += "\n    │ …";
+        }
+    }
+    if lines.is_empty() { text } else { format!(", after printing:{text}") }
+}
+
+/// Makes users' text fit one line of a report.
+pub fn one_line(text: &str) -> String {
+    let mut characters = text.chars().map(|c| if c.is_control() { ' ' } else { c });
+    let line: String = characters.by_ref().take(MAX_LINE).collect();
+    if characters.next().is_some() { line + "…" } else { line }
+}

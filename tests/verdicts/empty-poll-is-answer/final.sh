@@ -1,0 +1,2 @@
+. ./lib.sh
+while call db dequeue; do :; done; exit 0

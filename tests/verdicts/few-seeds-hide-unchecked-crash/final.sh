@@ -1,0 +1,2 @@
+. ./lib.sh
+[ -s /tmp/acks ]

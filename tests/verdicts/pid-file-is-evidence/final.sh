@@ -1,0 +1,2 @@
+. ./lib.sh
+for f in /tmp/acks-*; do [ -s $f ] || exit 1; done

@@ -1,0 +1,2 @@
+. ./lib.sh
+sleep 5; fault crash db; sleep 1; fault restart db; fault wait-ready db

@@ -1,0 +1,1 @@
+sleep 2; fault restart worker; sleep 15
