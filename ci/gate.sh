@@ -18,7 +18,7 @@ check_lint() {
     examples/job-queues/apalis/adapter.rs
   shellcheck .ci/run ci/check ci/*.sh \
     examples/{workflows,deposits,python-workers,recipes,findings,job-queues/kit}/*.sh
-  shellcheck --severity error --shell bash tests/verdicts/*/*.sh
+  shellcheck --severity error --shell bash tests/verdicts/*/*.sh tests/outages/*.sh
 
   # The Python programs, against the types of their packages.
   local programs=(examples/{own-programs,deposits,python-workers,maelstrom} tests/{antithesis,speed,syscalls} ci/*.py)
@@ -28,9 +28,9 @@ check_lint() {
   "$tools/bin/ruff" check --no-cache --config ci/ruff.toml "${programs[@]}" "${others[@]}"
   "$tools/bin/ruff" format --no-cache --config ci/ruff.toml --check "${programs[@]}" "${others[@]}"
   "$tools/bin/mypy" --strict --follow-untyped-imports --cache-dir "$tools/mypy" "${programs[@]}"
-  "$tools/bin/ruff" check --no-cache --config ci/ruff.toml tests/verdicts
-  "$tools/bin/ruff" format --no-cache --config ci/ruff.toml --check tests/verdicts
-  for directory in examples/{job-queues/kit,locks/kit,findings}; do
+  "$tools/bin/ruff" check --no-cache --config ci/ruff.toml tests/{verdicts,outages}
+  "$tools/bin/ruff" format --no-cache --config ci/ruff.toml --check tests/{verdicts,outages}
+  for directory in examples/{job-queues/kit,locks/kit,findings} tests/outages; do
     "$tools/bin/mypy" --strict --cache-dir "$tools/mypy" "$directory"
   done
 

@@ -1,39 +1,75 @@
-//! One test for each system in `tests/verdicts`, whose README describes the format.
+//! One test for each system in `tests/verdicts` and `tests/outages`. The former's README describes
+//! the format.
 
 #[expect(dead_code, reason = "the other tests use the rest")]
 mod common;
 
-use libtest_mimic::{Arguments, Trial};
+use libtest_mimic::{Arguments, Failed, Trial};
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::process::Command;
 
 fn main() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/verdicts");
-    let entries = fs::read_dir(root).expect("the systems").flatten();
-    let mut trials: Vec<_> = entries.filter_map(|entry| trial(&entry.path())).collect();
+    let mut trials = Vec::new();
+    for system in entries("verdicts").filter(|path| path.is_dir()) {
+        trials.extend(trials_of(&system, &system.join("tribunal.toml")));
+    }
+    for file in entries("outages").filter(|path| path.extension().is_some_and(|it| it == "toml")) {
+        trials.extend(trials_of(&file, &file));
+    }
+    trials.push(Trial::test("sockets-on-linux", sockets_on_linux).with_ignored_flag(true));
     trials.retain(|_| cfg!(systems));
     trials.sort_by(|a, b| a.name().cmp(b.name()));
     libtest_mimic::run(&Arguments::from_args(), trials).exit()
 }
 
-fn trial(system: &Path) -> Option<Trial> {
-    let file = fs::read_to_string(system.join("tribunal.toml")).ok()?;
-    let (name, is_quick) = (system.file_name()?.to_str()?, file.contains("# tier: default\n"));
-    let system = system.to_owned();
-    let run = move || {
-        let values = |key| file.lines().filter_map(move |line| line.strip_prefix(key));
-        let copy = tempfile::tempdir()?;
-        common::copy(&system, copy.path());
-        let flags = values("# flags: ").flat_map(|flags| flags.split(' '));
-        let variables = values("# env: ").filter_map(|it| it.split_once('='));
-        let mut command = common::tribunal(&["test"]);
-        let ran = common::run(command.args(flags).envs(variables).current_dir(&copy));
-        let ran = ran.exits(values("# exit: ").next().ok_or("expected `# exit: CODE`")?.parse()?);
-        let output = ran.out + &ran.err;
-        match values("# prints: ").find(|text| !output.contains(text)) {
-            Some(text) => Err(format!("no {text:?} in:\n{output}").into()),
-            None => Ok(()),
-        }
+fn directory(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests").join(name)
+}
+
+fn entries(name: &str) -> impl Iterator<Item = PathBuf> {
+    fs::read_dir(directory(name)).expect("the systems").flatten().map(|entry| entry.path())
+}
+
+/// Returns the values of the comments with a key.
+fn values<'a>(text: &'a str, key: &'a str) -> impl Iterator<Item = &'a str> {
+    text.lines()
+        .filter_map(move |line| line.strip_prefix("# ")?.strip_prefix(key)?.strip_prefix(": "))
+}
+
+/// Returns the test of a file, and that of its fix if it has one.
+fn trials_of(name: &Path, file: &Path) -> Vec<Trial> {
+    let text = fs::read_to_string(file).expect("a system");
+    let name = name.file_stem().unwrap_or_default().to_string_lossy();
+    let fixed = values(&text, "fixed by")
+        .map(|it| (format!("{name}-fixed"), format!("# exit: 0\n# env: {it}")));
+    let is_quick = values(&text, "tier").any(|tier| tier == "default");
+    let trial = |(name, comments): (String, String)| {
+        let file = file.to_owned();
+        Trial::test(name, move || run(&file, &comments)).with_ignored_flag(!is_quick)
     };
-    Some(Trial::test(name, run).with_ignored_flag(!is_quick))
+    fixed.chain([(name.to_string(), text.clone())]).map(trial).collect()
+}
+
+fn run(file: &Path, comments: &str) -> Result<(), Failed> {
+    let copy = tempfile::tempdir()?;
+    common::copy(file.parent().ok_or("expected a directory")?, copy.path());
+    let mut command = common::tribunal(&["test"]);
+    command.args(file.file_name()).args(values(comments, "flags").flat_map(|it| it.split(' ')));
+    command.envs(values(comments, "env").filter_map(|it| it.split_once('=')));
+    let code = values(comments, "exit").next().ok_or("expected `# exit: CODE`")?.parse()?;
+    let ran = common::run(command.current_dir(&copy)).exits(code);
+    let output = ran.out + &ran.err;
+    match values(comments, "prints").find(|text| !output.contains(text)) {
+        Some(text) => Err(format!("no {text:?} in:\n{output}").into()),
+        None => Ok(()),
+    }
+}
+
+/// Checks the expectations of `sockets.toml` against the host's kernel.
+fn sockets_on_linux() -> Result<(), Failed> {
+    let outages = directory("outages");
+    let ran = common::run(Command::new("python3").arg(outages.join("sockets.py"))).exits(0);
+    assert_eq!(ran.out, fs::read_to_string(outages.join("sockets.txt"))?);
+    Ok(())
 }

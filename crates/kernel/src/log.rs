@@ -75,6 +75,10 @@ pub enum Activity {
     /// A fault on a packet. It has the number from its [`PacketTrigger`](crate::PacketTrigger), or
     /// `None` if it was drawn at random.
     Packet(PacketFault, Option<usize>),
+    /// The [`ConnectionFault`](crate::ConnectionFault) with this id breaks a connection.
+    Break(u32),
+    /// The [`NameFault`](crate::NameFault) with this id affects a lookup.
+    Lookup(u32),
 }
 
 pub(crate) fn hash(bytes: &[u8]) -> u64 {

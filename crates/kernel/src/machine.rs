@@ -23,6 +23,8 @@ pub(crate) struct Machine {
     /// The number of threads that this incarnation has started.
     pub(crate) threads: u32,
     pub(crate) powered: bool,
+    /// Whether its process has started, and has not ended.
+    pub(crate) is_up: bool,
     pub(crate) power_losses: u32,
     pub(crate) paused: bool,
     /// Whether it pauses as soon as one of its programs tries to reach another machine.
@@ -84,6 +86,7 @@ impl Machine {
             incarnation: 0,
             threads: 0,
             powered: true,
+            is_up: false,
             power_losses: 0,
             paused: false,
             is_gated: false,
@@ -93,6 +96,10 @@ impl Machine {
             resources: Resources::default(),
             draws: BTreeMap::new(),
         }
+    }
+
+    pub(crate) fn has_name(&self, name: &str) -> bool {
+        [&self.name].into_iter().chain(&self.aliases).any(|own| own.eq_ignore_ascii_case(name))
     }
 
     /// Returns its process id. No real process has this id, so none can be affected by accident.
@@ -141,7 +148,7 @@ impl Machine {
     pub(crate) fn end_incarnation(&mut self) {
         self.incarnation += 1;
         self.threads = 0;
-        self.paused = false;
+        (self.paused, self.is_up) = (false, false);
         self.resources = Resources::default();
         self.draws.clear();
     }

@@ -4,6 +4,7 @@
 use crate::errno::SysResult;
 use crate::id::Id;
 use crate::log::PacketFault;
+use crate::net::ConnectionFault;
 use std::collections::VecDeque;
 use world::Edge;
 use world::parts::{IoError, Syscall};
@@ -47,12 +48,15 @@ pub struct PacketTrigger {
 pub(crate) struct Triggers {
     pub(crate) armed: Vec<(Id, Trigger)>,
     pub(crate) packets: Vec<PacketTrigger>,
+    pub(crate) connections: Vec<ConnectionFault>,
     /// Whether [`next_stop`](crate::next_stop) is to return early.
     pub(crate) is_interrupted: bool,
     /// When it returns at the latest.
     pub(crate) deadline: Option<u64>,
     /// Whether each line of a program's output interrupts it.
     pub(crate) watches_output: bool,
+    /// Whether each end of a connection interrupts it.
+    pub(crate) watches_closings: bool,
     /// The stops that the harness has not handled yet.
     pub(crate) stops: VecDeque<usize>,
 }

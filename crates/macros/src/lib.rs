@@ -24,6 +24,8 @@ use syn::{DeriveInput, Error, ExprArray, ItemFn, LitBool, LitInt, LitStr, parse_
 ///   count as unchecked. The `message` is a text that it must contain. This can be repeated
 /// - `allow_unchecked = ["crash", "Delete"]`: the faults that no result needs to follow, and the
 ///   operations that need not succeed
+/// - `available_during = "upgrade"`: the faults under which every operation must succeed
+/// - `name_server = true`: programs resolve names through DNS, as they do with the fault `dns`
 /// - `unsimulated = [("msgget", "ENOSYS")]`: calls that are not simulated, and their errors
 /// - `shrink = false`: do not shrink a failing case
 /// - `fault_period = "30s"`: the longest period of faults (default: 2 s, and up to 42 s in some
@@ -70,9 +72,9 @@ pub fn deserialize(item: TokenStream) -> TokenStream {
 const KNOWN: &str = "expected seeds, faults, calls, deadline_s, expected, ignore, \
                      allow_unchecked, unsimulated, shrink, fault_period, \
                      call_timeout, finish_timeout, startup_time, marks, allow_caught_panics, \
-                     disk, posix, io_errors, flavor or features";
+                     disk, posix, io_errors, name_server, available_during, flavor or features";
 const LISTS: [&str; 3] = ["marks", "allow_unchecked", "unsimulated"];
-const SWITCHES: [&str; 2] = ["allow_caught_panics", "io_errors"];
+const SWITCHES: [&str; 3] = ["allow_caught_panics", "io_errors", "name_server"];
 const TIMES: [&str; 4] = ["fault_period", "call_timeout", "finish_timeout", "startup_time"];
 
 struct Arguments {
@@ -140,6 +142,10 @@ impl Arguments {
             }
         } else if meta.path.is_ident("ignore") {
             self.ignore.push(known_failure(meta)?);
+        } else if meta.path.is_ident("available_during") {
+            let list = string("upgrade")?;
+            faults::check(&list.value()).map_err(|why| Error::new(list.span(), why))?;
+            self.options.extend(quote!(options.available_during = #list;));
         } else if TIMES.iter().any(|name| meta.path.is_ident(name)) {
             let (field, nanos) = (&meta.path, nanos(&string("5s")?)?);
             let time = quote!(::core::time::Duration::from_nanos(#nanos));

@@ -20,7 +20,6 @@ use worker::child::{Host, on_hangup};
 use worker::test_program::{
     ARGUMENT, Part, Request, Response, Role, Search, Searched, TestProgram, Typed, libtest_name,
 };
-use world::Faults;
 
 /// How long an interrupted search waits for its running cases. Its failures are saved already.
 const CASE_TIME: Duration = Duration::from_secs(5);
@@ -196,7 +195,7 @@ impl Settings {
         budget.time = flags.time.or(budget.time);
         budget.campaign = flags.campaign.or(budget.campaign);
         budget.jobs = flags.jobs.or(budget.jobs);
-        budget.narrow.faults = flags.faults.as_deref().map(Faults::of);
+        budget.narrow.faults = flags.faults;
         budget.except.extend(flags.except.iter().cloned());
         // In a long search, a common failure must not hide the rarer ones.
         budget.first = flags.first || !self.expects_pass || budget.time.is_none();

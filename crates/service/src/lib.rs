@@ -56,6 +56,7 @@ pub use subject::Trials;
 pub use trial::{Body, Client, Ending, Failure, Judgement, Machine, Trial};
 pub use world::parts::DiskModel;
 
+use world::parts::{AnyKind, SERVICE_DEFAULT, ServiceKind, parse_kinds};
 use world::{FaultKind, Faults};
 
 /// The engine's name in repros.
@@ -85,6 +86,12 @@ pub const KINDS: Faults = Faults::of(&[
     FaultKind::Reboot,
 ]);
 
+/// Those, and the kinds that only services have.
+pub const ALL_KINDS: Faults = KINDS.and(Faults::SERVICE);
+
+/// The fault kinds with which programs resolve names through DNS.
+pub const NAME_FAULTS: Faults = Faults::of_service(&[ServiceKind::Dns, ServiceKind::NewAddress]);
+
 /// The fault kinds with which the scheduler makes a node unavailable.
 const AIMED_KINDS: Faults = Faults::of(&[
     FaultKind::Cut,
@@ -94,14 +101,6 @@ const AIMED_KINDS: Faults = Faults::of(&[
     FaultKind::PowerLoss,
     FaultKind::Reboot,
 ]);
-
-/// The fault kinds that are injected only if a test lists them. For example, a correct service need
-/// not be idempotent, so retries are opt-in.
-const OPT_IN: Faults =
-    Faults::of(&[FaultKind::Retry, FaultKind::DuplicateRequest, FaultKind::Reboot]);
-
-/// The fault kinds of a test that lists none.
-pub const DEFAULT_KINDS: Faults = KINDS.without(OPT_IN);
 
 /// The things that a service's trial never tests, as text for its report.
 pub const NOT_EXERCISED: [&str; 4] = [
@@ -122,30 +121,20 @@ pub fn supported() -> Result<(), String> {
     }
 }
 
-/// Parses a list such as `crash,cut,pause`. An empty list means every kind but `retry`,
-/// `duplicate_request` and `reboot`, and `none` means no faults.
+/// Parses a list such as `default,reset`. An empty list means `default`, and `none` no faults.
 ///
 /// # Errors
 /// If a kind is unknown or not available for services. The message lists the available ones.
 pub fn kinds(list: &str) -> Result<Faults, String> {
-    let mut kinds = Faults::NONE;
-    if list.trim() == "none" {
-        return Ok(kinds);
+    let there = ALL_KINDS.list(", ");
+    let kinds = parse_kinds(list, SERVICE_DEFAULT)
+        .map_err(|name| format!("no fault kind {name:?}: services support {there}"))?;
+    if let Some(name) = kinds.without(ALL_KINDS).all().next().map(AnyKind::name) {
+        return Err(format!(
+            "fault kind {name:?} is not available for a service: choose from {there}"
+        ));
     }
-    let names: Vec<&str> = KINDS.iter().map(FaultKind::name).collect();
-    let there = names.join(", ");
-    for name in list.split(',').map(str::trim).filter(|name| !name.is_empty()) {
-        let kind: FaultKind = name
-            .parse()
-            .map_err(|_| format!("no fault kind {name:?}: services support {there}"))?;
-        if !KINDS.has(kind) {
-            return Err(format!(
-                "fault kind {name:?} is not available for a service: choose from {there}"
-            ));
-        }
-        kinds.add(kind);
-    }
-    Ok(if kinds.is_empty() { DEFAULT_KINDS } else { kinds })
+    Ok(if kinds.is_empty() && list.trim() != "none" { SERVICE_DEFAULT } else { kinds })
 }
 
 /// Picks one of `all`, which must not be empty.
@@ -162,11 +151,12 @@ mod tests {
         let two = Faults::of(&[FaultKind::Crash, FaultKind::Pause]);
         assert_eq!(kinds("crash, pause"), Ok(two));
         assert_eq!(kinds("none"), Ok(Faults::NONE));
-        assert_eq!(kinds("").map(|all| all.only(OPT_IN)), Ok(Faults::NONE));
-        assert_eq!(kinds("retry,duplicate_request,reboot"), Ok(OPT_IN));
+        assert_eq!(kinds(""), kinds("default"));
+        assert_eq!(kinds("default,retry,duplicate_request,reboot"), Ok(KINDS));
+        assert_eq!(kinds("dns,reset").map(|it| it.list(",")).as_deref(), Ok("reset,dns"));
         let refused = kinds("crash,bit_rot").expect_err("no disk rots");
         assert!(refused.contains("\"bit_rot\" is not available"), "{refused}");
-        assert!(refused.ends_with("client_crash, reboot"), "{refused}");
+        assert!(refused.ends_with("upgrade, clock_step"), "{refused}");
         assert!(kinds("crsh").expect_err("no such kind").contains("no fault kind \"crsh\""));
     }
 }

@@ -7,6 +7,7 @@ use crate::options::{ClientKind, Options};
 use crate::scenario::Service;
 use crate::scenario::config::Choices;
 use crate::scenario::event::EventData;
+use crate::scenario::faults::Effect;
 use crate::scenario::timing::recovery_time;
 use crate::script::{LinkAction, MachineAction};
 use crate::trial::{Answered, Body, Life, Lines, Trial, Workload};
@@ -67,7 +68,7 @@ pub(crate) fn run(body: Body<'_>, job: Job, shown: Shown, _: Option<&Server>) ->
     let _never = (job.options, ClientKind::can_be_partitioned);
     let _never = (Server::next_job, crate::scenario::starts::prefix);
     let _never = |shared: SharedRun| body(Trial::on(shared));
-    let _never = (EventData::store, Choices::fires, recovery_time, close_idle, shown.echo);
+    let _never = (EventData::Buggify, Choices::fires, recovery_time, close_idle, shown.echo);
     Outcome::unknown(WHY.to_owned()).into()
 }
 
@@ -105,6 +106,22 @@ impl SharedRun {
     }
 
     pub(crate) fn run(&self, _: NodeId, _: &Command) {
+        match *self.nothing {}
+    }
+
+    pub(crate) fn serve_versions(&self, _: NodeId, _: Life, _: Life) {
+        match *self.nothing {}
+    }
+
+    pub(crate) fn run_versions(&self, _: NodeId, _: &Command, _: &Command) {
+        match *self.nothing {}
+    }
+
+    pub(crate) fn inject(&self, _: NodeId, _: Option<NodeId>, _: Effect) {
+        match *self.nothing {}
+    }
+
+    pub(crate) fn restore_name(&self, _: NodeId) {
         match *self.nothing {}
     }
 

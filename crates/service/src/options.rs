@@ -2,7 +2,8 @@
 
 use std::sync::OnceLock;
 use std::time::Duration;
-use world::parts::DiskModel;
+use world::Faults;
+use world::parts::{DiskModel, SERVICE_DEFAULT, parse_kinds};
 
 /// Further settings of a trial. `#[tribunal::test]` has an option for each.
 ///
@@ -44,6 +45,10 @@ pub struct Options {
     pub unsimulated: &'static [(&'static str, &'static str)],
     /// The start of the signature of the failure that the test expects.
     pub expected: Option<&'static str>,
+    /// The kinds of faults under which every operation must succeed, such as `"upgrade"`.
+    pub available_during: &'static str,
+    /// Whether programs resolve names through DNS even without the faults `dns` and `new_address`.
+    pub name_server: bool,
     /// The kind of clients. Only a `tribunal.toml` has other ones than closures.
     #[doc(hidden)]
     pub client_kind: ClientKind,
@@ -119,6 +124,15 @@ impl ClientKind {
 }
 
 impl Options {
+    pub(crate) fn available_kinds(&self) -> Faults {
+        parse_kinds(self.available_during, SERVICE_DEFAULT).unwrap_or_default()
+    }
+
+    /// Returns how long a process gets to recover from a fault and listen again.
+    pub(crate) fn time_to_start(&self) -> Duration {
+        self.startup_time.unwrap_or(Duration::from_secs(1))
+    }
+
     /// Returns the disk model that `disk` and `posix` select.
     pub(crate) fn disk_model(&self) -> DiskModel {
         if self.posix { DiskModel::Posix } else { self.disk }

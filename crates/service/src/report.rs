@@ -2,7 +2,7 @@
 
 use crate::evidence::rules::{Campaign, NETWORK_FAULTS, NO_TRAFFIC};
 use crate::evidence::{Check, Count, Fact, Hit};
-use crate::{ClientKind, DiskModel, NOT_EXERCISED, execution};
+use crate::{ALL_KINDS, ClientKind, DiskModel, NOT_EXERCISED, execution};
 use explorer::story::plural;
 use explorer::{Counterexample, Report};
 use serde_json::{Value, json};
@@ -82,6 +82,7 @@ impl Campaign<'_> {
             ("the history", totals.checked_by(|it| *it == Check::History)),
             ("assertions", totals.checked_by(|it| matches!(it, Check::Assertion(_)))),
             ("exit statuses", totals.checked_by(|it| matches!(it, Check::Exit(_)))),
+            ("availability", totals.cases(&Fact::Available)),
             ("only recovery", totals.checked_by(|it| *it == Check::Recovery)),
         ];
         checks.retain(|(_, cases)| *cases > 0);
@@ -222,7 +223,7 @@ impl Campaign<'_> {
 
     /// Returns the keys of `unsimulated` that have certainly had no effect.
     fn unused_assumptions(&self) -> Vec<&str> {
-        let Self { report, totals, options } = self;
+        let Self { report, totals, options, .. } = self;
         let used = totals.facts.keys().filter_map(|fact| match fact {
             Fact::Unsimulated(text) => Some(text.split_once(" is not simulated, ")?.0),
             _ => None,
@@ -257,6 +258,10 @@ impl Campaign<'_> {
             if let Fact::Fallback(call) = fact {
                 untested.push(format!("{call}: it fails with ENOSYS, as on an older kernel"));
             }
+        }
+        let off = ALL_KINDS.without(self.kinds);
+        if !off.is_empty() && self.options.client_kind != ClientKind::Maelstrom {
+            untested.push(format!("the kinds that are not in `faults`: {}", off.list(", ")));
         }
         untested.iter().map(|what| format!("  not exercised   {what}")).collect()
     }

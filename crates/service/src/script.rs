@@ -3,6 +3,7 @@
 use crate::evidence::Fact;
 use crate::execution::{self, SharedRun};
 use crate::request::Request;
+use crate::scenario::faults::Effect;
 use crate::trial::{Answered, Client, Failure, Machine, Trial, Workload, to_data, typed};
 use history::History;
 use proptest::strategy::Strategy;
@@ -11,6 +12,7 @@ use serde::de::DeserializeOwned;
 use std::fmt::Debug;
 use std::marker::PhantomData;
 use std::time::Duration;
+use world::parts::{Breakage, LookupFault, Phase};
 
 /// How often [`Script::call_each`] tries one machine, and the time between two tries.
 const TRIES: u32 = 20;
@@ -23,6 +25,7 @@ pub(crate) enum MachineAction {
     CutPower,
     Pause,
     Resume,
+    Wipe,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -227,5 +230,82 @@ impl Machine {
     /// If the machine runs a closure, whose output is not captured.
     pub async fn wait_for_output(&self, text: &str) -> String {
         self.shared.await_output(self.id, text).await
+    }
+}
+
+/// Scripted faults on connections, names, clocks and deployments. Those on connections hit the
+/// machine's connections with `peer`, or with any machine or client if that is `None`.
+impl Machine {
+    /// Resets the open connections. Both ends keep running.
+    pub fn reset_connections(&self, peer: Option<&Self>) {
+        self.break_connections(peer, Phase::Open, 0, Breakage::Reset);
+    }
+
+    /// Resets the next connection on which a reply is sent, after this many of its bytes.
+    pub fn reset_next_reply(&self, peer: Option<&Self>, bytes: u32) {
+        self.break_connections(peer, Phase::Reply { bytes }, 1, Breakage::Reset);
+    }
+
+    /// Drops all further packets of the open connections, even after the heal. New ones work.
+    #[doc(alias = "half_open")]
+    pub fn silence_connections(&self, peer: Option<&Self>) {
+        self.break_connections(peer, Phase::Open, 0, Breakage::Silence);
+    }
+
+    fn break_connections(&self, peer: Option<&Self>, phase: Phase, nth: u32, breakage: Breakage) {
+        self.shared.inject(self.id, peer.map(|it| it.id), Effect::Break { phase, nth, breakage });
+    }
+
+    /// Makes lookups of the machine's names fail, until [`restore_lookups`](Self::restore_lookups).
+    /// Programs are affected only if the test has the fault `dns` or the option `name_server`.
+    #[doc(alias = "dns")]
+    pub fn fail_lookups(&self) {
+        self.disturb_lookups(LookupFault::Fail);
+    }
+
+    /// Like [`fail_lookups`](Self::fail_lookups), but they succeed after this time.
+    pub fn slow_lookups(&self, by: Duration) {
+        self.disturb_lookups(LookupFault::Slow(by));
+    }
+
+    /// Like [`fail_lookups`](Self::fail_lookups), but the names do not exist while it is down.
+    pub fn hide_name_while_down(&self) {
+        self.disturb_lookups(LookupFault::Vanish);
+    }
+
+    /// Ends the scripted faults on lookups of the machine's names.
+    pub fn restore_lookups(&self) {
+        self.shared.restore_name(self.id);
+    }
+
+    fn disturb_lookups(&self, lookups: LookupFault) {
+        self.shared.inject(self.id, None, Effect::Dns { lookups, lasts: Duration::MAX });
+    }
+
+    /// Restarts the machine at another address. Its names follow, and the old address goes silent.
+    /// A machine that is down moves when it starts.
+    pub fn restart_at_new_address(&self) {
+        self.shared.inject(self.id, None, Effect::NewAddress { down: Duration::ZERO });
+    }
+
+    /// Restarts the machine with its new version. It keeps that version when it crashes.
+    pub fn deploy(&self) {
+        self.shared.inject(self.id, None, Effect::Deploy { is_new: true });
+    }
+
+    /// Restarts the machine with its old version.
+    pub fn roll_back(&self) {
+        self.shared.inject(self.id, None, Effect::Deploy { is_new: false });
+    }
+
+    /// Moves the machine's wall clock for good.
+    pub fn step_clock(&self, seconds: i64) {
+        self.shared.inject(self.id, None, Effect::ClockStep { seconds });
+    }
+
+    /// Restarts the machine with the disk that [`setup`](Self::setup) or
+    /// [`load_disk`](Self::load_disk) gave it, or else with an empty one.
+    pub fn wipe(&self) {
+        self.shared.act_on_machine(self.id, MachineAction::Wipe);
     }
 }

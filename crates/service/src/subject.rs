@@ -14,6 +14,7 @@ use std::path::Path;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use world::Seed;
+use world::parts::ServiceKind;
 
 /// A search with fewer cases runs more, until a fault takes effect or it has run this many.
 const MIN_CASES_WITHOUT_EFFECT: u64 = 32;
@@ -40,15 +41,24 @@ impl<'a> Trials<'a> {
         totals
     }
 
+    fn campaign<'b>(&self, report: &'b Report, totals: &'b Totals) -> Campaign<'b> {
+        Campaign { report, totals, options: self.service.options, kinds: self.service.faults }
+    }
+
     /// Makes a campaign without a failure unknown, for the reasons that `rules` returns.
     fn judge(&self, report: &mut Report, rules: fn(&Campaign<'_>) -> Vec<Reason>) {
+        let totals = &self.totals();
+        for kind in ServiceKind::ALL.into_iter().filter(|it| totals.has(&Fact::Drawn(*it))) {
+            let tally = report.faults.entry(kind.name()).or_default();
+            (tally.drawn, tally.effective) =
+                [Fact::Drawn(kind), Fact::Hit(kind)].map(|it| totals.cases(&it)).into();
+        }
         if report.unknown > 0 {
             // Runs that were cut short explain any lack of evidence.
             report.vacuous.clear();
         } else if report.findings.is_empty() && !report.interrupted && report.cases > 0 {
-            let campaign =
-                Campaign { report, totals: &self.totals(), options: self.service.options };
-            let reasons = rules(&campaign).into_iter().map(|reason| reason.text);
+            let reasons =
+                rules(&self.campaign(report, totals)).into_iter().map(|reason| reason.text);
             // If every operation has failed, the reason with their most common error comes first.
             let at = if matches!(report.operations, (1.., 0)) { report.vacuous.len() } else { 0 };
             report.vacuous.splice(at..at, reasons);
@@ -161,7 +171,7 @@ impl Subject for Trials<'_> {
 
     fn summary(&self, report: &Report, failure: Option<&Counterexample>) -> Summary {
         let totals = &self.totals();
-        let campaign = Campaign { report, totals, options: self.service.options };
+        let campaign = self.campaign(report, totals);
         let mut lines =
             Vec::from_iter(failure.and_then(|it| report::note(it, campaign.options.client_kind)));
         if self.service.has_counted_calls()

@@ -10,6 +10,7 @@ use std::num::NonZero;
 use std::time::Duration;
 use toml::Spanned;
 use world::case::MAX_NODES;
+use world::parts::{SYSTEM_DEFAULT, ServiceKind, parse_kinds};
 use world::{FaultKind, Faults};
 
 /// The kinds of faults that deliver a request again.
@@ -30,6 +31,10 @@ pub(crate) struct File {
     pub(crate) seeds: Option<NonZero<u64>>,
     #[serde(default, deserialize_with = "faults")]
     pub(crate) faults: Option<Faults>,
+    #[serde(default, deserialize_with = "faults")]
+    pub(crate) available_during: Option<Faults>,
+    #[serde(default)]
+    pub(crate) name_server: bool,
     pub(crate) calls: Option<Count<10_000>>,
     pub(crate) fault_period: Option<Time>,
     pub(crate) call_timeout: Option<Spanned<Time>>,
@@ -110,6 +115,8 @@ pub(crate) struct Group {
     pub(crate) files: Option<Spanned<String>>,
     pub(crate) setup: Option<Script>,
     pub(crate) run: Script,
+    /// The command of the new version.
+    pub(crate) upgrade: Option<Script>,
     pub(crate) ready: Option<Spanned<Ready>>,
     #[serde(default)]
     pub(crate) after: Vec<Spanned<String>>,
@@ -243,13 +250,9 @@ fn faults<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Faults>, 
     if list.trim_matches([',', ' ']).is_empty() {
         return Err(D::Error::custom("expected kinds of faults, or \"none\""));
     }
-    let names = || list.split(',').map(str::trim).filter(|name| !name.is_empty());
-    if let Some(name) = names().find(|it| it.parse::<FaultKind>().is_err() && list.trim() != "none")
-    {
-        return Err(D::Error::custom(format!("no fault kind {name:?}: {}", choices())));
-    }
-    let kinds: Vec<FaultKind> = names().flat_map(str::parse).collect();
-    supported(Faults::of(&kinds)).map(Some).map_err(D::Error::custom)
+    let kinds = parse_kinds(&list, SYSTEM_DEFAULT);
+    let kinds = kinds.map_err(|name| format!("no fault kind {name:?}: {}", choices()));
+    kinds.and_then(supported).map(Some).map_err(D::Error::custom)
 }
 
 fn machine_faults<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Faults>, D::Error> {
@@ -261,15 +264,14 @@ fn machine_faults<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<F
 
 /// Refuses the kinds of faults that cannot hit a system.
 fn supported(kinds: Faults) -> Result<Faults, String> {
-    match kinds.without(service::KINDS).iter().next() {
+    match kinds.without(service::ALL_KINDS).all().next() {
         Some(kind) => Err(format!("the fault {kind} is not available here: {}", choices())),
         None => Ok(kinds),
     }
 }
 
 fn choices() -> String {
-    let names: Vec<_> = service::KINDS.iter().map(FaultKind::name).collect();
-    format!("choose from {}", names.join(", "))
+    format!("choose from {}", service::ALL_KINDS.list(", "))
 }
 
 fn check<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Check>, D::Error> {
@@ -279,8 +281,7 @@ fn check<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Check>, D:
 impl File {
     /// Returns the kinds of faults of a machine that lists none.
     pub(crate) fn default_faults(&self) -> Faults {
-        let usual = service::DEFAULT_KINDS.without(CLIENT_FAULTS);
-        self.faults.unwrap_or(if self.workload.is_some() { usual } else { Faults::NONE })
+        self.faults.unwrap_or(if self.workload.is_some() { SYSTEM_DEFAULT } else { Faults::NONE })
     }
 
     /// Returns the kinds of faults on any machine or call.
@@ -296,16 +297,20 @@ impl File {
 
     /// Refuses the kinds of faults that cannot hit this system.
     pub(crate) fn supports(&self, kinds: Faults) -> Result<Faults, String> {
-        match supported(kinds)?.only(CLIENT_FAULTS).iter().next() {
-            Some(kind) if self.workload.is_none() => {
-                Err(format!("the fault {kind} is not available for Maelstrom's nodes"))
-            }
-            Some(kind) if !kinds.only(REPEATS).is_empty() && !self.duplicates() => Err(format!(
-                "the fault {} needs a machine with `duplicate = {{ paths = [\"/charge\"] }}`",
-                kinds.only(REPEATS).iter().next().unwrap_or(kind)
-            )),
-            _ => Ok(kinds),
+        let of_workloads = supported(kinds)?.only(CLIENT_FAULTS.and(Faults::SERVICE));
+        if let Some(kind) = of_workloads.all().next().filter(|_| self.workload.is_none()) {
+            return Err(format!("the fault {kind} is not available for Maelstrom's nodes"));
         }
+        if let Some(kind) = kinds.only(REPEATS).iter().next().filter(|_| !self.duplicates()) {
+            return Err(format!(
+                "the fault {kind} needs a machine with `duplicate = {{ paths = [\"/charge\"] }}`"
+            ));
+        }
+        let has_upgrade = self.machines.values().any(|group| group.upgrade.is_some());
+        if kinds.includes(ServiceKind::Upgrade) && !has_upgrade {
+            return Err("the fault upgrade needs a machine with `upgrade = \"COMMAND\"`".into());
+        }
+        Ok(kinds)
     }
 }
 

@@ -35,6 +35,8 @@ pub(crate) struct Member<'a> {
     pub(crate) machine: Machine,
     /// The latest incarnation that was ready, or 0.
     ready: Cell<u32>,
+    /// How long its first start has taken.
+    pub(crate) startup: Cell<Duration>,
 }
 
 impl<'a> Machines<'a> {
@@ -73,6 +75,7 @@ impl<'a> Machines<'a> {
                     id,
                     machine,
                     ready: Cell::new(0),
+                    startup: Cell::default(),
                 });
             }
         }
@@ -122,8 +125,40 @@ impl<'a> Machines<'a> {
         if let Some(grace) = group.stop_grace {
             machine.stop_with_sigterm(grace.0);
         }
-        machine.run(self.command(member, group.run.get_ref()));
+        let old = self.command(member, group.run.get_ref());
+        match &group.upgrade {
+            Some(new) => machine.run_versions(old, self.command(member, new.get_ref())),
+            None => machine.run(old),
+        }
         self.await_ready(member).await;
+        member.startup.set(self.driver.uptime(member.id));
+    }
+
+    /// Tells each rolling upgrade when it may go on to its next machine.
+    pub(crate) async fn watch_upgrades<T>(&self) -> T {
+        loop {
+            let node = self.driver.deployment().await;
+            for member in self.members.iter().filter(|member| Some(member.id) == node) {
+                self.await_start(member).await;
+            }
+        }
+    }
+
+    /// Like [`await_ready`](Self::await_ready), but a machine without `ready` always gets its time.
+    pub(crate) async fn await_start(&self, member: &Member<'_>) {
+        while member.group.ready.is_none() && !self.has_had_time(member) {
+            sleep(POLL_INTERVAL).await;
+        }
+        self.await_ready(member).await;
+    }
+
+    fn startup_time(&self) -> Duration {
+        self.file.startup_time.map_or(STARTUP_TIME, |it| it.0)
+    }
+
+    fn has_had_time(&self, Member { id, .. }: &Member<'_>) -> bool {
+        let has_run = self.driver.is_up(*id) && self.driver.uptime(*id) >= self.startup_time();
+        has_run || self.driver.keeps_exiting(*id) || self.driver.is_stopped(*id)
     }
 
     pub(crate) async fn await_ready(&self, member: &Member<'_>) {
@@ -144,7 +179,11 @@ impl<'a> Machines<'a> {
                 self.driver.await_ready_line(*id, output).await;
             }
             None if ready.get() == 0 => {
-                sleep(self.file.startup_time.map_or(STARTUP_TIME, |it| it.0)).await
+                sleep(self.startup_time()).await;
+                // An early crash has restarted it.
+                if matches!(member.group.restart, Restart::Any(false)) {
+                    until(|| incarnation() == 1 || self.has_had_time(member)).await;
+                }
             }
             Some(Ready::Output { .. }) | None => {}
         }
@@ -153,6 +192,7 @@ impl<'a> Machines<'a> {
             self.driver.await_ready(*id, works, "it fails soon after each start").await;
         }
         ready.set(incarnation());
+        self.driver.note_ready(*id);
     }
 }
 

@@ -7,7 +7,7 @@ use explorer::subject::{Error, Subject};
 use explorer::{Budget, CaseOptions, Verdict, signature};
 use runner::Settings;
 use service::driver::{Driver, Fact, set_project_root};
-use service::{ClientKind, Limits, Options, Trial, Trials};
+use service::{ClientKind, Limits, NAME_FAULTS, Options, Trial, Trials};
 use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
@@ -51,6 +51,8 @@ fn options(file: &File) -> Options {
     let aliases = file.machines.values().flat_map(|group| &group.aliases);
     let hosts = file.machines.keys().chain(aliases).map(|name| leak(name.get_ref()));
     options.hosts = hosts.collect::<Vec<_>>().leak();
+    options.available_during = file.available_during.map_or("", |kinds| leak(&kinds.list(",")));
+    options.name_server = file.name_server || !file.all_faults().only(NAME_FAULTS).is_empty();
     options.client_kind =
         file.workload.as_ref().map_or(ClientKind::Maelstrom, |it| ClientKind::Programs {
             operations: it.operations(file),
@@ -140,7 +142,9 @@ impl runner::Test for Test {
             service.expected = explorer::Expected::Violated;
         }
         let narrow = CaseOptions { engine: Some(engine), ..budget.narrow };
-        work(&Trials::new(&service, narrow.clone()), Budget { narrow, ..budget });
+        // A copy of the file that runs a fixed release then tries the same seeds.
+        let campaign = budget.campaign.or(Some(explorer::campaign_of("tribunal.toml")));
+        work(&Trials::new(&service, narrow.clone()), Budget { narrow, campaign, ..budget });
         Ok(())
     }
 

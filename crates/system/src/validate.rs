@@ -11,7 +11,9 @@ use std::num::NonZero;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use toml::Spanned;
+use world::Faults;
 use world::case::MAX_NODES;
+use world::parts::ServiceKind;
 
 /// The answer to a Compose file.
 const COMPOSE: &str =
@@ -94,6 +96,13 @@ pub(crate) fn warnings(file: &File) -> Vec<String> {
             warnings.push(format!("`{key}` goes on if `{line}` fails: start it with `set -e`"));
         }
     }
+    let has_script = file.workload.iter().any(|it| it.script.is_some());
+    for (name, group) in file.machines.iter().filter(|(_, it)| it.upgrade.is_some() && !has_script)
+    {
+        if !group.faults.unwrap_or(file.default_faults()).includes(ServiceKind::Upgrade) {
+            warnings.push(format!("{name} never runs its `upgrade`: add `upgrade` to `faults`"));
+        }
+    }
     let values = variables(file).flat_map(Variables::values);
     let commands = file.machines.values().map(|group| group.run.get_ref().as_str());
     let mut texts = variables(file).flat_map(Variables::values).map(String::as_str).chain(commands);
@@ -144,7 +153,8 @@ fn check(file: &File) -> Result<(), Mistake> {
             return mistake(name, "this is not a valid environment variable");
         }
     }
-    file.supports(file.default_faults()).map_err(|why| Mistake(None, why))?;
+    file.supports(file.default_faults().and(file.all_faults().only(Faults::SERVICE)))
+        .map_err(|why| Mistake(None, why))?;
     match (&file.workload, &file.maelstrom, file.machines.is_empty()) {
         (None, Some(maelstrom), true) => check_maelstrom(maelstrom),
         (_, Some(maelstrom), _) => {
@@ -199,7 +209,9 @@ fn check_machines(file: &File) -> Result<(), Mistake> {
         if let Some(files) = group.files.as_ref().filter(|it| !Path::new(it.get_ref()).is_dir()) {
             return mistake(files, format!("{:?} is not a directory", files.get_ref()));
         }
-        for (index, script) in group.setup.iter().chain([&group.run]).enumerate() {
+        for (index, script) in
+            group.setup.iter().chain([&group.run]).chain(&group.upgrade).enumerate()
+        {
             check_script(script, index == 0 && group.files.is_none())?;
         }
     }

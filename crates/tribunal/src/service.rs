@@ -254,7 +254,9 @@ impl runner::Test for ServiceTest<'_> {
         loud: bool,
         work: &mut dyn FnMut(&dyn Subject, Budget),
     ) -> Result<(), Error> {
-        if let Some(kind) = budget.narrow.faults.and_then(|it| it.without(KINDS).iter().next()) {
+        if let Some(kind) =
+            budget.narrow.faults.and_then(|it| it.without(service::ALL_KINDS).all().next())
+        {
             return Err(Error::Unsupported(format!(
                 "the fault {kind} is not available for a service"
             )));

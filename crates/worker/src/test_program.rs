@@ -17,7 +17,7 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use world::FaultKind;
+use world::Faults;
 
 /// The environment variable that holds the role. It is unset in the process that cargo starts.
 const ROLE: &str = "TRIBUNAL_ROLE";
@@ -109,7 +109,7 @@ pub struct Search {
     /// The directory for new cases.
     pub repros: Option<PathBuf>,
     /// The kinds of faults.
-    pub faults: Option<Vec<FaultKind>>,
+    pub faults: Option<Faults>,
     /// The known failures to ignore, as in [`explorer::Budget::except`].
     #[serde(default)]
     pub except: Vec<String>,

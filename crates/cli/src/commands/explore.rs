@@ -29,6 +29,7 @@ use runner::{Failures, SavedFailure};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use world::Faults;
 use world::Mutant;
 
 /// The default number of cases per scenario.
@@ -67,6 +68,9 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     }
     let engine = arguments.engine.as_deref();
     check_strategy(arguments)?;
+    if let Some(kind) = arguments.faults.and_then(|it| it.only(Faults::SERVICE).all().next()) {
+        return Err(Failure::usage(format!("only services and programs have the fault {kind}")));
+    }
     if let Some(other) = engine.filter(|engine| engines::is_non_heap(engine)) {
         drop_synchronous(&mut chosen, other, !arguments.scenarios.is_empty())?;
     }

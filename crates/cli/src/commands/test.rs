@@ -3,7 +3,7 @@
 pub(super) mod shards;
 
 use super::explore::Output;
-use super::values::{duration, fault_list, faults};
+use super::values::{duration, fault_list, short_fault_list, system_faults};
 use crate::exit::{self, Failure};
 use crate::report::results::Results;
 use crate::report::{junit, searched};
@@ -39,8 +39,9 @@ pub(crate) struct Arguments {
     /// Run the case of this seed once, and show the programs' output
     #[arg(long, value_name = "S", conflicts_with_all = ["seeds", "budget"])]
     seed: Option<SeedToken>,
-    /// The kinds of faults instead of the file's, separated by commas, or `none`
-    #[arg(long, value_name = "KINDS", value_parser = faults)]
+    /// The kinds of faults instead of the file's, separated by commas, or `none`; `default`
+    /// stands for those of a file that lists none
+    #[arg(long, value_name = "KINDS", value_parser = system_faults)]
     faults: Option<Faults>,
     /// Ignore failures with this signature, like the file's `ignore`; with `SIGNATURE ~ TEXT`, only
     /// those whose message contains the text; can be repeated
@@ -177,13 +178,12 @@ impl Arguments {
     }
 
     fn search(&self, file: &Path) -> Result<Search, Failure> {
-        let faults: Option<Vec<_>> = self.faults.map(|kinds| kinds.iter().collect());
         let mut arguments = "test".to_owned();
         if file != Path::new(systems::FILE) {
             arguments += &format!(" {}", paste::quote(&file.to_string_lossy()));
         }
         if let Some(kinds) = self.faults {
-            arguments += &format!(" --faults {}", fault_list(kinds));
+            arguments += &format!(" --faults {}", short_fault_list(kinds));
         }
         let directory = file.parent().unwrap_or(file).to_owned();
         Ok(Search {
@@ -195,7 +195,7 @@ impl Arguments {
             first: self.first,
             no_shrink: self.no_shrink,
             repros: self.repros.as_deref().map(repros::for_test).transpose()?,
-            faults,
+            faults: self.faults,
             except: self.except.clone(),
             rerun: None,
             part: Part::Whole,

@@ -2,7 +2,8 @@
 
 use crate::terminal::suggest::suggestion;
 use explorer::Strategy;
-use world::{FaultKind, Faults};
+use world::Faults;
+use world::parts::{SERVICE_DEFAULT, SYSTEM_DEFAULT, parse_kinds};
 
 pub(crate) use runner::overrides::parse_duration as duration;
 
@@ -14,22 +15,33 @@ pub(crate) fn strategy(name: &str) -> Result<Strategy, String> {
 }
 
 pub(crate) fn faults(text: &str) -> Result<Faults, String> {
-    let mut kinds = Faults::NONE;
-    if text != "none" {
-        for name in text.split(',') {
-            let name = name.trim();
-            kinds.add(name.parse().map_err(|_: String| {
-                let all: Vec<&str> = FaultKind::ALL.iter().map(|kind| kind.name()).collect();
-                let nearest = suggestion(all.iter().copied(), name);
-                format!("no kind of fault {name:?}{nearest}; expected one of {}", all.join(", "))
-            })?);
-        }
-    }
-    Ok(kinds)
+    kinds(text, SERVICE_DEFAULT)
+}
+
+pub(crate) fn system_faults(text: &str) -> Result<Faults, String> {
+    kinds(text, SYSTEM_DEFAULT)
+}
+
+fn kinds(text: &str, default: Faults) -> Result<Faults, String> {
+    let is_blank = text.split(',').any(|name| name.trim().is_empty());
+    let kinds = if is_blank { Err("") } else { parse_kinds(text, default) };
+    kinds.map_err(|name| {
+        let all = Faults::ALL.and(Faults::SERVICE);
+        let nearest = suggestion(all.all().map(|kind| kind.name()), name);
+        format!("no kind of fault {name:?}{nearest}; expected one of {}", all.list(", "))
+    })
 }
 
 /// Formats kinds of faults as `--faults` takes them.
 pub(crate) fn fault_list(kinds: Faults) -> String {
-    let names: Vec<_> = kinds.iter().map(|kind| kind.name()).collect();
-    if names.is_empty() { "none".to_owned() } else { names.join(",") }
+    kinds.list(",")
+}
+
+/// Like [`fault_list`], with `default` for a system's default kinds.
+pub(crate) fn short_fault_list(kinds: Faults) -> String {
+    match kinds.without(SYSTEM_DEFAULT) {
+        _ if kinds.only(SYSTEM_DEFAULT) != SYSTEM_DEFAULT => fault_list(kinds),
+        Faults::NONE => "default".to_owned(),
+        others => format!("default,{}", fault_list(others)),
+    }
 }

@@ -13,7 +13,7 @@ use crate::search::{Search, Strategy, Sweep, case_of};
 use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
-use world::{FaultKind, Seed};
+use world::Seed;
 
 /// Identifies one case of a scenario. This is the "seed" that a failure prints, and that `--seed`
 /// and `TRIBUNAL_SEED` accept. A token yields the same case as long as the code and the
@@ -44,10 +44,7 @@ impl SeedToken {
 
     /// Returns the flags of `explore` that run this case, for a campaign with this `narrow`.
     pub fn flags(self, narrow: &CaseOptions) -> Vec<String> {
-        let kinds = narrow.faults.map(|kinds| match kinds.is_empty() {
-            true => "none".to_owned(),
-            false => kinds.iter().map(FaultKind::name).collect::<Vec<_>>().join(","),
-        });
+        let kinds = narrow.faults.map(|kinds| kinds.list(","));
         let flags = [
             ("--seed", Some(self.to_string())),
             ("--mutant", narrow.mutant.as_ref().map(ToString::to_string)),

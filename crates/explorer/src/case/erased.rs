@@ -264,6 +264,10 @@ pub trait Erased: Send + Sync {
     fn valid(&self, case: &AnyCase) -> bool;
     /// [`Scenario::vary_case`]
     fn vary_case(&self, case: &mut AnyCase);
+    /// [`Scenario::own_faults`]
+    fn own_faults(&self, nodes: &[AnyConfig]) -> Vec<(u32, String)>;
+    /// [`Scenario::remove_own_fault`]
+    fn remove_own_fault(&self, nodes: &mut Vec<AnyConfig>, id: u32);
     /// [`Scenario::has_script`]
     fn has_script(&self) -> bool;
     /// Returns whether [`Scenario::admits`] each fault of a case.
@@ -411,6 +415,16 @@ impl<S: Scenario> Erased for S {
         let mut varied = typed::<S>(case);
         Scenario::vary_case(self, &mut varied);
         *case = erase::<S::Node>(&varied);
+    }
+
+    fn own_faults(&self, nodes: &[AnyConfig]) -> Vec<(u32, String)> {
+        Scenario::own_faults(self, &downcast_nodes(nodes))
+    }
+
+    fn remove_own_fault(&self, nodes: &mut Vec<AnyConfig>, id: u32) {
+        let mut typed = downcast_nodes(nodes).into_owned();
+        Scenario::remove_own_fault(self, &mut typed, id);
+        *nodes = erase_nodes(typed);
     }
 
     fn has_script(&self) -> bool {

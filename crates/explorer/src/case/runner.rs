@@ -3,7 +3,7 @@
 use super::erased::{AnyCase, Erased};
 use super::inputs::Inputs;
 use super::text;
-use crate::run::engine::{Engine, Judged};
+use crate::run::engine::{Engine, Judged, Purpose, Traced};
 use crate::run::logs::{self, Capture};
 use crate::run::look::Seen;
 use crate::run::outcome::{Outcome, Record};
@@ -37,30 +37,22 @@ pub(crate) struct Runner<'a> {
     steps: Option<u64>,
     turn: Option<&'a Turn>,
     look: Option<&'a Mutex<Vec<Seen>>>,
-    logs: bool,
     purpose: Purpose,
-}
-
-/// The purpose of a run, which determines how much detail it needs, and whether it may start from a
-/// snapshot.
-#[derive(Clone, Copy, PartialEq)]
-enum Purpose {
-    Story,
-    Shrinking,
-    Comparing,
 }
 
 impl<'a> Runner<'a> {
     /// Creates a runner for `engine`, or for the heap engine if that is `None`.
     pub(crate) fn new(scenario: &'a dyn Erased, engine: Option<&'a Arc<dyn Engine>>) -> Self {
         let (ignored_checker, steps, turn, look) = (None, None, None, None);
-        let (logs, purpose) = (false, Purpose::Story);
-        Self { scenario, engine, ignored_checker, steps, turn, look, logs, purpose }
+        Self { scenario, engine, ignored_checker, steps, turn, look, purpose: Purpose::Story }
     }
 
     /// Includes the log lines that `RUST_LOG` selects in recorded runs.
     pub(crate) fn with_logs(self) -> Self {
-        Self { logs: logs::is_enabled(), ..self }
+        Self {
+            purpose: if logs::is_enabled() { Purpose::StoryWithLogs } else { self.purpose },
+            ..self
+        }
     }
 
     /// Lets the engine reuse earlier runs, and omit the details that are only for display.
@@ -101,17 +93,20 @@ impl<'a> Runner<'a> {
     pub(crate) fn judge(&self, case: &AnyCase) -> Outcome {
         match self.engine {
             None => self.scenario.run(case, self.watch(false)).0,
-            Some(engine) => self.run_on_engine(&**engine, case, false).0,
+            Some(engine) => match self.text_for(&**engine, case) {
+                Ok(text) if self.purpose == Purpose::Shrinking => {
+                    engine.judge_for_shrinking(&self.scenario, &text)
+                }
+                Ok(text) => engine.judge_scenario(&self.scenario, &text, false).0,
+                Err(why) => Outcome::unknown(why),
+            },
         }
     }
 
     /// Like [`Runner::judge`], for a case that a campaign counts. Unless `is_cold`, it may start
     /// from a snapshot.
     pub(crate) fn judge_for_search(&self, case: &AnyCase, is_cold: bool) -> Judged {
-        let engine = self.engine.filter(|engine| engine.sees_syscalls());
-        let is_own_mutant = matches!(case.mutant, Some(Mutant::Own(_)));
-        match engine.filter(|_| !is_own_mutant).and_then(|it| Some((it, text::to_toml(case).ok()?)))
-        {
+        match self.engine.and_then(|it| Some((it, self.text_for(&**it, case).ok()?))) {
             Some((engine, text)) => engine.judge_for_search(&self.scenario, &text, is_cold),
             None => self.judge(case).into(),
         }
@@ -119,15 +114,23 @@ impl<'a> Runner<'a> {
 
     /// Like [`Runner::judge`], but also records every event.
     pub(crate) fn record(&self, case: &AnyCase) -> (Outcome, Record) {
-        match self.engine {
-            None => {
-                let run = || self.scenario.run(case, self.watch(true));
-                match self.logs.then(|| Capture::from_env(queue_log)).flatten() {
-                    Some(capture) => capture.during(run),
-                    None => run(),
-                }
-            }
-            Some(engine) => self.run_on_engine(&**engine, case, true),
+        let Traced { outcome, record, .. } = self.trace(case);
+        (outcome, record)
+    }
+
+    /// Like [`Runner::record`], with all that the engine knows.
+    pub(crate) fn trace(&self, case: &AnyCase) -> Traced {
+        let Some(engine) = self.engine else {
+            let run = || self.scenario.run(case, self.watch(true));
+            let has_logs = self.purpose == Purpose::StoryWithLogs;
+            return match has_logs.then(|| Capture::from_env(queue_log)).flatten() {
+                Some(capture) => capture.during(run).into(),
+                None => run().into(),
+            };
+        };
+        match self.text_for(&**engine, case) {
+            Ok(text) => engine.trace(&self.scenario, &text, self.purpose),
+            Err(why) => (Outcome::unknown(why), Record::default()).into(),
         }
     }
 
@@ -226,30 +229,17 @@ impl<'a> Runner<'a> {
         Watch { record, steps, ignored_checker, turn, look, ..Watch::default() }
     }
 
-    fn run_on_engine(
-        &self,
-        engine: &dyn Engine,
-        case: &AnyCase,
-        recording: bool,
-    ) -> (Outcome, Record) {
+    /// Returns a case as an engine takes it, or else why the engine cannot run it.
+    fn text_for(&self, engine: &dyn Engine, case: &AnyCase) -> Result<String, String> {
         // Other engines lack the planted bugs, and would silently run the correct protocol.
         if let Some(Mutant::Own(id)) = &case.mutant {
-            let reason = format!("{} has no mutant {id:?}: use the heap engine", engine.name());
-            return (Outcome::unknown(reason), Record::default());
+            return Err(format!("{} has no mutant {id:?}: use the heap engine", engine.name()));
         }
-        match text::to_toml(case) {
-            Ok(text) if recording && self.purpose == Purpose::Shrinking => {
-                engine.record_for_shrinking(&self.scenario, &text)
-            }
-            Ok(text) if recording && self.purpose == Purpose::Comparing => {
-                engine.record_for_comparing(&self.scenario, &text)
-            }
-            Ok(text) if self.purpose == Purpose::Shrinking => {
-                (engine.judge_for_shrinking(&self.scenario, &text), Record::default())
-            }
-            Ok(text) if recording && self.logs => engine.record_with_logs(&self.scenario, &text),
-            Ok(text) => engine.judge_scenario(&self.scenario, &text, recording),
-            Err(error) => (Outcome::unknown(format!("the case {error}")), Record::default()),
-        }
+        text::to_toml(case).map_err(|error| format!("the case {error}"))
+    }
+
+    /// Returns the numbers of a case's calls and of its faults, with the scenario's own.
+    pub(crate) fn size(&self, case: &AnyCase) -> (usize, usize) {
+        (case.calls.len(), case.faults.len() + self.scenario.own_faults(&case.nodes).len())
     }
 }

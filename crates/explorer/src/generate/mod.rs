@@ -175,6 +175,7 @@ fn generate(
     if timed {
         scenario.vary_case(&mut case);
     }
+    certain.take_if(|_| !scenario.own_faults(&case.nodes).is_empty());
     add_certain(&mut case, certain);
     trim_until_valid(scenario, &mut case);
     case

@@ -7,7 +7,7 @@ use crate::case::repro::{self, Repro};
 use crate::case::runner::Runner;
 use crate::case::{repeat, text};
 use crate::generate::CaseOptions;
-use crate::run::outcome::{Outcome, Record};
+use crate::run::engine::Traced;
 use crate::search::case_of;
 use crate::shrink::{Deadline, Effort, Shrunk, shrink_case};
 use checkers::Anomaly;
@@ -116,11 +116,10 @@ pub(crate) fn rerun(
     let narrow = &budget.narrow;
     let runner = narrow.runner(scenario);
     let case = token.case(runner, narrow)?;
-    let (outcome, record) = runner.with_logs().record(&case);
-    let names = scenario.machine_names(&case);
-    let story = story::tell_in(story::Style::of(runner), &record, &case.faults, &names);
-    let report = token.report(scenario, budget, &case, outcome.clone());
-    let exhibit = describe(runner, unshrunk(case), &outcome, record);
+    let run = runner.with_logs().trace(&case);
+    let story = story::tell_run(runner, &run, &case);
+    let report = token.report(scenario, budget, &case, run.outcome.clone());
+    let exhibit = describe(runner, unshrunk(runner, case), run);
     let exhibit = exhibit.filter(|_| report.known.is_empty());
     Ok(Rerun { report, story, exhibit: exhibit.map(|one| one.with_origin(&token.flags(narrow))) })
 }
@@ -169,43 +168,45 @@ fn shrink_and_describe(
     let unrepeatable = |event| Broken::Nondeterminism { seed, event };
     let tries = if runner.is_deterministic() { 1 } else { TRIES };
     let failing = |case: &AnyCase| {
-        let mut runs = (0..tries).map(|_| runner.with_logs().record(case));
-        runs.find(|(outcome, _)| outcome.verdict.is_violated())
+        let mut runs = (0..tries).map(|_| runner.with_logs().trace(case));
+        runs.find(|run| run.outcome.verdict.is_violated())
     };
     // On the simulated kernel every run is expensive, so each one here is also one that the
     // shrinker needs. Only the result is then checked with another.
     let is_thrifty = runner.sees_syscalls() && effort.is_some();
-    let reused = is_thrifty.then(|| runner.for_shrinking().record(&case));
-    let reused = reused.filter(|(outcome, _)| outcome.verdict.is_violated());
-    let Some((first, record)) = reused.or_else(|| failing(&case)) else { return Ok(None) };
+    let reused = is_thrifty.then(|| runner.for_shrinking().trace(&case));
+    let reused = reused.filter(|run| run.outcome.verdict.is_violated());
+    let Some(run) = reused.or_else(|| failing(&case)) else { return Ok(None) };
+    let first = run.outcome.clone();
     if !is_thrifty {
         repeat::check(runner, &case, &first).map_err(unrepeatable)?;
     }
     // Shrinking needs a deterministic engine. On any other, a candidate might pass by chance.
     let effort = effort.filter(|_| runner.is_deterministic());
     let (Some(effort), Some(anomaly)) = (effort, first.verdict.anomaly()) else {
-        return Ok(describe(runner, unshrunk(case), &first, record));
+        return Ok(describe(runner, unshrunk(runner, case), run));
     };
     let shrunk = shrink_case(runner, case.clone(), &anomaly.signature(), Deadline::new(effort));
-    let (outcome, record) = runner.with_logs().record(&shrunk.case);
+    let run = runner.with_logs().trace(&shrunk.case);
+    let outcome = &run.outcome;
     let is_confirmed =
-        is_thrifty && repeat::agree(&outcome, &runner.for_shrinking().judge(&shrunk.case));
+        is_thrifty && repeat::agree(outcome, &runner.for_shrinking().judge(&shrunk.case));
     if !is_confirmed && runner.blame_snapshots(&shrunk.case) {
         return shrink_and_describe(runner, case, Some(effort), cold_digest);
     }
     if !outcome.verdict.is_violated() {
-        return Err(unrepeatable(repeat::explain(runner, &shrunk.case, &first, &outcome)));
+        return Err(unrepeatable(repeat::explain(runner, &shrunk.case, &first, outcome)));
     }
     if !is_confirmed {
-        repeat::check(runner, &shrunk.case, &outcome).map_err(unrepeatable)?;
+        repeat::check(runner, &shrunk.case, outcome).map_err(unrepeatable)?;
     }
     let digest = cold_digest.unwrap_or(first.digest);
-    let exhibit = describe(runner, shrunk, &outcome, record);
+    let exhibit = describe(runner, shrunk, run);
     Ok(exhibit.map(|exhibit| Counterexample { seed, digest, ..exhibit }))
 }
 
-fn unshrunk(case: AnyCase) -> Shrunk<AnyCase> {
-    let size = (case.calls.len(), case.faults.len());
+fn unshrunk(runner: Runner<'_>, case: AnyCase) -> Shrunk<AnyCase> {
+    let size = runner.size(&case);
     Shrunk { case, runs: 0, steps: 0, before: size, after: size, cut_short: false }
 }
 
@@ -213,13 +214,12 @@ fn unshrunk(case: AnyCase) -> Shrunk<AnyCase> {
 fn describe(
     runner: Runner<'_>,
     Shrunk { case, runs, before, after, cut_short, .. }: Shrunk<AnyCase>,
-    outcome: &Outcome,
-    record: Record,
+    run: Traced,
 ) -> Option<Counterexample> {
-    let scenario = runner.scenario();
+    let (scenario, story) = (runner.scenario(), story::tell_run(runner, &run, &case));
+    let Traced { outcome, record, .. } = run;
     let anomaly = outcome.verdict.anomaly()?.clone();
     let names = scenario.machine_names(&case);
-    let story = story::tell_in(story::Style::of(runner), &record, &case.faults, &names);
     let written = text::CaseFile::new(&case).ok()?;
     let repro = Repro::open(&anomaly, outcome.digest, written).on(runner.engine_name());
     Some(Counterexample {

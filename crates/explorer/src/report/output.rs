@@ -93,8 +93,18 @@ pub fn did_not_load(Output { stdout, stderr, .. }: &Output, has_no_data: bool) -
 
 /// Returns whether a log line reports a problem, and is no frame of a stack.
 pub(crate) fn is_error(line: &str) -> bool {
-    const WORDS: [&str; 8] =
-        ["error", "fatal", "panic", "exception", "warn", "corrupt", "fail", "lost"];
+    const WORDS: [&str; 10] = [
+        "critical",
+        "emerg",
+        "error",
+        "fatal",
+        "panic",
+        "exception",
+        "warn",
+        "corrupt",
+        "fail",
+        "lost",
+    ];
     let line = line.to_lowercase();
     // Python joins the tracebacks of chained exceptions with these words.
     let is_frame = line.starts_with(char::is_whitespace) || line.contains("the above exception");

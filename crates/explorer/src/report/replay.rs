@@ -6,6 +6,7 @@ use crate::case::inputs::Inputs;
 use crate::case::repeat;
 use crate::case::repro::{self, Repro, ReproError, Status};
 use crate::case::runner::Runner;
+use crate::run::engine::Traced;
 use crate::run::outcome::{Outcome, Record};
 use checkers::Verdict;
 use serde::{Deserialize, Serialize};
@@ -95,9 +96,10 @@ pub(crate) fn replay(
 ) -> Result<Replay, ReproError> {
     let scenario = runner.scenario();
     let (repro, new) = repro::parse_migrated(scenario, path, text)?;
-    let (outcome, record) = runner.with_logs().record(&repro.case);
+    let run = runner.with_logs().trace(&repro.case);
     let names = scenario.machine_names(&repro.case);
-    let mut story = story::tell_in(story::Style::of(runner), &record, &repro.case.faults, &names);
+    let mut story = story::tell_run(runner, &run, &repro.case);
+    let Traced { outcome, record, drift, .. } = run;
     if !new.is_empty() {
         story.push(format!(
             "  note     fields missing from the file were set to: {}",
@@ -108,6 +110,9 @@ pub(crate) fn replay(
         story.extend(runner.inputs(&repro.case).changes_since(&saved));
     }
     let mut replayed = compare(&repro, &outcome, &record);
+    if let (Replayed::Passes, Some(how)) = (&replayed, drift.first()) {
+        replayed = Replayed::Drifted(how.clone());
+    }
     if repro.status == Status::Fixed && outcome.verdict.is_violated() && repro.predates_engine() {
         story.push(
             "  note     the case was saved under an earlier simulated kernel, which may have \

@@ -193,6 +193,14 @@ impl Probe<'_> {
             }
             parts.push((start(origin), Part { what, without }));
         }
+        for (id, text) in self.runner.scenario().own_faults(&self.case.nodes) {
+            let (mut fewer, origin) = (self.case.clone(), Origin::Fault(id));
+            self.runner.scenario().remove_own_fault(&mut fewer.nodes, id);
+            let event = start(origin).map(|index| &events[index]);
+            let what = event.map_or(text, |it| format!("{}: {}", time(it.at), it.text));
+            let without = note(format!("without {what}"), fewer, origin);
+            parts.push((start(origin), Part { what, without }));
+        }
         // Prefer runs that keep all calls: removing a call may only hide the failure from the
         // clients.
         let keeps_calls = |case: &AnyCase| case.calls.len() == self.case.calls.len();

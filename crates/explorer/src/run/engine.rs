@@ -13,8 +13,9 @@ use std::any::Any;
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::num::NonZero;
+use std::rc::Rc;
 use std::time::Duration;
-use world::{Call, Fault, FaultKind, Faults, Network, Place, Seed, TraceEvent};
+use world::{Call, Fault, FaultKind, Faults, Network, Place, Seed};
 
 /// The name of the engine that runs nodes as processes. A build may not include it.
 #[doc(hidden)]
@@ -80,6 +81,57 @@ pub struct Judged {
 impl From<Outcome> for Judged {
     fn from(outcome: Outcome) -> Self {
         Self { outcome, evidence: None }
+    }
+}
+
+/// The purpose of a recorded run, which determines its detail, and whether it may start from a
+/// snapshot.
+#[doc(hidden)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Purpose {
+    /// It is shown to people.
+    Story,
+    /// The same, with the log lines that `RUST_LOG` selects.
+    StoryWithLogs,
+    /// It guides the shrinker, and is never shown.
+    Shrinking,
+    /// It is compared with another run, so it may have more events.
+    Comparing,
+}
+
+/// What an event means to a story, beyond its kind and its text.
+#[doc(hidden)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum Meaning {
+    /// A thread is preempted.
+    Preemption,
+    /// A message is read late, or never.
+    Late,
+    /// The end of a connection leaves a request without its reply.
+    Hangup,
+    /// A request is sent more than once in its operation.
+    Resent,
+}
+
+/// A recorded run, with all that its engine knows about it. [`Record`] and its events are
+/// exhaustive, so further facts go here.
+#[doc(hidden)]
+pub struct Traced {
+    /// Its outcome.
+    pub outcome: Outcome,
+    /// Its events.
+    pub record: Record,
+    /// The meanings of some events, by their indices.
+    pub meanings: BTreeMap<usize, Meaning>,
+    /// The ways in which it has not done what its case says, besides [`Record::missed`].
+    pub drift: Vec<String>,
+    /// The engine's own data, for its other methods and its scenario.
+    pub data: Rc<dyn Any>,
+}
+
+impl From<(Outcome, Record)> for Traced {
+    fn from((outcome, record): (Outcome, Record)) -> Self {
+        Self { outcome, record, meanings: BTreeMap::new(), drift: Vec::new(), data: Rc::new(()) }
     }
 }
 
@@ -204,7 +256,7 @@ pub trait Engine: Debug + Send + Sync {
     /// Returns the engine-specific places near the event at `index` to which the shrinker may move
     /// a fault. With `None`, the shrinker uses the ordinary effects of a `Node` instead.
     #[doc(hidden)]
-    fn places_near(&self, _events: &[TraceEvent], _index: usize) -> Option<Vec<Place>> {
+    fn places_near(&self, _run: &Traced, _index: usize) -> Option<Vec<Place>> {
         None
     }
 
@@ -238,17 +290,13 @@ pub trait Engine: Debug + Send + Sync {
         self.judge(&scenario.name(), case, recording)
     }
 
-    /// Runs and records a case for the shrinker. The record is never displayed, so the text of its
-    /// events may hold data for `places_near` and for the scenario's own shrinker.
+    /// Runs and records a case.
     #[doc(hidden)]
-    fn record_for_shrinking(&self, scenario: &dyn AnyScenario, case: &str) -> (Outcome, Record) {
-        self.judge_scenario(scenario, case, true)
-    }
-
-    /// Runs and records a case, to find where two runs differ. The record may have more events.
-    #[doc(hidden)]
-    fn record_for_comparing(&self, scenario: &dyn AnyScenario, case: &str) -> (Outcome, Record) {
-        self.judge_scenario(scenario, case, true)
+    fn trace(&self, scenario: &dyn AnyScenario, case: &str, purpose: Purpose) -> Traced {
+        match purpose {
+            Purpose::StoryWithLogs => self.record_with_logs(scenario, case).into(),
+            _ => self.judge_scenario(scenario, case, true).into(),
+        }
     }
 
     /// Returns fingerprints of the external files that a case's run depends on, such as the

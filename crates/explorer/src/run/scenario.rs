@@ -2,6 +2,7 @@
 
 pub use super::shape::{Expected, Shape};
 
+use super::engine::Traced;
 use super::measure::Sample;
 use super::monitor::Pending;
 use super::planted::Planted;
@@ -12,7 +13,7 @@ use node::{Node, NodeId};
 use proptest::strategy::Strategy;
 use std::collections::BTreeMap;
 use std::ops::Deref;
-use world::{CaseOf, ClusterView, TraceEvent, World};
+use world::{CaseOf, ClusterView, World};
 
 /// The operation type of a scenario.
 pub type OpOf<S> = <<S as Scenario>::Node as Node>::Op;
@@ -147,6 +148,17 @@ pub trait Scenario: Send + Sync + 'static {
     #[doc(hidden)]
     fn vary_case(&self, _case: &mut CaseFor<Self>) {}
 
+    /// Returns the faults that it keeps in its nodes' configurations, because they have no
+    /// [`Kind`](world::Kind). Each has an id for [`Origin::Fault`](world::Origin), and a text.
+    #[doc(hidden)]
+    fn own_faults(&self, _nodes: &[ConfigOf<Self>]) -> Vec<(u32, String)> {
+        Vec::new()
+    }
+
+    /// Removes one of its [`own_faults`](Self::own_faults).
+    #[doc(hidden)]
+    fn remove_own_fault(&self, _nodes: &mut [ConfigOf<Self>], _id: u32) {}
+
     /// Returns whether a script makes calls besides those of the case, from a client of its own.
     #[doc(hidden)]
     fn has_script(&self) -> bool {
@@ -260,8 +272,8 @@ pub struct ConfigShrinker<'a, C> {
     /// Whether nothing else can be removed from the case. While this is false, the run may still
     /// change, so avoid configurations that depend on its details.
     pub is_minimal: bool,
-    /// Returns the trace of the case with these configurations.
-    pub trace: &'a dyn Fn(Vec<C>) -> Vec<TraceEvent>,
+    /// Runs the case with these configurations.
+    pub trace: &'a dyn Fn(Vec<C>) -> Traced,
     /// Keeps these configurations if the case still fails with them, and returns whether it does.
     pub offer: &'a mut dyn FnMut(Vec<C>) -> bool,
 }

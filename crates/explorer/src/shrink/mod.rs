@@ -30,6 +30,7 @@ pub(crate) use simpler::simpler;
 
 use crate::case::erased::{AnyCase, erase, typed};
 use crate::case::runner::Runner;
+use crate::run::engine::Traced;
 use crate::run::outcome::{Outcome, Record};
 use crate::run::scenario::{CaseFor, ConfigShrinker, Scenario};
 use crate::run::signature::{self, panic_location};
@@ -90,8 +91,9 @@ pub(crate) fn shrink_case(
     deadline: Deadline<'_>,
 ) -> Shrunk<AnyCase> {
     let runner = runner.for_shrinking();
-    let (outcome, record) = runner.record(&case);
-    let before = (case.calls.len(), case.faults.len() + record.drawn.len());
+    let first = Rc::new(runner.trace(&case));
+    let (outcome, (calls, faults)) = (&first.outcome, runner.size(&case));
+    let before = (calls, faults + first.record.drawn.len());
     let steps = match outcome.steps {
         STEP_LIMIT.. => STEP_LIMIT / STEP_FACTOR,
         steps => steps.saturating_mul(STEP_FACTOR),
@@ -107,7 +109,7 @@ pub(crate) fn shrink_case(
         steps: 0,
         draws: own_draws(runner, &case),
         pool: OnceCell::new(),
-        recorded: (case.clone(), Rc::new(record)),
+        recorded: (case.clone(), first.clone()),
     };
     shrinker.run();
     if !shrinker.best_fails(runner) {
@@ -117,7 +119,7 @@ pub(crate) fn shrink_case(
     }
     let cut_short = shrinker.is_exhausted();
     let Shrinker { best: case, runs, steps, .. } = shrinker;
-    let after = (case.calls.len(), case.faults.len());
+    let after = runner.size(&case);
     Shrunk { case, runs, steps, before, after, cut_short }
 }
 
@@ -135,7 +137,7 @@ struct Shrinker<'a> {
     draws: Map<u32, TestRunner>,
     pool: OnceCell<Pool>,
     /// The case that was recorded last, and its record.
-    recorded: (AnyCase, Rc<Record>),
+    recorded: (AnyCase, Rc<Traced>),
 }
 
 impl Shrinker<'_> {
@@ -173,7 +175,7 @@ impl Shrinker<'_> {
     /// Removes and simplifies parts until nothing changes.
     fn reduce(&mut self) {
         loop {
-            self.deadline.report_best((self.best.calls.len(), self.best.faults.len()));
+            self.deadline.report_best(self.runner.size(&self.best));
             let before = self.best.clone();
             self.drop_faults();
             self.pin_calls();
@@ -203,7 +205,7 @@ impl Shrinker<'_> {
         let (runner, case) = (self.runner, self.best.clone());
         let with = ConfigShrinker {
             is_minimal,
-            trace: &|nodes| runner.record(&AnyCase { nodes, ..case.clone() }).1.events,
+            trace: &|nodes| runner.trace(&AnyCase { nodes, ..case.clone() }),
             offer: &mut |nodes| self.edit(|case| case.nodes = nodes),
         };
         runner.scenario().shrink_configs(&case.nodes, with);
@@ -212,7 +214,7 @@ impl Shrinker<'_> {
     /// Sets each call's time to its actual start, so that it no longer depends on the client's
     /// previous call.
     fn pin_calls(&mut self) {
-        let record = self.record_best();
+        let record = &self.record_best().record;
         let begins = record.events.iter().filter_map(|event| match (event.what, event.origin) {
             (EventKind::Invoke, Some(Origin::Call(call))) if event.incarnation == 0 => {
                 Some((call, Duration::from_nanos(event.at)))
@@ -231,7 +233,7 @@ impl Shrinker<'_> {
     /// is identified by a count, which would change if an unrelated call were removed.
     /// `name_places` later moves the faults back to effects.
     fn pin_faults(&mut self) {
-        let record = self.record_best();
+        let record = &self.record_best().record;
         for index in 0..self.best.faults.len() {
             let fault = &self.best.faults[index];
             if let (Place::Effect { .. }, Some(at)) =
@@ -269,11 +271,11 @@ impl Shrinker<'_> {
     }
 
     /// Returns the record of the best case, or an empty one if no candidate can run any more.
-    fn record_best(&mut self) -> Rc<Record> {
+    fn record_best(&mut self) -> Rc<Traced> {
         if self.is_exhausted() {
-            return Rc::default();
+            return Rc::new((self.recorded.1.outcome.clone(), Record::default()).into());
         } else if self.recorded.0 != self.best || !self.runner.sees_syscalls() {
-            self.recorded = (self.best.clone(), Rc::new(self.runner.record(&self.best).1));
+            self.recorded = (self.best.clone(), Rc::new(self.runner.trace(&self.best)));
         }
         self.recorded.1.clone()
     }
@@ -349,6 +351,15 @@ impl Shrinker<'_> {
 
     fn drop_faults(&mut self) {
         self.drop_chunks(|case| case.faults.len(), |case, range| drop(case.faults.drain(range)));
+        let scenario = self.runner.scenario();
+        self.drop_chunks(
+            |case| scenario.own_faults(&case.nodes).len(),
+            |case, range| {
+                for (id, _) in &scenario.own_faults(&case.nodes)[range] {
+                    scenario.remove_own_fault(&mut case.nodes, *id);
+                }
+            },
+        );
     }
 
     /// Replaces the network's random message faults with an explicit list of those that occurred,
@@ -357,7 +368,7 @@ impl Shrinker<'_> {
         if self.best.network.fates().is_empty() {
             return;
         }
-        let drawn = self.record_best().drawn.clone();
+        let drawn = self.record_best().record.drawn.clone();
         self.edit(|case| {
             case.network = case.network.calm();
             let free = case.faults.iter().map(|fault| fault.id + 1).max().unwrap_or(0);
@@ -448,9 +459,10 @@ impl Shrinker<'_> {
             if named || clock {
                 continue;
             }
-            let record = self.record_best();
+            let run = self.record_best();
+            let record = &run.record;
             let engine = self.runner.engine().zip(injection_event(&record.events, &fault));
-            let own = engine.and_then(|(engine, at)| engine.places_near(&record.events, at));
+            let own = engine.and_then(|(engine, at)| engine.places_near(&run, at));
             for place in own.unwrap_or_else(|| adjacent_places(&record.events, &fault)) {
                 if self.edit(|case| case.faults[index].place = place) {
                     break;

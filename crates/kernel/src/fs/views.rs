@@ -7,6 +7,7 @@ use super::{Body, Directory, FileSystem, LONG_AGO, Mount};
 use crate::disk::Write;
 use crate::file::File;
 use crate::id::{Id, Ino, Pid, Slot, ThreadId};
+use crate::net::dns;
 use crate::os::files::project_root;
 use crate::state::Kernel;
 use std::ffi::OsStr;
@@ -61,10 +62,16 @@ impl Kernel {
         }
         let path = String::from_utf8(self.fs.slot_path(slot)).ok()?;
         let descriptor = |fd| Body::ProcLink(ProcLink::Descriptor(fd));
+        let has_server = self.net.has_name_server;
         let body = match &*path {
             path if HIDDEN.contains(&path) => return Some(None),
+            "/etc/resolv.conf" if has_server => file(format!("nameserver {}\n", dns::SERVER.ip())),
+            "/etc/nsswitch.conf" if has_server => {
+                file(FIXED[0].1.replace("hosts: files", "hosts: files dns"))
+            }
             "/etc/hosts" => {
-                let hosts = self.machines.iter().map(|it| {
+                let listed = if has_server { here.0..here.0 + 1 } else { 0..self.machines.len() };
+                let hosts = self.machines[listed].iter().map(|it| {
                     let aliases: String = it.aliases.iter().map(|it| format!(" {it}")).collect();
                     format!("{} {}{aliases}\n", it.ip, it.name)
                 });

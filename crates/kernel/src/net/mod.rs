@@ -3,6 +3,7 @@
 //! Nothing here waits. An operation that would block fails with `EAGAIN`, and the socket's file is
 //! notified when it is worth trying again.
 
+pub(crate) mod dns;
 mod inet;
 mod link;
 mod netlink;
@@ -15,6 +16,7 @@ mod unix;
 pub(crate) use inet::{ETHERNET_MTU, LOOPBACK_MTU, SUBNET_MASK};
 pub(crate) use socket::{Address, Ancillary, Read, SOMAXCONN, Socket};
 pub(crate) use tcp::round_deferral;
+pub use tcp::{Closing, ConnectionFault};
 pub(crate) use unix::{UnixKey, UnixName};
 
 use crate::id::Id;
@@ -31,6 +33,10 @@ pub(crate) struct Net {
     pub(crate) extra_latency: BTreeMap<(Id, Id), u64>,
     /// Whether UDP sockets ignore the size of their receive buffers.
     pub(crate) has_unbounded_udp: bool,
+    /// Whether programs find the other machines through the name server, and not in `/etc/hosts`.
+    pub(crate) has_name_server: bool,
+    pub(crate) name_faults: Vec<dns::NameFault>,
+    pub(crate) closings: Vec<Closing>,
     /// The links that hold their packets back, with those packets.
     held: BTreeMap<(Id, Id), Vec<Packet>>,
     /// The number of packets on each link, without bare acknowledgements.
@@ -78,6 +84,7 @@ impl Kernel {
     /// Ends the random faults of packets.
     pub(crate) fn heal_network(&mut self) {
         self.net.is_healed = true;
+        self.net.name_faults.retain(|fault| fault.hits_test);
         let is_backlog = |event: &state::Event| match event {
             state::Event::Net(Event::Arrival(_)) => true,
             state::Event::Net(Event::Timeout(socket)) => self.net.tcp[*socket].may_retransmit(),

@@ -1,5 +1,6 @@
 //! UDP sockets. Between machines, a datagram can be lost, duplicated, delayed and reordered.
 
+use super::dns;
 use super::inet::{Binding, ETHERNET_MTU, LOOPBACK_MTU, Route, is_broadcast, is_group, overlap};
 use super::link::{Body, Packet};
 use super::options::{DEFAULT_BUFFER, Opt};
@@ -336,6 +337,13 @@ impl Kernel {
 
     pub(super) fn on_datagram(&mut self, from: Id, here: Id, datagram: Datagram) {
         let ip = datagram.to.ip();
+        if datagram.to == dns::SERVER && self.net.has_name_server {
+            let Some((time, bytes)) = self.answer_query(here, &datagram.bytes) else { return };
+            let body =
+                Body::Udp(Datagram { from: datagram.to, to: datagram.from, bytes, ..datagram });
+            return self
+                .schedule_arrival(self.now.saturating_add(time), Packet { from, to: here, body });
+        }
         if !is_group(ip) {
             return match self.find_udp(here, datagram.to, datagram.from) {
                 Some(id) => self.enqueue_datagram(id, datagram),

@@ -45,4 +45,15 @@ pub(super) fn is_hidden(path: &Path) -> bool {
 pub(crate) fn is_installed(path: &Path) -> bool {
     let text = path.to_string_lossy();
     ["/site-packages/", "/dist-packages/", "/lib/python3"].iter().any(|part| text.contains(part))
+        || HIDDEN.get().is_some_and(|(project, _)| is_pip_target(path, project))
+}
+
+/// Returns whether a path is in a directory below the project that `pip install --target` has
+/// filled.
+fn is_pip_target(path: &Path, project: &Path) -> bool {
+    let is_metadata =
+        |entry: fs::DirEntry| entry.path().extension().is_some_and(|it| it == "dist-info");
+    let mut directories = path.ancestors().skip(1).take_while(|it| !project.starts_with(it));
+    path.starts_with(super::files::project_root().unwrap_or(project))
+        && directories.any(|it| fs::read_dir(it).is_ok_and(|all| all.flatten().any(is_metadata)))
 }

@@ -91,13 +91,23 @@ impl Call<'_> {
 
     /// Logs that the call's injected error takes effect. `inode` is its file or directory.
     pub(super) fn report_error(&mut self, kind: Syscall, inode: Ino) {
+        self.report_error_with(kind, inode, "");
+    }
+
+    /// Logs that a read or a write transfers only `count` of `len` bytes.
+    pub(super) fn report_short(&mut self, kind: Syscall, inode: Ino, count: usize, len: usize) {
+        self.report_error_with(kind, inode, &format!(": {count} of {len} bytes"));
+    }
+
+    fn report_error_with(&mut self, kind: Syscall, inode: Ino, detail: &str) {
         let (Some(error), kernel) = (self.progress.faults.error, &mut *self.kernel) else { return };
         if let Some(disk) = kernel.fs.faults(self.here) {
             disk.returned_error = true;
         }
         let is_name = matches!(kind, Syscall::Create | Syscall::Rename | Syscall::Unlink);
         let (relation, name) = (if is_name { "in" } else { "of" }, kernel.fs.describe(inode));
-        let (text, mark) = (format!("{kind} {relation} {name} {error}"), kernel.fs.next_mark());
+        let (text, mark) =
+            (format!("{kind} {relation} {name} {error}{detail}"), kernel.fs.next_mark());
         if kernel.watch.machine == Some(self.here) {
             let history = &mut kernel.watch.history;
             history.error.get_or_insert((text.clone(), mark.0, history.points.len()));

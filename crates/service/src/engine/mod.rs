@@ -11,11 +11,13 @@ pub use server::answer;
 pub(crate) use server::{Job, Server};
 
 use crate::evidence::Evidence;
+use crate::scenario::faults::are_alone;
+use crate::scenario::timing::races_idle_timers;
 use crate::scenario::{AnyService, ServiceCase};
 use crate::trial::Body;
-use crate::{AIMED_KINDS, KINDS, NAME, Options, execution, options};
+use crate::{AIMED_KINDS, ALL_KINDS, NAME, Options, execution, options};
 use checkers::Verdict;
-use explorer::engine::{Brief, Counted, Disk, Judged, Scheduled};
+use explorer::engine::{Brief, Counted, Disk, Judged, Purpose, Scheduled, Traced};
 use explorer::subject::Error;
 use explorer::{AnyScenario, Engine, Outcome, Record};
 use processes::{Mode, Pools, Processes, ask};
@@ -25,12 +27,13 @@ use std::collections::BTreeMap;
 use std::hash::Hasher as _;
 use std::path::Path;
 use std::process::Stdio;
+use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use worker::Pool;
 use worker::test_program::{Role, TestProgram, outputs};
-use world::{Digest, Faults, Place, TraceEvent};
+use world::{Digest, Faults, Place};
 
 pub use crate::scenario::Service;
 
@@ -140,6 +143,12 @@ impl Ran {
         (self.outcome, self.record)
     }
 
+    fn into_traced(self) -> Traced {
+        let Self { outcome, record, payloads, drift, .. } = self;
+        let meanings = payloads.iter().filter_map(|(index, it)| Some((*index, it.meaning()?)));
+        Traced { outcome, record, meanings: meanings.collect(), drift, data: Rc::new(payloads) }
+    }
+
     fn into_judged(self) -> Judged {
         Judged { outcome: self.outcome, evidence: Some(Box::new(self.evidence)) }
     }
@@ -151,7 +160,7 @@ impl Engine for Processes {
     }
 
     fn kinds(&self) -> Faults {
-        KINDS
+        ALL_KINDS
     }
 
     fn is_deterministic(&self) -> bool {
@@ -169,15 +178,16 @@ impl Engine for Processes {
     }
 
     fn schedule(&self, case: &str, bounds: Brief) -> Option<(Scheduled, Judged)> {
-        if bounds.calls < MIN_SCHEDULED_CALLS || bounds.kinds.only(AIMED_KINDS).is_empty() {
-            return None;
-        }
+        let parsed: ServiceCase = toml::from_str(case).ok()?;
+        let is_program = self.options.client_kind.is_program();
+        let has_aim =
+            !bounds.kinds.only(AIMED_KINDS).is_empty() || is_program && races_idle_timers(&parsed);
         // Unpaced clients would not wait for the scheduler's calls.
-        let is_unpaced = |case: ServiceCase| case.nodes.iter().any(|node| node.choices.unpaced);
-        if self.options.client_kind.is_program() && toml::from_str(case).is_ok_and(is_unpaced) {
+        let is_unpaced = is_program && parsed.nodes.iter().any(|node| node.choices.unpaced);
+        if bounds.calls < MIN_SCHEDULED_CALLS || !has_aim || is_unpaced || are_alone(&parsed) {
             return None;
         }
-        let run = |steps| self.run_drawn(case, Course::Scheduled(bounds, steps));
+        let run = |steps| self.run_drawn(case, Course::Scheduled(bounds, steps, self.idle_limit));
         let mut whole = run(u32::MAX);
         if let Some(scheduled) = whole.scheduled.take() {
             return Some((scheduled, whole.into_judged()));
@@ -231,26 +241,29 @@ impl Engine for Processes {
         self.known_outcome(case).unwrap_or_else(run)
     }
 
-    fn places_near(&self, events: &[TraceEvent], index: usize) -> Option<Vec<Place>> {
-        Some(crate::scenario::places::near(events, index))
+    fn places_near(&self, run: &Traced, index: usize) -> Option<Vec<Place>> {
+        Some(crate::scenario::places::near(run, index))
     }
 
     fn judge(&self, _: &str, case: &str, recording: bool) -> (Outcome, Record) {
         match recording {
-            true => self.recorded(case, Detail::Sources, || self.run_cold(case, Detail::Sources)),
+            true => self.story(case),
             false => self.run_cold(case, Detail::Outcome),
         }
         .into_pair()
     }
 
-    fn record_for_shrinking(&self, _: &dyn AnyScenario, case: &str) -> (Outcome, Record) {
-        let run = || self.run_variant(case, Course::Planned, Detail::Data);
-        self.recorded(case, Detail::Data, run).into_pair()
-    }
-
-    fn record_for_comparing(&self, _: &dyn AnyScenario, case: &str) -> (Outcome, Record) {
+    fn trace(&self, _: &dyn AnyScenario, case: &str, purpose: Purpose) -> Traced {
+        let variant = || self.run_variant(case, Course::Planned, Detail::Data);
         let has_programs = self.has_programs.load(Ordering::Relaxed);
-        self.run_cold(case, if has_programs { Detail::Calls } else { Detail::Sources }).into_pair()
+        match purpose {
+            Purpose::Story => self.story(case),
+            Purpose::StoryWithLogs => self.story_with_logs(case),
+            Purpose::Shrinking => self.recorded(case, Detail::Data, variant),
+            Purpose::Comparing if has_programs => self.run_cold(case, Detail::Calls),
+            Purpose::Comparing => self.run_cold(case, Detail::Sources),
+        }
+        .into_traced()
     }
 
     fn inputs(&self, case: &str) -> BTreeMap<String, String> {
@@ -278,20 +291,29 @@ impl Engine for Processes {
         exported.unwrap_or_else(|| Err(outcome.verdict.to_string()))
     }
 
+    fn record_with_logs(&self, _: &dyn AnyScenario, case: &str) -> (Outcome, Record) {
+        self.story_with_logs(case).into_pair()
+    }
+}
+
+impl Processes {
+    fn story(&self, case: &str) -> Ran {
+        self.recorded(case, Detail::Sources, || self.run_cold(case, Detail::Sources))
+    }
+
     /// Captures the logs in a second run. Capturing hides events from the service's own subscriber,
     /// which can change the run, so the logs are used only if both runs have the same digest.
-    fn record_with_logs(&self, _: &dyn AnyScenario, case: &str) -> (Outcome, Record) {
-        let (outcome, mut record) = self.judge(NAME, case, true);
-        let Some(mut note) = record.events.first().cloned() else { return (outcome, record) };
-        let request =
-            Request { logs: true, ..self.request(case, Course::Planned, Detail::Sources) };
-        match self.run(request).into_pair() {
-            (again, logged) if again.digest == outcome.digest => record = logged,
-            _ => {
-                note.set_log("log lines are left out: capturing them changes this run".to_owned());
-                record.events.insert(0, note);
-            }
+    fn story_with_logs(&self, case: &str) -> Ran {
+        let mut ran = self.story(case);
+        let Some(mut note) = ran.record.events.first().cloned() else { return ran };
+        let request = self.request(case, Course::Planned, Detail::Sources);
+        let logged = self.run(Request { logs: true, ..request });
+        if logged.outcome.digest == ran.outcome.digest {
+            return Ran { outcome: ran.outcome, ..logged };
         }
-        (outcome, record)
+        note.set_log("log lines are left out: capturing them changes this run".to_owned());
+        ran.record.events.insert(0, note);
+        ran.payloads = ran.payloads.into_iter().map(|(index, data)| (index + 1, data)).collect();
+        ran
     }
 }

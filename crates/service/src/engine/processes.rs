@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use std::hash::Hasher as _;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 use worker::Pool;
 use world::Digest;
 use world::parts::nanos;
@@ -61,6 +62,7 @@ pub(super) struct Processes {
     pub(super) ledger: Arc<Ledger>,
     /// Whether the cases share their starts. This does not depend on the mode.
     pub(super) shares_starts: bool,
+    pub(super) idle_limit: Duration,
     /// Whether a case has run a program.
     pub(super) has_programs: AtomicBool,
     memory: Mutex<Memory>,
@@ -128,6 +130,7 @@ impl Processes {
             pools,
             ledger: service.ledger.clone(),
             shares_starts: service.shares_starts(),
+            idle_limit: service.idle_limit,
             has_programs: false.into(),
             memory: Mutex::new(memory),
         }

@@ -1,6 +1,7 @@
 //! The messages between the engine and its fork servers.
 
 use crate::evidence::Evidence;
+use crate::scenario::event::Payloads;
 use explorer::engine::{Brief, Disk, Scheduled};
 use explorer::{Outcome, Record};
 use serde::{Deserialize, Serialize};
@@ -22,7 +23,7 @@ pub(crate) struct Shown {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) enum Detail {
     Outcome,
-    /// Every trace event, with its [`EventData`] in place of its text.
+    /// Every trace event, with its payload and without its text.
     Data,
     /// The events, with source lines and stacks. Resolving their symbols takes longer than running
     /// most cases.
@@ -36,8 +37,9 @@ pub(crate) enum Detail {
 pub(crate) enum Course {
     /// The case.
     Planned,
-    /// The scheduler. The run ends after this many of its decisions, if it gets that far.
-    Scheduled(Brief, u32),
+    /// The scheduler. The run ends after this many of its decisions, if it gets that far. The
+    /// machines can idle for this long at an acceptable cost.
+    Scheduled(Brief, u32, Duration),
     /// The case up to this time, and then this seed.
     Branched(u64, u64),
 }
@@ -67,6 +69,9 @@ pub(crate) struct Ran {
     pub(crate) outcome: Outcome,
     pub(crate) evidence: Evidence,
     pub(crate) record: Record,
+    pub(crate) payloads: Payloads,
+    /// See [`Traced::drift`](explorer::engine::Traced::drift).
+    pub(crate) drift: Vec<String>,
     /// The scheduler's decisions, unless the run's process has died.
     pub(crate) scheduled: Option<Scheduled>,
     /// The host's path of each file that programs have read, unless a snapshot was allowed.
@@ -80,7 +85,8 @@ pub(crate) struct Ran {
 impl From<Outcome> for Ran {
     fn from(outcome: Outcome) -> Self {
         let (evidence, record, scheduled, inputs, refusal, exported) = Default::default();
-        Self { outcome, evidence, record, scheduled, inputs, refusal, exported }
+        let (payloads, drift) = Default::default();
+        Self { outcome, evidence, record, payloads, drift, scheduled, inputs, refusal, exported }
     }
 }
 

@@ -8,8 +8,10 @@ use super::processes::{Processes, hash};
 use super::protocol::{Attempt, Course, Detail, Ran, Request, Shown};
 use crate::evidence::{Answers, Fact};
 use crate::scenario::ServiceCase;
+use crate::scenario::config::{CaseSettings, Config};
 use checkers::{Anomaly, Verdict};
-use world::{Call, FaultKind};
+use world::Call;
+use world::parts::AnyKind;
 
 /// The name in `allow_unchecked` with which a system need not recover.
 const NAME: &str = "recovery";
@@ -21,7 +23,7 @@ impl Processes {
             return first;
         }
         let Some(case) = case_as_run(request, &first) else { return first };
-        let Some(wait) = case.nodes.first().and_then(|it| it.choices.extra_wait()) else {
+        let Some(wait) = CaseSettings::of(&case).extra_wait() else {
             return first;
         };
         let control = self.control(request, case);
@@ -55,7 +57,7 @@ impl Processes {
     /// Returns whether a run lacks an answer that the test requires.
     fn must_recover(&self, ran: &Ran) -> bool {
         let allowed = self.options.allow_unchecked;
-        let is_allowed = |kind: FaultKind| allowed.iter().any(|name| name.parse() == Ok(kind));
+        let is_allowed = |kind: AnyKind| allowed.iter().any(|name| name.parse() == Ok(kind));
         self.missing(ran).next().is_some()
             && !allowed.contains(&NAME)
             && !ran.evidence.faults.iter().any(|(hit, _)| is_allowed(hit.kind))
@@ -71,7 +73,7 @@ impl Processes {
     fn control(&self, request: &Request, mut case: ServiceCase) -> Answers {
         case.faults.clear();
         (case.network.loss, case.network.delay) = (0, 0);
-        case.nodes.iter_mut().for_each(|node| node.choices.remove_faults());
+        case.nodes.iter_mut().for_each(Config::remove_faults);
         let Ok(case) = toml::to_string(&case) else { return Answers::new() };
         let key = hash(&case);
         if let Some(known) = self.memory().controls.get(&key) {

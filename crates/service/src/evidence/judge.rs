@@ -6,6 +6,7 @@
 use super::{Check, Checker, Checks, Evidence, Fact, Hit};
 use node::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
+use world::parts::{AnyKind, ServiceKind};
 use world::{FaultKind, Faults};
 
 /// The kinds of faults that end a process.
@@ -16,7 +17,12 @@ pub(crate) const STOPPING: Faults = Faults::of(&[
     FaultKind::PowerLoss,
     FaultKind::Reboot,
     FaultKind::FailedSync,
-]);
+])
+.and(Faults::of_service(&[
+    ServiceKind::NewAddress,
+    ServiceKind::EarlyCrash,
+    ServiceKind::Upgrade,
+]));
 
 /// A command that exits sooner after its last send has not waited for a reply.
 const MIN_TIMEOUT: u64 = 500_000_000;
@@ -63,7 +69,7 @@ pub enum Event {
     /// A system's machines are ready, its setup is over, and its workload starts.
     Start(Parts),
     /// A fault is injected. `groups` are those of the machines that it stops.
-    Fault { kind: FaultKind, groups: Vec<String>, is_scripted: bool },
+    Fault { kind: AnyKind, groups: Vec<String>, is_scripted: bool },
     /// A command has sent a packet.
     Request(Role),
     /// A command sends data on a connection.
@@ -324,8 +330,9 @@ impl<'a> Judge<'a> {
     /// Returns the checks of results that came after a fault. After a process has ended, a result
     /// may still be its own, unless its operation started later.
     fn checks_after(&self, hit: &Hit, at: u64) -> Checks {
-        let is_later =
-            |&(start, end): &(u64, u64)| at <= if STOPPING.has(hit.kind) { start } else { end };
+        let is_later = |&(start, end): &(u64, u64)| {
+            at <= if STOPPING.includes(hit.kind) { start } else { end }
+        };
         let later = self.results.iter().filter(|(_, times)| is_later(times));
         let mut checks: Checks = later.map(|(check, _)| *check).collect();
         // An earlier assertion that holds does not make up for a history that ends too soon.

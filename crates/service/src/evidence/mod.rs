@@ -13,7 +13,8 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicU64;
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
-use world::{FaultKind, Seed};
+use world::Seed;
+use world::parts::{AnyKind, ServiceKind};
 
 /// The record of one case.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -75,7 +76,7 @@ pub(crate) enum Checker {
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 pub(crate) struct Hit {
     pub(crate) group: Option<String>,
-    pub(crate) kind: FaultKind,
+    pub(crate) kind: AnyKind,
 }
 
 /// Something that happened in a case.
@@ -101,6 +102,12 @@ pub enum Fact {
     Duplicated(String),
     /// A fault other than a client's crash took effect.
     Effect,
+    /// The case or the script has a fault of this kind.
+    Drawn(ServiceKind),
+    /// Such a fault took effect.
+    Hit(ServiceKind),
+    /// An operation ended under faults that must not make it fail.
+    Available,
     /// The body injected a fault.
     ScriptedFault,
     /// `call_each` gave up on a machine.
@@ -151,7 +158,8 @@ impl Fact {
             | Required(text) | Buggify(text) | Fallback(text) | StrayWrite(text)
             | Unreachable(text) | KeepsExiting(text) | Duplicated(text) => Some(text),
             SlowRecovery | UnjudgedHistory | Effect | ScriptedFault | Unanswered | IoError
-            | DiskWrite | Traffic | Program | Closure | Ignored | Undecided => None,
+            | DiskWrite | Traffic | Program | Closure | Ignored | Undecided | Drawn(_) | Hit(_)
+            | Available => None,
         }
     }
 }

@@ -7,11 +7,14 @@ use super::{Check, Count, Fact, Hit, Totals};
 use crate::options::{ClientKind, Options};
 use crate::report::stray_warning;
 use explorer::Report;
-use world::{FaultKind, Seed};
+use world::parts::ServiceKind;
+use world::{FaultKind, Faults, Seed};
 
 /// The fewest cases with a fault, and attempts at an operation, that allow a conclusion.
 const MIN_CASES: u64 = 10;
 const MIN_ATTEMPTS: u64 = 20;
+/// One of this many cases must have a kind of fault that the test is about.
+const RARE_KIND_CASES: u64 = 40;
 /// With `io_errors`, one of this many cases must meet an injected error.
 const IO_ERROR_CASES: u64 = 100;
 
@@ -54,6 +57,8 @@ pub(crate) struct Campaign<'a> {
     pub(crate) report: &'a Report,
     pub(crate) totals: &'a Totals,
     pub(crate) options: Options,
+    /// The kinds of faults that it may generate.
+    pub(crate) kinds: Faults,
 }
 
 impl Campaign<'_> {
@@ -66,6 +71,7 @@ impl Campaign<'_> {
         reasons.extend(self.unused_disks().map(Reason::from));
         reasons.extend(self.unchecked_faults());
         reasons.extend(self.missed_faults().into_iter().map(Reason::from));
+        reasons.extend(self.missed_service_faults().map(Reason::from));
         reasons.extend(self.missed_marks().into_iter().map(Reason::from));
         reasons
     }
@@ -206,7 +212,7 @@ impl Campaign<'_> {
 
     /// Returns the reasons why some faults had no effect.
     fn missed_faults(&self) -> Vec<String> {
-        let Self { report, totals, options } = self;
+        let Self { report, totals, options, .. } = self;
         let tally = |kind: FaultKind| report.faults.get(kind.name()).copied().unwrap_or_default();
         let mut reasons = Vec::new();
         let advice = match options.client_kind.is_system() {
@@ -227,7 +233,8 @@ impl Campaign<'_> {
         effective.retain(|kind| !matches!(kind, FaultKind::ClientCrash | FaultKind::Delay));
         effective.retain(|kind| tally(*kind).effective > 0);
         let needs_traffic = effective.iter().all(|kind| NETWORK_FAULTS.contains(kind));
-        if !effective.is_empty() && needs_traffic && !totals.has(&Fact::Traffic) {
+        let has_others = totals.facts.keys().any(|fact| matches!(fact, Fact::Hit(_)));
+        if !effective.is_empty() && needs_traffic && !has_others && !totals.has(&Fact::Traffic) {
             reasons.push(format!("no fault took effect, because {NO_TRAFFIC}"));
         }
         if totals.cases(&Fact::Unanswered) >= report.cases {
@@ -245,6 +252,35 @@ impl Campaign<'_> {
             ));
         }
         reasons
+    }
+
+    /// Returns a reason if the test is about faults that only services have, and none took effect.
+    fn missed_service_faults(&self) -> Option<String> {
+        let Self { report, totals, options, kinds } = self;
+        let has_hit = |kind: &ServiceKind| totals.has(&Fact::Hit(*kind));
+        let is_wanted =
+            |kind: &&ServiceKind| kinds.includes(**kind) || totals.has(&Fact::Drawn(**kind));
+        let wanted: Vec<_> =
+            ServiceKind::ALL.iter().filter(is_wanted).map(|it| it.name()).collect();
+        let has_effect = totals.has(&Fact::Effect) || ServiceKind::ALL.iter().any(has_hit);
+        let (upgrade, available) = (ServiceKind::Upgrade, options.available_during);
+        if report.cases < MIN_CASES {
+            None
+        } else if !wanted.is_empty() && !has_effect {
+            let wanted = wanted.join(", ");
+            Some(format!("no fault took effect, because nothing happened that these hit: {wanted}"))
+        } else if report.cases < RARE_KIND_CASES {
+            None
+        } else if kinds.includes(upgrade) && !has_hit(&upgrade) {
+            Some("no machine was upgraded: give one a second version, and allow the fault".into())
+        } else if !options.available_kinds().is_empty() && !totals.has(&Fact::Available) {
+            Some(format!(
+                "`available_during` checked nothing, because no operation ended under {available} \
+                 alone: list that in `faults`, or run more `seeds`"
+            ))
+        } else {
+            None
+        }
     }
 
     /// Returns a reason for each mark or assertion that some case had to reach, and none has.

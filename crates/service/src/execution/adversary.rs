@@ -6,11 +6,14 @@
 //! A disk fault is effective if it affected a system call.
 
 use super::agenda::Due;
+use super::machine::Code;
 use super::scheduler::{self, Scheduling};
-use super::state::{Code, SharedRun, State};
+use super::service_faults::FIRST_STOP;
+use super::state::{SharedRun, State};
 use crate::evidence::judge::STOPPING;
 use crate::scenario::ServiceCase;
 use crate::scenario::starts::is_wrong_clock;
+use crate::scenario::timing::length;
 use checkers::Verdict;
 use kernel::{Loss, control};
 use node::NodeId;
@@ -101,7 +104,10 @@ pub(super) fn drive(shared: &SharedRun) {
             }
             state.agenda.next_time()
         };
-        let stop = kernel::next_stop(next).map(|fault| Due::Act(Act::Strike(fault)));
+        let stop = kernel::next_stop(next).map(|stop| match stop.checked_sub(FIRST_STOP) {
+            Some(id) => Due::ServiceFault(id as u32),
+            None => Due::Act(Act::Strike(stop)),
+        });
         let (mut state, now) = (shared.state(), kernel::now());
         if let Some((_, seed)) = state.faults.branch.take_if(|(at, _)| *at <= now) {
             state.branch_off(seed);
@@ -115,6 +121,8 @@ pub(super) fn drive(shared: &SharedRun) {
         match stop.or_else(|| state.agenda.pop(now)) {
             Some(Due::Act(due)) => act(&mut *state, due),
             Some(Due::LoseFailedSync(fault)) => state.lose_failed_sync(fault),
+            Some(Due::ServiceFault(id)) => state.strike_service_fault(id),
+            Some(Due::Deployed) => state.end_deployment(),
             Some(Due::Call(client)) => state.clients.queues.wake(client),
             Some(Due::End) => state.reach_end(),
             Some(Due::Wake) | None => {}
@@ -152,6 +160,7 @@ impl State {
         self.set_schedules();
         self.arm(None, None);
         self.plan_faults(is_due);
+        self.plan_service_faults(None);
         self.plan_end();
     }
 
@@ -408,7 +417,12 @@ impl Cluster for State {
             self.faults.plan.effective(fault);
         }
         let origin = self.faults.origins.get(self.faults.plan.origin(fault));
-        let text = world::describe_with(&kind, |node| self.name(node));
+        let (mut shown, heal_at) = (kind.clone(), self.case.as_ref().map(|case| case.heal_at));
+        if let Some((lasts, heal_at)) = length(&mut shown).zip(heal_at).filter(|_| begins) {
+            *lasts =
+                heal_at.saturating_sub(Duration::from_micros(kernel::now() / 1000)).min(*lasts);
+        }
+        let text = world::describe_with(&shown, |node| self.name(node));
         self.note(what, node, Some(origin), &id, || text);
         if begins {
             self.faults.injected_at.insert(fault, kernel::now());

@@ -16,6 +16,10 @@ pub(super) enum Due {
     Act(Act),
     /// Cuts the power of a node after its sync has failed. Holds the fault's index.
     LoseFailedSync(usize),
+    /// The moment of the service's own fault with this id has come.
+    ServiceFault(u32),
+    /// The machine that has got another version is ready.
+    Deployed,
     /// A call of this client may start.
     Call(u16),
     /// Nothing happens, but the scheduler or the branch point waits for this time.

@@ -1,6 +1,7 @@
 //! Adds to a finished run's events what only its report needs.
 
 use super::state::State;
+use super::trace::RunEvent;
 use crate::evidence::judge::Role;
 use checkers::Verdict;
 use kernel::Lookup;
@@ -12,18 +13,25 @@ impl State {
     /// Annotates the events of a run that has ended with `verdict`.
     pub(super) fn annotate(
         &mut self,
-        events: &mut Vec<TraceEvent>,
+        events: &mut Vec<RunEvent>,
         verdict: &Verdict,
         lookups: &[Lookup],
     ) {
         self.add_rereads(events, lookups);
+        self.add_hangups(events);
         self.mark_cited(events, verdict);
+        if self.driven.hides_clients {
+            let clients = self.client(0)..self.client(self.clients.count());
+            events.retain(|event| !clients.contains(&event.node));
+        }
         // A system's setup, script and final command share a machine, but each has its own column.
         if let Some(setup_end) = self.driven.setup_end {
             let body = self.client(self.clients.count());
             let last = self.collector.own_commands.last().filter(|it| it.1 == Role::Final);
             let final_start = last.map_or(u64::MAX, |(start, _)| *start);
-            for event in events.iter_mut().take_while(|event| event.at < final_start) {
+            for RunEvent { trace: event, .. } in
+                events.iter_mut().take_while(|event| event.at < final_start)
+            {
                 let column = if event.at <= setup_end { 1 } else { 2 };
                 let ends = [&mut event.node].into_iter().chain(&mut event.peer);
                 ends.filter(|node| **node == body).for_each(|node| node.0 += column);
@@ -33,12 +41,12 @@ impl State {
             let at = events.last().map_or(0, |event| event.at);
             let mut event = TraceEvent::new(at, NodeId(0), EventKind::Mark, history);
             event.set_tag(Tag::History);
-            events.push(event);
+            events.push(event.into());
         }
     }
 
     /// Adds an event for the first use of each file that a power loss has damaged.
-    fn add_rereads(&self, events: &mut Vec<TraceEvent>, lookups: &[Lookup]) {
+    fn add_rereads(&self, events: &mut Vec<RunEvent>, lookups: &[Lookup]) {
         for Lookup { at, machine, path, is_found } in lookups {
             let node = self.column(*machine);
             let Some(node) = node.filter(|node| self.has_lost(*node, path, *at)) else { continue };
@@ -53,12 +61,12 @@ impl State {
                 (event.incarnation, event.origin) = (own.incarnation, own.origin);
             }
             event.set_tag(Tag::Reread { path: verb.len()..verb.len() + path.len() });
-            events.insert(index, event);
+            events.insert(index, event.into());
         }
     }
 
     /// Tags the operations that a history's checker has cited, or that the verdict names.
-    fn mark_cited(&self, events: &mut [TraceEvent], verdict: &Verdict) {
+    fn mark_cited(&self, events: &mut [RunEvent], verdict: &Verdict) {
         let Some(anomaly) = verdict.anomaly() else { return };
         let number = |text: &str| text.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok();
         let named: Vec<u32> = anomaly.message.split("call ").skip(1).filter_map(number).collect();

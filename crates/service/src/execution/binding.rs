@@ -12,6 +12,7 @@ use super::scheduler::Draft;
 use super::state::{SharedRun, State};
 use crate::engine::protocol::Snapshots;
 use crate::engine::{Attempt, Course, Job};
+use crate::scenario::config::CaseSettings;
 use crate::scenario::timing::recovery_time;
 use crate::scenario::{ServiceCase, starts};
 use kernel::control;
@@ -31,8 +32,8 @@ pub(super) struct Order {
 impl Order {
     pub(super) fn new(mut job: Job) -> Self {
         let draft = match job.course {
-            Course::Scheduled(bounds, steps) => {
-                Some(Draft::new(&mut job.case, &job.options, bounds, steps))
+            Course::Scheduled(bounds, steps, idle_limit) => {
+                Some(Draft::new(&mut job.case, &job.options, bounds, steps, idle_limit))
             }
             _ => None,
         };
@@ -155,7 +156,7 @@ impl State {
     pub(super) fn extra_wait(&mut self) -> Duration {
         let is_patient = self.is_attempt(Attempt::Patient);
         self.binding.is_patient = Some(is_patient);
-        let wait = self.case.as_ref().and_then(|case| case.nodes.first()?.choices.extra_wait());
+        let wait = self.case.as_ref().and_then(|case| CaseSettings::of(case).extra_wait());
         wait.filter(|_| is_patient).unwrap_or_default()
     }
 
@@ -176,6 +177,7 @@ impl State {
         self.set_disks();
         self.set_schedules();
         self.arm(None, None);
+        self.plan_service_faults(None);
         self.plan_end();
     }
 

@@ -4,7 +4,10 @@
 //! The kernel cannot see a cause inside a process. So an event gets the cause of its machine's
 //! previous event, if that was a moment ago. Otherwise a timer must have caused it.
 
-use explorer::story::{LATE, time};
+use super::trace::RunEvent;
+use crate::scenario::event::EventData;
+use explorer::engine::Meaning;
+use explorer::story::time;
 use kernel::Message;
 use node::NodeId;
 use std::collections::BTreeMap;
@@ -25,6 +28,18 @@ pub(super) struct Transfer {
     pub(super) text: String,
     /// Its machine and the peer. For a send, this is the address of its packet.
     pub(super) address: Address,
+    /// What it means to a story, if it has no event.
+    pub(super) meaning: Option<Meaning>,
+}
+
+impl Transfer {
+    /// Records what it means to a story, unless it has a meaning already.
+    pub(super) fn mean(&mut self, events: &mut [RunEvent], meaning: Meaning) {
+        let meaning = *self.meaning.get_or_insert(meaning);
+        if self.is_traced {
+            events[self.index].data = Some(EventData::Story(meaning));
+        }
+    }
 }
 
 /// Gives each event of a node an origin, numbers the receives, and turns sends to clients into
@@ -33,17 +48,17 @@ pub(super) struct Transfer {
 /// With `shows_clients`, this returns events for the clients' own sends and receives, each with the
 /// index of the event that follows it.
 pub(super) fn attribute(
-    events: &mut [TraceEvent],
+    events: &mut [RunEvent],
     transfers: &[Transfer],
     nodes: usize,
     delay: u64,
     shows_clients: bool,
-) -> Vec<(usize, TraceEvent)> {
+) -> Vec<(usize, RunEvent)> {
     let (mut transfers, mut added) = (transfers.iter().peekable(), Vec::new());
     // For each machine, the cause and the time of its latest event.
     let mut causes: BTreeMap<NodeId, (Origin, u64)> = BTreeMap::new();
     let mut sent = Sent::default();
-    for (index, event) in events.iter_mut().enumerate() {
+    for (index, RunEvent { trace: event, .. }) in events.iter_mut().enumerate() {
         let mut own = None;
         while let Some(transfer) = transfers.next_if(|transfer| transfer.index <= index) {
             let Transfer { at, message, text, address: Address { from, to, .. }, .. } = transfer;
@@ -60,7 +75,10 @@ pub(super) fn attribute(
                     event.what = EventKind::Receive;
                     sent.receive(message, &mut event);
                 }
-                added.push((index, event));
+                added.push((
+                    index,
+                    RunEvent { trace: event, data: transfer.meaning.map(EventData::Story) },
+                ));
             } else if let Some(call) = cause.filter(|_| transfer.is_send) {
                 sent.ends.insert((message.stream, message.bytes.end), (call, 1, text));
             }
@@ -123,7 +141,7 @@ impl<'a> Sent<'a> {
 /// Marks the messages that their receiver read more than `usual` later, or never. A message from
 /// after the time `until` may be unread only because the run has ended.
 pub(super) fn mark_late(
-    events: &mut [TraceEvent],
+    events: &mut [RunEvent],
     transfers: &mut [Transfer],
     usual: u64,
     until: u64,
@@ -139,6 +157,7 @@ pub(super) fn mark_late(
             _ => continue,
         };
         let text = if send.is_traced { &mut events[send.index].text } else { &mut send.text };
-        *text += &format!("{LATE}{note}");
+        *text += &format!(" ✗ {note}");
+        send.mean(events, Meaning::Late);
     }
 }

@@ -271,6 +271,7 @@ impl SharedRun {
         let about = (call.id, text.clone());
         state.note(EventKind::Invoke, node, Some(Origin::Call(call.id)), &about, || text);
         state.clients.record(call, process, number, What::Invoke(call.op.clone()));
+        state.plan_service_faults(Some(call.id));
         number
     }
 
@@ -297,6 +298,8 @@ impl SharedRun {
         let node = state.client(call.client);
         let about = (call.id, text.clone());
         state.note(kind, node, Some(Origin::Call(call.id)), &about, || text);
+        let has_failed = kind != EventKind::Ok && !state.driven.refused.remove(&call.id);
+        state.check_availability(call.id, has_failed.then_some(&about.1));
         state.clients.record(call, process, number, what);
         next
     }

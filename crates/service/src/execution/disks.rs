@@ -2,12 +2,13 @@
 //! case's power losses.
 
 use super::state::State;
+use super::trace::RunEvent;
 use crate::scenario::config::{Config, LostWrite, PlacedError};
 use crate::scenario::event::EventData;
 use kernel::{Action, Fate, Loss, PacketFault, PacketTrigger, Profile, Trigger, Unsynced, control};
 use node::{NodeId, mix};
 use world::parts::{Lost, Syscall, Tag, nanos};
-use world::{Address, EventKind, Kind, Origin, Place, TraceEvent};
+use world::{Address, EventKind, Kind, Origin, Place};
 
 /// An event that shows a lost write.
 pub(super) struct LostEvent {
@@ -127,7 +128,7 @@ impl State {
     }
 
     /// Fills in the details of the trace events for lost writes. Call this after the run.
-    pub(super) fn describe_losses(&self, events: &mut [TraceEvent], with_sources: bool) {
+    pub(super) fn describe_losses(&self, events: &mut [RunEvent], with_sources: bool) {
         let Some(case) = &self.case else { return };
         for LostEvent { index, write, evidence, .. } in &self.trace.lost {
             for evidence in evidence {

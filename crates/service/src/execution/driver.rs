@@ -7,7 +7,6 @@ pub use crate::evidence::judge::{Actor, Event, Parts, Role};
 pub use crate::report::LATENCY;
 pub use kernel::{DEFAULT_PATH, check_error_name, set_project_root};
 
-use super::script::Watcher;
 use super::state::SharedRun;
 use crate::data::Data;
 use crate::sequence;
@@ -18,7 +17,7 @@ use explorer::output::one_line;
 use kernel::{Program, control};
 use node::NodeId;
 use proptest::strategy::Just;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::poll_fn;
 use std::net::SocketAddr;
 use std::os::fd::{AsRawFd as _, OwnedFd};
@@ -27,7 +26,7 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 use world::parts::nanos;
-use world::{Call, EventKind, Faults, Kind, Origin};
+use world::{Call, EventKind, Kind, Origin};
 
 /// The file from which a client reads its operations.
 pub const PLAN: &str = "/dev/tribunal/plan";
@@ -62,6 +61,10 @@ pub(super) struct Driven {
     pub(super) history: Option<String>,
     /// The calls that a history's checker has cited.
     pub(super) cited: Vec<u32>,
+    /// The calls whose failure is an answer, such as a refused compare-and-set.
+    pub(super) refused: BTreeSet<u32>,
+    /// Whether the clients do nothing, because the test has only a script.
+    pub(super) hides_clients: bool,
     pub(super) messages: Option<u64>,
     pub(super) samples: Vec<Sample>,
 }
@@ -171,11 +174,6 @@ impl Driver {
         state.name(state.client(client))
     }
 
-    /// Returns how often a machine has started.
-    pub fn incarnation(&self, node: NodeId) -> u32 {
-        self.0.state().machines.get(node.index()).map_or(0, |it| it.incarnation)
-    }
-
     /// Makes every UDP socket queue any number of datagrams, so that only faults drop them.
     pub fn lift_udp_buffer_limit(&self) {
         control::lift_udp_buffer_limit();
@@ -199,32 +197,6 @@ impl Driver {
             || recent.any(|(fault, _)| slows(&state.faults.plan.fault(*fault).kind))
     }
 
-    /// Returns a machine's id.
-    pub fn id(&self, machine: &Machine) -> NodeId {
-        machine.id
-    }
-
-    /// Returns whether a machine's program has failed soon after its start, and has not worked
-    /// since.
-    pub fn keeps_exiting(&self, node: NodeId) -> bool {
-        self.0.state().keeps_exiting(node)
-    }
-
-    /// Restarts a machine's program when it exits: with any status, or with one of these.
-    pub fn supervise(&self, machine: &Machine, statuses: Option<Vec<i32>>) {
-        self.0.state().driven.supervised.insert(machine.id, statuses);
-    }
-
-    /// Limits the generated faults on a machine's group.
-    pub fn limit_faults(&self, machine: &Machine, kinds: Faults) {
-        self.0.limit_faults(machine.id, kinds);
-    }
-
-    /// Returns whether a scripted fault keeps a machine down.
-    pub fn is_stopped(&self, node: NodeId) -> bool {
-        self.0.state().machines[node.index()].scripted.is_stopped
-    }
-
     /// Undoes the scripted faults.
     pub fn end_scripted_faults(&self) {
         self.0.end_scripted_faults();
@@ -233,28 +205,6 @@ impl Driver {
     /// Creates an executable script below `/dev`.
     pub fn add_script(&self, path: &str, text: &str) {
         control::add_script(path, text);
-    }
-
-    /// Returns whether a machine's program has got `SIGTERM`, and is still there.
-    pub fn is_stopping(&self, node: NodeId) -> bool {
-        self.0.state().machines[node.index()].stopping.is_some()
-    }
-
-    /// Waits until a machine's current process has printed the text that means that it is ready.
-    pub async fn await_ready_line(&self, node: NodeId, text: &str) {
-        let limit = super::readiness::ready_timeout(self.0.options());
-        self.0.await_line(node, text, Watcher::Readiness, limit).await;
-    }
-
-    /// Waits for a machine's next line with a text, on behalf of the script.
-    pub async fn await_line(&self, node: NodeId, text: &str, limit: Duration) {
-        self.0.await_line(node, text, Watcher::Script, limit).await;
-    }
-
-    /// Waits for a machine, with the time limit of [`Machine::wait_for_port`]. `lack` says what it
-    /// has not done by then.
-    pub async fn await_ready(&self, node: NodeId, ready: impl Future, lack: &str) {
-        self.0.await_ready(node, ready, || lack.to_owned()).await;
     }
 
     /// Ends the run with a violation. The first run only records it, and goes on.
@@ -562,6 +512,16 @@ impl Driver {
         let client = client.unwrap_or_else(|| self.0.state().clients.count());
         let call = Call { id, at: Duration::ZERO, client, to: NodeId(0), op: Data::Text(text) };
         Operation { number: self.0.begin(&call, client.into(), &workload()), call, turn }
+    }
+
+    /// Records that an operation which is about to fail has got an answer.
+    pub fn note_refusal(&self, operation: &Operation) {
+        self.0.state().driven.refused.insert(operation.id());
+    }
+
+    /// Leaves the clients out of stories.
+    pub fn hide_clients(&self) {
+        self.0.state().driven.hides_clients = true;
     }
 
     /// Records the end of an operation.

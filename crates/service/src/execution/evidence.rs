@@ -7,6 +7,7 @@ use crate::options::ClientKind;
 use kernel::control;
 use node::NodeId;
 use std::collections::BTreeSet;
+use world::parts::AnyKind;
 use world::{EventKind, FaultKind, Faults};
 
 #[derive(Default)]
@@ -83,9 +84,20 @@ impl Collector {
 impl State {
     /// Records the injection of a fault, and the nodes that it stops.
     pub(super) fn note_injection(&mut self, kind: FaultKind, stops: &[NodeId], is_scripted: bool) {
+        self.note_injection_at(kernel::now(), kind.into(), stops, is_scripted);
+    }
+
+    pub(super) fn note_injection_at(
+        &mut self,
+        at: u64,
+        kind: AnyKind,
+        stops: &[NodeId],
+        is_scripted: bool,
+    ) {
+        self.service.injected = self.service.injected.with(kind);
         let groups = stops.iter().filter_map(|node| self.names.get(node.index()));
         let groups = groups.map(|name| name.0.clone()).collect();
-        self.collector.report(kernel::now(), Event::Fault { kind, groups, is_scripted });
+        self.collector.report(at, Event::Fault { kind, groups, is_scripted });
     }
 
     /// Returns the program that was running on a machine at a time.
@@ -153,6 +165,8 @@ impl State {
     /// Returns the evidence of a run that has ended.
     pub(super) fn take_evidence(&mut self) -> Evidence {
         let effects = self.faults.plan.effects().without(Faults::of(&[FaultKind::ClientCrash]));
+        let effects = effects.and(self.service.effects());
+        self.add_drawn_kinds();
         let mut evidence = judge(&self.take_reported(effects));
         let heal = self.trace.events.iter().rfind(|event| event.what == EventKind::Heal);
         evidence.faults_end = heal.filter(|_| !effects.is_empty()).map_or(0, |event| event.at);
@@ -172,18 +186,18 @@ impl State {
         let last_call = operations.last().map_or(0, |(start, _)| *start);
         events.retain(|(at, event)| match *event {
             Event::Fault { kind, is_scripted: false, .. } => {
-                untimed = untimed.without(Faults::of(&[kind]));
-                effects.has(kind)
+                untimed = untimed.without(Faults::NONE.with(kind));
+                effects.includes(kind)
             }
             // A Rust body can check its own fault in other ways, such as by a call that must fail.
             Event::Fault { kind, .. } => {
-                client_kind.is_system() || STOPPING.has(kind) && *at <= last_call
+                client_kind.is_system() || STOPPING.includes(kind) && *at <= last_call
             }
             _ => true,
         });
         // Random delays and losses have no time of their own.
         let fault = |kind| (0, Event::Fault { kind, groups: Vec::new(), is_scripted: false });
-        events.splice(0..0, untimed.iter().map(fault));
+        events.splice(0..0, untimed.all().map(fault));
         events.sort_by_key(|(at, _)| *at);
         events
     }

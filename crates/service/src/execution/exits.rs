@@ -1,7 +1,8 @@
 //! Handles the end of a node's process: a failure, or else a restart.
 
+use super::machine::Code;
 use super::readiness::ready_timeout;
-use super::state::{Code, SharedRun, State};
+use super::state::{SharedRun, State};
 use crate::evidence::Fact;
 use checkers::{Anomaly, Verdict};
 use explorer::output::{cause, gist, quote};

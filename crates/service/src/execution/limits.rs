@@ -1,6 +1,7 @@
 //! Detects runs that hit a limitation of the harness: shared statics, or writes outside the disks.
 
 use super::state::State;
+use super::trace::RunEvent;
 use crate::evidence::Fact;
 use crate::report::stray_warning;
 use checkers::Verdict;
@@ -51,13 +52,13 @@ impl State {
     }
 
     /// Appends a warning to `events` if nodes have changed paths outside their folders.
-    pub(super) fn warn_of_stray_writes(&self, events: &mut Vec<TraceEvent>) {
+    pub(super) fn warn_of_stray_writes(&self, events: &mut Vec<RunEvent>) {
         let warning = stray_warning(&self.collector.facts, self.options.client_kind, false);
         if let (Some(warning), Some(last)) = (warning, events.last()) {
-            let mut event = TraceEvent { origin: None, peer: None, ..last.clone() };
+            let mut event = TraceEvent { origin: None, peer: None, ..last.trace.clone() };
             event.node = node::NodeId(0);
             event.set_log(format!("WARNING nodes wrote {warning}"));
-            events.push(event);
+            events.push(event.into());
         }
     }
 }

@@ -3,6 +3,7 @@
 //! The capturing subscriber is installed as each simulated thread's default, so the service can
 //! still install its own global subscriber.
 
+use super::trace::RunEvent;
 use explorer::logs::Capture;
 use node::NodeId;
 use std::sync::{Mutex, OnceLock, PoisonError};
@@ -31,9 +32,9 @@ fn push(line: String) {
 }
 
 /// Inserts the captured lines into `events`, by time. `machines` has the nodes, then the clients.
-pub(super) fn merge(events: Vec<TraceEvent>, machines: &[kernel::Id]) -> Vec<TraceEvent> {
+pub(super) fn merge(events: Vec<RunEvent>, machines: &[kernel::Id]) -> Vec<RunEvent> {
     let lines = std::mem::take(&mut *LINES.lock().unwrap_or_else(PoisonError::into_inner));
-    let mut merged: Vec<TraceEvent> = Vec::with_capacity(events.len() + lines.len());
+    let mut merged: Vec<RunEvent> = Vec::with_capacity(events.len() + lines.len());
     let mut events = events.into_iter().peekable();
     for (at, machine, line) in lines {
         merged.extend(std::iter::from_fn(|| events.next_if(|event| event.at <= at)));
@@ -46,7 +47,7 @@ pub(super) fn merge(events: Vec<TraceEvent>, machines: &[kernel::Id]) -> Vec<Tra
         event.incarnation = last.map_or(0, |event| event.incarnation);
         event.digest = merged.last().map_or(0, |event| event.digest);
         event.set_log(line);
-        merged.push(event);
+        merged.push(event.into());
     }
     merged.extend(events);
     merged

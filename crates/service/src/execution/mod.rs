@@ -1,18 +1,20 @@
 //! Runs one case on the simulated kernel.
 //!
 //! - `run`: from the first event to the verdict
-//! - `state`: the run's machines and its trace
+//! - `state`: what a run's tasks share
+//! - `machine`: a node's machine, and the start of its process
 //! - `binding`: when a run learns its case, and which other cases it could still become
 //! - `snapshots`: serves further cases from a frozen run
 //! - `agenda`: the actions that are due at fixed times
 //! - `adversary`: injects the faults, and ends them at the heal
+//! - `service_faults`: injects the faults that only services have
 //! - `disks`: faults at system calls and on packets, and what power losses discard
 //! - `clients`: makes the calls, and records the history
 //! - `attempts`: retries and duplicates of a request
 //! - `programs`: unmodified executables as nodes
 //! - `exits`: the end of a node's process
 //! - `jobs`: commands that run to their end
-//! - `driver`: the controls for a trial from a `tribunal.toml`
+//! - `driver`, `supervision`: the controls for a trial from a `tribunal.toml`
 //! - `setup`: disks that are prepared once for all cases
 //! - `readiness`: waits for a port, a command or a line of output
 //! - `scheduler`: chooses the calls and faults of a scheduled case while it runs
@@ -26,6 +28,7 @@
 //! - `logs`: the service's own `tracing` events
 //! - `trace`: the events and the digest
 //! - `causes`: the call or fault that each event stems from
+//! - `hangups`: requests that lose their connection
 //! - `repeats`: merges repeated file events in the trace
 
 mod adversary;
@@ -39,9 +42,11 @@ mod disks;
 pub mod driver;
 mod evidence;
 mod exits;
+mod hangups;
 mod jobs;
 mod limits;
 mod logs;
+mod machine;
 mod panics;
 mod preemptions;
 mod probes;
@@ -53,9 +58,11 @@ mod run;
 mod scheduler;
 mod script;
 mod secrets;
+mod service_faults;
 mod setup;
 mod snapshots;
 mod state;
+mod supervision;
 mod trace;
 
 pub(crate) use jobs::exec_here;

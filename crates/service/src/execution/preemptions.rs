@@ -1,12 +1,13 @@
 //! Passes a case's preemptions to the kernel, and describes those that have happened.
 
 use super::state::State;
+use super::trace::RunEvent;
 use crate::scenario::config::{Choices, Preemption};
 use crate::scenario::event::EventData;
 use kernel::{Schedule, control};
 use node::NodeId;
 use std::time::Duration;
-use world::{EventKind, TraceEvent};
+use world::EventKind;
 
 /// A slow machine is held up at one in this many system calls.
 const SLOW_ONE_IN: u32 = 8;
@@ -32,7 +33,7 @@ impl State {
     }
 
     /// Fills in the details of the trace events for preemptions. Call this after the run.
-    pub(super) fn describe_preemptions(&mut self, events: &mut [TraceEvent]) {
+    pub(super) fn describe_preemptions(&self, events: &mut [RunEvent]) {
         let Some(case) = &self.case else { return };
         // A failure's printed story shows every `Fault` event. To keep it short, use `Fault` only
         // if the case lists its preemptions explicitly.
@@ -44,7 +45,7 @@ impl State {
             let client = event.node.0.checked_sub(case.nodes.len() as u16);
             let full = Preemption { client, incarnation, thread, call, after, delay_us };
             event.text = full.to_string();
-            self.trace.data.push((*index, EventData::Preempt(full)));
+            event.data = Some(EventData::Preempt(full));
             event.what = if listed { EventKind::Fault } else { EventKind::Mark };
         }
     }

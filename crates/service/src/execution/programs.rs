@@ -1,6 +1,8 @@
 //! Nodes that are unmodified programs: how they start and stop.
 
-use super::state::{Code, SharedRun, State};
+use super::machine::Code;
+use super::state::{SharedRun, State};
+use super::trace::RunEvent;
 use crate::scenario::role;
 use checkers::Verdict;
 use kernel::{Program, ProgramCall, control};
@@ -22,6 +24,12 @@ impl SharedRun {
         let program = Program::new(command, &self.folder(id));
         self.state().machines[id.index()].code = Some(Code::Program(program));
         self.boot(id);
+    }
+
+    pub(crate) fn run_versions(&self, id: NodeId, old: &Command, new: &Command) {
+        let new = Code::Program(Program::new(new, &self.folder(id)));
+        self.state().set_upgrade(id, new, true);
+        self.run(id, old);
     }
 
     pub(crate) fn set_grace(&self, id: NodeId, grace: Duration) {
@@ -90,10 +98,10 @@ impl SharedRun {
 
 impl State {
     /// Adds the programs' system calls to a run's events, by time.
-    pub(super) fn merge_calls(&self, calls: &[ProgramCall], events: &mut Vec<TraceEvent>) {
+    pub(super) fn merge_calls(&self, calls: &[ProgramCall], events: &mut Vec<RunEvent>) {
         let called = |call: &ProgramCall| {
             let node = self.column(call.machine)?;
-            Some(TraceEvent::new(call.at, node, EventKind::Mark, call.to_string()))
+            Some(TraceEvent::new(call.at, node, EventKind::Mark, call.to_string()).into())
         };
         events.extend(calls.iter().filter_map(called));
         events.sort_by_key(|event| event.at);

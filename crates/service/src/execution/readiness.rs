@@ -1,8 +1,9 @@
 //! Waits until a machine is ready, and explains why it never is.
 
 use super::jobs::show;
+use super::machine::Code;
 use super::script::Watcher;
-use super::state::{Code, SharedRun};
+use super::state::SharedRun;
 use crate::options::Options;
 use checkers::Verdict;
 use explorer::output::{describe_output, quote};
@@ -119,7 +120,9 @@ impl SharedRun {
             };
             match timeout(limit, &mut ready).await {
                 Ok(value) => {
-                    self.state().awaits_readiness -= 1;
+                    let mut state = self.state();
+                    state.awaits_readiness -= 1;
+                    state.note_ready(node);
                     return value;
                 }
                 Err(_) if !is_calm || std::mem::take(&mut may_exit) => {}

@@ -177,29 +177,32 @@ fn run_unmasked(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>)
     };
     let state = &mut *shared.state();
     let scheduled = finish(state);
-    let mut record = Record::default();
+    let (mut record, mut events, mut drift) = (Record::default(), Vec::new(), Vec::new());
     if detail != Detail::Outcome {
         record.missed = state.faults.plan.missed().cloned().collect();
         record.drawn = std::mem::take(&mut state.trace.drawn);
+        drift = state.missed_service_faults();
     }
     if detail == Detail::Data {
-        record.events = state.take_data();
+        events = state.take_data();
     } else if detail != Detail::Outcome {
         // Tests run in the folder of their package.
         let package = sources.then(|| std::env::current_dir().unwrap_or_default());
-        let events = state.take_events(package.as_deref());
         let machines: Vec<_> = state.kernel_ids().collect();
-        record.events = logs::merge(events, &machines);
-        state.warn_of_stray_writes(&mut record.events);
+        events = logs::merge(state.take_events(package.as_deref()), &machines);
+        state.warn_of_stray_writes(&mut events);
         if detail == Detail::Calls {
-            state.merge_calls(&calls, &mut record.events);
+            state.merge_calls(&calls, &mut events);
         } else {
-            state.annotate(&mut record.events, &outcome.verdict, &lookups);
+            state.annotate(&mut events, &outcome.verdict, &lookups);
         }
     }
+    let payloads = (0..).zip(&mut events).filter_map(|(index, it)| Some((index, it.data.take()?)));
+    let (payloads, exported) = (payloads.collect(), state.export_disk());
+    record.events = events.into_iter().map(|event| event.trace).collect();
     let inputs = inputs.into_iter().filter(|_| is_cold && (sources || !outcome.verdict.holds()));
     let inputs = inputs.map(|(path, host)| (path, host.to_string_lossy().into_owned())).collect();
-    Ran { outcome, evidence, record, scheduled, inputs, refusal, exported: state.export_disk() }
+    Ran { outcome, evidence, record, payloads, drift, scheduled, inputs, refusal, exported }
 }
 
 /// Returns the settings with which the kernel starts a job.
@@ -233,6 +236,7 @@ fn conclude(state: &mut State, verdict: Verdict, stacks: bool) -> Outcome {
     state.add_stray_writes();
     state.add_assumptions();
     state.trace.preemptions = control::preemptions();
+    state.trace.closings = control::closings(0);
     for machine in &state.machines {
         state.faults.plan.count(control::disk_effects(machine.id));
         if control::has_failed(machine.id) {

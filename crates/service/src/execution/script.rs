@@ -3,7 +3,8 @@
 
 use super::attempts::Attempts;
 use super::clients::NO_ANSWER;
-use super::state::{Machine, SharedRun, State};
+use super::machine::Machine;
+use super::state::{SharedRun, State};
 use crate::data::Data;
 use crate::evidence::Fact;
 use crate::scenario::timing::CALL_TIMEOUT;
@@ -45,7 +46,7 @@ pub(super) struct Scripted {
 }
 
 /// Who waits for a machine's output. Each sees every line.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq)]
 pub(super) enum Watcher {
     Script,
     Readiness,
@@ -118,7 +119,7 @@ impl SharedRun {
     pub(crate) fn act_on_machine(&self, node: NodeId, action: MachineAction) {
         self.state().act_on_machine(node, action);
         self.perform_deferred();
-        if action == MachineAction::Restart {
+        if let MachineAction::Restart | MachineAction::Wipe = action {
             self.state().machines[node.index()].scripted.is_stopped = false;
             self.boot(node);
             self.state().notify();
@@ -158,8 +159,10 @@ impl SharedRun {
 
     /// Undoes what the script has done to the machines and links.
     pub(super) fn end_scripted_faults(&self) {
+        control::disarm_scripted();
         let nodes = (0..self.state().machines.len() as u16).map(NodeId);
         for node in nodes {
+            self.restore_name(node);
             let (is_stopped, is_paused, is_cut, is_held) = {
                 let state = self.state();
                 let (machine, script) = (&state.machines[node.index()].scripted, &state.script);
@@ -198,7 +201,9 @@ impl State {
 
     fn act_on_machine(&mut self, node: NodeId, action: MachineAction) {
         let is_up = self.is_up(node);
+        self.machines[node.index()].is_wiped |= action == MachineAction::Wipe;
         let (what, text) = match action {
+            MachineAction::Wipe => (EventKind::Fault, "restart with the first disk"),
             MachineAction::Crash => (EventKind::Fault, "crash"),
             MachineAction::Restart if !is_up => return,
             MachineAction::Restart => (EventKind::Fault, "crash and immediate restart"),
@@ -266,7 +271,10 @@ impl State {
         let mut events = self.trace.events.iter().enumerate().skip(from);
         let found = events.find(|(_, it)| it.node == node && it.is_log() && it.text.contains(text));
         let (next, line) = match found {
-            Some((index, event)) => (index + 1, Some(event.text.clone())),
+            // Several tasks may wait for one start.
+            Some((index, event)) => {
+                (index + usize::from(by == Watcher::Script), Some(event.text.clone()))
+            }
             None => (self.trace.events.len(), None),
         };
         self.machines[node.index()].scripted.output_from[by as usize] = next;

@@ -105,12 +105,21 @@ impl State {
         assert!(machine.code.is_none(), "{}: prepare its disk before it runs", group.0);
         machine.setup_steps += 1;
         let name = format!("the disk of {}-{member} after step {}", group.0, machine.setup_steps);
+        machine.last_step = Some(name.clone());
         match PREPARED.get().and_then(|images| images.get(&name)) {
             Some(image) => control::restore(machine.id, image),
             None if self.case.is_none() => return Some(name),
             None => self.found(Verdict::Unknown(UNPREPARED.into())),
         }
         None
+    }
+
+    /// Gives a machine the disk that its last step has left, or an empty one.
+    pub(super) fn restore_first_disk(&self, node: NodeId) {
+        let (machine, images) =
+            (&self.machines[node.index()], PREPARED.get().unwrap_or(&self.setups.images));
+        let image = machine.last_step.as_ref().and_then(|step| images.get(step));
+        control::restore(machine.id, image.unwrap_or(&Image::default()));
     }
 
     /// Keeps the disk that is to be exported, if its time has come. `boot` is the node that is

@@ -3,25 +3,24 @@
 use super::adversary::Adversary;
 use super::agenda::Agenda;
 use super::binding::Binding;
-use super::block_on;
 use super::clients::Clients;
 use super::driver::Driven;
 use super::evidence::Collector;
-use super::exits::Exit;
-use super::programs::Stopping;
+use super::machine::Machine;
 use super::scheduler::Decisions;
-use super::script::{Script, Scripted};
+use super::script::Script;
+use super::service_faults::ServiceFaults;
 use super::setup::Setups;
 use super::trace::Trace;
 use crate::evidence::Fact;
 use crate::options::Options;
+use crate::scenario::config::CaseSettings;
 use crate::scenario::starts::{self, is_wrong_clock};
 use crate::scenario::timing::{FINISH_TIMEOUT, recovery_time};
 use crate::scenario::{Group, Name, ServiceCase, names, role};
-use crate::trial::Life;
 use checkers::Verdict;
 use explorer::engine::Disk;
-use kernel::{Image, Loss, Program, control};
+use kernel::{Image, control};
 use node::NodeId;
 use std::collections::BTreeMap;
 use std::future::poll_fn;
@@ -31,63 +30,15 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
-use tokio::runtime::Builder;
+use world::Faults;
 use world::case::MAX_NODES;
-use world::parts::{Host, OriginId, Tag, nanos};
-use world::{EventKind, Faults, Origin};
+use world::parts::nanos;
 
 /// The port that every node listens on.
 const PORT: u16 = 7000;
 
-/// How long [`SharedRun::healed`] waits by default for a process to recover from a fault and listen
-/// again.
-const STARTUP_TIME: Duration = Duration::from_secs(1);
-
 pub(super) const HEALS_FIRST: &str = "the test's body waits for `heal` before it starts its \
     clients, so no fault could hit a call: call `clients` first";
-
-/// The code that a node runs: a closure or a program.
-#[derive(Clone)]
-pub(super) enum Code {
-    Closure(Life),
-    Program(Program),
-}
-
-/// A node's machine, and the state of its process.
-pub(super) struct Machine {
-    pub(super) id: kernel::Id,
-    folder: PathBuf,
-    pub(super) code: Option<Code>,
-    /// How long its program has to exit after `SIGTERM`. If `None`, the program is killed at once.
-    pub(super) grace: Option<Duration>,
-    pub(super) stopping: Option<Stopping>,
-    pub(super) up: bool,
-    pub(super) incarnation: u32,
-    /// When its latest process has started.
-    pub(super) started_at: u64,
-    /// Whether its program, which may exit, last did so with an error soon after its start.
-    pub(super) has_failed: bool,
-    /// The number of its latest processes that have all failed soon after their start.
-    pub(super) quick_failures: u32,
-    /// The number of its processes that have failed since all faults ended.
-    pub(super) late_failures: u32,
-    /// When its processes began to fail soon after each start, without a fault, and how many have.
-    pub(super) crash_loop: Option<(u64, u32)>,
-    /// When its process should have recovered from its last restart, pause or disk fault.
-    pub(super) ready_at: u64,
-    /// The time that it gets for that.
-    startup_time: u64,
-    /// The extra time that its syncs take.
-    pub(super) sync_delay: u64,
-    pub(super) host: Host,
-    /// The data that its disk will lose, if the process is about to end in a power loss.
-    pub(super) power: Option<Loss>,
-    /// The number of calls of each `buggify` site, over all incarnations.
-    pub(super) sites: BTreeMap<String, u32>,
-    pub(super) scripted: Scripted,
-    /// The number of steps that have prepared its disk.
-    pub(super) setup_steps: u32,
-}
 
 /// The state of one run.
 pub(super) struct State {
@@ -102,6 +53,7 @@ pub(super) struct State {
     pub(super) script: Script,
     pub(super) agenda: Agenda,
     pub(super) faults: Adversary,
+    pub(super) service: ServiceFaults,
     pub(super) decisions: Decisions,
     pub(super) trace: Trace,
     pub(super) collector: Collector,
@@ -134,7 +86,7 @@ pub(crate) struct SharedRun(Arc<(Options, Mutex<State>)>);
 static CURRENT: Mutex<Option<SharedRun>> = Mutex::new(None);
 
 /// Returns a machine's address. Nodes are numbered first, then clients.
-fn ip(machine: usize) -> Ipv4Addr {
+pub(super) fn ip(machine: usize) -> Ipv4Addr {
     let [high, low] = (machine as u16).to_be_bytes();
     Ipv4Addr::new(10, 1, high, low)
 }
@@ -154,6 +106,7 @@ impl SharedRun {
             script: Script::new(case),
             agenda: Agenda::default(),
             faults: Adversary::new(case),
+            service: ServiceFaults::default(),
             decisions: Decisions::default(),
             trace: Trace::default(),
             collector: Collector::new(options.client_kind),
@@ -173,6 +126,9 @@ impl SharedRun {
         }
         state.build_clients(clients);
         state.set_disks();
+        if state.settings().name_server {
+            control::start_name_server();
+        }
         match state.is_starting {
             true => state.plan_faults(is_wrong_clock),
             false => state.plan_all(|_| true),
@@ -219,7 +175,8 @@ impl SharedRun {
     }
 
     pub(crate) fn address(&self, id: NodeId) -> SocketAddr {
-        SocketAddr::new(ip(id.index()).into(), PORT)
+        let ip = self.state().machines.get(id.index()).map_or(ip(id.index()), |machine| machine.ip);
+        SocketAddr::new(ip.into(), PORT)
     }
 
     pub(crate) fn folder(&self, id: NodeId) -> PathBuf {
@@ -228,70 +185,6 @@ impl SharedRun {
 
     pub(crate) fn add_fact(&self, fact: Fact) {
         self.state().collector.add(fact);
-    }
-
-    pub(crate) fn serve(&self, id: NodeId, life: Life) {
-        self.state().machines[id.index()].code = Some(Code::Closure(life));
-        self.boot(id);
-    }
-
-    /// Starts or restarts a node's process.
-    pub(super) fn boot(&self, id: NodeId) {
-        let (machine, code) = {
-            let mut state = self.state();
-            let busy = state.clients.open > 0;
-            let (events, machine) = (state.trace.events.len(), &mut state.machines[id.index()]);
-            let can_start = !machine.up && !machine.scripted.is_stopped;
-            let Some(code) = machine.code.clone().filter(|_| can_start) else { return };
-            machine.scripted.output_from = [events; 2];
-            if let Some(stopping) = &mut machine.stopping {
-                stopping.restart = true;
-                return;
-            }
-            state.keep_disk(Some(id));
-            let machine = &mut state.machines[id.index()];
-            machine.up = true;
-            machine.host.start();
-            machine.host.busy = busy;
-            machine.incarnation += 1;
-            machine.started_at = kernel::now();
-            if machine.incarnation > 1 || self.options().startup_time.is_some() {
-                machine.allow_startup();
-            }
-            let (machine, incarnation, boot) = (machine.id, machine.incarnation, machine.host.boot);
-            // `origins` has the first boots only in runs that have a case.
-            let known = state.case.is_some() || incarnation > 1;
-            let origin = if known { state.faults.origins.get(boot) } else { Origin::Boot(id.0) };
-            if let Origin::Fault(_) = origin {
-                state.arm(Some(origin), Some(id));
-            }
-            let is_program =
-                matches!(code, Code::Program(_)) || self.options().client_kind.is_system();
-            let suffix = if is_program { " (program)" } else { "" };
-            let text = format!("incarnation {incarnation}{suffix}");
-            state.note(EventKind::Boot, id, Some(origin), &incarnation, || text);
-            if let Some(event) = state.trace.events.last_mut().filter(|_| is_program) {
-                event.set_tag(Tag::Program);
-            }
-            state.collector.add(if is_program { Fact::Program } else { Fact::Closure });
-            state.collector.closures += u32::from(!is_program);
-            (machine, code)
-        };
-        match (code, self.clone()) {
-            (Code::Closure(life), shared) => kernel::start(machine, move || shared.live(id, &life)),
-            (Code::Program(program), _) => self.start_program(id, machine, &program),
-        }
-    }
-
-    /// Runs one incarnation of a node.
-    fn live(&self, id: NodeId, life: &Life) {
-        let runtime = &mut match self.options().multi_thread {
-            true => Builder::new_multi_thread(),
-            false => Builder::new_current_thread(),
-        };
-        if let Some(why) = block_on(runtime.worker_threads(2), async { life().await }) {
-            kernel::uninterrupted(|| self.ended(id, Exit::of_closure(why)));
-        }
     }
 
     pub(crate) async fn healed(&self) {
@@ -351,18 +244,6 @@ impl SharedRun {
     }
 }
 
-impl Machine {
-    /// Gives the process time to start or recover before the trial counts as healed.
-    pub(super) fn allow_startup(&mut self) {
-        self.ready_at = self.ready_at.max(kernel::now() + self.startup_time);
-    }
-
-    /// Returns whether the process is running, or the machine has no code to run.
-    pub(super) fn is_started(&self) -> bool {
-        self.up || self.code.is_none()
-    }
-}
-
 impl State {
     /// Returns the machines with this name. In the run that only collects declarations, first
     /// creates as many as `count` allows.
@@ -386,40 +267,14 @@ impl State {
                 count,
                 faults: None,
                 has_io_errors: true,
+                has_upgrade: false,
+                first_start: None,
             });
         }
         let ids = (0..).map(NodeId).zip(&self.names).filter(|(_, there)| there.0 == name);
         let ids: Vec<NodeId> = ids.map(|(id, _)| id).collect();
         assert!(!ids.is_empty(), "the case has no machine {name:?}");
         ids
-    }
-
-    /// Creates a node's machine, with an empty disk.
-    fn build(&mut self, node: usize) {
-        let name = role(&self.names, NodeId(node as u16));
-        let id = control::machine(ip(node), &name);
-        self.machines.push(Machine {
-            id,
-            folder: control::disk(id),
-            code: None,
-            grace: None,
-            stopping: None,
-            up: false,
-            incarnation: 0,
-            started_at: 0,
-            has_failed: false,
-            quick_failures: 0,
-            late_failures: 0,
-            crash_loop: None,
-            ready_at: 0,
-            startup_time: nanos(self.options.startup_time.unwrap_or(STARTUP_TIME)),
-            sync_delay: 0,
-            host: Host::new(OriginId(if self.case.is_some() { node as u32 } else { 0 })),
-            power: None,
-            sites: BTreeMap::new(),
-            scripted: Scripted::default(),
-            setup_steps: 0,
-        });
     }
 
     /// Creates the clients' machines.
@@ -469,6 +324,18 @@ impl State {
                 names.get(client - self.clients.machines.len()).unwrap_or(&"").to_string()
             }
         }
+    }
+
+    /// Returns the display name of a connection's other end.
+    pub(super) fn peer_name(&self, peer: kernel::Id) -> String {
+        let node = self.column(peer).filter(|_| peer != kernel::Id::TEST);
+        node.map_or("the test".to_owned(), |node| self.name(node))
+    }
+
+    /// Returns the case's settings. The first run has those of the options.
+    pub(super) fn settings(&self) -> CaseSettings {
+        let own = CaseSettings { name_server: self.options.name_server, ..CaseSettings::default() };
+        self.case.as_ref().map_or(own, CaseSettings::of)
     }
 
     /// Returns a client's machine id.

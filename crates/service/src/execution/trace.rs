@@ -6,14 +6,17 @@
 
 use super::causes::{Transfer, attribute, mark_late};
 use super::disks::LostEvent;
+use super::hangups::mark_resent;
+use super::machine::Code;
 use super::repeats::{Site, merge_repeats};
-use super::state::{Code, State};
+use super::state::State;
 use crate::evidence::Fact;
 use crate::scenario::event::EventData;
 use kernel::{Activity, PacketFault, Record, control};
 use node::NodeId;
 use std::hash::Hash;
 use std::iter::from_fn;
+use std::ops::{Deref, DerefMut};
 use std::path::Path;
 use std::time::Duration;
 use world::parts::{Syscall, Tag, nanos};
@@ -22,24 +25,51 @@ use world::{Address, Drawn, EventKind, Kind, Origin, TraceEvent};
 /// The time after which a story points out that a message is still unread, in nanoseconds.
 const SLOW_READ: u64 = 50_000_000;
 
+/// An event with its payload.
+#[derive(Clone)]
+pub(super) struct RunEvent {
+    pub(super) trace: TraceEvent,
+    pub(super) data: Option<EventData>,
+}
+
+impl From<TraceEvent> for RunEvent {
+    fn from(trace: TraceEvent) -> Self {
+        Self { trace, data: None }
+    }
+}
+
+impl Deref for RunEvent {
+    type Target = TraceEvent;
+
+    fn deref(&self) -> &TraceEvent {
+        &self.trace
+    }
+}
+
+impl DerefMut for RunEvent {
+    fn deref_mut(&mut self) -> &mut TraceEvent {
+        &mut self.trace
+    }
+}
+
 /// The events of a run, and what is known about them.
 #[derive(Default)]
 pub(super) struct Trace {
     /// Computes the digest, and records no events of its own.
     hasher: world::parts::Trace,
     /// The events so far, without the kernel's pending records.
-    pub(super) events: Vec<TraceEvent>,
+    pub(super) events: Vec<RunEvent>,
     /// The number of sends by nodes.
     pub(super) sent: u64,
     /// For each event that came from a kernel record: its index, the record's number, and the file
     /// that it wrote or synced.
     pub(super) records: Vec<(usize, u64, Option<String>)>,
-    /// The meaning of some events, by their index.
-    pub(super) data: Vec<(usize, EventData)>,
     /// The index of each preemption's event.
     pub(super) preempted: Vec<usize>,
     /// The kernel's list of those preemptions, once the run has ended.
     pub(super) preemptions: Vec<(kernel::Id, kernel::Preemption)>,
+    /// The ends of connections, once the run has ended.
+    pub(super) closings: Vec<kernel::Closing>,
     pub(super) lost: Vec<LostEvent>,
     /// The sends and receives between machines, including those of clients.
     pub(super) transfers: Vec<Transfer>,
@@ -52,7 +82,9 @@ pub(super) struct Trace {
 impl Trace {
     /// Records what the last event means.
     pub(super) fn tag(&mut self, data: EventData) {
-        self.data.extend(self.events.len().checked_sub(1).map(|index| (index, data)));
+        if let Some(event) = self.events.last_mut() {
+            event.data = Some(data);
+        }
     }
 
     pub(super) fn digest(&self) -> u64 {
@@ -67,7 +99,7 @@ impl Trace {
     /// Appends an event, and adds it to the digest.
     pub(super) fn push(&mut self, event: TraceEvent, about: &impl Hash) {
         self.hasher.hash(event.at, event.what, event.node, about);
-        self.events.push(TraceEvent { digest: self.digest(), ..event });
+        self.events.push(TraceEvent { digest: self.digest(), ..event }.into());
     }
 }
 
@@ -120,6 +152,13 @@ impl State {
             Activity::Receive => (EventKind::Receive, None),
             Activity::Preempt | Activity::Output => (EventKind::Mark, None),
             Activity::Error => (EventKind::Fault, None),
+            Activity::Break(id) | Activity::Lookup(id) => {
+                origin = Some(Origin::Fault(id));
+                if let Some(peer) = record.peer {
+                    text = format!("connection with {} {text}", self.peer_name(peer));
+                }
+                (if self.note_hit(id, at, None) { EventKind::Fault } else { EventKind::Mark }, None)
+            }
             Activity::Packet(fault, index) => {
                 let ends = node.into_iter().chain(peer);
                 self.driven.packet_fault_at.extend(ends.map(|end| (end, at)));
@@ -132,6 +171,7 @@ impl State {
         // traced.
         let is_shown = |node: &NodeId| match activity {
             Activity::Preempt | Activity::Packet(..) | Activity::Output => true,
+            Activity::Break(_) | Activity::Lookup(_) => true,
             Activity::Send | Activity::Receive if peer.is_none() => false,
             _ => node.index() < self.machines.len(),
         };
@@ -147,6 +187,7 @@ impl State {
                 message,
                 text,
                 address,
+                meaning: None,
             });
             self.note_reply();
         }
@@ -155,8 +196,11 @@ impl State {
         };
         self.trace.sent += u64::from(what == EventKind::Send);
         self.trace.records.push((index, number, file));
-        self.trace.data.extend(syscall.map(|call| (index, EventData::Syscall(call))));
         match activity {
+            // A machine that serves a client has started.
+            Activity::Send if peer.is_some_and(|peer| peer.index() >= self.machines.len()) => {
+                self.machines[node.index()].was_ready |= self.case.is_some();
+            }
             Activity::Preempt => self.trace.preempted.push(index),
             Activity::Error => self.collector.add(Fact::IoError),
             Activity::Write => self.collector.add(Fact::DiskWrite),
@@ -170,6 +214,7 @@ impl State {
             }
         }
         self.add(event, &(&text, payload));
+        syscall.into_iter().for_each(|call| self.trace.tag(EventData::Syscall(call)));
     }
 
     /// Records a fault on a packet, and adds it to the packet's description. `index` is `None` for
@@ -197,7 +242,7 @@ impl State {
 
     /// Takes the events. With `package`, each gets the line of that package which caused it, and
     /// repeated writes are merged. Call this after the run.
-    pub(super) fn take_events(&mut self, package: Option<&Path>) -> Vec<TraceEvent> {
+    pub(super) fn take_events(&mut self, package: Option<&Path>) -> Vec<RunEvent> {
         let mut events = std::mem::take(&mut self.trace.events);
         self.describe_preemptions(&mut events);
         self.describe_losses(&mut events, package.is_some());
@@ -205,9 +250,10 @@ impl State {
         // A reaction may have to connect first, which takes a round trip.
         let slowest = self.case.as_ref().map_or(0, |case| nanos(case.network.slowest));
         let has_programs = self.machines.iter().any(|it| matches!(it.code, Some(Code::Program(_))));
-        let is_disturbed = |it: &&TraceEvent| {
+        let is_disturbed = |it: &&RunEvent| {
             matches!(it.what, EventKind::Fault | EventKind::Lifted | EventKind::Boot)
         };
+        mark_resent(&mut events, &mut self.trace.transfers);
         if let Some(last) = events.iter().rfind(is_disturbed).filter(|_| has_programs) {
             let until = last.at;
             mark_late(&mut events, &mut self.trace.transfers, 2 * slowest + SLOW_READ, until);
@@ -228,19 +274,19 @@ impl State {
         merge_repeats(merged)
     }
 
-    /// Takes the events, with their [`EventData`] in place of their text. Each send has the address
-    /// of its packet, and the clients' sends come last. Call this after the run.
-    pub(super) fn take_data(&mut self) -> Vec<TraceEvent> {
+    /// Takes the events, without their text. Each send has the address of its packet, and the
+    /// clients' sends come last. Call this after the run.
+    pub(super) fn take_data(&mut self) -> Vec<RunEvent> {
         let mut events = self.take_events(None);
         events.iter_mut().for_each(|event| event.text.clear());
-        self.trace.data.iter().for_each(|(index, data)| data.store(&mut events[*index]));
         for send in self.trace.transfers.iter().filter(|transfer| transfer.is_send) {
             let Address { from, to, origin, nth } = send.address;
             let index = if send.is_traced { send.index } else { events.len() };
             events.extend(
-                (!send.is_traced).then(|| TraceEvent::new(send.at, from, EventKind::Send, "")),
+                (!send.is_traced)
+                    .then(|| TraceEvent::new(send.at, from, EventKind::Send, "").into()),
             );
-            let event = &mut events[index];
+            let event = &mut events[index].trace;
             (event.peer, event.origin, event.nth) = (Some(to), Some(origin), nth);
         }
         events

@@ -1,6 +1,7 @@
 //! A machine's configuration in a case: its name, its thread preemptions, its `buggify` sites and
 //! its disk's behavior.
 
+use super::faults::ServiceFault;
 use super::{Service, ServiceCase};
 use node::{Rng, mix};
 use serde::{Deserialize, Serialize};
@@ -22,6 +23,39 @@ pub struct Name(pub String);
 pub struct Config {
     pub(crate) name: Name,
     pub(crate) choices: Choices,
+    pub(crate) faults: Vec<ServiceFault>,
+    /// Only the first machine's value counts.
+    pub(crate) case: CaseSettings,
+}
+
+/// The settings of a whole case for which the exhaustive [`world::Case`] has no field.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct CaseSettings {
+    /// How much longer the machines get to recover if the final command lacks an answer. Without
+    /// this, the case does not check that they recover.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) extra_wait_s: Option<u32>,
+    /// Whether programs resolve names through DNS, and not through `/etc/hosts`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) name_server: bool,
+    /// Whether a closure with two versions keeps its version when it crashes.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) pins_versions: bool,
+}
+
+impl CaseSettings {
+    pub(crate) fn of(case: &ServiceCase) -> Self {
+        case.nodes.first().map(|first| first.case).unwrap_or_default()
+    }
+
+    pub(crate) fn extra_wait(self) -> Option<Duration> {
+        self.extra_wait_s.map(|seconds| Duration::from_secs(seconds.into()))
+    }
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 /// A machine's nondeterministic choices: its thread preemptions, the `buggify` calls that fire, and
@@ -75,10 +109,6 @@ pub(crate) struct Choices {
     /// machine's value counts.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) start: Option<Start>,
-    /// How much longer the machines get to recover if the final command lacks an answer. Without
-    /// this, the case does not check that they recover. Only the first machine's value counts.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) extra_wait_s: Option<u32>,
 }
 
 /// The part of a run that several cases share: the machines start, and the client programs load.
@@ -121,27 +151,47 @@ pub(crate) struct PlacedError {
 #[serde(untagged, deny_unknown_fields, expecting = "a machine's name, or its name and choices")]
 enum Saved {
     Plain(Name),
-    Full { name: Name, choices: Choices },
+    Full {
+        name: Name,
+        #[serde(default, skip_serializing_if = "is_default")]
+        choices: Choices,
+        #[serde(default, skip_serializing_if = "is_default")]
+        faults: Vec<ServiceFault>,
+        #[serde(default, skip_serializing_if = "is_default")]
+        case: CaseSettings,
+    },
 }
 
 impl From<Saved> for Config {
     fn from(saved: Saved) -> Self {
         match saved {
             Saved::Plain(name) => name.into(),
-            Saved::Full { name, choices } => Self { name, choices },
+            Saved::Full { name, choices, faults, case } => Self { name, choices, faults, case },
         }
     }
 }
 
 impl From<Config> for Saved {
-    fn from(Config { name, choices }: Config) -> Self {
-        if choices == Choices::default() { Self::Plain(name) } else { Self::Full { name, choices } }
+    fn from(config: Config) -> Self {
+        let is_plain = config == config.name.clone().into();
+        let Config { name, choices, faults, case } = config;
+        if is_plain { Self::Plain(name) } else { Self::Full { name, choices, faults, case } }
     }
 }
 
 impl From<Name> for Config {
     fn from(name: Name) -> Self {
-        Self { name, choices: Choices::default() }
+        let (choices, faults, case) = Default::default();
+        Self { name, choices, faults, case }
+    }
+}
+
+impl Config {
+    /// Removes all that disturbs the machine.
+    pub(crate) fn remove_faults(&mut self) {
+        let Choices { disk, posix, exact_calls, unpaced, start, .. } = self.choices;
+        self.choices = Choices { disk, posix, exact_calls, unpaced, start, ..Choices::default() };
+        self.faults.clear();
     }
 }
 
@@ -183,16 +233,6 @@ pub(crate) struct Firing {
 }
 
 impl Choices {
-    pub(crate) fn extra_wait(&self) -> Option<Duration> {
-        self.extra_wait_s.map(|seconds| Duration::from_secs(seconds.into()))
-    }
-
-    /// Removes the choices that disturb the machine.
-    pub(crate) fn remove_faults(&mut self) {
-        let Self { disk, posix, exact_calls, unpaced, start, extra_wait_s, .. } = *self;
-        *self = Self { disk, posix, exact_calls, unpaced, start, extra_wait_s, ..Self::default() };
-    }
-
     pub(crate) fn preempts_at_random(&self) -> bool {
         self.preempt_one_in.is_some() || self.slow
     }
@@ -234,7 +274,7 @@ pub(super) fn draw_disks(case: &mut ServiceCase, service: &Service) {
         case.calls.iter().filter(|call| call.at < case.heal_at).map(|call| call.id).collect();
     let evict = Rng::at(case.seed.0, [KEY, 0]).below(2) == 0;
     let options = &service.options;
-    for Config { name, choices } in &mut case.nodes {
+    for Config { name, choices, .. } in &mut case.nodes {
         let has_errors =
             options.io_errors && service.group(name).is_some_and(|it| it.has_io_errors);
         (choices.disk, choices.evict) = (Some(options.disk_model()), evict);

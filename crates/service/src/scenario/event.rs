@@ -1,30 +1,38 @@
-//! What a trace event means to the shrinker, as opposed to a reader.
+//! What a trace event means to the shrinker, the scheduler and the story, as opposed to a reader.
 
 use super::config::{Firing, LostWrite, Preemption};
+use explorer::engine::{Meaning, Traced};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use world::TraceEvent;
 use world::parts::Syscall;
 
-/// The meaning of a trace event.
-///
-/// [`TraceEvent`] is exhaustive, so it cannot get a field for this. A trace that is never displayed
-/// carries it in place of each event's text.
+/// The typed payload of an event, for which the exhaustive [`TraceEvent`] has no field.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) enum EventData {
     Syscall(Syscall),
     Preempt(Preemption),
     Buggify(Firing),
     LostWrite(LostWrite),
+    Story(Meaning),
 }
 
+/// The payloads of a run's events, by their indices.
+pub(crate) type Payloads = BTreeMap<usize, EventData>;
+
 impl EventData {
-    /// Replaces the event's text.
-    pub(crate) fn store(&self, event: &mut TraceEvent) {
-        event.text = serde_json::to_string(self).expect("there are no maps or floats");
+    /// Iterates over the events of a run, each with its payload.
+    pub(crate) fn of(run: &Traced) -> impl Iterator<Item = (&TraceEvent, Option<&Self>)> {
+        let payloads = run.data.downcast_ref::<Payloads>();
+        let events = run.record.events.iter().enumerate();
+        events.map(move |(index, event)| (event, payloads.and_then(|all| all.get(&index))))
     }
 
-    /// Returns what [`EventData::store`] has stored in the event.
-    pub(crate) fn of(event: &TraceEvent) -> Option<Self> {
-        serde_json::from_str(&event.text).ok()
+    pub(crate) fn meaning(&self) -> Option<Meaning> {
+        match self {
+            Self::Preempt(_) => Some(Meaning::Preemption),
+            Self::Story(meaning) => Some(*meaning),
+            Self::Syscall(_) | Self::Buggify(_) | Self::LostWrite(_) => None,
+        }
     }
 }

@@ -54,14 +54,15 @@ fn rearrange(case: &mut ServiceCase, sources: &[Option<usize>], names: &[Name]) 
         None => NodeId(position(node.index()).unwrap_or(0) as u16),
     });
     for (source, name) in sources.iter().zip(names) {
-        let choices = source.map(|source| old[source].choices.clone()).unwrap_or_default();
-        case.nodes.push(Config { name: name.clone(), choices });
+        let config = source.map_or_else(|| name.clone().into(), |source| old[source].clone());
+        case.nodes.push(Config { name: name.clone(), ..config });
     }
     // The first machine also has the settings of the clients.
-    if let (Some(first), Some(Config { choices, .. })) = (case.nodes.first_mut(), old.first()) {
+    if let (Some(first), Some(Config { choices, case, .. })) = (case.nodes.first_mut(), old.first())
+    {
         first.choices.exact_calls = choices.exact_calls;
         first.choices.unpaced = choices.unpaced;
         first.choices.start = choices.start;
-        first.choices.extra_wait_s = choices.extra_wait_s;
+        first.case = *case;
     }
 }

@@ -2,6 +2,7 @@
 
 pub(crate) mod config;
 pub(crate) mod event;
+pub(crate) mod faults;
 mod fit;
 pub(crate) mod places;
 mod programs;
@@ -26,6 +27,7 @@ use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
+use world::parts::{AnyKind, ServiceKind};
 use world::{Case, FaultKind, Faults, Kind};
 
 /// A placeholder [`Node`] that only supplies the type parameters of a service's cases. It never
@@ -61,6 +63,11 @@ pub(crate) struct Group {
     pub(crate) faults: Option<Faults>,
     /// Whether `io_errors` applies to its machines.
     pub(crate) has_io_errors: bool,
+    /// Whether its machines have a second version.
+    pub(crate) has_upgrade: bool,
+    /// The time and the number of changes to its disk that a machine needs to get ready for the
+    /// first time, if the test waits for that.
+    pub(crate) first_start: Option<(Duration, u32)>,
 }
 
 /// A service, as its test declares it.
@@ -112,8 +119,8 @@ impl Service {
     }
 
     /// Returns whether the test allows a kind of fault on a group's machines.
-    fn can_hit(&self, name: &Name, kind: FaultKind) -> bool {
-        self.faults.has(kind) && self.group(name).is_some_and(|group| group.allows(kind))
+    fn can_hit(&self, name: &Name, kind: impl Into<AnyKind> + Copy) -> bool {
+        self.faults.includes(kind) && self.group(name).is_some_and(|group| group.allows(kind))
     }
 }
 
@@ -159,11 +166,10 @@ impl Scenario for Service {
         if left < usize::from(*self.group(name)?.count.start()) {
             return None;
         }
-        let (config::Choices { start, extra_wait_s, .. }, mut nodes) =
-            (nodes[0].choices.clone(), nodes.to_vec());
+        let (start, case, mut nodes) = (nodes[0].choices.start, nodes[0].case, nodes.to_vec());
         nodes.remove(node.index());
-        if let Some(Config { choices, .. }) = nodes.first_mut() {
-            (choices.start, choices.extra_wait_s) = (start, extra_wait_s);
+        if let Some(first) = nodes.first_mut() {
+            (first.choices.start, first.case) = (start, case);
         }
         Some(nodes)
     }
@@ -183,8 +189,9 @@ impl Scenario for Service {
     }
 
     fn vary_case(&self, case: &mut ServiceCase) {
+        let kinds = faults::choose(case, self);
         spared::retarget(case, self);
-        if self.shares_starts() {
+        if self.shares_starts() && !kinds.contains(&ServiceKind::EarlyCrash) {
             starts::draw(case, self);
         }
         if self.options.client_kind.is_program() {
@@ -198,6 +205,16 @@ impl Scenario for Service {
         }
         config::draw_choices(&mut case.nodes, case.seed.0);
         config::draw_disks(case, self);
+        faults::draw(case, &kinds, self);
+    }
+
+    fn own_faults(&self, nodes: &[Config]) -> Vec<(u32, String)> {
+        let all = faults::all(nodes).into_iter();
+        all.map(|(node, it)| (it.id, it.effect.describe(&self.role(nodes, node)))).collect()
+    }
+
+    fn remove_own_fault(&self, nodes: &mut [Config], id: u32) {
+        nodes.iter_mut().for_each(|node| node.faults.retain(|fault| fault.id != id));
     }
 
     fn has_script(&self) -> bool {
@@ -235,6 +252,7 @@ impl Scenario for Service {
         self.groups.iter().all(fits)
             && (!self.options.client_kind.is_program() || !case.calls.is_empty())
             && (starts::of(case).is_none() || !case.faults.iter().any(starts::is_wrong_rate))
+            && (starts::of(case).is_none() || !faults::has_early_crash(&case.nodes))
             && case.nodes.iter().all(|node| self.group(&node.name).is_some())
             && case.calls.iter().all(|call| (self.workload.show)(&call.op).is_ok())
     }

@@ -6,6 +6,7 @@
 
 use super::ServiceCase;
 use super::event::EventData;
+use explorer::engine::Traced;
 use node::{Rng, mix};
 use std::time::Duration;
 use world::parts::Syscall;
@@ -101,10 +102,13 @@ fn draw_place(
 /// Returns places for a fault at the node's system calls just before and just after
 /// `events[index]`. A trace omits failed system calls, so a place's count can be wrong. That is
 /// harmless, because the shrinker tests each place.
-pub(crate) fn near(events: &[TraceEvent], index: usize) -> Vec<Place> {
-    let node = events[index].node;
-    let own = |event: &TraceEvent| (event.node == node).then(|| syscall(event)).flatten();
-    let calls: Vec<_> = events.iter().map(own).collect();
+pub(crate) fn near(run: &Traced, index: usize) -> Vec<Place> {
+    let (events, node) = (&run.record.events, run.record.events[index].node);
+    let own = |(event, data): (&TraceEvent, Option<&EventData>)| match data {
+        Some(EventData::Syscall(call)) if event.node == node => Some(*call),
+        _ => None,
+    };
+    let calls: Vec<_> = EventData::of(run).map(own).collect();
     let call = |at: usize| calls[at];
     let place = |at: usize, edge| {
         let invoked = events[..at].iter().rposition(|event| event.what == EventKind::Invoke);
@@ -116,12 +120,4 @@ pub(crate) fn near(events: &[TraceEvent], index: usize) -> Vec<Place> {
     let after = (index..events.len()).find(|at| call(*at).is_some());
     let places = [(before, Edge::After), (before, Edge::During), (after, Edge::Before)];
     places.into_iter().filter_map(|(at, edge)| place(at?, edge)).collect()
-}
-
-/// Returns the system call that an event shows.
-fn syscall(event: &TraceEvent) -> Option<Syscall> {
-    match EventData::of(event)? {
-        EventData::Syscall(call) => Some(call),
-        _ => None,
-    }
 }

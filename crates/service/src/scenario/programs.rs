@@ -48,7 +48,7 @@ pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
     places::draw(case, true);
     add_late_faults(case, late, service, rng);
     if let Some(first) = case.nodes.first_mut().filter(|_| has_final) {
-        first.choices.extra_wait_s = Some(EXTRA_WAIT_S);
+        first.case.extra_wait_s = Some(EXTRA_WAIT_S);
     }
     if options.fault_period.is_none() && rng.below(3) == 0 {
         add_long_outage(case, &lasting, service.idle_limit, rng);

@@ -18,6 +18,7 @@ pub(super) fn shrink(nodes: &[Config], with: ConfigShrinker<'_, Config>) {
     shrinker.list::<Firing>(&[]);
     shrinker.drop_io_errors();
     shrinker.drop_evictions();
+    shrinker.simplify_faults();
     if shrinker.with.is_minimal {
         shrinker.minimize_losses();
         shrinker.minimize::<Firing>();
@@ -122,6 +123,18 @@ impl Shrinker<'_> {
         }
     }
 
+    fn simplify_faults(&mut self) {
+        for node in 0..self.best.len() {
+            for index in 0..self.best[node].faults.len() {
+                self.best[node].faults[index].simpler().into_iter().any(|fault| {
+                    let mut nodes = self.best.clone();
+                    nodes[node].faults[index] = fault;
+                    self.offer(nodes)
+                });
+            }
+        }
+    }
+
     fn drop_evictions(&mut self) {
         let mut nodes = self.best.clone();
         nodes.iter_mut().for_each(|node| node.choices.evict = false);
@@ -145,8 +158,9 @@ impl Shrinker<'_> {
 
     /// Runs the best case so far, and returns the choices of one kind that it makes.
     fn observe<T: Choice>(&self) -> Vec<Placed<T>> {
-        let events = (self.with.trace)(self.best.clone());
-        events.iter().filter_map(|event| T::of(event.node.index(), EventData::of(event)?)).collect()
+        let run = (self.with.trace)(self.best.clone());
+        let events = EventData::of(&run).filter_map(|(event, data)| Some((event, data?)));
+        events.filter_map(|(event, data)| T::of(event.node.index(), data.clone())).collect()
     }
 
     /// Looks for one `buggify` site that causes the failure if it always fires. Unlike a list of

@@ -3,6 +3,7 @@
 use super::{Group, Service, ServiceCase};
 use crate::evidence::judge::STOPPING;
 use node::{NodeId, Rng, mix};
+use world::parts::AnyKind;
 use world::{FaultKind, Faults, Kind};
 
 /// The salt that makes this module's random choices independent of other uses of the case's seed.
@@ -35,8 +36,8 @@ impl Group {
         (self.faults, self.has_io_errors) = (Some(kinds), !kinds.only(implying).is_empty());
     }
 
-    pub(crate) fn allows(&self, kind: FaultKind) -> bool {
-        self.faults.is_none_or(|own| own.has(kind))
+    pub(crate) fn allows(&self, kind: impl Into<AnyKind>) -> bool {
+        self.faults.is_none_or(|own| own.includes(kind))
     }
 }
 

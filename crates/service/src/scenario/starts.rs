@@ -3,7 +3,7 @@
 //! A batch is a run of consecutive cases. Its start is a seed for the time in which the machines
 //! get ready and the clients load. A cold run takes the same steps without a fork.
 
-use super::config::{Choices, Config, Start};
+use super::config::{CaseSettings, Choices, Config, Start};
 use super::timing::{self, CALL_TIMEOUT};
 use super::{Service, ServiceCase};
 use node::{Rng, mix};
@@ -66,6 +66,7 @@ pub(super) fn added(nodes: &[Config], service: &Service) -> Option<Vec<Config>> 
     let may_be_wrong =
         [FaultKind::WallOffset, FaultKind::WallDrift].map(|it| service.faults.has(it));
     if nodes.first()?.choices.start.is_some()
+        || super::faults::has_early_crash(nodes)
         || may_be_wrong.contains(&true) && !may_jump(nodes, service)
     {
         return None;
@@ -92,10 +93,11 @@ fn may_jump(nodes: &[Config], service: &Service) -> bool {
 /// Returns all that a run may know of its case during a shared start.
 pub(crate) fn prefix(case: &ServiceCase) -> Option<ServiceCase> {
     let start = of(case)?;
-    let node = |Config { name, choices }: &Config| {
+    let node = |Config { name, choices, case, .. }: &Config| {
         let Choices { disk, posix, exact_calls, start, .. } = *choices;
         let choices = Choices { disk, posix, exact_calls, start, ..Choices::default() };
-        Config { name: name.clone(), choices }
+        let case = CaseSettings { extra_wait_s: None, ..*case };
+        Config { name: name.clone(), choices, faults: Vec::new(), case }
     };
     Some(ServiceCase {
         version: case.version,

@@ -54,6 +54,11 @@ pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
     }
 }
 
+/// Returns whether the scheduler aims some calls of this case at the end of idle connections.
+pub(crate) fn races_idle_timers(case: &ServiceCase) -> bool {
+    mix(KEY, case.seed.0).is_multiple_of(3)
+}
+
 /// Returns when the calls can begin, after the test has started its clients.
 pub(super) fn setup_time(Service { options, setup, .. }: &Service) -> Duration {
     let startup = options.startup_time.filter(|_| !options.client_kind.is_system());
@@ -132,6 +137,16 @@ fn warp(case: &mut ServiceCase, to: impl Fn(Duration) -> Duration) {
     }
 }
 
+/// Stretches the time from the start of the calls to the heal, until it is at least this long.
+pub(super) fn stretch(case: &mut ServiceCase, service: &Service, length: Duration) {
+    let first = case.calls.first().map_or(service.setup, |call| call.at);
+    let (from, heal_at) = (first.min(case.heal_at / 2).max(service.setup), case.heal_at);
+    let span = heal_at.saturating_sub(from).max(Duration::from_millis(1));
+    let factor = length.as_micros().div_ceil(span.as_micros()).max(1) as u32;
+    warp(case, |at| at.checked_sub(from).map_or(at, |late| from + late * factor));
+    case.end_at += case.heal_at - heal_at;
+}
+
 /// Lengthens one fault by several seconds, and moves a quarter of the calls into the added time.
 /// The other calls and faults keep their spacing. Returns `None` if no fault has a duration.
 fn prolong_one_fault(case: &mut ServiceCase, rng: &mut Rng) -> Option<()> {
@@ -154,7 +169,7 @@ fn prolong_one_fault(case: &mut ServiceCase, rng: &mut Rng) -> Option<()> {
 
 /// Postpones the calls, the faults and the heal. Faults at time zero, such as clock errors, are not
 /// moved.
-fn postpone(case: &mut ServiceCase, by: Duration) {
+pub(super) fn postpone(case: &mut ServiceCase, by: Duration) {
     case.heal_at += by;
     case.calls.iter_mut().for_each(|call| call.at += by);
     for fault in &mut case.faults {

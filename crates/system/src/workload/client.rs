@@ -236,6 +236,9 @@ impl<'a> Client<'a> {
                 .into());
         }
         self.report_final(&open.fields, kind == "ok" || is_refused);
+        if is_refused {
+            driver.note_refusal(&open.operation);
+        }
         let result = match kind {
             "ok" => Ok(fields
                 .get("value")

@@ -58,11 +58,23 @@ pub(crate) async fn run(
         checker: workload.check.is_some(),
         only_script: workload.run.is_none() && workload.r#final.is_none(),
     }));
-    let quotas = driver.clients(workload.clients(), async |quotas| run.clients(quotas).await).await;
-    match workload.r#final {
-        Some(_) => trial.heal().await,
-        None => driver.heal_briefly().await,
+    if workload.run.is_none() {
+        driver.hide_clients();
     }
+    let faults = async {
+        let clients = async |quotas: &[u16]| run.clients(quotas).await;
+        let quotas = driver.clients(workload.clients(), clients).await;
+        match workload.r#final {
+            Some(_) => trial.heal().await,
+            None => driver.heal_briefly().await,
+        }
+        quotas
+    };
+    let quotas = tokio::select! {
+        biased;
+        quotas = faults => quotas,
+        never = machines.watch_upgrades(), if file.machines.values().any(|it| it.upgrade.is_some()) => never,
+    };
     machines.recover().await;
     driver.report(Event::Recovered);
     if let Some(last) = &workload.r#final {

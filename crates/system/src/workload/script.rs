@@ -1,16 +1,35 @@
 //! The command `fault`, with which a script injects faults of its own.
 
 use super::{COMMANDS, Run};
-use crate::machines::Member;
+use crate::machines::{Member, until};
 use explorer::output::one_line;
+use humantime_serde::re::humantime;
+use node::{Rng, mix};
+use service::Machine;
 use service::driver::{Event, Role};
+use std::time::Duration;
+use world::parts::nanos;
 
 /// The directory of the command.
 pub(super) const DIRECTORY: &str = "/dev/tribunal/bin";
 
-const USAGE: &str = "expected crash, power-loss, restart, pause, resume, isolate, rejoin or \
-    wait-ready and a machine; partition, partition-one-way, repair, hold or release and two \
-    machines; wait-for-output, a machine and a text; or heal";
+const USAGE: &str = "expected heal, or one of these verbs with its arguments:
+    crash, power-loss, restart, pause, resume, isolate, rejoin, new-address, wipe, wait-ready: MACHINE
+    partition, partition-one-way, repair, hold, release: MACHINE MACHINE
+    reset, reset-next-reply, half-open: MACHINE [MACHINE]
+    upgrade, rollback: MACHINE or GROUP
+    dns: MACHINE fail, vanish, ok or slow TIME
+    early-crash: MACHINE [TIME]
+    clock-step: MACHINE TIME or -TIME
+    wait-for-output: MACHINE TEXT";
+
+/// The longest time that a verb accepts. Wall clocks must stay after 1970.
+const MAX_TIME: Duration = Duration::from_secs(20 * 365 * 24 * 60 * 60);
+
+fn time(text: &str) -> Result<Duration, String> {
+    let time = humantime::parse_duration(text).ok().filter(|time| *time <= MAX_TIME);
+    time.ok_or_else(|| format!("{text:?} is not a time of up to 20 years, such as 200ms or 2h"))
+}
 
 impl Run<'_> {
     /// Carries out each call of `fault`. The call returns once that is done.
@@ -50,7 +69,7 @@ impl Run<'_> {
                 // This must end before the script's own time does.
                 let limit = self.finish_timeout() * 2 / 3;
                 self.driver.await_line(self.member(name)?.id, text, limit).await;
-                let sent = world::parts::nanos(self.driver.now());
+                let sent = nanos(self.driver.now());
                 self.driver.report(Event::Reply { to: Role::Script, sent });
             }
             ["partition", a, b] => self.trial.partition(machine(a)?, machine(b)?),
@@ -58,7 +77,75 @@ impl Run<'_> {
             ["repair", a, b] => self.trial.repair(machine(a)?, machine(b)?),
             ["hold", a, b] => self.trial.hold(machine(a)?, machine(b)?),
             ["release", a, b] => self.trial.release(machine(a)?, machine(b)?),
+            ["new-address", name] => machine(name)?.restart_at_new_address(),
+            ["wipe", name] => machine(name)?.wipe(),
+            [verb @ ("reset" | "reset-next-reply" | "half-open"), name, ref peer @ ..] => {
+                let (one, peer) = (machine(name)?, peer.first().copied().map(machine).transpose()?);
+                match verb {
+                    "reset" => one.reset_connections(peer),
+                    "half-open" => one.silence_connections(peer),
+                    _ => one.reset_next_reply(peer, 0),
+                }
+            }
+            ["dns", name, how] => self.disturb_lookups(machine(name)?, how)?,
+            ["clock-step", name, by] => {
+                let seconds = time(by.strip_prefix(['+', '-']).unwrap_or(by))?.as_secs() as i64;
+                machine(name)?.step_clock(if by.starts_with('-') { -seconds } else { seconds });
+            }
+            ["early-crash", name, ref after @ ..] => {
+                let after = after.first().copied().map(time).transpose()?;
+                self.crash_early(self.member(name)?, after).await;
+            }
+            [verb @ ("upgrade" | "rollback"), name] => {
+                self.roll_out(name, verb == "upgrade").await?
+            }
             _ => return Err(USAGE.to_owned()),
+        }
+        Ok(())
+    }
+
+    fn disturb_lookups(&self, machine: &Machine, how: &str) -> Result<(), String> {
+        match (how, how.strip_prefix("slow ")) {
+            _ if !self.driver.has_name_server() => {
+                return Err("set `name_server = true` at the top of the file".into());
+            }
+            ("fail", _) => machine.fail_lookups(),
+            ("vanish", _) => machine.hide_name_while_down(),
+            ("ok", _) => machine.restore_lookups(),
+            (_, Some(by)) => machine.slow_lookups(time(by)?),
+            _ => return Err("expected fail, vanish, ok, or slow and a time".into()),
+        }
+        Ok(())
+    }
+
+    /// Repeats a machine's first start, and restarts it after a time, or at a random moment of it.
+    async fn crash_early(&self, member: &Member<'_>, after: Option<Duration>) {
+        let rng = &mut Rng::new(mix(self.driver.seed().unwrap_or(0), nanos(self.driver.now())));
+        let moment = Duration::from_nanos(rng.below(nanos(member.startup.get()).max(1)));
+        member.machine.wipe();
+        until(|| !self.driver.is_stopping(member.id)).await;
+        tokio::time::sleep(after.unwrap_or(moment)).await;
+        member.machine.restart();
+    }
+
+    /// Deploys a version to a machine, or to those of a group in turn, and waits for each.
+    async fn roll_out(&self, name: &str, is_new: bool) -> Result<(), String> {
+        let mut members: Vec<_> =
+            self.machines.members.iter().filter(|it| it.group_name == name).collect();
+        if members.is_empty() {
+            members.push(self.member(name)?);
+        }
+        for member in members {
+            match (&member.group.upgrade, is_new) {
+                (None, _) => {
+                    return Err(format!("[machines.{}] has no `upgrade`", member.group_name));
+                }
+                (_, true) => member.machine.deploy(),
+                (_, false) => member.machine.roll_back(),
+            }
+            if !self.driver.is_stopped(member.id) {
+                self.machines.await_start(member).await;
+            }
         }
         Ok(())
     }

@@ -26,6 +26,7 @@ mod green;
 mod limits;
 mod long;
 mod old_losses;
+mod outages;
 mod probes;
 mod restarts;
 mod schedules;

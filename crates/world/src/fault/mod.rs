@@ -6,6 +6,7 @@
 mod describe;
 mod kind;
 mod place;
+pub(crate) mod service;
 mod set;
 pub(crate) mod syscall;
 

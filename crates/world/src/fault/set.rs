@@ -1,13 +1,13 @@
 //! Sets of fault kinds.
 
 use super::kind::FaultKind;
-use serde::{Deserialize, Serialize};
+use super::service::{AnyKind, ServiceKind};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
 
 /// A set of fault kinds. It is serialized as a list of their names.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
-#[serde(from = "Vec<FaultKind>", into = "Vec<FaultKind>")]
-pub struct Faults(u32);
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
+pub struct Faults(u64);
 
 impl From<Vec<FaultKind>> for Faults {
     fn from(kinds: Vec<FaultKind>) -> Self {
@@ -18,6 +18,56 @@ impl From<Vec<FaultKind>> for Faults {
 impl From<Faults> for Vec<FaultKind> {
     fn from(kinds: Faults) -> Self {
         kinds.iter().collect()
+    }
+}
+
+impl Serialize for Faults {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.all().collect::<Vec<_>>().serialize(serializer)
+    }
+}
+
+impl<'de> Deserialize<'de> for Faults {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Ok(Vec::<AnyKind>::deserialize(deserializer)?.into_iter().fold(Self::NONE, Self::with))
+    }
+}
+
+/// The kinds that only services have. The other methods, such as `iter`, do not name them.
+#[doc(hidden)]
+impl Faults {
+    /// Every [`ServiceKind`].
+    pub const SERVICE: Self = Self::of_service(&ServiceKind::ALL);
+
+    pub const fn of_service(kinds: &[ServiceKind]) -> Self {
+        match kinds {
+            [] => Self::NONE,
+            [first, rest @ ..] => Self(1 << (32 + *first as u32)).and(Self::of_service(rest)),
+        }
+    }
+
+    #[must_use]
+    pub fn with(self, kind: impl Into<AnyKind>) -> Self {
+        self.and(match kind.into() {
+            AnyKind::Common(kind) => Self::of(&[kind]),
+            AnyKind::Service(kind) => Self::of_service(&[kind]),
+        })
+    }
+
+    pub fn includes(self, kind: impl Into<AnyKind>) -> bool {
+        self.with(kind) == self
+    }
+
+    /// Iterates over the kinds of both types.
+    pub fn all(self) -> impl Iterator<Item = AnyKind> {
+        let own = ServiceKind::ALL.into_iter().filter(move |kind| self.includes(*kind));
+        self.iter().map(AnyKind::from).chain(own.map(AnyKind::from))
+    }
+
+    /// Joins the names of the kinds, or returns `none`.
+    pub fn list(self, separator: &str) -> String {
+        let names: Vec<_> = self.all().map(AnyKind::name).collect();
+        if names.is_empty() { "none".to_owned() } else { names.join(separator) }
     }
 }
 
@@ -84,6 +134,6 @@ impl Faults {
 
 impl fmt::Debug for Faults {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_set().entries(self.iter().map(FaultKind::name)).finish()
+        f.debug_set().entries(self.all().map(AnyKind::name)).finish()
     }
 }

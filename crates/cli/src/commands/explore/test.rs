@@ -96,7 +96,7 @@ fn settings(arguments: &Arguments) -> Result<Search, Failure> {
         first: arguments.first,
         no_shrink: output.no_shrink,
         repros: output.repros.as_deref().map(repros::for_test).transpose()?,
-        faults: arguments.faults.map(|kinds| kinds.iter().collect()),
+        faults: arguments.faults,
         except: arguments.except.clone(),
         ..Search::default()
     })

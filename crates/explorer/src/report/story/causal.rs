@@ -2,10 +2,12 @@
 //! unrelated to its failure, so lines are chosen by their relation to the faults, to the operations
 //! that the verdict cites, and to the end of the run.
 
-use super::{LATE, LINE_WIDTH, LOG_WIDTH, Line, Rank, TIME_WIDTH, clip, plural};
+use super::{LINE_WIDTH, LOG_WIDTH, Line, Rank, TIME_WIDTH, clip, plural};
 use crate::report::output::{is_error, is_uncaught};
+use crate::run::engine::Meaning;
 use history::sort::SortIndirectly as _;
 use rustc_hash::{FxHashMap, FxHashSet};
+use std::collections::BTreeMap;
 use world::parts::Tag;
 use world::{EventKind, Fault, FaultKind, Faults, Origin, TraceEvent};
 
@@ -15,6 +17,8 @@ const MAX_REREADS: usize = 4;
 const MAX_LOSSES: usize = 4;
 const MAX_ERRORS: usize = 8;
 const MAX_LOGS: usize = 8;
+/// The number of log lines of a machine that has stopped answering.
+const MAX_LAST_WORDS: usize = 3;
 /// The maximum number of distinct requests of one cited operation.
 const MAX_REQUESTS: usize = 7;
 /// The preemptions of a run are shown if it has at most this many.
@@ -68,6 +72,7 @@ type Filter<'a> = &'a dyn Fn(&TraceEvent) -> bool;
 struct Chooser<'a> {
     lines: Vec<Line>,
     events: &'a [TraceEvent],
+    meanings: &'a BTreeMap<usize, Meaning>,
     reasons: Vec<Reason>,
     /// For each line, the first line that it repeats, or itself.
     groups: Vec<usize>,
@@ -77,6 +82,7 @@ struct Chooser<'a> {
 pub(super) fn choose(
     mut lines: Vec<Line>,
     events: &[TraceEvent],
+    meanings: &BTreeMap<usize, Meaning>,
     faults: &[Fault],
 ) -> Vec<Result<Line, String>> {
     lines.extend(events.iter().enumerate().filter(|(_, it)| it.is_log()).map(|(event, it)| Line {
@@ -89,10 +95,11 @@ pub(super) fn choose(
         verb: None,
     }));
     lines.sort_dyn_by_key(|line| line.event);
-    let mut chooser = Chooser { lines, events, reasons: Vec::new(), groups: Vec::new() };
+    let mut chooser = Chooser { lines, events, meanings, reasons: Vec::new(), groups: Vec::new() };
     chooser.classify();
     chooser.add_logs();
     chooser.add_losses();
+    chooser.add_retries();
     let mut hit = FxHashSet::default();
     for index in 0..chooser.lines.len() {
         let event = chooser.event(index);
@@ -126,6 +133,10 @@ fn victims(event: &TraceEvent, faults: &[Fault]) -> (Vec<usize>, Option<FaultKin
     (nodes, fault.map(|fault| fault.kind.kind()))
 }
 
+fn without_digits(text: &str) -> String {
+    text.replace(|c: char| c.is_ascii_digit(), "")
+}
+
 fn is_message(event: &TraceEvent) -> bool {
     matches!(event.what, EventKind::Send | EventKind::Reply)
 }
@@ -134,13 +145,13 @@ fn is_operation(event: &TraceEvent) -> bool {
     matches!(event.what, EventKind::Invoke | EventKind::Ok | EventKind::Fail | EventKind::Info)
 }
 
-fn is_preemption(event: &TraceEvent) -> bool {
-    event.what == EventKind::Mark && !event.is_log() && event.text.starts_with("preempt ")
-}
-
 impl<'a> Chooser<'a> {
     fn event(&self, line: usize) -> &'a TraceEvent {
         &self.events[self.lines[line].event]
+    }
+
+    fn means(&self, line: usize, meaning: Meaning) -> bool {
+        self.meanings.get(&self.lines[line].event) == Some(&meaning)
     }
 
     fn promote(&mut self, lines: impl IntoIterator<Item = usize>, reason: Reason) {
@@ -153,15 +164,19 @@ impl<'a> Chooser<'a> {
         let is_start = |it: &TraceEvent| matches!(it.what, EventKind::Invoke | EventKind::Fault);
         let start = self.events.iter().position(is_start).unwrap_or(0);
         // Shrinking leaves only the preemptions that the failure needs.
-        let preemptions = self.events.iter().filter(|event| is_preemption(event)).count();
+        let preemptions = self.meanings.values().filter(|it| **it == Meaning::Preemption).count();
         for (index, line) in self.lines.iter().enumerate() {
             let event = &self.events[line.event];
             if line.rank == Rank::Decisive && event.what == EventKind::Fault {
                 firsts.clear();
             }
             let call = event.origin.filter(|it| matches!(it, Origin::Call(_)) && !event.is_log());
-            let shape = line.text.replace(|c: char| c.is_ascii_digit(), "");
-            let group = match is_operation(event) || event.what == EventKind::Fault {
+            let shape = without_digits(&line.text);
+            let meaning = self.meanings.get(&line.event).copied();
+            let is_preemption =
+                meaning == Some(Meaning::Preemption) && event.what == EventKind::Mark;
+            let is_unique = event.what == EventKind::Fault || meaning == Some(Meaning::Resent);
+            let group = match is_operation(event) || is_unique {
                 true => index,
                 false => *firsts.entry((line.node, call, shape)).or_insert(index),
             };
@@ -173,8 +188,9 @@ impl<'a> Chooser<'a> {
                 _ if line.rank == Rank::Decisive => Reason::Decisive,
                 _ if is_operation(event) => Reason::Operation,
                 (_, Some(Tag::Log | Tag::Unsynced { .. } | Tag::Reread { .. })) => Reason::None,
-                _ if is_preemption(event) && preemptions <= MAX_PREEMPTIONS => Reason::Related,
-                _ if is_preemption(event) => Reason::None,
+                _ if is_preemption && preemptions <= MAX_PREEMPTIONS => Reason::Related,
+                _ if is_preemption => Reason::None,
+                _ if meaning == Some(Meaning::Hangup) && group == index => Reason::Related,
                 _ if group != index || line.event < start || is_first_request => Reason::None,
                 (EventKind::Boot | EventKind::Heal | EventKind::Lifted, _) => Reason::Context,
                 (EventKind::Fault, _) => Reason::Related,
@@ -191,8 +207,15 @@ impl<'a> Chooser<'a> {
     fn add_logs(&mut self) {
         let first = |what| (0..self.lines.len()).find(|line| self.event(*line).what == what);
         let start = first(EventKind::Fault).into_iter().chain(first(EventKind::Invoke)).min();
-        let logs = (start.unwrap_or(0)..self.lines.len())
-            .filter(|line| self.event(*line).is_log() && self.groups[*line] == *line);
+        let start = start.unwrap_or(0);
+        // A restarted program prints its banner again.
+        let shape = |line: usize| (self.lines[line].node, without_digits(&self.lines[line].text));
+        let banners: FxHashSet<_> = (0..start).map(shape).collect();
+        let logs = (start..self.lines.len()).filter(|line| {
+            self.event(*line).is_log()
+                && self.groups[*line] == *line
+                && !banners.contains(&shape(*line))
+        });
         let (errors, others): (Vec<_>, Vec<_>) =
             logs.partition(|it| is_error(&self.lines[*it].text));
         // A process that survives such an error often stops doing part of its job.
@@ -202,7 +225,30 @@ impl<'a> Chooser<'a> {
         let (early, late) = errors.split_at(errors.len().min(MAX_ERRORS / 2));
         let late = late.iter().rev().take(MAX_ERRORS / 2);
         self.promote(early.iter().chain(late).copied(), Reason::Related);
-        self.promote(others.into_iter().rev().take(MAX_LOGS), Reason::Background);
+        // The last words of a machine that has stopped answering say why.
+        let silent = self.silent_machine();
+        let is_its = |line: &&usize| {
+            Some(self.lines[**line].node) == silent && !self.lines[**line].text.starts_with(' ')
+        };
+        let mut own: Vec<usize> = errors.iter().chain(&others).filter(is_its).copied().collect();
+        own.sort_dyn_by(Ord::cmp);
+        self.promote(own.into_iter().rev().take(MAX_LAST_WORDS), Reason::Context);
+        // The frames of a stack would take all of these lines.
+        let plain = others.into_iter().filter(|it| !self.lines[*it].text.starts_with(' '));
+        self.promote(plain.rev().take(MAX_LOGS).collect::<Vec<_>>(), Reason::Background);
+    }
+
+    /// Returns the machine that has not answered at the end: the one that got the clients' last
+    /// request, or else the victim of the last fault if the last operation has failed.
+    fn silent_machine(&self) -> Option<usize> {
+        let is_exchange = |it: &&TraceEvent| {
+            it.what == EventKind::Reply || it.what == EventKind::Send && it.incarnation == 0
+        };
+        let request = self.events.iter().rfind(is_exchange).filter(|it| it.what == EventKind::Send);
+        let last = self.events.iter().rfind(|event| is_operation(event));
+        let victim = self.events.iter().rfind(|event| event.what == EventKind::Fault);
+        let victim = victim.filter(|_| last.is_some_and(|it| it.what != EventKind::Ok));
+        request.and_then(|it| it.peer).or(victim.map(|it| it.node)).map(|node| node.index())
     }
 
     /// Adds the lost writes, starting with those in files that the restarted program has used.
@@ -247,6 +293,14 @@ impl<'a> Chooser<'a> {
         self.promote(losses.into_iter().rev().take(count), Reason::Context);
     }
 
+    /// Adds the latest requests that were sent again, and the latest ends of connections.
+    fn add_retries(&mut self) {
+        for (meaning, count) in [(Meaning::Resent, 4), (Meaning::Hangup, 2)] {
+            let lines = (0..self.lines.len()).rev().filter(|line| self.means(*line, meaning));
+            self.promote(lines.take(count).collect::<Vec<_>>(), Reason::Context);
+        }
+    }
+
     /// Adds the last messages of a cited operation, if one was disturbed or few others follow.
     fn add_exchanges(&mut self, invoke: usize) {
         let later =
@@ -263,7 +317,7 @@ impl<'a> Chooser<'a> {
         };
         let own = (invoke + 1..self.lines.len()).take_while(is_open).filter(is_own);
         let (messages, faults): (Vec<_>, Vec<_>) = own.partition(|it| is_message(self.event(*it)));
-        let late = messages.iter().filter(|line| self.lines[**line].text.contains(LATE));
+        let late = messages.iter().filter(|line| self.means(**line, Meaning::Late));
         let disturbed: Vec<usize> =
             late.rev().take(2).chain(faults.iter().take(2)).copied().collect();
         if !disturbed.is_empty() || is_among_last {
@@ -289,7 +343,7 @@ impl<'a> Chooser<'a> {
             (2, &is_for),
             (2, &|it| is_own(it) && is_message(it)),
             (2, &|it| is_own(it) && is_write(it)),
-            (2, &|it| is_own(it) && is_note(it) && it.peer.is_none() && !is_preemption(it)),
+            (2, &|it| is_own(it) && is_note(it) && it.peer.is_none()),
             (1, &|it| is_own(it) && it.is_log() && !it.text.starts_with(char::is_whitespace)),
         ];
         let is_boot =
@@ -298,18 +352,23 @@ impl<'a> Chooser<'a> {
         let is_active = |line: &usize| matches!(self.event(*line).what, EventKind::Invoke);
         let first_call = (0..at).find(is_active).unwrap_or(at);
         for (count, is_kind) in kinds {
-            let before = (boot.max(first_call)..at).rev().filter(|line| is_kind(self.event(*line)));
+            let is_it = |line: &usize| {
+                is_kind(self.event(*line)) && !self.means(*line, Meaning::Preemption)
+            };
+            let before = (boot.max(first_call)..at).rev().filter(is_it);
             let before: Vec<usize> = before.take(count).collect();
             self.promote(before.first().copied(), Reason::Context);
             self.promote(before, Reason::Related);
         }
         // A file from the machine's start, such as a lock, can outlive its process.
+        let is_name = |it: &TraceEvent| is_own(it) && is_note(it) && it.peer.is_none();
         let is_name =
-            |it: &TraceEvent| is_own(it) && is_note(it) && it.peer.is_none() && !is_preemption(it);
-        self.promote((boot..at).rfind(|line| is_name(self.event(*line))), Reason::Related);
+            |line: &usize| is_name(self.event(*line)) && !self.means(*line, Meaning::Preemption);
+        self.promote((boot..at).rfind(is_name), Reason::Related);
         let is_late = |line: &usize| {
             let event = self.event(*line);
-            (is_for(event) || is_own(event) && is_message(event)) && event.text.contains(LATE)
+            (is_for(event) || is_own(event) && is_message(event))
+                && self.means(*line, Meaning::Late)
         };
         let late: Vec<usize> = (at + 1..self.lines.len()).filter(is_late).take(2).collect();
         self.promote(late, Reason::Related);

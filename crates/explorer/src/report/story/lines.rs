@@ -286,6 +286,7 @@ impl<'a> Narrator<'a> {
             let text = match fault.map(|fault| &fault.place) {
                 Some(Place::Message(_)) if self.has_syscalls => format!("{} ─▶ {peer}", event.text),
                 Some(Place::Call(_)) if self.has_syscalls => event.text.clone(),
+                _ if self.is_verbatim => event.text.clone(),
                 _ => text,
             };
             self.shapes.clear();

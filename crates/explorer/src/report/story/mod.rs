@@ -15,9 +15,12 @@ mod fold;
 mod lines;
 mod terse;
 
+use crate::case::erased::AnyCase;
 use crate::case::runner::Runner;
+use crate::run::engine::{Meaning, Traced};
 use crate::run::outcome::Record;
 use history::sort::SortIndirectly as _;
+use std::collections::BTreeMap;
 use world::parts::Tag;
 use world::{EventKind, TraceEvent};
 
@@ -28,10 +31,6 @@ pub use terse::terse;
 /// header and footer. A story may be longer in order to show all disk writes. Log lines do not
 /// count.
 pub const MOST_LINES: usize = 32;
-
-/// Starts the note on a message that was read late or never.
-#[doc(hidden)]
-pub const LATE: &str = " ✗ ";
 
 /// The maximum number of log lines in a story.
 const MAX_LOGS: usize = 500;
@@ -88,7 +87,7 @@ impl Line {
 
 /// Returns the lines of a run's story. `names` has the name of each machine.
 pub fn tell(record: &Record, faults: &[world::Fault], names: &[String]) -> Vec<String> {
-    tell_in(Style { noise: &[], has_syscalls: false }, record, faults, names)
+    tell_in(Style { noise: &[], has_syscalls: false }, &BTreeMap::new(), record, faults, names)
 }
 
 /// What the story needs to know about its subject.
@@ -100,15 +99,17 @@ pub(crate) struct Style<'a> {
     has_syscalls: bool,
 }
 
-impl Style<'_> {
-    pub(crate) fn of(runner: Runner<'_>) -> Self {
-        Self { noise: runner.scenario().shape().noise, has_syscalls: runner.sees_syscalls() }
-    }
+/// Like [`tell`], in the style of the case's subject.
+pub(crate) fn tell_run(runner: Runner<'_>, run: &Traced, case: &AnyCase) -> Vec<String> {
+    let style =
+        Style { noise: runner.scenario().shape().noise, has_syscalls: runner.sees_syscalls() };
+    let names = runner.scenario().machine_names(case);
+    tell_in(style, &run.meanings, &run.record, &case.faults, &names)
 }
 
-/// Like [`tell`], in the style of one subject.
-pub(crate) fn tell_in(
+fn tell_in(
     style: Style<'_>,
+    meanings: &BTreeMap<usize, Meaning>,
     record: &Record,
     faults: &[world::Fault],
     names: &[String],
@@ -116,7 +117,7 @@ pub(crate) fn tell_in(
     let (lines, is_causal) =
         (lines::lines(record, faults, names, style), has_programs(&record.events));
     let rows = match is_causal {
-        true => causal::choose(lines, &record.events, faults),
+        true => causal::choose(lines, &record.events, meanings, faults),
         false => shorten(lines, style.noise, names),
     };
     let is_log = |line: &Line| record.events[line.event].is_log();

@@ -3,6 +3,7 @@
 use super::case;
 use super::pair::{Pair, Pairs};
 use checkers::{Anomaly, Verdict};
+use explorer::engine::{Purpose, Traced};
 use explorer::{AnyScenario, Counterexample, Engine, Outcome, Record, Repro, Run, Shape};
 use std::path::Path;
 use std::sync::Arc;
@@ -55,8 +56,12 @@ impl Engine for Forking {
         failure(COLD + u64::from(self.has_snapshots() && case.contains(self.sensitive)))
     }
 
-    fn record_for_shrinking(&self, scenario: &dyn AnyScenario, case: &str) -> (Outcome, Record) {
-        (self.judge_for_shrinking(scenario, case), Record::default())
+    fn trace(&self, scenario: &dyn AnyScenario, case: &str, purpose: Purpose) -> Traced {
+        match purpose {
+            Purpose::Shrinking => (self.judge_for_shrinking(scenario, case), Record::default()),
+            _ => self.judge("", case, true),
+        }
+        .into()
     }
 }
 

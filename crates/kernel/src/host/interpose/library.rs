@@ -4,6 +4,7 @@ use super::call;
 use crate::host::simulation::{Reason, halt};
 use crate::host::threads::{self, InKernel, Routine};
 use crate::id::Id;
+use crate::net::dns::LookupError;
 use crate::os::raw::{self, real};
 use libc::{addrinfo, c_char, c_int, c_long, c_uint, c_void, pthread_attr_t, pthread_t};
 use std::ffi::{CStr, CString};
@@ -199,14 +200,21 @@ replace! {
     ) -> c_int {
         // SAFETY: the caller passes null or a string.
         let name = (!host.is_null()).then(|| unsafe { CStr::from_ptr(host) }.to_string_lossy());
-        let mut address = None;
-        if let Some(name) = name.filter(|name| name.parse::<IpAddr>().is_err()) {
-            let ip = inside.lock().kernel.resolve_host(&name);
-            let Some(ip) = ip else { return libc::EAI_NONAME };
-            address = CString::new(ip.to_string()).ok();
-        }
-        let host = address.as_ref().map_or(host, |address| address.as_ptr());
+        let (delay, address) = name.filter(|name| name.parse::<IpAddr>().is_err()).map(|name| {
+            let mut simulation = inside.lock();
+            let machine = simulation.machine();
+            simulation.kernel.look_up(machine, &name)
+        }).unzip();
         drop(inside);
+        if let Some(delay @ 1..) = delay {
+            crate::host::sleep_until(crate::host::now().saturating_add(delay));
+        }
+        let address = match address.transpose() {
+            Ok(ip) => ip.and_then(|ip| CString::new(ip.to_string()).ok()),
+            Err(LookupError::NoSuchName) => return libc::EAI_NONAME,
+            Err(LookupError::ServerFailure) => return libc::EAI_AGAIN,
+        };
+        let host = address.as_ref().map_or(host, |address| address.as_ptr());
         // SAFETY: `host` is the caller's or a live string, and the rest is the caller's.
         unsafe {
             real!(getaddrinfo(

@@ -11,6 +11,10 @@ use crate::state::Kernel;
 impl Kernel {
     pub(in crate::net) fn on_segment(&mut self, from: Id, here: Id, segment: Segment) {
         let flow = segment.flow.reversed(from);
+        // The machine may have moved to another address.
+        if !self.is_local(here, flow.local.ip()) {
+            return;
+        }
         let known = self.net.connections.sockets.get(&(here, flow.local, flow.remote)).copied();
         let number = known.and_then(|id| self.net.tcp[id].flow).map(|flow| flow.number);
         match (known, &segment.content) {
@@ -89,6 +93,7 @@ impl Kernel {
                 options.reset(Opt::TCP_DEFER_ACCEPT);
                 options.reset(Opt::TCP_FASTOPEN);
                 self.establish(id);
+                self.after_accept(id);
             }
             _ => {}
         }

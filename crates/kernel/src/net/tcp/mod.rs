@@ -4,11 +4,13 @@
 //! acknowledgements and a receive window, but no congestion control. The maximum segment size
 //! matters only to a cork.
 
+mod breaks;
 mod info;
 mod input;
 mod output;
 mod timers;
 
+pub use breaks::{Closing, ConnectionFault};
 pub(super) use output::Segment;
 pub(crate) use timers::round_deferral;
 
@@ -26,6 +28,7 @@ use output::{Content, Flow};
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use timers::Timers;
+use world::parts::Breakage;
 
 /// The default size of the send and receive buffers.
 const BUFFER: usize = 128 << 10;
@@ -115,6 +118,8 @@ pub(super) struct Connections {
     listeners: BTreeMap<(Id, u16), Vec<usize>>,
     /// For each connection and direction, the time at which its last segment arrives.
     arrivals: Vec<[u64; 2]>,
+    /// The connections that a fault has broken.
+    broken: BTreeMap<usize, Breakage>,
 }
 
 impl Connections {
@@ -395,6 +400,7 @@ impl Kernel {
             self.net.connections.listeners.entry(key).or_default().retain(|other| *other != id);
             pending.into_iter().for_each(|child| self.tcp_disconnect(child));
         } else if needs_reset {
+            self.note_closing(id, "resets");
             self.send_segment(id, Content::Reset);
         }
         let aborted = needs_reset || state == State::SynSent;
@@ -461,6 +467,7 @@ impl Kernel {
             self.tap((machine, peer), (flow.stream(true), flow.remote), &bytes);
         }
         self.record_transfer(machine, Activity::Send, peer, position, &bytes);
+        self.before_send(id, bytes.len());
         self.send_queued(id);
         Ok(bytes.len())
     }
@@ -528,6 +535,7 @@ impl Kernel {
         if std::mem::take(&mut socket.sender.corked) > 0 {
             self.end_cork_timer(id);
         }
+        self.note_closing(id, "closes");
         self.send_queued(id);
     }
 

@@ -11,6 +11,7 @@ use crate::log::preview_message;
 use crate::net::link::{Body, Packet};
 use crate::state::Kernel;
 use std::net::SocketAddr;
+use world::parts::Breakage;
 
 /// One in this many writes arrives in two parts, because a stream has no message boundaries.
 const SPLIT_ONE_IN: u64 = 8;
@@ -128,9 +129,21 @@ impl Kernel {
         self.transmit(from, Segment { flow, acknowledged: 0, window_end: 0, content });
     }
 
-    fn transmit(&mut self, from: Id, segment: Segment) {
-        let Flow { number, initiator, peer, .. } = segment.flow;
-        let Some(to) = peer.filter(|_| self.machines[from.0].powered) else { return };
+    pub(super) fn transmit(&mut self, from: Id, segment: Segment) {
+        let Some(to) = segment.flow.peer.filter(|_| self.machines[from.0].powered) else { return };
+        match (self.net.connections.broken.get(&segment.flow.number), &segment.content) {
+            (None, _) => self.put_on_link(from, to, segment),
+            (Some(Breakage::Silence), _) | (_, Content::Ack | Content::Reset) => {}
+            // Whatever has broken the connection no longer knows it.
+            (Some(Breakage::Reset | Breakage::Close), _) => {
+                let (flow, content) = (segment.flow.reversed(from), Content::Reset);
+                self.put_on_link(to, from, Segment { flow, content, ..segment });
+            }
+        }
+    }
+
+    fn put_on_link(&mut self, from: Id, to: Id, segment: Segment) {
+        let Flow { number, initiator, .. } = segment.flow;
         let is_ack = matches!(segment.content, Content::Ack);
         let packet = |segment| Packet { from, to, body: Body::Tcp(segment) };
         if self.is_immediate(from, to) {

@@ -150,6 +150,7 @@ impl Kernel {
             _ => backoff >= DATA_RETRIES,
         };
         if socket.user_timeout().map_or(exhausted, |limit| waited >= limit) {
+            self.note_closing(id, "times out");
             return self.end_connection(id, Some(libc::ETIMEDOUT));
         }
         socket.timers.backoff += 1;
@@ -205,6 +206,7 @@ impl Kernel {
             (idle * SECOND - silence).max(MILLISECOND)
         } else if exhausted {
             self.send_segment(id, Content::Reset);
+            self.note_closing(id, "times out");
             return self.end_connection(id, Some(libc::ETIMEDOUT));
         } else {
             socket.timers.probes += 1;

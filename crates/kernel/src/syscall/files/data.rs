@@ -158,7 +158,7 @@ fn read_at(call: &mut Call<'_>, opened: Opened, buffers: &Buffers, at: Option<u6
     }
     let mut bytes = call.kernel.fs[opened.inode].file()?.read(offset, len as u64)?;
     if call.progress.faults.error == Some(IoError::Short) && bytes.len() > 1 {
-        call.report_error(Syscall::Read, opened.inode);
+        call.report_short(Syscall::Read, opened.inode, bytes.len() / 2, bytes.len());
         bytes.truncate(bytes.len() / 2);
     }
     let count = buffers.scatter(call.memory, 0, &bytes)?;
@@ -271,11 +271,12 @@ pub(super) fn store(
     if first >= count || !call.progress.faults.splits_write() {
         return store_all(call, opened, bytes, at).map(|()| count);
     }
+    let len = bytes.len();
     bytes.truncate(first);
     store_all(call, opened, bytes, at)?;
     call.progress.faults.stored = first;
     if call.progress.faults.error == Some(IoError::Short) {
-        call.report_error(Syscall::Write, opened.inode);
+        call.report_short(Syscall::Write, opened.inode, first, len);
         return Ok(first);
     }
     call.stop_at(&[Edge::During]).map(|()| first)

@@ -25,6 +25,8 @@ pub(in crate::execution) struct Draft {
     pub(super) client_kind: ClientKind,
     /// The longest period of faults.
     pub(super) period: Duration,
+    /// How long the machines can idle at an acceptable cost, if the clients are programs.
+    pub(super) idle_limit: Duration,
     /// The number of decisions after which the run ends.
     pub(super) decisions_left: u32,
 }
@@ -45,6 +47,7 @@ impl Draft {
         options: &Options,
         bounds: Brief,
         decisions_left: u32,
+        idle_limit: Duration,
     ) -> Self {
         let ops = case.calls.drain(..).map(|call| call.op).collect();
         case.faults.retain(is_wrong_clock);
@@ -54,7 +57,7 @@ impl Draft {
         }
         let period = options.fault_period.unwrap_or(FAULT_PERIOD);
         (case.heal_at, case.end_at) = (case.heal_at + period, case.end_at + period);
-        Self { bounds, ops, client_kind: options.client_kind, period, decisions_left }
+        Self { bounds, ops, client_kind: options.client_kind, period, idle_limit, decisions_left }
     }
 
     /// Returns how many more calls a client must get, if it is a program.

@@ -14,11 +14,13 @@
 //! - `odds`: the odds that do not
 //! - `calls`: makes calls, and learns which nodes answer
 //! - `faults`: injects and ends faults
+//! - `idle`: calls that race with the end of an idle connection
 //! - `sample`: what the nodes do for an update, and so where to aim
 
 mod calls;
 mod draft;
 mod faults;
+mod idle;
 mod odds;
 mod rounds;
 mod sample;
@@ -31,6 +33,7 @@ pub(super) use draft::{Decisions, Draft};
 use super::agenda::Due;
 use super::state::{SharedRun, State};
 use crate::engine::CUT_SHORT;
+use crate::scenario::timing::races_idle_timers;
 use checkers::Verdict;
 use faults::Outage;
 use node::{NodeId, Rng, mix};
@@ -64,8 +67,10 @@ struct Scheduler {
     draft: Draft,
     rng: Rng,
     style: Style,
-    /// Whether each round is a crash and then a power loss, which only client programs get.
+    /// Whether each round is a crash and then a power loss.
     relapses: bool,
+    /// Whether the last calls race with the end of an idle connection.
+    races_idle_timers: bool,
     nodes: Vec<NodeId>,
     /// The longest network delay without a fault, and the time of a sync.
     latency: u64,
@@ -105,10 +110,13 @@ impl Scheduler {
         let case = shared.state().case.clone().expect("a scheduled run has a case");
         let mut rng = Rng::new(mix(case.seed.0, KEY));
         let first_read = draft.bounds.first_read.min(draft.ops.len());
+        // Closures are fast, so their campaigns can spend fewer cases on each idea.
+        let relapse_one_in =
+            odds::RELAPSE_ONE_IN * if draft.client_kind.is_program() { 1 } else { 2 };
         Self {
             style: Style::draw(&mut rng, draft.bounds.kinds, case.nodes.len()),
-            relapses: draft.client_kind.is_program()
-                && mix(KEY, case.seed.0).is_multiple_of(odds::RELAPSE_ONE_IN),
+            relapses: mix(KEY, case.seed.0).is_multiple_of(relapse_one_in),
+            races_idle_timers: races_idle_timers(&case),
             rng,
             nodes: (0..case.nodes.len() as u16).map(NodeId).collect(),
             latency: nanos(case.network.slowest),

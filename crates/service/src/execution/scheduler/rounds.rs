@@ -3,8 +3,9 @@
 use super::calls::Role;
 use super::faults::swap;
 use super::style::{Aim, Target};
-use super::{MILLISECOND, Scheduler, odds};
+use super::{MILLISECOND, Scheduler, idle, odds};
 use crate::pick;
+use kernel::control;
 use node::NodeId;
 use std::time::Duration;
 use world::parts::{Syscall, nanos};
@@ -32,7 +33,15 @@ impl Scheduler {
         }
 
         let reserve = (READS.min(self.nodes.len() + 1) as u16).min(self.calls_left / 3);
-        while self.calls_left > reserve && kernel::now() < self.limit {
+        // Only a client that keeps its connection can meet a timer.
+        let has_pool = self.draft.client_kind.is_program()
+            || self.shared.state().clients.machines.iter().any(|it| control::has_connection(*it));
+        let races = self.races_idle_timers && has_pool;
+        let reserve = reserve + if races { idle::CALLS } else { 0 };
+        while self.calls_left > reserve
+            && kernel::now() < self.limit
+            && !self.style.kinds.is_empty()
+        {
             let before = self.calls_left;
             self.calls_left -= reserve;
             self.reserved = reserve;
@@ -45,6 +54,9 @@ impl Scheduler {
         self.recover(|_| true).await;
         self.heal().await;
         self.sleep(self.held_until.saturating_sub(kernel::now())).await;
+        if races {
+            self.race_idle_timers().await;
+        }
         self.inspect(READS).await;
         while self.calls_left > 0 && self.insist(Role::Read).await {}
         self.add_missing_calls().await;

@@ -38,14 +38,14 @@ impl Sample {
                 || at > self.begun_at + self.took && what == EventKind::Invoke
         };
         let count = events[first..].iter().take_while(|it| !is_over(it.at, it.what)).count();
-        let data = &trace.data[trace.data.partition_point(|(index, _)| *index < first)..];
-        let site = |(index, data): &(usize, EventData)| {
-            let EventData::Syscall(syscall) = *data else { return None };
-            let record = trace.records.binary_search_by_key(index, |record| record.0).ok()?;
-            let (event, file) = (&events[*index], trace.records[record].2.as_deref());
+        let site = |index: usize| {
+            let event = &events[index];
+            let Some(EventData::Syscall(syscall)) = event.data else { return None };
+            let record = trace.records.binary_search_by_key(&index, |record| record.0).ok()?;
+            let file = trace.records[record].2.as_deref();
             Some(Site { node: event.node, syscall, peer: event.peer, file })
         };
-        data.iter().take_while(|(index, _)| *index < first + count).filter_map(site).collect()
+        (first..first + count).filter_map(site).collect()
     }
 
     /// Returns the node that has sent to the most other nodes. Of several, this is the one with the

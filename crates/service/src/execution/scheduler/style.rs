@@ -199,7 +199,8 @@ fn draw_kinds(rng: &mut Rng, allowed: Faults, preferred: &[FaultKind]) -> Vec<Fa
     if all.is_empty() {
         all.extend(allowed.iter());
     }
-    (0..pick(rng, &[1, 2, 2, 4])).map(|_| pick(rng, &all)).collect()
+    let count = if all.is_empty() { 0 } else { pick(rng, &[1, 2, 2, 4]) };
+    (0..count).map(|_| pick(rng, &all)).collect()
 }
 
 fn pick_odds(rng: &mut Rng, percents: &[u64]) -> Percent {

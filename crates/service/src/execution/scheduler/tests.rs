@@ -33,7 +33,7 @@ const UPDATE: Sample = Sample { to: NodeId(0), begun_at: 10 * MILLISECOND, took:
 
 fn draft(case: &mut ServiceCase, client_kind: ClientKind) -> Draft {
     let options = Options { client_kind, fault_period: Some(ms(500)), ..Options::default() };
-    Draft::new(case, &options, Brief { kinds: KINDS, calls: 3, first_read: 2 }, u32::MAX)
+    Draft::new(case, &options, Brief { kinds: KINDS, calls: 3, first_read: 2 }, u32::MAX, ms(0))
 }
 
 fn styles(allowed: Faults, nodes: usize) -> impl Iterator<Item = Style> {
@@ -54,6 +54,7 @@ fn trace(calls: &[(u64, u16, Syscall, Option<u16>)]) -> Trace {
 
 fn transfer(at_ms: u64, from: u16, to: u16, is_send: bool) -> Transfer {
     Transfer {
+        meaning: None,
         index: 0,
         at: at_ms * MILLISECOND,
         is_send,

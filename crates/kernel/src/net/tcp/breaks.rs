@@ -1,0 +1,178 @@
+//! Breaks single connections as a proxy or a NAT between their ends does, and logs how connections
+//! end.
+
+use super::output::{Content, Flow, Segment};
+use super::{State, copy};
+use crate::id::Id;
+use crate::log::Activity;
+use crate::state::Kernel;
+use world::parts::{Breakage, Phase};
+
+/// A fault on one of a machine's connections with other machines.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct ConnectionFault {
+    /// The number that identifies this fault in the log.
+    pub id: u32,
+    /// One end of the connection, and the other if that matters.
+    pub ends: (Id, Option<Id>),
+    /// Whether it may hit the connections of the test's own machine.
+    pub hits_test: bool,
+    /// When it strikes.
+    pub phase: Phase,
+    /// The connection or the send to hit, counted from 1. Zero selects all open connections.
+    pub nth: u32,
+    /// What it does.
+    pub breakage: Breakage,
+}
+
+/// The moment at which a machine ends a connection with another.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Closing {
+    /// Nanoseconds since the simulation started.
+    pub at: u64,
+    /// The machine.
+    pub machine: Id,
+    /// The other end.
+    pub peer: Id,
+    /// The [stream](crate::Message::stream) from the peer to the machine.
+    pub stream: u64,
+    /// A verb for what the machine does to the connection, such as `closes`.
+    pub verb: &'static str,
+}
+
+impl ConnectionFault {
+    fn applies_to(&self, one: Id, other: Id) -> bool {
+        let is_it = |a, b| self.ends.0 == a && self.ends.1.is_none_or(|peer| peer == b);
+        one != other
+            && (self.hits_test || ![one, other].contains(&Id::TEST))
+            && (is_it(one, other) || is_it(other, one))
+    }
+}
+
+impl Kernel {
+    /// Returns the connecting end of each established connection that `is_it` selects by its ends.
+    pub(crate) fn open_connections(&self, is_it: impl Fn(Id, Id) -> bool) -> Vec<usize> {
+        let mut sockets: Vec<usize> = self.net.connections.sockets.values().copied().collect();
+        sockets.retain(|id| {
+            let socket = &self.net.tcp[*id];
+            let Some(Flow { number, initiator: true, peer: Some(peer), .. }) = socket.flow else {
+                return false;
+            };
+            socket.state == State::Established
+                && !self.net.connections.broken.contains_key(&number)
+                && is_it(socket.common.machine, peer)
+        });
+        sockets.sort_unstable();
+        sockets
+    }
+
+    pub(crate) fn arm_connection_fault(&mut self, mut fault: ConnectionFault) {
+        if fault.phase == Phase::Open {
+            let mut open = self.open_connections(|one, other| fault.applies_to(one, other));
+            if fault.nth > 0 && !open.is_empty() {
+                open = vec![open[(fault.nth as usize - 1) % open.len()]];
+            }
+            if fault.nth == 0 || !open.is_empty() {
+                return open.into_iter().for_each(|id| self.break_connection(id, &fault, ""));
+            }
+            (fault.phase, fault.nth) = (Phase::Accepted, 1);
+        }
+        self.triggers.connections.push(fault);
+    }
+
+    /// Counts an event of a socket's connection, and takes the fault that is due at it.
+    fn take_connection_fault(
+        &mut self,
+        id: usize,
+        is_it: impl Fn(Phase) -> bool,
+    ) -> Option<ConnectionFault> {
+        let socket = &self.net.tcp[id];
+        let flow =
+            socket.flow.filter(|it| !self.net.connections.broken.contains_key(&it.number))?;
+        let (here, peer) = (socket.common.machine, flow.peer?);
+        let due = self.triggers.connections.extract_if(.., |fault| {
+            let counts = is_it(fault.phase) && fault.applies_to(here, peer);
+            fault.nth = fault.nth.saturating_sub(counts.into());
+            counts && fault.nth == 0
+        });
+        due.last()
+    }
+
+    /// Applies the faults at the end of a handshake.
+    pub(super) fn after_accept(&mut self, id: usize) {
+        if let Some(fault) = self.take_connection_fault(id, |phase| phase == Phase::Accepted) {
+            self.break_connection(id, &fault, " right after it is accepted");
+        }
+    }
+
+    /// Applies the faults at a send, whose `len` bytes have just been queued.
+    pub(super) fn before_send(&mut self, id: usize, len: usize) {
+        let is_request = self.net.tcp[id].flow.is_some_and(|flow| flow.initiator);
+        let is_it = |phase| match phase {
+            Phase::Request => is_request,
+            Phase::Reply { .. } => !is_request,
+            Phase::Accepted | Phase::Open => false,
+        };
+        let Some(fault) = self.take_connection_fault(id, is_it) else { return };
+        let Phase::Reply { bytes } = fault.phase else {
+            return self.break_connection(id, &fault, " before a request arrives");
+        };
+        // Only bytes that would leave at once can be the last to arrive.
+        let socket = &mut self.net.tcp[id];
+        let room = socket.sender.window_end.saturating_sub(socket.sender.next) as usize;
+        let kept = if socket.unsent() == len { (bytes as usize % len).min(room) } else { 0 };
+        if kept == 0 {
+            return self.break_connection(id, &fault, " before a reply arrives");
+        }
+        let (sequence, sender) = (socket.sender.next, &mut socket.sender);
+        let bytes = copy(&sender.buffer, sender.buffer.len() - len, kept);
+        sender.next += kept as u64;
+        self.send_segment(id, Content::Data { sequence, bytes, fin: false });
+        self.break_connection(id, &fault, &format!(" after {kept} of a reply's {len} bytes"));
+    }
+
+    fn break_connection(&mut self, id: usize, fault: &ConnectionFault, when: &str) {
+        let socket = &self.net.tcp[id];
+        let Some(flow @ Flow { peer: Some(peer), .. }) = socket.flow else { return };
+        let here = socket.common.machine;
+        let other = self.net.connections.sockets.get(&(peer, flow.remote, flow.local));
+        let sent = [socket.sender.next, other.map_or(0, |it| self.net.tcp[*it].sender.next)];
+        for (end, (from, flow)) in
+            [(here, flow), (peer, flow.reversed(here))].into_iter().enumerate()
+        {
+            let content = match fault.breakage {
+                Breakage::Reset => Content::Reset,
+                Breakage::Close => {
+                    Content::Data { sequence: sent[end], bytes: Vec::new(), fin: true }
+                }
+                Breakage::Silence => break,
+            };
+            // The proxy has taken all that the other end has sent.
+            self.transmit(
+                from,
+                Segment { flow, acknowledged: sent[1 - end], window_end: 0, content },
+            );
+        }
+        self.net.connections.broken.insert(flow.number, fault.breakage);
+        let what = match fault.breakage {
+            Breakage::Reset => "is reset",
+            Breakage::Close => "is closed",
+            Breakage::Silence => "goes silent for good",
+        };
+        let (client, server) = if flow.initiator { (here, peer) } else { (peer, here) };
+        self.record(server, Activity::Break(fault.id), Some(client), format!("{what}{when}"), &[]);
+    }
+
+    /// Notes that a socket ends its connection.
+    pub(super) fn note_closing(&mut self, id: usize, verb: &'static str) {
+        let socket = &self.net.tcp[id];
+        let Some(flow @ Flow { peer: Some(peer), .. }) = socket.flow else { return };
+        let (machine, stream) = (socket.common.machine, flow.stream(false));
+        if peer != machine {
+            self.net.closings.push(Closing { at: self.now, machine, peer, stream, verb });
+            if self.triggers.watches_closings {
+                self.interrupt_harness();
+            }
+        }
+    }
+}

@@ -1,0 +1,244 @@
+//! A node's machine, and the start of its process.
+
+use super::agenda::Due;
+use super::block_on;
+use super::exits::Exit;
+use super::programs::Stopping;
+use super::script::Scripted;
+use super::state::{SharedRun, State, ip};
+use crate::evidence::Fact;
+use crate::scenario::role;
+use crate::trial::Life;
+use kernel::{Loss, Program, control};
+use node::NodeId;
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+use std::path::PathBuf;
+use std::time::Duration;
+use tokio::runtime::Builder;
+use world::parts::{Host, OriginId, Tag, nanos};
+use world::{EventKind, Origin};
+
+/// The code that a node runs: a closure or a program.
+#[derive(Clone)]
+pub(super) enum Code {
+    Closure(Life),
+    Program(Program),
+}
+
+/// A node's machine, and the state of its process.
+pub(super) struct Machine {
+    pub(super) id: kernel::Id,
+    pub(super) ip: Ipv4Addr,
+    /// The address at which it starts next, if that is another.
+    pub(super) next_ip: Option<Ipv4Addr>,
+    pub(super) folder: PathBuf,
+    pub(super) code: Option<Code>,
+    /// The new version of its code, if it has two.
+    pub(super) upgrade: Option<Code>,
+    /// Whether it starts with the new version. If `None`, the versions alternate.
+    pub(super) is_upgraded: Option<bool>,
+    /// The number of its closures that have begun to run.
+    lives: u32,
+    /// Whether its first start is over.
+    pub(super) was_ready: bool,
+    /// Whether it gets its first disk back when it starts next.
+    pub(super) is_wiped: bool,
+    /// How long its program has to exit after `SIGTERM`. If `None`, the program is killed at once.
+    pub(super) grace: Option<Duration>,
+    pub(super) stopping: Option<Stopping>,
+    pub(super) up: bool,
+    pub(super) incarnation: u32,
+    /// When its latest process has started.
+    pub(super) started_at: u64,
+    /// Whether its program, which may exit, last did so with an error soon after its start.
+    pub(super) has_failed: bool,
+    /// The number of its latest processes that have all failed soon after their start.
+    pub(super) quick_failures: u32,
+    /// The number of its processes that have failed since all faults ended.
+    pub(super) late_failures: u32,
+    /// When its processes began to fail soon after each start, without a fault, and how many have.
+    pub(super) crash_loop: Option<(u64, u32)>,
+    /// When its process should have recovered from its last restart, pause or disk fault.
+    pub(super) ready_at: u64,
+    /// The time that it gets for that.
+    startup_time: u64,
+    /// The extra time that its syncs take.
+    pub(super) sync_delay: u64,
+    pub(super) host: Host,
+    /// The data that its disk will lose, if the process is about to end in a power loss.
+    pub(super) power: Option<Loss>,
+    /// The number of calls of each `buggify` site, over all incarnations.
+    pub(super) sites: BTreeMap<String, u32>,
+    pub(super) scripted: Scripted,
+    /// The number of steps that have prepared its disk.
+    pub(super) setup_steps: u32,
+    /// The name of the last of them.
+    pub(super) last_step: Option<String>,
+}
+
+impl Machine {
+    fn starts_new_version(&self) -> bool {
+        self.upgrade.is_some() && self.is_upgraded.unwrap_or(self.lives % 2 == 1)
+    }
+
+    fn next_code(&self) -> Option<Code> {
+        if self.starts_new_version() { self.upgrade.clone() } else { self.code.clone() }
+    }
+
+    /// Gives the process time to start or recover before the trial counts as healed.
+    pub(super) fn allow_startup(&mut self) {
+        self.ready_at = self.ready_at.max(kernel::now() + self.startup_time);
+    }
+
+    /// Returns whether the process is running, or the machine has no code to run.
+    pub(super) fn is_started(&self) -> bool {
+        self.up || self.code.is_none()
+    }
+}
+
+impl SharedRun {
+    pub(crate) fn serve(&self, id: NodeId, life: Life) {
+        self.state().machines[id.index()].code = Some(Code::Closure(life));
+        self.boot(id);
+    }
+
+    pub(crate) fn serve_versions(&self, id: NodeId, old: Life, new: Life) {
+        let is_pinned = self.state().settings().pins_versions;
+        self.state().set_upgrade(id, Code::Closure(new), is_pinned);
+        self.serve(id, old);
+    }
+
+    /// Starts or restarts a node's process.
+    pub(super) fn boot(&self, id: NodeId) {
+        let (machine, code) = {
+            let mut state = self.state();
+            let busy = state.clients.open > 0;
+            let (events, machine) = (state.trace.events.len(), &mut state.machines[id.index()]);
+            let can_start = !machine.up && !machine.scripted.is_stopped;
+            let Some(code) = machine.next_code().filter(|_| can_start) else { return };
+            machine.scripted.output_from = [events; 2];
+            if let Some(stopping) = &mut machine.stopping {
+                stopping.restart = true;
+                return;
+            }
+            state.keep_disk(Some(id));
+            let changes = state.prepare_boot(id);
+            let machine = &mut state.machines[id.index()];
+            machine.up = true;
+            machine.host.start();
+            machine.host.busy = busy;
+            machine.incarnation += 1;
+            machine.started_at = kernel::now();
+            if machine.incarnation > 1 || self.options().startup_time.is_some() {
+                machine.allow_startup();
+            }
+            let (machine, incarnation, boot) = (machine.id, machine.incarnation, machine.host.boot);
+            // `origins` has the first boots only in runs that have a case.
+            let known = state.case.is_some() || incarnation > 1;
+            let origin = if known { state.faults.origins.get(boot) } else { Origin::Boot(id.0) };
+            if let Origin::Fault(_) = origin {
+                state.arm(Some(origin), Some(id));
+            }
+            let is_program =
+                matches!(code, Code::Program(_)) || self.options().client_kind.is_system();
+            let suffix = if is_program { " (program)" } else { "" };
+            let text = format!("incarnation {incarnation}{suffix}{changes}");
+            state.note(EventKind::Boot, id, Some(origin), &incarnation, || text);
+            if let Some(event) = state.trace.events.last_mut().filter(|_| is_program) {
+                event.set_tag(Tag::Program);
+            }
+            state.collector.add(if is_program { Fact::Program } else { Fact::Closure });
+            state.collector.closures += u32::from(!is_program);
+            (machine, code)
+        };
+        match (code, self.clone()) {
+            (Code::Closure(life), shared) => kernel::start(machine, move || shared.live(id, &life)),
+            (Code::Program(program), _) => self.start_program(id, machine, &program),
+        }
+    }
+
+    /// Runs one incarnation of a node.
+    fn live(&self, id: NodeId, life: &Life) {
+        self.state().machines[id.index()].lives += 1;
+        let address = self.address(id);
+        let runtime = &mut match self.options().multi_thread {
+            true => Builder::new_multi_thread(),
+            false => Builder::new_current_thread(),
+        };
+        if let Some(why) = block_on(runtime.worker_threads(2), async { life(address).await }) {
+            kernel::uninterrupted(|| self.ended(id, Exit::of_closure(why)));
+        }
+    }
+}
+
+impl State {
+    /// Creates a node's machine, with an empty disk.
+    pub(super) fn build(&mut self, node: usize) {
+        let name = role(&self.names, NodeId(node as u16));
+        let id = control::machine(ip(node), &name);
+        self.machines.push(Machine {
+            id,
+            folder: control::disk(id),
+            ip: ip(node),
+            next_ip: None,
+            code: None,
+            upgrade: None,
+            is_upgraded: None,
+            lives: 0,
+            was_ready: false,
+            is_wiped: false,
+            grace: None,
+            stopping: None,
+            up: false,
+            incarnation: 0,
+            started_at: 0,
+            has_failed: false,
+            quick_failures: 0,
+            late_failures: 0,
+            crash_loop: None,
+            ready_at: 0,
+            startup_time: nanos(self.options.time_to_start()),
+            sync_delay: 0,
+            host: Host::new(OriginId(if self.case.is_some() { node as u32 } else { 0 })),
+            power: None,
+            sites: BTreeMap::new(),
+            scripted: Scripted::default(),
+            setup_steps: 0,
+            last_step: None,
+        });
+    }
+
+    /// Gives a machine a second version. Unless `is_pinned`, each start switches between the two.
+    pub(super) fn set_upgrade(&mut self, node: NodeId, code: Code, is_pinned: bool) {
+        let (machine, name) = (&mut self.machines[node.index()], &self.names[node.index()].0);
+        (machine.upgrade, machine.is_upgraded) = (Some(code), is_pinned.then_some(false));
+        self.groups.iter_mut().for_each(|group| group.has_upgrade |= group.name == *name);
+    }
+
+    /// Applies what faults have changed for a machine's next start, and describes that start.
+    fn prepare_boot(&mut self, node: NodeId) -> String {
+        let (machine, mut text) = (&mut self.machines[node.index()], String::new());
+        if machine.upgrade.is_some() {
+            text += if machine.starts_new_version() { ", new version" } else { ", old version" };
+        }
+        if let Some(ip) = machine.next_ip.take() {
+            control::set_ip(machine.id, ip);
+            text += &format!(", at {ip} instead of {}", std::mem::replace(&mut machine.ip, ip));
+        }
+        // A system says when its machine is ready.
+        if self.service.deploying == Some((node, machine.incarnation))
+            && !self.options.client_kind.is_system()
+        {
+            self.agenda.add(kernel::now() + machine.startup_time, Due::Deployed);
+        }
+        let is_first = machine.incarnation == 0;
+        if std::mem::take(&mut machine.is_wiped) {
+            self.restore_first_disk(node);
+        }
+        if is_first {
+            self.plan_early_crashes(node);
+        }
+        text
+    }
+}

@@ -1,0 +1,97 @@
+//! The controls with which a system starts its machines, and watches them.
+
+use super::agenda::Due;
+use super::driver::Driver;
+use super::script::Watcher;
+use crate::trial::Machine;
+use kernel::control;
+use node::NodeId;
+use std::time::Duration;
+use world::Faults;
+
+impl Driver {
+    /// Returns how often a machine has started.
+    pub fn incarnation(&self, node: NodeId) -> u32 {
+        self.0.state().machines.get(node.index()).map_or(0, |it| it.incarnation)
+    }
+
+    /// Returns a machine's id.
+    pub fn id(&self, machine: &Machine) -> NodeId {
+        machine.id
+    }
+
+    /// Returns whether a machine's program has failed soon after its start, and has not worked
+    /// since.
+    pub fn keeps_exiting(&self, node: NodeId) -> bool {
+        self.0.state().keeps_exiting(node)
+    }
+
+    /// Restarts a machine's program when it exits: with any status, or with one of these.
+    pub fn supervise(&self, machine: &Machine, statuses: Option<Vec<i32>>) {
+        self.0.state().driven.supervised.insert(machine.id, statuses);
+    }
+
+    /// Limits the generated faults on a machine's group.
+    pub fn limit_faults(&self, machine: &Machine, kinds: Faults) {
+        self.0.limit_faults(machine.id, kinds);
+    }
+
+    /// Returns whether a scripted fault keeps a machine down.
+    pub fn is_stopped(&self, node: NodeId) -> bool {
+        self.0.state().machines[node.index()].scripted.is_stopped
+    }
+
+    /// Returns whether a machine's program has got `SIGTERM`, and is still there.
+    pub fn is_stopping(&self, node: NodeId) -> bool {
+        self.0.state().machines[node.index()].stopping.is_some()
+    }
+
+    /// Waits until a machine's current process has printed the text that means that it is ready.
+    pub async fn await_ready_line(&self, node: NodeId, text: &str) {
+        let limit = super::readiness::ready_timeout(self.0.options());
+        self.0.await_line(node, text, Watcher::Readiness, limit).await;
+    }
+
+    /// Waits for a machine's next line with a text, on behalf of the script.
+    pub async fn await_line(&self, node: NodeId, text: &str, limit: Duration) {
+        self.0.await_line(node, text, Watcher::Script, limit).await;
+    }
+
+    /// Waits for a machine, with the time limit of [`Machine::wait_for_port`]. `lack` says what it
+    /// has not done by then.
+    pub async fn await_ready(&self, node: NodeId, ready: impl Future, lack: &str) {
+        self.0.await_ready(node, ready, || lack.to_owned()).await;
+    }
+
+    /// Records that a machine is ready. That lets a rolling upgrade go on.
+    pub fn note_ready(&self, node: NodeId) {
+        let mut state = self.0.state();
+        state.note_ready(node);
+        if state.deployed() == Some(node) {
+            state.service.deploying = None;
+            state.agenda.add(kernel::now(), Due::Deployed);
+            control::interrupt();
+        }
+    }
+
+    /// Waits until a rolling upgrade has restarted a machine, and returns that machine.
+    pub async fn deployment(&self) -> Option<NodeId> {
+        self.0.until(|state| state.deployed().is_some()).await;
+        self.0.state().deployed()
+    }
+
+    /// Returns the time since a machine's process has started.
+    pub fn uptime(&self, node: NodeId) -> Duration {
+        Duration::from_nanos(kernel::now() - self.0.state().machines[node.index()].started_at)
+    }
+
+    /// Returns whether a machine's process is running.
+    pub fn is_up(&self, node: NodeId) -> bool {
+        self.0.state().machines[node.index()].up
+    }
+
+    /// Returns whether programs resolve names through DNS.
+    pub fn has_name_server(&self) -> bool {
+        self.0.state().settings().name_server
+    }
+}

@@ -1,0 +1,219 @@
+//! Adds the faults that only services have to generated cases.
+
+use super::{Effect, ServiceFault};
+use crate::options::ClientKind;
+use crate::scenario::timing::{self, moment};
+use crate::scenario::{Group, Service, ServiceCase};
+use crate::{NAME_FAULTS, pick};
+use node::{Rng, mix};
+use std::time::Duration;
+use world::parts::{Breakage, LookupFault, Phase, ServiceKind};
+use world::{FaultKind, Faults};
+
+/// The salt that makes this module's random choices independent of other uses of the case's seed.
+const KEY: u64 = u64::from_be_bytes(*b"outages!");
+
+/// The id of a case's first such fault. Those of its other faults are lower.
+const FIRST_ID: u32 = 50_000;
+/// The time in which a machine is assumed to start if the first run has not waited for it.
+const SHORT_START: Duration = Duration::from_millis(20);
+
+const fn ms(count: u64) -> Duration {
+    Duration::from_millis(count)
+}
+
+/// Chooses the kinds for a new case. Half of the cases get none, unless the test has no other
+/// faults. Half of the rest get a single kind, and lose their other faults.
+pub(in crate::scenario) fn choose(case: &mut ServiceCase, service: &Service) -> Vec<ServiceKind> {
+    let rng = &mut Rng::new(mix(case.seed.0, KEY));
+    let available = service.options.available_kinds();
+    if !available.is_empty() && rng.below(4) == 0 {
+        case.faults.retain(|fault| available.has(fault.kind.kind()));
+        case.network = case.network.calm();
+    }
+    let mut kinds = ServiceKind::ALL.to_vec();
+    kinds.retain(|kind| !victims(case, service, *kind).is_empty());
+    let has_others = !service.faults.without(Faults::SERVICE).is_empty();
+    if kinds.is_empty() || has_others && rng.below(2) == 0 {
+        return Vec::new();
+    }
+    let first = pick(rng, &kinds);
+    if rng.below(2) == 0 {
+        (case.faults, case.network) = (Vec::new(), case.network.calm());
+        return vec![first];
+    }
+    // An early crash is expensive, because its case cannot start from a snapshot.
+    kinds.retain(|it| *it == first || *it != ServiceKind::EarlyCrash && rng.below(4) == 0);
+    kinds
+}
+
+/// Returns the indices of the machines that a kind can hit.
+fn victims(case: &ServiceCase, service: &Service, kind: ServiceKind) -> Vec<usize> {
+    let is_victim = |node: &usize| {
+        let name = &case.nodes[*node].name;
+        service.can_hit(name, kind)
+            && (kind != ServiceKind::Upgrade
+                || service.group(name).is_some_and(|it| it.has_upgrade))
+    };
+    (0..case.nodes.len()).filter(is_victim).collect()
+}
+
+/// Adds faults of these kinds to a case whose calls and times have been chosen.
+pub(in crate::scenario) fn draw(case: &mut ServiceCase, kinds: &[ServiceKind], service: &Service) {
+    if let Some(first) = case.nodes.first_mut() {
+        first.case.name_server =
+            service.options.name_server || !service.faults.only(NAME_FAULTS).is_empty();
+        first.case.pins_versions = service.faults.includes(ServiceKind::Upgrade);
+    }
+    let mut drawer = Drawer { rng: Rng::new(mix(case.seed.0, !KEY)), case, service, id: FIRST_ID };
+    // These two move the case's times, so they come first.
+    let (first, rest): (Vec<_>, Vec<_>) =
+        kinds.iter().partition(|it| matches!(it, ServiceKind::EarlyCrash | ServiceKind::Upgrade));
+    for kind in first.into_iter().chain(rest) {
+        let victims = victims(drawer.case, service, kind);
+        let most = match kind {
+            ServiceKind::EarlyCrash | ServiceKind::Upgrade => 1,
+            ServiceKind::Reset | ServiceKind::ClockStep => 4,
+            _ => 2,
+        };
+        for _ in 0..=drawer.rng.below(most) {
+            let node = pick(&mut drawer.rng, &victims);
+            drawer.add_kind(node, kind);
+        }
+    }
+}
+
+struct Drawer<'a> {
+    rng: Rng,
+    case: &'a mut ServiceCase,
+    service: &'a Service,
+    id: u32,
+}
+
+/// The call from which a fault's time counts, and that time.
+type When = (Option<u32>, Duration);
+
+impl Drawer<'_> {
+    fn add_kind(&mut self, node: usize, kind: ServiceKind) {
+        let rng = &mut self.rng;
+        let reach = pick(rng, &[ms(0), ms(10), ms(100), ms(1000)]);
+        let (effect, reach) = match kind {
+            ServiceKind::EarlyCrash => return self.add_early_crash(node),
+            ServiceKind::Upgrade => return self.add_rollout(node),
+            ServiceKind::Dns => return self.add_dns(node),
+            ServiceKind::Reset | ServiceKind::HalfOpen => {
+                use Phase::{Accepted, Open, Reply, Request};
+                let (lost, cut) = (Reply { bytes: 0 }, Reply { bytes: rng.below(1 << 16) as u32 });
+                let phase = pick(rng, &[Accepted, Open, Open, Request, lost, lost, cut, cut]);
+                let breakage = match kind {
+                    ServiceKind::Reset => pick(rng, &[Breakage::Reset, Breakage::Close]),
+                    _ => Breakage::Silence,
+                };
+                let nth = match phase {
+                    Accepted => pick(rng, &[1, 1, 2]),
+                    Open => 1 + rng.below(60) as u32,
+                    _ => pick(rng, &[1, 1, 1, 2, 2, 3, 4, 6]),
+                };
+                (Effect::Break { phase, nth, breakage }, if phase == Open { reach } else { ms(0) })
+            }
+            ServiceKind::NewAddress => {
+                (Effect::NewAddress { down: pick(rng, &[ms(0), ms(100), ms(1000)]) }, reach)
+            }
+            ServiceKind::ClockStep => {
+                let (unit, sign) = (pick(rng, &[60, 60, 3600]), pick(rng, &[1, -1]));
+                (Effect::ClockStep { seconds: sign * unit * (1 + rng.below(12) as i64) }, reach)
+            }
+        };
+        let when = self.when(reach);
+        self.add(node, when, effect);
+    }
+
+    fn add(&mut self, node: usize, (since_call, at): When, effect: Effect) {
+        self.case.nodes[node].faults.push(ServiceFault { id: self.id, since_call, at, effect });
+        self.id += 1;
+    }
+
+    /// Picks a moment: usually within `reach` of a call's start, and otherwise any before the heal.
+    fn when(&mut self, reach: Duration) -> When {
+        let Self { rng, case, service, .. } = self;
+        let calls: Vec<_> = case.calls.iter().filter(|call| call.at < case.heal_at).collect();
+        let first = calls.first().map_or(service.setup, |call| call.at);
+        if calls.is_empty() || rng.below(5) == 0 {
+            let end = service.script_length.filter(|_| case.calls.is_empty());
+            return (None, first + moment(rng, end.unwrap_or(case.heal_at).saturating_sub(first)));
+        }
+        let call = pick(rng, &calls);
+        let delay = moment(rng, reach.min(case.heal_at - call.at));
+        match service.options.client_kind {
+            // Only the first call of each such client is seen.
+            ClientKind::Programs { has_history: false, .. } => (None, call.at + delay),
+            _ => (Some(call.id), delay),
+        }
+    }
+
+    fn add_dns(&mut self, node: usize) {
+        let (when, rng) = (self.when(ms(0)), &mut self.rng);
+        let slow = LookupFault::Slow(pick(rng, &[ms(200), ms(1000), ms(3000), ms(6000)]));
+        let lookups = pick(rng, &[slow, LookupFault::Fail, LookupFault::Fail]);
+        let lasts = pick(rng, &[ms(50), ms(300), ms(1000), ms(10_000)]);
+        self.add(node, when, Effect::Dns { lookups, lasts });
+        // A name is looked up again only after its connection has ended.
+        let name = self.case.nodes[node].name.clone();
+        if self.service.can_hit(&name, ServiceKind::Reset) && self.rng.below(2) == 0 {
+            let (phase, breakage) = (Phase::Open, Breakage::Reset);
+            self.add(node, when, Effect::Break { phase, nth: 0, breakage });
+        }
+        if self.rng.below(2) == 0 {
+            let (lookups, lasts) = (LookupFault::Vanish, self.case.heal_at);
+            self.add(node, (None, ms(0)), Effect::Dns { lookups, lasts });
+        }
+    }
+
+    fn group(&self, node: usize) -> Option<&Group> {
+        self.service.group(&self.case.nodes[node].name)
+    }
+
+    fn add_early_crash(&mut self, node: usize) {
+        let measured = self.group(node).and_then(|group| group.first_start);
+        let (took, changes) = measured.unwrap_or((SHORT_START, pick(&mut self.rng, &[4, 16])));
+        let rng = &mut self.rng;
+        let (at, change) = match changes > 0 && rng.below(3) > 0 {
+            true => (ms(0), 1 + rng.below(changes.into()) as u32),
+            false => (moment(rng, took), 0),
+        };
+        let may_lose_power =
+            self.service.can_hit(&self.case.nodes[node].name, FaultKind::PowerLoss);
+        let loses_power = may_lose_power && rng.below(2) == 0;
+        self.add(node, (None, at), Effect::EarlyCrash { change, loses_power });
+        timing::postpone(self.case, took);
+        self.case.end_at += took;
+    }
+
+    /// Upgrades the machines of a node's group one by one, and sometimes rolls some of them back.
+    fn add_rollout(&mut self, node: usize) {
+        let name = self.case.nodes[node].name.clone();
+        let mut members: Vec<usize> = (0..self.case.nodes.len()).collect();
+        members.retain(|other| self.case.nodes[*other].name == name);
+        let turn = self.rng.below(members.len() as u64) as usize;
+        members.rotate_left(turn);
+        let mut steps: Vec<_> = members.iter().map(|node| (*node, true)).collect();
+        if self.rng.below(3) == 0 {
+            steps.truncate(1 + self.rng.below(members.len() as u64) as usize);
+            steps.extend(steps.clone().into_iter().rev().map(|(node, _)| (node, false)));
+        }
+        let step = match self.group(node).and_then(|group| group.first_start) {
+            Some((took, _)) if self.service.options.client_kind.is_system() => took + SHORT_START,
+            _ => self.service.options.time_to_start(),
+        };
+        timing::stretch(self.case, self.service, step * (1 + steps.len() as u32));
+        let mut times: Vec<When> = steps.iter().map(|_| self.when(ms(10))).collect();
+        let start = |id| self.case.calls.iter().find(|call| call.id == id).map(|call| call.at);
+        times.sort_by_key(|(call, at)| call.and_then(start).unwrap_or_default() + *at);
+        if self.rng.below(2) == 0 {
+            times = vec![times[0]; times.len()];
+        }
+        for ((node, is_new), when) in steps.into_iter().zip(times) {
+            self.add(node, when, Effect::Deploy { is_new });
+        }
+    }
+}

@@ -1,0 +1,144 @@
+//! The faults that only services and programs have. [`world::Kind`] is exhaustive, so a case lists
+//! them in the configurations of the machines that they hit.
+
+mod draw;
+
+pub(super) use draw::{choose, draw};
+
+use super::{Config, ServiceCase};
+use node::NodeId;
+use serde::{Deserialize, Serialize};
+use std::time::Duration;
+use world::parts::{Breakage, LookupFault, Phase, ServiceKind};
+
+/// A fault on one machine, its connections or its name.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ServiceFault {
+    /// Its number in the trace. Simultaneous faults are injected in this order.
+    pub(crate) id: u32,
+    /// The call from whose start `at` counts. Without one, it counts from the start of the run, or
+    /// for an early crash from that of the machine.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) since_call: Option<u32>,
+    #[serde(with = "humantime_serde")]
+    pub(crate) at: Duration,
+    pub(crate) effect: Effect,
+}
+
+/// What a [`ServiceFault`] does.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case", deny_unknown_fields)]
+pub(crate) enum Effect {
+    /// Breaks the machine's `nth` connection to reach a phase. With 0, it breaks all open ones.
+    Break { phase: Phase, nth: u32, breakage: Breakage },
+    /// Affects the lookups of the machine's names.
+    Dns {
+        lookups: LookupFault,
+        #[serde(with = "humantime_serde")]
+        lasts: Duration,
+    },
+    /// Restarts the machine at another address.
+    NewAddress {
+        #[serde(with = "humantime_serde")]
+        down: Duration,
+    },
+    /// Restarts the machine unless it has been ready. Unless `change` is 0, this happens after that
+    /// many changes to its disk, and not at a time.
+    EarlyCrash { change: u32, loses_power: bool },
+    /// Restarts the machine with its new or its old version, once the previous machine to do so is
+    /// ready.
+    Deploy { is_new: bool },
+    /// Moves the machine's wall clock.
+    ClockStep { seconds: i64 },
+}
+
+impl Effect {
+    pub(crate) fn kind(self) -> ServiceKind {
+        match self {
+            Self::Break { breakage: Breakage::Silence, .. } => ServiceKind::HalfOpen,
+            Self::Break { .. } => ServiceKind::Reset,
+            Self::Dns { .. } => ServiceKind::Dns,
+            Self::NewAddress { .. } => ServiceKind::NewAddress,
+            Self::EarlyCrash { .. } => ServiceKind::EarlyCrash,
+            Self::Deploy { .. } => ServiceKind::Upgrade,
+            Self::ClockStep { .. } => ServiceKind::ClockStep,
+        }
+    }
+
+    /// Describes it, on the machine with this name.
+    pub(crate) fn describe(self, name: &str) -> String {
+        match self {
+            Self::Break { .. } => format!("{} of a connection with {name}", self.kind()),
+            Self::Dns { lookups, lasts } => {
+                let what = match lookups {
+                    LookupFault::Slow(by) => format!("lookups of {name} take {by:?}"),
+                    LookupFault::Fail => format!("lookups of {name} fail"),
+                    LookupFault::Vanish => return format!("{name} has no name while it is down"),
+                };
+                if lasts == Duration::MAX { what } else { format!("{what} for {lasts:?}") }
+            }
+            Self::NewAddress { .. } => format!("restart of {name} at a new address"),
+            Self::EarlyCrash { loses_power, .. } => {
+                let what = if loses_power { "power loss" } else { "crash" };
+                format!("{what} of {name} during its first start")
+            }
+            Self::Deploy { is_new: true } => format!("upgrade of {name} to the new version"),
+            Self::Deploy { is_new: false } => format!("rollback of {name} to the old version"),
+            Self::ClockStep { seconds } => {
+                let by = Duration::from_secs(seconds.unsigned_abs());
+                let direction = if seconds < 0 { "back" } else { "forward" };
+                let by = humantime_serde::re::humantime::format_duration(by);
+                format!("wall clock of {name} steps {direction} by {by}")
+            }
+        }
+    }
+
+    /// Returns effects of the same kind that are easier to understand.
+    fn simpler(self) -> Vec<Self> {
+        match self {
+            Self::Break { phase, nth, breakage } => {
+                let plain =
+                    if let Phase::Reply { .. } = phase { Phase::Reply { bytes: 0 } } else { phase };
+                let phases = [Phase::Open, plain].into_iter();
+                phases.map(|phase| Self::Break { phase, nth: nth.min(1), breakage }).collect()
+            }
+            Self::NewAddress { .. } => vec![Self::NewAddress { down: Duration::ZERO }],
+            Self::EarlyCrash { change, .. } => {
+                vec![Self::EarlyCrash { change, loses_power: false }]
+            }
+            Self::Dns { .. } | Self::Deploy { .. } | Self::ClockStep { .. } => Vec::new(),
+        }
+    }
+}
+
+impl ServiceFault {
+    /// Returns the variants for the shrinker to try, which need fewer calls or are plainer.
+    pub(super) fn simpler(self) -> Vec<Self> {
+        let earlier = self.since_call.into_iter().flat_map(|call| [0, call / 2]);
+        let mut all: Vec<_> = earlier.map(|it| Self { since_call: Some(it), ..self }).collect();
+        all.extend(self.since_call.map(|_| Self { at: Duration::ZERO, ..self }));
+        all.extend(self.effect.simpler().into_iter().map(|effect| Self { effect, ..self }));
+        all.retain(|other| *other != self);
+        all
+    }
+}
+
+/// Returns the faults of these machines, in the order of their ids.
+pub(crate) fn all(nodes: &[Config]) -> Vec<(NodeId, ServiceFault)> {
+    let machines = (0..).map(NodeId).zip(nodes);
+    let mut all: Vec<_> =
+        machines.flat_map(|(node, it)| it.faults.iter().map(move |fault| (node, *fault))).collect();
+    all.sort_by_key(|(_, fault)| fault.id);
+    all
+}
+
+/// Returns whether a machine crashes during its first start, which cases then cannot share.
+pub(super) fn has_early_crash(nodes: &[Config]) -> bool {
+    all(nodes).iter().any(|(_, fault)| fault.effect.kind() == ServiceKind::EarlyCrash)
+}
+
+/// Returns whether these are a case's only faults.
+pub(crate) fn are_alone(case: &ServiceCase) -> bool {
+    case.faults.is_empty() && !all(&case.nodes).is_empty()
+}
