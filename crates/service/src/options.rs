@@ -2,8 +2,8 @@
 
 use std::sync::OnceLock;
 use std::time::Duration;
-use world::Faults;
 use world::parts::{DiskModel, SERVICE_DEFAULT, parse_kinds};
+use world::{FaultKind, Faults};
 
 /// Further settings of a trial. `#[tribunal::test]` has an option for each.
 ///
@@ -124,8 +124,10 @@ impl ClientKind {
 }
 
 impl Options {
+    /// Returns the kinds of `available_during`. A client that crashes cannot get its answer.
     pub(crate) fn available_kinds(&self) -> Faults {
-        parse_kinds(self.available_during, SERVICE_DEFAULT).unwrap_or_default()
+        let kinds = parse_kinds(self.available_during, SERVICE_DEFAULT).unwrap_or_default();
+        kinds.without(Faults::of(&[FaultKind::ClientCrash]))
     }
 
     /// Returns how long a process gets to recover from a fault and listen again.

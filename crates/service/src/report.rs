@@ -259,6 +259,9 @@ impl Campaign<'_> {
                 untested.push(format!("{call}: it fails with ENOSYS, as on an older kernel"));
             }
         }
+        if self.lacks_availability() {
+            untested.push("`available_during`: no operation ended under its faults alone".into());
+        }
         let off = ALL_KINDS.without(self.kinds);
         if !off.is_empty() && self.options.client_kind != ClientKind::Maelstrom {
             untested.push(format!("the kinds that are not in `faults`: {}", off.list(", ")));

@@ -283,7 +283,6 @@ impl Machine {
     }
 
     /// Restarts the machine at another address. Its names follow, and the old address goes silent.
-    /// A machine that is down moves when it starts.
     pub fn restart_at_new_address(&self) {
         self.shared.inject(self.id, None, Effect::NewAddress { down: Duration::ZERO });
     }

@@ -180,9 +180,8 @@ impl<'a> Machines<'a> {
             }
             None if ready.get() == 0 => {
                 sleep(self.startup_time()).await;
-                // An early crash has restarted it.
-                if matches!(member.group.restart, Restart::Any(false)) {
-                    until(|| incarnation() == 1 || self.has_had_time(member)).await;
+                if incarnation() > 1 && self.driver.has_crashed_early() {
+                    sleep(self.startup_time()).await;
                 }
             }
             Some(Ready::Output { .. }) | None => {}

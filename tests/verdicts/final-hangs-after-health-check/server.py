@@ -1,5 +1,6 @@
 import _socket
 import os
+import time
 
 restarted = os.path.exists("pid")
 open("pid", "w").close()
@@ -9,7 +10,7 @@ log = open("log", "a", buffering=1)
 
 def answer(f, v="-", k=None):
     if restarted and f != "health":
-        return None
+        time.sleep(60)
     if f == "health":
         return "ok 1"
     if f == "add":

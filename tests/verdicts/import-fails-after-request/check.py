@@ -1,0 +1,3 @@
+import missing_checker
+
+missing_checker.check()

@@ -27,8 +27,9 @@ fn kinds(text: &str, default: Faults) -> Result<Faults, String> {
     let kinds = if is_blank { Err("") } else { parse_kinds(text, default) };
     kinds.map_err(|name| {
         let all = Faults::ALL.and(Faults::SERVICE);
-        let nearest = suggestion(all.all().map(|kind| kind.name()), name);
-        format!("no kind of fault {name:?}{nearest}; expected one of {}", all.list(", "))
+        let names = || all.all().map(|kind| kind.name()).chain(["default", "none"]);
+        let (nearest, all) = (suggestion(names(), name), names().collect::<Vec<_>>().join(", "));
+        format!("no kind of fault {name:?}{nearest}; expected one of {all}")
     })
 }
 

@@ -264,16 +264,18 @@ impl Campaign<'_> {
             ServiceKind::ALL.iter().filter(is_wanted).map(|it| it.name()).collect();
         let has_effect = totals.has(&Fact::Effect) || ServiceKind::ALL.iter().any(has_hit);
         let (upgrade, available) = (ServiceKind::Upgrade, options.available_during);
-        if report.cases < MIN_CASES {
-            None
-        } else if !wanted.is_empty() && !has_effect {
+        let is_long = report.cases >= RARE_KIND_CASES;
+        // Without any faults, the test is only being tried out.
+        let is_overdue = match kinds.only(options.available_kinds()).is_empty() {
+            true => !kinds.is_empty() || totals.has(&Fact::ScriptedFault),
+            false => is_long,
+        };
+        if report.cases >= MIN_CASES && !wanted.is_empty() && !has_effect {
             let wanted = wanted.join(", ");
             Some(format!("no fault took effect, because nothing happened that these hit: {wanted}"))
-        } else if report.cases < RARE_KIND_CASES {
-            None
-        } else if kinds.includes(upgrade) && !has_hit(&upgrade) {
+        } else if is_long && kinds.includes(upgrade) && !has_hit(&upgrade) {
             Some("no machine was upgraded: give one a second version, and allow the fault".into())
-        } else if !options.available_kinds().is_empty() && !totals.has(&Fact::Available) {
+        } else if is_overdue && self.lacks_availability() {
             Some(format!(
                 "`available_during` checked nothing, because no operation ended under {available} \
                  alone: list that in `faults`, or run more `seeds`"
@@ -281,6 +283,11 @@ impl Campaign<'_> {
         } else {
             None
         }
+    }
+
+    /// Returns whether `available_during` has judged no operation.
+    pub(crate) fn lacks_availability(&self) -> bool {
+        !self.options.available_kinds().is_empty() && !self.totals.has(&Fact::Available)
     }
 
     /// Returns a reason for each mark or assertion that some case had to reach, and none has.

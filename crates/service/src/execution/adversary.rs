@@ -119,6 +119,10 @@ pub(super) fn drive(shared: &SharedRun) {
             state.notify();
         }
         match stop.or_else(|| state.agenda.pop(now)) {
+            Some(Due::Act(Act::Heal)) => {
+                act(&mut *state, Act::Heal);
+                state.finish_rollout();
+            }
             Some(Due::Act(due)) => act(&mut *state, due),
             Some(Due::LoseFailedSync(fault)) => state.lose_failed_sync(fault),
             Some(Due::ServiceFault(id)) => state.strike_service_fault(id),

@@ -299,7 +299,7 @@ impl SharedRun {
         let about = (call.id, text.clone());
         state.note(kind, node, Some(Origin::Call(call.id)), &about, || text);
         let has_failed = kind != EventKind::Ok && !state.driven.refused.remove(&call.id);
-        state.check_availability(call.id, has_failed.then_some(&about.1));
+        state.check_availability(node, call.id, has_failed.then_some(&about.1));
         state.clients.record(call, process, number, what);
         next
     }

@@ -142,7 +142,11 @@ impl SharedRun {
             // A machine that never gets ready is a mistake in the test. One that does not recover,
             // or a system's that has got ready in the first run, is a finding.
             let is_system = self.options().client_kind.is_system();
-            let verdict = match state.case.is_none() || state.is_starting && !is_system {
+            let is_mistake = match is_system {
+                true => state.case.is_none() && state.is_starting,
+                false => state.case.is_none() || state.is_starting,
+            };
+            let verdict = match is_mistake {
                 true => Verdict::Unknown(text),
                 false => Verdict::violated("progress", "not ready", text),
             };

@@ -11,6 +11,7 @@ use checkers::{Anomaly, Verdict};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::LazyLock;
+use world::EventKind;
 use world::parts::Tag;
 
 /// The length of the shortest value, and of the shortest piece of one, that is masked.
@@ -190,6 +191,10 @@ impl Secrets {
         for event in &mut record.events {
             let original = event.text.clone();
             self.mask(&mut event.text);
+            // A shell reads a line byte by byte, and no single piece would be recognized.
+            if event.what == EventKind::Receive && original.chars().count() < UNIQUE_LEN + 2 {
+                event.text = "a few bytes".to_owned();
+            }
             // These tags point into the text.
             match event.tag().filter(|_| event.text != original) {
                 Some(Tag::Unsynced { kept, .. }) => {

@@ -27,6 +27,8 @@ pub(super) struct ServiceFaults {
     rollout: VecDeque<(NodeId, u32, bool)>,
     /// The machine whose deployment is in progress, and its incarnation before that.
     pub(super) deploying: Option<(NodeId, u32)>,
+    /// Whether that machine is ready, and the rollout only pauses before the next one.
+    pub(super) is_settling: bool,
     moves: usize,
     /// The kinds of all faults that have been injected, of either type.
     pub(super) injected: Faults,
@@ -39,6 +41,10 @@ struct Started {
 }
 
 impl ServiceFaults {
+    pub(super) fn is_rolling_out(&self) -> bool {
+        self.deploying.is_some()
+    }
+
     /// Returns the generated kinds that have had an effect.
     pub(super) fn effects(&self) -> Faults {
         let hits = self.started.values().filter(|it| it.has_hit && !it.is_scripted);
@@ -57,9 +63,9 @@ impl SharedRun {
             return state.found(Verdict::Unknown(why));
         }
         state.collector.add(Fact::ScriptedFault);
-        let was_up = state.is_up(node);
         state.inject(node, peer, id, effect, true);
-        let restarts = was_up && !state.is_up(node);
+        let restarts = matches!(effect, Effect::NewAddress { .. } | Effect::Deploy { .. });
+        state.machines[node.index()].scripted.is_stopped &= !restarts;
         drop(state);
         self.perform_deferred();
         // A script that waits for the machine must not see its previous process.
@@ -121,8 +127,7 @@ impl State {
         let fault = self.service_faults().into_iter().find(|(_, fault)| fault.id == id);
         match fault.filter(|_| !self.faults.are_over()) {
             Some((node, ServiceFault { effect: Effect::Deploy { is_new }, .. })) => {
-                self.service.rollout.push_back((node, id, is_new));
-                self.advance_rollout();
+                self.queue_deployment(node, id, is_new);
             }
             Some((node, fault)) => self.inject(node, None, id, fault.effect, false),
             None => {}
@@ -191,7 +196,12 @@ impl State {
             let (origin, host) =
                 (self.faults.origins.add(origin), &mut self.machines[node.index()].host);
             (host.paused, host.boot) = (None, origin);
+            // An early crash gives no warning.
+            let grace = self.machines[node.index()]
+                .grace
+                .take_if(|_| effect.kind() == ServiceKind::EarlyCrash);
             self.kill(node, origin);
+            grace.into_iter().for_each(|grace| self.machines[node.index()].grace = Some(grace));
             boot_later(self, node, down);
         }
     }
@@ -209,11 +219,34 @@ impl State {
         true
     }
 
+    /// Lets a rollout that has begun go on after the heal, until all its machines have had their turn.
+    pub(super) fn finish_rollout(&mut self) {
+        let has_begun = self
+            .service
+            .started
+            .values()
+            .any(|it| it.kind == ServiceKind::Upgrade && !it.is_scripted);
+        for (node, fault) in self.service_faults().into_iter().filter(|_| has_begun) {
+            if let Effect::Deploy { is_new } = fault.effect {
+                self.queue_deployment(node, fault.id, is_new);
+            }
+        }
+    }
+
+    fn queue_deployment(&mut self, node: NodeId, id: u32, is_new: bool) {
+        let ServiceFaults { started, rollout, .. } = &mut self.service;
+        let is_known = started.contains_key(&id) || rollout.contains(&(node, id, is_new));
+        if !is_known && self.machines[node.index()].upgrade.is_some() {
+            rollout.push_back((node, id, is_new));
+            self.advance_rollout();
+        }
+    }
+
     /// Starts the next deployment, unless one is in progress.
     fn advance_rollout(&mut self) {
-        if self.service.deploying.is_none()
+        if !self.service.is_rolling_out()
             && let Some((node, id, is_new)) = self.service.rollout.pop_front()
-            && !self.faults.are_over()
+            && !self.faults.has_branched
         {
             self.service.deploying = Some((node, self.machines[node.index()].incarnation));
             self.inject(node, None, id, Effect::Deploy { is_new }, false);
@@ -222,14 +255,14 @@ impl State {
 
     /// Returns the machine that has started with a newly deployed version, and is not ready yet.
     pub(super) fn deployed(&self) -> Option<NodeId> {
-        let (node, before) = self.service.deploying?;
+        let (node, before) = self.service.deploying.filter(|_| !self.service.is_settling)?;
         (self.machines[node.index()].incarnation > before).then_some(node)
     }
 
-    /// Goes on with the rollout. A system has already said that its machine is ready.
     pub(super) fn end_deployment(&mut self) {
-        self.service.deploying.take_if(|_| !self.options.client_kind.is_system());
+        (self.service.deploying, self.service.is_settling) = (None, false);
         self.advance_rollout();
+        self.notify();
     }
 
     /// Records that a machine is ready, which ends its first start. The first run measures that.
@@ -273,7 +306,7 @@ impl State {
     }
 
     /// Judges the end of an operation, if the test requires answers under all the faults so far.
-    pub(super) fn check_availability(&mut self, call: u32, failure: Option<&str>) {
+    pub(super) fn check_availability(&mut self, client: NodeId, call: u32, failure: Option<&str>) {
         let required = self.options.available_kinds();
         let Some(case) = self.case.as_ref().filter(|_| !required.is_empty()) else { return };
         let kinds = self.service.injected.and(self.faults.plan.effects()).and(case.network.fates());
@@ -288,8 +321,9 @@ impl State {
         if let Some(why) = failure {
             let (kinds, required) = (kinds.list(", "), required.list(","));
             let text = format!(
-                "call {call} failed, although `available_during` is {required:?} and the faults so \
-                 far are: {kinds}\n  {why}"
+                "{} got no answer to call {call}, although `available_during` is {required:?} and \
+                 the faults so far are: {kinds}\n  {why}",
+                self.name(client)
             );
             self.found(Verdict::violated("availability", "failed operation", text));
         }

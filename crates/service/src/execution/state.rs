@@ -203,8 +203,11 @@ impl SharedRun {
             tokio::time::sleep(FINISH_TIMEOUT).await;
             self.state().found(Verdict::Unknown(HEALS_FIRST.into()));
         }
-        self.until(|state| state.faults.healed && state.machines.iter().all(Machine::is_started))
-            .await;
+        self.until(|state| {
+            let is_calm = state.faults.healed && !state.service.is_rolling_out();
+            is_calm && state.machines.iter().all(Machine::is_started)
+        })
+        .await;
         let recovered = self.state().case_as_run().map(|case| case.heal_at + recovery_time(&case));
         let recovered = recovered.filter(|_| awaits_backoff);
         let ready = self.state().machines.iter().map(|machine| machine.ready_at).max();

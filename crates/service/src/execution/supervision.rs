@@ -3,11 +3,14 @@
 use super::agenda::Due;
 use super::driver::Driver;
 use super::script::Watcher;
+use crate::evidence::Fact;
+use crate::scenario::faults::ROLLOUT_PAUSE;
 use crate::trial::Machine;
 use kernel::control;
 use node::NodeId;
 use std::time::Duration;
 use world::Faults;
+use world::parts::{ServiceKind, nanos};
 
 impl Driver {
     /// Returns how often a machine has started.
@@ -68,8 +71,8 @@ impl Driver {
         let mut state = self.0.state();
         state.note_ready(node);
         if state.deployed() == Some(node) {
-            state.service.deploying = None;
-            state.agenda.add(kernel::now(), Due::Deployed);
+            state.service.is_settling = true;
+            state.agenda.add(kernel::now() + nanos(ROLLOUT_PAUSE), Due::Deployed);
             control::interrupt();
         }
     }
@@ -83,6 +86,11 @@ impl Driver {
     /// Returns the time since a machine's process has started.
     pub fn uptime(&self, node: NodeId) -> Duration {
         Duration::from_nanos(kernel::now() - self.0.state().machines[node.index()].started_at)
+    }
+
+    /// Returns whether a fault has hit the first start of any machine.
+    pub fn has_crashed_early(&self) -> bool {
+        self.0.state().collector.facts.contains(&Fact::Hit(ServiceKind::EarlyCrash))
     }
 
     /// Returns whether a machine's process is running.

@@ -206,6 +206,7 @@ impl State {
             Activity::Write => self.collector.add(Fact::DiskWrite),
             _ => {}
         }
+        let peer = peer.filter(|_| !matches!(activity, Activity::Break(_)));
         let mut event = TraceEvent { peer, origin, ..TraceEvent::new(at, node, what, &text) };
         if activity == Activity::Output {
             event.set_tag(Tag::Log);

@@ -3,7 +3,7 @@
 use super::{Group, Service, ServiceCase};
 use crate::evidence::judge::STOPPING;
 use node::{NodeId, Rng, mix};
-use world::parts::AnyKind;
+use world::parts::{AnyKind, SYSTEM_DEFAULT};
 use world::{FaultKind, Faults, Kind};
 
 /// The salt that makes this module's random choices independent of other uses of the case's seed.
@@ -23,6 +23,9 @@ const SHARED: Faults = Faults::of(&[
 /// # Errors
 /// Names a kind that it cannot have.
 pub fn machine_kinds(kinds: Faults) -> Result<Faults, String> {
+    // `default` has some of them.
+    let kinds =
+        if kinds.only(SYSTEM_DEFAULT) == SYSTEM_DEFAULT { kinds.without(SHARED) } else { kinds };
     match kinds.only(SHARED).iter().next() {
         Some(kind) => Err(format!("{kind} hits no single machine: list it in the test's `faults`")),
         None => Ok(kinds),

@@ -14,8 +14,8 @@ const BLOCKING: &str = "acquire claim dequeue lock poll pop take";
 const WRITES: &str = "add append enqueue insert put set write";
 const DELETES: &str = "del delete expire remove";
 /// The starts of words with which a healthy system refuses any operation.
-const CONFLICTS: &str = "409 412 abort already conflict duplicate exists held insufficient \
-    locked mismatch precondition";
+const CONFLICTS: &str = "409 412 abort already conflict duplicate exists insufficient \
+    mismatch precondition";
 /// The starts of words with which it says that something does not exist.
 const ABSENCES: &str = "404 absent empty exist found miss nil none notfound null such unknown";
 /// Parts of the errors of a system that cannot serve.
@@ -45,7 +45,7 @@ const OUTAGES: [&str; 20] = [
 /// Splits a text into lower-case words, also at the capitals of `camelCase`.
 fn words(text: &Value) -> Vec<String> {
     let (mut spaced, mut previous) = (String::new(), ' ');
-    for c in json::word(text).chars() {
+    for c in json::word(text).chars().filter(|_| !text.is_null()) {
         spaced.extend((c.is_uppercase() && previous.is_lowercase()).then_some(' '));
         spaced.extend(if c.is_alphanumeric() { c } else { ' ' }.to_lowercase());
         previous = c;
@@ -115,6 +115,7 @@ fn only_a_healthy_system_refuses() {
         ("write", "no such file or directory", false),
         ("cas", "wal is corrupt", false),
         ("cas", "timeout", false),
+        ("read", "locked", false),
         ("read", "", false),
         ("cas", "503 Service Unavailable", false),
         ("write", "leader not found", false),
@@ -122,4 +123,5 @@ fn only_a_healthy_system_refuses() {
         let fields = serde_json::json!({ "f": f, "error": error });
         assert_eq!(is_refusal(&fields), expected, "{fields}");
     }
+    assert!(!is_refusal(&serde_json::json!({ "f": "read" })));
 }

@@ -143,10 +143,14 @@ impl Run<'_> {
         self.file.finish_timeout.map_or(CALM_TIMEOUT, |time| time.0)
     }
 
-    /// Limits the time of something that no fault can hit.
+    /// Limits the time of something that no fault but an early crash can hit.
     async fn within_limit(&self, name: &str, work: impl Future) {
         let limit = self.finish_timeout();
         if timeout(limit, work).await.is_err() {
+            if self.driver.has_crashed_early() {
+                let why = format!("{name} is still running after {limit:?}");
+                return self.driver.violate(Verdict::violated("progress", "no end", why));
+            }
             let why = format!("{name} is still running after {limit:?} without faults");
             self.driver.refuse(why + ": it must exit, within `finish_timeout`").await
         }
@@ -178,7 +182,7 @@ impl Run<'_> {
         // With these statuses, the shell could not start the program.
         let is_missing = matches!(output.status.code(), Some(126 | 127));
         let who = match role {
-            Role::Setup => None,
+            Role::Setup => Some("setup").filter(|_| driver.has_crashed_early()),
             _ if is_missing || did_not_load(&output, !driver.has_contact(role, start)) => None,
             Role::Client(_) => Some("client"),
             Role::Script => Some("script"),

@@ -24,7 +24,7 @@ const USAGE: &str = "expected heal, or one of these verbs with its arguments:
     wait-for-output: MACHINE TEXT";
 
 /// The longest time that a verb accepts. Wall clocks must stay after 1970.
-const MAX_TIME: Duration = Duration::from_secs(20 * 365 * 24 * 60 * 60);
+const MAX_TIME: Duration = Duration::from_secs(20 * 366 * 24 * 60 * 60);
 
 fn time(text: &str) -> Result<Duration, String> {
     let time = humantime::parse_duration(text).ok().filter(|time| *time <= MAX_TIME);
@@ -89,7 +89,9 @@ impl Run<'_> {
             }
             ["dns", name, how] => self.disturb_lookups(machine(name)?, how)?,
             ["clock-step", name, by] => {
-                let seconds = time(by.strip_prefix(['+', '-']).unwrap_or(by))?.as_secs() as i64;
+                let step = time(by.strip_prefix(['+', '-']).unwrap_or(by))?;
+                let seconds = Some(step.as_secs() as i64).filter(|_| step.subsec_nanos() == 0);
+                let seconds = seconds.ok_or("expected whole seconds")?;
                 machine(name)?.step_clock(if by.starts_with('-') { -seconds } else { seconds });
             }
             ["early-crash", name, ref after @ ..] => {
@@ -143,9 +145,7 @@ impl Run<'_> {
                 (_, true) => member.machine.deploy(),
                 (_, false) => member.machine.roll_back(),
             }
-            if !self.driver.is_stopped(member.id) {
-                self.machines.await_start(member).await;
-            }
+            self.machines.await_start(member).await;
         }
         Ok(())
     }

@@ -1,6 +1,6 @@
 //! Adds the faults that only services have to generated cases.
 
-use super::{Effect, ServiceFault};
+use super::{Effect, ROLLOUT_PAUSE, ServiceFault};
 use crate::options::ClientKind;
 use crate::scenario::timing::{self, moment};
 use crate::scenario::{Group, Service, ServiceCase};
@@ -99,7 +99,7 @@ impl Drawer<'_> {
         let reach = pick(rng, &[ms(0), ms(10), ms(100), ms(1000)]);
         let (effect, reach) = match kind {
             ServiceKind::EarlyCrash => return self.add_early_crash(node),
-            ServiceKind::Upgrade => return self.add_rollout(node),
+            ServiceKind::Upgrade => return self.add_rollouts(node),
             ServiceKind::Dns => return self.add_dns(node),
             ServiceKind::Reset | ServiceKind::HalfOpen => {
                 use Phase::{Accepted, Open, Reply, Request};
@@ -189,6 +189,16 @@ impl Drawer<'_> {
         self.case.end_at += took;
     }
 
+    /// Upgrades a node's group, and in half of the cases all others that have a new version.
+    fn add_rollouts(&mut self, node: usize) {
+        let mut groups = victims(self.case, self.service, ServiceKind::Upgrade);
+        groups.dedup_by_key(|node| self.case.nodes[*node].name.clone());
+        let first = groups.iter().rposition(|first| *first <= node).unwrap_or(0);
+        groups.rotate_left(first);
+        groups.truncate(pick(&mut self.rng, &[1, usize::MAX]));
+        groups.into_iter().for_each(|node| self.add_rollout(node));
+    }
+
     /// Upgrades the machines of a node's group one by one, and sometimes rolls some of them back.
     fn add_rollout(&mut self, node: usize) {
         let name = self.case.nodes[node].name.clone();
@@ -202,7 +212,7 @@ impl Drawer<'_> {
             steps.extend(steps.clone().into_iter().rev().map(|(node, _)| (node, false)));
         }
         let step = match self.group(node).and_then(|group| group.first_start) {
-            Some((took, _)) if self.service.options.client_kind.is_system() => took + SHORT_START,
+            Some((took, _)) if self.service.options.client_kind.is_system() => took + ROLLOUT_PAUSE,
             _ => self.service.options.time_to_start(),
         };
         timing::stretch(self.case, self.service, step * (1 + steps.len() as u32));

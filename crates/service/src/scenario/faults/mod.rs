@@ -11,6 +11,9 @@ use serde::{Deserialize, Serialize};
 use std::time::Duration;
 use world::parts::{Breakage, LookupFault, Phase, ServiceKind};
 
+/// The time from one machine of a system being ready to the next one's deployment.
+pub(crate) const ROLLOUT_PAUSE: Duration = Duration::from_secs(1);
+
 /// A fault on one machine, its connections or its name.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
