@@ -4,10 +4,9 @@
 use crate::errno::SysResult;
 use crate::id::Id;
 use crate::log::PacketFault;
-use crate::net::ConnectionFault;
 use std::collections::VecDeque;
 use world::Edge;
-use world::parts::{IoError, Syscall};
+use world::parts::{Breakage, IoError, Phase, Syscall};
 
 /// A fault that fires at one of a machine's future system calls.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -42,6 +41,23 @@ pub struct PacketTrigger {
     pub fault: PacketFault,
     /// The number that identifies this trigger in the log.
     pub number: usize,
+}
+
+/// A fault on one of a machine's connections with other machines.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct ConnectionFault {
+    /// The number that identifies this fault in the log.
+    pub id: u32,
+    /// One end of the connection, and the other if that matters.
+    pub ends: (Id, Option<Id>),
+    /// Whether it may hit the connections of the test's own machine.
+    pub hits_test: bool,
+    /// When it strikes.
+    pub phase: Phase,
+    /// The connection or the send to hit, counted from 1. Zero selects all open connections.
+    pub nth: u32,
+    /// What it does.
+    pub breakage: Breakage,
 }
 
 #[derive(Default)]

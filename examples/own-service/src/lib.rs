@@ -163,6 +163,8 @@ pub async fn ask(address: SocketAddr, request: &str) -> io::Result<String> {
     let (input, mut output) = tokio::io::split(stream);
     output.write_all(format!("{request}\n").as_bytes()).await?;
     output.flush().await?;
-    let answer = BufReader::new(input).lines().next_line().await?;
-    answer.ok_or_else(|| io::ErrorKind::UnexpectedEof.into())
+    let mut answer = String::new();
+    BufReader::new(input).read_line(&mut answer).await?;
+    // A connection can end in the middle of a line.
+    answer.strip_suffix('\n').map(str::to_owned).ok_or_else(|| io::ErrorKind::UnexpectedEof.into())
 }

@@ -116,9 +116,8 @@ struct Judge<'a> {
     /// The commands that have sent a packet, and those that have read a reply.
     senders: BTreeSet<Role>,
     receivers: BTreeSet<Role>,
-    /// The commands that have sent data on a connection. Each has the time of its latest send, if
-    /// it has read nothing since.
-    talkers: BTreeMap<Role, Option<u64>>,
+    /// When each command has last sent data, if it has read nothing since.
+    waiting_since: BTreeMap<Role, u64>,
     /// Whether the final command has waited in vain for its last reply.
     has_given_up: bool,
     /// For each command: each time at which it learned something from the machines, with the
@@ -162,9 +161,9 @@ impl<'a> Judge<'a> {
                 self.evidence.last_fault = now;
             }
             Event::Request(by) => _ = self.senders.insert(*by),
-            Event::Sent(by) => _ = self.talkers.insert(*by, Some(now)),
+            Event::Sent(by) => _ = self.waiting_since.insert(*by, now),
             Event::Reply { to, sent } => {
-                self.talkers.entry(*to).and_modify(|sent| *sent = None);
+                self.waiting_since.remove(to);
                 self.receivers.insert(*to);
                 self.learn(*to, now, Some(*sent));
             }
@@ -195,14 +194,14 @@ impl<'a> Judge<'a> {
             }
             Event::Assertion { by: Actor::Command(by), .. } => self.command_asserts(now, *by),
             Event::Exit(by) => {
-                let sent = self.talkers.get(by).copied().flatten().filter(|_| *by == Role::Final);
+                let sent = self.waiting_since.get(by).filter(|_| *by == Role::Final);
                 self.has_given_up |= sent.is_some_and(|sent| now - sent >= MIN_TIMEOUT);
                 if let Some(at) = self.basis(*by).filter(|_| !self.parts().checker) {
                     self.check(Check::Exit(by.checker()), at, at);
                 }
             }
             Event::Recovered => {
-                if self.parts().only_script && !self.has_asked(Role::Script) {
+                if self.parts().only_script && !self.senders.contains(&Role::Script) {
                     self.check(Check::Recovery, now, now);
                 }
             }
@@ -239,11 +238,6 @@ impl<'a> Judge<'a> {
     fn known_to_clients(&self) -> Option<u64> {
         let clients = self.knowledge.keys().filter(|command| command.is_client());
         clients.filter_map(|client| self.known_at(*client, u64::MAX)).max()
-    }
-
-    /// Returns whether a command has done more than to probe a port.
-    fn has_asked(&self, command: Role) -> bool {
-        self.talkers.contains_key(&command) || self.receivers.contains(&command)
     }
 
     fn have_clients_sent(&self) -> bool {

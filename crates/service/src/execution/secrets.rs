@@ -70,7 +70,8 @@ impl Secret {
 }
 
 /// Returns the bytes of a text without whitespace, control characters, backslashes and single
-/// quotes, each with its position. Escapes as in JSON, Rust and Python are replaced by what they stand for.
+/// quotes, each with its position. Escapes as in JSON, Rust and Python are replaced by what they
+/// stand for.
 fn decode(text: &str) -> Vec<(u8, Range<usize>)> {
     let (mut decoded, mut start) = (Vec::new(), 0);
     while start < text.len() {

@@ -219,7 +219,7 @@ impl State {
         true
     }
 
-    /// Lets a rollout that has begun go on after the heal, until all its machines have had their turn.
+    /// Lets a rollout that has begun go on after the heal, until it is complete.
     pub(super) fn finish_rollout(&mut self) {
         let has_begun = self
             .service

@@ -70,10 +70,11 @@ pub(crate) async fn run(
         }
         quotas
     };
+    let has_upgrade = file.machines.values().any(|group| group.upgrade.is_some());
     let quotas = tokio::select! {
         biased;
         quotas = faults => quotas,
-        never = machines.watch_upgrades(), if file.machines.values().any(|it| it.upgrade.is_some()) => never,
+        never = machines.watch_upgrades(), if has_upgrade => never,
     };
     machines.recover().await;
     driver.report(Event::Recovered);

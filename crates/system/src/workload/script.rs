@@ -14,7 +14,8 @@ use world::parts::nanos;
 pub(super) const DIRECTORY: &str = "/dev/tribunal/bin";
 
 const USAGE: &str = "expected heal, or one of these verbs with its arguments:
-    crash, power-loss, restart, pause, resume, isolate, rejoin, new-address, wipe, wait-ready: MACHINE
+    crash, power-loss, restart, pause, resume, isolate, rejoin: MACHINE
+    new-address, wipe, wait-ready: MACHINE
     partition, partition-one-way, repair, hold, release: MACHINE MACHINE
     reset, reset-next-reply, half-open: MACHINE [MACHINE]
     upgrade, rollback: MACHINE or GROUP

@@ -12,7 +12,8 @@ use tribunal::service::{Options, Test, tell_with};
 
 /// Defines a test that runs a trial, and checks that its report contains each text.
 macro_rules! reports {
-    ($(#[$attribute:meta])* $name:ident, {$($field:ident: $value:expr),*}, {$($option:ident: $set:expr),*}, $body:expr,
+    ($(#[$attribute:meta])* $name:ident, {$($field:ident: $value:expr),*},
+     {$($option:ident: $set:expr),*}, $body:expr,
      [$($expected:expr),+ $(,)?]) => {
         #[test]
         $(#[$attribute])*

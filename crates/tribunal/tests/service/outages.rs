@@ -107,7 +107,7 @@ async fn counts_once(trial: Trial, bug: Bug) -> Verdict {
     Verdict::Holds
 }
 
-/// Declares a test that finds a bug with one kind of fault, and one in which the correct code holds.
+/// Declares a test that finds a bug with one kind of fault, and one of the correct code.
 macro_rules! planted {
     ($($kind:ident: $faults:tt, $bug:ident, $signature:tt;)*) => {$(
         mod $kind {

@@ -34,7 +34,8 @@ fn run(name: &'static str, sweep: &Sweep) -> (bool, String) {
 
 /// Defines a test that runs a sweep of one workload, and checks its report.
 macro_rules! reports {
-    ($(#[$attribute:meta])* $name:ident, $passes:literal, $sweep:expr, [$($expected:expr),* $(,)?]) => {
+    ($(#[$attribute:meta])* $name:ident, $passes:literal, $sweep:expr,
+     [$($expected:expr),* $(,)?]) => {
         #[test]
         $(#[$attribute])*
         fn $name() {

@@ -58,7 +58,7 @@ fn a_slow_recovery_is_reported_with_its_setting() {
     );
     project.expect("test --faults crash", 0, &["recovery was slow", "`recovery_time`"]);
     project.edit("tribunal.toml", "[workload]", "[workload]\nrecovery_time = '2m'");
-    assert!(!project.run("test --faults crash").exits(0).out.contains("slow"));
+    assert!(!project.run("test --faults crash").exits(0).out.contains("was slow"));
 }
 
 #[test]

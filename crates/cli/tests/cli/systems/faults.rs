@@ -76,7 +76,7 @@ fn a_script_injects_faults() {
     project.edit("steps.sh", "pause db", "pause web");
     project.expect("test", 2, &["no machine \"web\": expected one of db"]);
     project.edit("steps.sh", "pause web", "explode");
-    project.expect("test", 2, &["`fault explode`: expected crash"]);
+    project.expect("test", 2, &["`fault explode`: expected heal"]);
 }
 
 /// Counts the keys that are posted to it. With `$ATOMIC`, it checks and inserts in one step.

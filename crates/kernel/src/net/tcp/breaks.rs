@@ -6,24 +6,8 @@ use super::{State, copy};
 use crate::id::Id;
 use crate::log::Activity;
 use crate::state::Kernel;
+use crate::trigger::ConnectionFault;
 use world::parts::{Breakage, Phase};
-
-/// A fault on one of a machine's connections with other machines.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct ConnectionFault {
-    /// The number that identifies this fault in the log.
-    pub id: u32,
-    /// One end of the connection, and the other if that matters.
-    pub ends: (Id, Option<Id>),
-    /// Whether it may hit the connections of the test's own machine.
-    pub hits_test: bool,
-    /// When it strikes.
-    pub phase: Phase,
-    /// The connection or the send to hit, counted from 1. Zero selects all open connections.
-    pub nth: u32,
-    /// What it does.
-    pub breakage: Breakage,
-}
 
 /// The moment at which a machine ends a connection with another.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

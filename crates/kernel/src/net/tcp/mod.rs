@@ -10,7 +10,7 @@ mod input;
 mod output;
 mod timers;
 
-pub use breaks::{Closing, ConnectionFault};
+pub use breaks::Closing;
 pub(super) use output::Segment;
 pub(crate) use timers::round_deferral;
 

@@ -1,3 +1,5 @@
+//! A table of cases for the judge, and properties of all cases.
+
 use super::*;
 use crate::pick;
 use node::Rng;
