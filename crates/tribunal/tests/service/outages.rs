@@ -1,5 +1,7 @@
 //! A planted bug for each fault that only services have, and a correct version that holds.
 
+#![expect(clippy::disallowed_types, reason = "one planted bug trusts the wall clock")]
+
 use crate::{Ask, asks};
 use std::collections::BTreeSet;
 use std::io::{self, ErrorKind, Write as _};
