@@ -144,7 +144,10 @@ impl Kernel {
             return held.push(packet);
         }
         let Packet { from, to, body } = packet;
-        if !self.machines[to.0].powered || from != to && self.net.cut.contains(&(from, to)) {
+        // Whatever breaks a connection tells both ends, on either side of a partition.
+        let is_notice = matches!(&body, Body::Tcp(segment) if self.is_broken(segment));
+        let is_cut = from != to && self.net.cut.contains(&(from, to)) && !is_notice;
+        if !self.machines[to.0].powered || is_cut {
             return;
         }
         match body {

@@ -50,6 +50,15 @@ impl Kernel {
         sockets
     }
 
+    /// Returns whether a fault has reset or closed a segment's connection.
+    pub(in crate::net) fn is_broken(&self, segment: &Segment) -> bool {
+        self.net
+            .connections
+            .broken
+            .get(&segment.flow.number)
+            .is_some_and(|it| *it != Breakage::Silence)
+    }
+
     pub(crate) fn arm_connection_fault(&mut self, mut fault: ConnectionFault) {
         if fault.phase == Phase::Open {
             let mut open = self.open_connections(|one, other| fault.applies_to(one, other));

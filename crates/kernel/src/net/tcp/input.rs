@@ -101,7 +101,14 @@ impl Kernel {
         if self.net.tcp[id].state == State::Closed {
             return;
         }
+        let is_broken = self.is_broken(&segment);
         match segment.content {
+            // Nothing will fill the gap before the end of a broken connection.
+            Content::Data { sequence, .. }
+                if is_broken && sequence > self.net.tcp[id].receiver.next =>
+            {
+                self.end_connection(id, Some(libc::ECONNRESET));
+            }
             Content::Data { sequence, bytes, fin } => self.on_data(id, sequence, &bytes, fin),
             Content::SynAck | Content::Probe => self.send_segment(id, Content::Ack),
             Content::Syn | Content::Ack | Content::Reset => {}
