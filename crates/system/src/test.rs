@@ -125,7 +125,12 @@ impl runner::Test for Test {
         let chosen = budget.narrow.faults.map(|kinds| file.supports(kinds)).transpose();
         let chosen = chosen.map_err(Error::Unsupported)?;
         let deadline = Duration::from_secs(file.deadline_s.map_or(60, |it| it.get().into()));
-        let limits = Limits { deadline, loud, strace: runner::overrides::strace() };
+        // The test has the kinds of all machines, which must not spread to those without a list.
+        let usual = file.default_faults();
+        let has_more = file.all_faults().without(REPEATS) != usual.without(REPEATS);
+        let unlisted_faults = (chosen.is_none() && has_more).then_some(usual);
+        let limits =
+            Limits { deadline, loud, strace: runner::overrides::strace(), unlisted_faults };
         let declared = service::campaign(&self.name, &|trial| Box::pin(body(file, trial)), limits);
         let (mut service, engine) = declared?;
         service.calls = match &file.workload {
@@ -133,11 +138,6 @@ impl runner::Test for Test {
             None => file.calls.map_or(40, |calls| calls.0),
         };
         service.faults = chosen.unwrap_or(file.all_faults());
-        // The test has the kinds of all machines, which must not spread to those without a list.
-        let usual = file.default_faults();
-        if chosen.is_none() && service.faults.without(REPEATS) != usual.without(REPEATS) {
-            service.limit_other_machines(usual);
-        }
         if file.expected != Expected::Holds {
             service.expected = explorer::Expected::Violated;
         }

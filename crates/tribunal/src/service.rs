@@ -216,7 +216,8 @@ impl ServiceTest<'_> {
     fn declare(&self, loud: bool) -> Result<(Service, Arc<dyn Engine>), Error> {
         let Self { test, body, .. } = *self;
         let strace = runner::overrides::strace();
-        let limits = Limits { deadline: Duration::from_secs(test.deadline_s), loud, strace };
+        let deadline = Duration::from_secs(test.deadline_s);
+        let limits = Limits { deadline, loud, strace, unlisted_faults: None };
         let (mut service, engine) = service::campaign(test.name, body, limits)?;
         service.faults = service::kinds(test.faults).map_err(Error::NotStarted)?;
         service.calls = test.calls;

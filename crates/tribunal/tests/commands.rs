@@ -185,7 +185,10 @@ impl Package {
     fn command(&self, words: &str) -> Command {
         let mut command = Command::new(self.home.join("target/commands"));
         let path = format!("{}/bin:/usr/bin:/bin", self.home.display());
-        command.args([TEST, "--exact", "--nocapture"]).current_dir(&self.home).env_remove("CI");
+        command
+            .args([TEST, "--exact", "--include-ignored", "--nocapture"])
+            .current_dir(&self.home)
+            .env_remove("CI");
         command.env("SUBJECT", self.subject).env("WORDS", words).env("PATH", path);
         command.env("CARGO_MANIFEST_DIR", &self.home);
         command

@@ -43,7 +43,9 @@ pub fn begin<T: Debug>(body: impl FnOnce(&Path) -> T) -> bool {
 fn command() -> Command {
     let mut command = Command::new(std::env::current_exe().expect("this binary"));
     let test = std::thread::current().name().expect("a test's thread").to_owned();
-    command.args([&test, "--exact", "--nocapture"]).env(NTH, COMPARISONS.get().to_string());
+    command
+        .args([&test, "--exact", "--include-ignored", "--nocapture"])
+        .env(NTH, COMPARISONS.get().to_string());
     command.current_dir(env!("CARGO_MANIFEST_DIR"));
     command
 }

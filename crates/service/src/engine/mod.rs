@@ -63,6 +63,8 @@ pub struct Limits {
     /// The machine whose programs' system calls are printed: in the run that collects the body's
     /// declarations, and in the first case.
     pub strace: Option<String>,
+    /// The only kinds of faults on the machines that have no list of their own.
+    pub unlisted_faults: Option<Faults>,
 }
 
 /// Returns the service that a test's body declares, and the engine for its cases.
@@ -78,8 +80,11 @@ pub fn campaign(
     let test = TestProgram { package: std::env::current_dir().ok(), ..TestProgram::own(name) };
     let mode = Mode::from_env().map_err(Error::Unsupported)?;
     execution::hide_outputs(outputs());
-    let service = declare(name, body, options::current(), &limits)
+    let mut service = declare(name, body, options::current(), &limits)
         .map_err(|why| Error::NotStarted(format!("{name}: {why}")))?;
+    for group in &mut service.groups {
+        group.faults = group.faults.or(limits.unlisted_faults);
+    }
     let disks = Arc::new(execution::export_disks());
     let [quiet, loud, warm] = [Stdio::null, Stdio::inherit, Stdio::null].map(|stderr| {
         let (test, disks) = (test.clone(), disks.clone());
@@ -187,7 +192,8 @@ impl Engine for Processes {
         if bounds.calls < MIN_SCHEDULED_CALLS || !has_aim || is_unpaced || are_alone(&parsed) {
             return None;
         }
-        let run = |steps| self.run_drawn(case, Course::Scheduled(bounds, steps, self.idle_limit));
+        let (idle, unlisted) = (self.idle_limit, self.limits.unlisted_faults);
+        let run = |steps| self.run_drawn(case, Course::Scheduled(bounds, steps, idle, unlisted));
         let mut whole = run(u32::MAX);
         if let Some(scheduled) = whole.scheduled.take() {
             return Some((scheduled, whole.into_judged()));

@@ -7,6 +7,7 @@ use explorer::{Outcome, Record};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
+use world::Faults;
 
 /// What a run prints or writes as it goes.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -38,8 +39,9 @@ pub(crate) enum Course {
     /// The case.
     Planned,
     /// The scheduler. The run ends after this many of its decisions, if it gets that far. The
-    /// machines can idle for this long at an acceptable cost.
-    Scheduled(Brief, u32, Duration),
+    /// machines can idle for this long at an acceptable cost, and those without a list of their own
+    /// get only these kinds of faults.
+    Scheduled(Brief, u32, Duration, Option<Faults>),
     /// The case up to this time, and then this seed.
     Branched(u64, u64),
 }

@@ -32,8 +32,10 @@ pub(super) struct Order {
 impl Order {
     pub(super) fn new(mut job: Job) -> Self {
         let draft = match job.course {
-            Course::Scheduled(bounds, steps, idle_limit) => {
-                Some(Draft::new(&mut job.case, &job.options, bounds, steps, idle_limit))
+            Course::Scheduled(bounds, steps, idle_limit, unlisted_faults) => {
+                let mut draft = Draft::new(&mut job.case, &job.options, bounds, steps, idle_limit);
+                draft.unlisted_faults = unlisted_faults;
+                Some(draft)
             }
             _ => None,
         };

@@ -107,13 +107,6 @@ pub(crate) struct FirstRun {
 }
 
 impl Service {
-    /// Limits the kinds of faults on the machines that have no limit of their own.
-    pub fn limit_other_machines(&mut self, kinds: Faults) {
-        for group in &mut self.groups {
-            group.faults.get_or_insert(kinds);
-        }
-    }
-
     fn group(&self, Name(name): &Name) -> Option<&Group> {
         self.groups.iter().find(|group| group.name == *name)
     }

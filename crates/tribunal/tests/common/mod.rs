@@ -8,6 +8,9 @@ pub fn rerun(words: &str, variables: &[(&str, &str)]) -> (Option<i32>, String) {
     let words = words.trim_start_matches(concat!(env!("CARGO_CRATE_NAME"), "::"));
     let mut command = Command::new(std::env::current_exe().expect("this program"));
     command.args(words.split(' ')).arg("--exact").env_remove("CI");
+    if !words.contains("-ignored") {
+        command.arg("--include-ignored");
+    }
     let output = command.envs(variables.iter().copied()).output().expect("it runs");
     (output.status.code(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into())
 }

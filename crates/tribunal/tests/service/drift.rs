@@ -19,7 +19,7 @@ pub(crate) fn tribunal_for(test: &str, folder: &Path, words: &str) -> (Option<i3
     let words: Vec<_> = ["tribunal"].into_iter().chain(words.split(' ')).collect();
     let output = folder.join("output");
     let status = Command::new(std::env::current_exe().unwrap())
-        .args([test, "--exact", "--nocapture"])
+        .args([test, "--exact", "--include-ignored", "--nocapture"])
         .env("TRIBUNAL_ROLE", "command")
         .env("TRIBUNAL_ARGUMENTS", format!(r#"{{"words": {words:?}, "here": {folder:?}}}"#))
         // In this role, the program prints to the file that it gets as its input.

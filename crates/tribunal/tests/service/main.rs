@@ -439,7 +439,7 @@ fn a_killed_trial_leaves_nothing_behind() {
     let _gone = std::fs::remove_dir_all(&room);
     std::fs::create_dir_all(&room).expect("a folder");
     let mut test = std::process::Command::new(std::env::current_exe().expect("this test"));
-    test.args(["trial::what_is_acknowledged_is_there", "--exact"]);
+    test.args(["trial::what_is_acknowledged_is_there", "--exact", "--include-ignored"]);
     test.env("TMPDIR", &room).env("TRIBUNAL_SEEDS", "1000000");
     let mut test = test.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("it starts");
     let mut stderr = test.stderr.take().expect("a pipe");
@@ -483,7 +483,8 @@ fn logs_appear_in_the_story_and_leave_the_digest_alone() {
     }
     let run = |variables: &[(&str, &str)]| {
         let mut test = std::process::Command::new(std::env::current_exe().expect("this test"));
-        test.args([&NAME["service::".len()..], "--exact", "--nocapture"]).env_remove("RUST_LOG");
+        test.args([&NAME["service::".len()..], "--exact", "--include-ignored", "--nocapture"])
+            .env_remove("RUST_LOG");
         let output = test.env("TRIBUNAL_SEED", "0x29").envs(variables.iter().copied()).output();
         let output = output.expect("it runs");
         [output.stdout, output.stderr].map(|bytes| String::from_utf8_lossy(&bytes).into_owned())

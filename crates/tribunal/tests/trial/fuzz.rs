@@ -161,7 +161,13 @@ fn a_failure_that_does_not_repeat_is_not_saved() {
 /// Runs this test program as `cargo fuzz run` runs a target. Returns its error output if it fails.
 fn run_target(package: &Path, input: &str, ci: &str) -> Option<String> {
     let mut target = Command::new(std::env::current_exe().expect("this test"));
-    target.args(["--exact", "--nocapture", "fuzz::the_printed_command_replays_the_repro", input]);
+    target.args([
+        "--exact",
+        "--include-ignored",
+        "--nocapture",
+        "fuzz::the_printed_command_replays_the_repro",
+        input,
+    ]);
     target.env("FUZZ_INPUT", input).env("CARGO_MANIFEST_DIR", package.join("fuzz")).env("CI", ci);
     let output = target.current_dir(package).output().expect("this test runs");
     (!output.status.success()).then(|| String::from_utf8_lossy(&output.stderr).into_owned())
@@ -224,7 +230,11 @@ fn a_search_with_a_time_budget_saves_every_signature() {
     }
     let root = folder("fuzz-nightly");
     let mut test = Command::new(std::env::current_exe().expect("this test"));
-    test.args(["--exact", "fuzz::a_search_with_a_time_budget_saves_every_signature"]);
+    test.args([
+        "--exact",
+        "--include-ignored",
+        "fuzz::a_search_with_a_time_budget_saves_every_signature",
+    ]);
     test.env("NIGHTLY_REPROS", &root).env("TRIBUNAL_BUDGET", "1h").env("TRIBUNAL_SEEDS", "100");
     let output = test.output().expect("this test runs");
     assert!(!output.status.success());

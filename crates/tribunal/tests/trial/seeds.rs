@@ -94,7 +94,7 @@ static PAGE: Mutex<()> = Mutex::new(());
 
 fn run_child(variables: &[(&str, &str)]) -> String {
     let mut child = Command::new(std::env::current_exe().expect("this test"));
-    child.args([CHILD, "--exact", "--nocapture"]).env_remove("RUST_LOG");
+    child.args([CHILD, "--exact", "--include-ignored", "--nocapture"]).env_remove("RUST_LOG");
     let output = child.env("TRIAL_CHILD", "").envs(variables.iter().copied()).output();
     String::from_utf8(output.expect("it runs").stdout).expect("text")
 }

@@ -105,7 +105,10 @@ fn two_runs_that_differ_show_the_first_different_call() {
 /// Runs one test of this binary as a user would, with its repros in its package.
 pub fn again(binary: &Path, name: &str) -> Command {
     let mut command = Command::new(binary);
-    command.args([name, "--exact", "--nocapture"]).env_remove("CI").env("RUST_BACKTRACE", "0");
+    command
+        .args([name, "--exact", "--include-ignored", "--nocapture"])
+        .env_remove("CI")
+        .env("RUST_BACKTRACE", "0");
     command
 }
 
@@ -155,7 +158,10 @@ fn a_repro_travels_and_names_the_file_that_has_changed() {
         let call = format!(r#"{{"words":["tribunal","replay",{saved:?}],"here":"/"}}"#);
         let answer = fs::File::create(second.join("answer")).unwrap();
         let mut command = Command::new("taskset");
-        command.args(["1".as_ref(), binary.as_os_str()]).args([NAME, "--exact"]).env_clear();
+        command
+            .args(["1".as_ref(), binary.as_os_str()])
+            .args([NAME, "--exact", "--include-ignored"])
+            .env_clear();
         command.envs([
             ("TRIBUNAL_ROLE", "command"),
             ("TRIBUNAL_ARGUMENTS", &call),

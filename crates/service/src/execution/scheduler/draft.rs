@@ -12,7 +12,7 @@ use node::{NodeId, Rng, mix};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
-use world::{Call, Fault, Place};
+use world::{Call, Fault, Faults, Place};
 
 /// The longest period of faults, unless the test sets one.
 const FAULT_PERIOD: Duration = Duration::from_secs(20);
@@ -29,6 +29,8 @@ pub(in crate::execution) struct Draft {
     pub(super) idle_limit: Duration,
     /// The number of decisions after which the run ends.
     pub(super) decisions_left: u32,
+    /// The only kinds of faults on the machines that have no list of their own.
+    pub(in crate::execution) unlisted_faults: Option<Faults>,
 }
 
 /// The scheduler's decisions, as far as the run's case does not show them.
@@ -57,7 +59,8 @@ impl Draft {
         }
         let period = options.fault_period.unwrap_or(FAULT_PERIOD);
         (case.heal_at, case.end_at) = (case.heal_at + period, case.end_at + period);
-        Self { bounds, ops, client_kind: options.client_kind, period, idle_limit, decisions_left }
+        let (client_kind, unlisted_faults) = (options.client_kind, None);
+        Self { bounds, ops, client_kind, period, idle_limit, decisions_left, unlisted_faults }
     }
 
     /// Returns how many more calls a client must get, if it is a program.

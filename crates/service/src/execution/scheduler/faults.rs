@@ -37,7 +37,8 @@ impl Scheduler {
     pub(super) fn can_hit(&self, node: NodeId, kind: FaultKind) -> bool {
         let state = self.shared.state();
         let group = state.groups.iter().find(|it| it.name == state.names[node.index()].0);
-        self.allows(kind) && group.is_none_or(|group| group.allows(kind))
+        let own = group.and_then(|group| group.faults).or(self.draft.unlisted_faults);
+        self.allows(kind) && own.is_none_or(|own| own.has(kind))
     }
 
     /// Returns the kinds of outages for a node: those of the run's style, or else any.
