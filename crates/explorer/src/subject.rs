@@ -1,6 +1,8 @@
 //! The interface between a subject under test and the code that drives it. A protocol, a service
 //! and a store implement it, so they share one test runner and one set of commands.
 
+pub use crate::report::replay::{Checked, MAX_NEIGHBORS};
+
 use crate::any::{AnyScenario, Counterexample, Replay, Rerun};
 use crate::campaign::{Broken, Budget, Finding, Progress, Report, SeedToken, Shard};
 use crate::case::repro::{ReproError, parse_any};
@@ -9,6 +11,7 @@ use crate::case::text::to_toml;
 use crate::generate::CaseOptions;
 use crate::page::Inside;
 use crate::report::drafts::Drafts;
+use crate::report::replay;
 use crate::report::why::{self, Why};
 use crate::run::engine::{Disk, Engine};
 use crate::shrink::Effort;
@@ -106,6 +109,12 @@ pub trait Cases: Sync {
     /// from the saved one is repeated, to detect nondeterminism.
     fn replay(&self, case: &SavedCase, once: bool) -> Result<Replay, Error>;
 
+    /// Like [`Cases::replay`]. If the case passes on changed code, this also tries at most `limit`
+    /// of its neighbors. Only services and systems have any.
+    fn check(&self, case: &SavedCase, once: bool, _limit: usize) -> Result<Checked, Error> {
+        self.replay(case, once).map(Checked::from)
+    }
+
     /// Shrinks a case. Returns `None` if it does not fail.
     fn shrink(&self, case: &SavedCase, effort: &Effort) -> Result<Option<Counterexample>, Error>;
 
@@ -163,6 +172,11 @@ pub trait Subject: Sync {
     /// Returns how long a test shrinks a failure. One that is expected gets less time.
     fn shrink_time(&self, is_unexpected: bool) -> Duration {
         if is_unexpected { Effort::default().time } else { Duration::from_secs(10) }
+    }
+
+    /// Returns whether its cases run programs, and so take long.
+    fn has_slow_runs(&self) -> bool {
+        false
     }
 
     /// Returns what to print below the verdict of a search.
@@ -231,6 +245,14 @@ impl Cases for OnEngine<'_> {
             true => self.scenario.replay_once(self.engine(), path, text)?,
             false => self.scenario.replay_on(self.engine(), path, text)?,
         })
+    }
+
+    fn check(&self, case: &SavedCase, once: bool, limit: usize) -> Result<Checked, Error> {
+        let runner = Runner::new(self.scenario.erased(), self.engine());
+        match runner.sees_syscalls() {
+            true => Ok(replay::check(runner, &case.path, &case.text, !once, limit)?),
+            false => self.replay(case, once).map(Checked::from),
+        }
     }
 
     fn shrink(&self, case: &SavedCase, effort: &Effort) -> Result<Option<Counterexample>, Error> {

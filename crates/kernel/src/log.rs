@@ -79,6 +79,8 @@ pub enum Activity {
     Break(u32),
     /// The [`NameFault`](crate::NameFault) with this id affects a lookup.
     Lookup(u32),
+    /// A preemption that a [`Cue`](crate::Cue) has caused.
+    Hold,
 }
 
 pub(crate) fn hash(bytes: &[u8]) -> u64 {
@@ -126,6 +128,22 @@ pub(crate) fn preview_message(bytes: &[u8]) -> String {
     let start: Vec<u8> = start.iter().enumerate().map(unframed).collect();
     let runs: Vec<_> = start.split(|byte| !matches!(byte, b' '..=b'~')).filter(is_text).collect();
     if runs.is_empty() { preview(bytes) } else { preview(&runs.join(&b' ')) }
+}
+
+/// Returns the first two words of a message's description, up to the first one with a digit.
+pub(crate) fn leading_words(description: &str) -> String {
+    let text = description.split('\\').next().unwrap_or_default();
+    let words = text.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
+    let words = words.take_while(|word| word.bytes().all(|byte| byte.is_ascii_alphabetic()));
+    words.take(2).collect::<Vec<_>>().join(" ")
+}
+
+/// Replaces each number in a path by `#`.
+pub(crate) fn without_numbers(path: &str) -> String {
+    let mut plain: Vec<u8> =
+        path.bytes().map(|byte| if byte.is_ascii_digit() { b'#' } else { byte }).collect();
+    plain.dedup_by(|a, b| (*a, *b) == (b'#', b'#'));
+    String::from_utf8_lossy(&plain).into_owned()
 }
 
 /// Returns whether there are five letters in a row.
@@ -178,6 +196,16 @@ mod tests {
         let row = b"D\0\0\0\x0f\0\x02\0\0\0\x017\xff\xff\xff\xffZ\0\0\0\x05I";
         assert_eq!(preview_message(row), "\"row: 7 | NULL\"");
         assert_eq!(preview_message(b"\0ab"), "3 bytes");
+    }
+
+    #[test]
+    fn labels_omit_what_varies() {
+        let words = |bytes: &[u8]| leading_words(&preview_message(bytes));
+        assert_eq!(words(b"POST /orders/17 HTTP/1.1\r\n"), "POST orders");
+        assert_eq!(words(b"read\n"), "read");
+        assert_eq!(words(b"*2\r\n$3\r\nGET\r\n$4\r\nkey7\r\n"), "GET");
+        assert_eq!(words(&[0, 1, 2]), "");
+        assert_eq!(without_numbers("wal/000017.log"), "wal/#.log");
     }
 
     #[test]

@@ -320,6 +320,16 @@ impl Kernel {
         true
     }
 
+    /// Preempts a thread for a time, before the effect with this label.
+    pub(crate) fn hold(&mut self, id: ThreadId, delay: u64, label: &str) {
+        let Thread { machine, ordinal, .. } = self.scheduler.threads[id];
+        let time = Duration::from_nanos(delay);
+        let text = format!("preempt thread {ordinal} for {time:?} before: {label}");
+        self.record(machine, Activity::Hold, None, text, &[]);
+        self.block(id, &[], Some(self.now.saturating_add(delay)));
+        self.scheduler.threads[id].interrupted = self.programs.find(id).is_none();
+    }
+
     /// Returns `true` if a machine's process can end now, because none of its threads is
     /// `interrupted`. Otherwise this pauses the machine, lets only the interrupted threads run, and
     /// returns `false`. The thread `caller` yields to them, and must then call this again.

@@ -30,6 +30,48 @@ pub enum Action {
     Fail(IoError),
 }
 
+/// A system call that changes a disk, sends or listens, described so that it can be recognized
+/// after the program has changed.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Effect {
+    /// When the call began.
+    pub at: u64,
+    /// The caller's machine.
+    pub machine: Id,
+    /// The caller's number among the threads of that machine.
+    pub thread: u32,
+    /// What it does, such as `send "GET users" to db` or `sync wal/#`.
+    pub label: String,
+    /// The number of an [`Action::Stop`] that it has triggered.
+    pub stop: Option<usize>,
+}
+
+/// Waits for one of a machine's future [`Effect`]s.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Cue {
+    /// The machine's name.
+    pub machine: String,
+    /// The label of the effects to count.
+    pub label: String,
+    /// The one to act at, counted from 1.
+    pub nth: u32,
+    /// What happens then.
+    pub response: Response,
+    /// Whether [`disarm`](crate::control::disarm) removes it.
+    pub is_fault: bool,
+}
+
+/// The result of a [`Cue`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Response {
+    /// See [`Action::Stop`].
+    Stop(Edge, usize),
+    /// After this many nanoseconds, [`next_stop`](crate::next_stop) returns the given number.
+    Signal(u64, usize),
+    /// The thread is preempted before the call, for this many nanoseconds.
+    Hold(u64),
+}
+
 /// A fault on one of a link's future packets.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PacketTrigger {
@@ -63,6 +105,9 @@ pub struct ConnectionFault {
 #[derive(Default)]
 pub(crate) struct Triggers {
     pub(crate) armed: Vec<(Id, Trigger)>,
+    pub(crate) cues: Vec<Cue>,
+    /// The effects so far, if [`Config::logs_effects`](crate::Config::logs_effects) is set.
+    pub(crate) effects: Vec<Effect>,
     pub(crate) packets: Vec<PacketTrigger>,
     pub(crate) connections: Vec<ConnectionFault>,
     /// Whether [`next_stop`](crate::next_stop) is to return early.

@@ -28,6 +28,7 @@ use syn::{DeriveInput, Error, ExprArray, ItemFn, LitBool, LitInt, LitStr, parse_
 /// - `name_server = true`: programs resolve names through DNS, as they do with the fault `dns`
 /// - `unsimulated = [("msgget", "ENOSYS")]`: calls that are not simulated, and their errors
 /// - `shrink = false`: do not shrink a failing case
+/// - `shrink_runs = 500`: shrink it with at most this many runs
 /// - `fault_period = "30s"`: the longest period of faults (default: 2 s, and up to 42 s in some
 ///   cases)
 /// - `call_timeout = "5s"`: how long a client waits for an answer (default: 1 s, and up to 10 s in
@@ -70,7 +71,7 @@ pub fn deserialize(item: TokenStream) -> TokenStream {
 }
 
 const KNOWN: &str = "expected seeds, faults, calls, deadline_s, expected, ignore, \
-                     allow_unchecked, unsimulated, shrink, fault_period, \
+                     allow_unchecked, unsimulated, shrink, shrink_runs, fault_period, \
                      call_timeout, finish_timeout, startup_time, marks, allow_caught_panics, \
                      disk, posix, io_errors, name_server, available_during, flavor or features";
 const LISTS: [&str; 3] = ["marks", "allow_unchecked", "unsimulated"];
@@ -131,6 +132,9 @@ impl Arguments {
             self.features = string("a,b")?.value();
         } else if meta.path.is_ident("shrink") {
             self.shrink = meta.value()?.parse::<LitBool>()?.value;
+        } else if meta.path.is_ident("shrink_runs") {
+            let runs: u64 = number()?.base10_parse()?;
+            self.options.extend(quote!(options.shrink_runs = ::core::option::Option::Some(#runs);));
         } else if meta.path.is_ident("expected") {
             let expected = string("violated")?.value();
             self.violated = expected != "holds";

@@ -137,19 +137,26 @@ impl Conclusion<'_> {
             replayed.iter().filter(|it| !self.failing_cases().any(|other| other.path == it.path))
         {
             match (case.problem(), &case.replay) {
-                (None, _) => {}
+                (None, _) => lines.extend(
+                    case.drift.iter().map(|how| format!("  note     {}: {how}", case.shown)),
+                ),
                 (Some(problem), _) if *verdict == Verdict::Unknown(problem.clone()) => {}
                 (Some(_), Ok(it))
                     if it.replayed == explorer::Replayed::Passes && verdict.is_violated() =>
                 {
                     lines.push(format!(
                         "  stale    {} is open, but passes. If it had the failure above, delete \
-                         it. Otherwise set its status to \"fixed\"",
-                        case.shown
+                         it. If you have fixed its bug, run `{}`",
+                        case.shown,
+                        caller.command("mark-fixed", &case.shown)
                     ));
                 }
                 (Some(problem), _) => lines.push(format!("  stale    {problem}")),
             }
+        }
+        if let tried @ 1.. = replayed.iter().map(|case| case.tried).sum() {
+            let cases = plural(tried, "case");
+            lines.push(format!("  nearby   tried {cases} similar to saved ones that pass"));
         }
         let is_headline = |problem: &&String| *verdict == Verdict::Unknown((*problem).clone());
         lines.extend(unclaimed.iter().filter(|it| !is_headline(it)).cloned());
@@ -225,6 +232,9 @@ impl Conclusion<'_> {
             lines.push(format!("{name}   {}", replay.outcome.verdict));
             lines.extend(replay.story.iter().cloned());
             lines.push(match (case.problem(), &replay.replayed) {
+                _ if case.neighbor.is_some() => {
+                    format!("  saved    {shown} passes, but the similar case above fails")
+                }
                 (Some(problem), explorer::Replayed::Drifted(_)) => format!("  saved    {problem}"),
                 (Some(_), _) => format!("  saved    {shown}: fixed, but it fails again"),
                 (None, _) if report.cases > 0 => format!("  saved    {shown} still fails"),
@@ -262,6 +272,7 @@ impl Conclusion<'_> {
                 "status": case.replay.as_ref().ok().map(|it| it.status),
                 "signature": case.failure().map(Anomaly::signature),
                 "problem": case.problem(),
+                "neighbors": case.tried,
             })
         };
         json["saved_cases"] = self.explored.replayed.iter().map(describe).collect();

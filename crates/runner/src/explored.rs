@@ -17,6 +17,9 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+/// The most neighbors that a test with slow runs tries for all of its saved cases.
+const MAX_SLOW_NEIGHBORS: usize = 32;
+
 /// A finished campaign, with its first failure shrunk.
 pub struct Explored {
     /// The campaign's results.
@@ -166,6 +169,9 @@ pub(crate) fn run(
         report.broken = exhibit.as_ref().err().cloned();
         Ok::<_, String>((report, exhibit.ok().flatten()))
     })?;
+    if matches!(explored.caller, Caller::Command { .. }) && budget.first {
+        discard_unconfirmed(subject, drafts, &explored.report);
+    }
     explored.files.announced = drafts.list();
     let is_scenario = explored.caller.is_scenario();
     if *expects_pass && !is_scenario {
@@ -181,17 +187,36 @@ pub(crate) fn run(
     Ok(explored)
 }
 
+/// Deletes the drafts besides the first failure's that do not fail when they run cold. Other
+/// threads have found them, from snapshots.
+fn discard_unconfirmed(subject: &dyn Subject, drafts: &Drafts, report: &Report) {
+    let first = report.findings.first().map(|finding| finding.anomaly.signature());
+    for (signature, path) in drafts.list().into_iter().filter(|it| Some(&it.0) != first.as_ref()) {
+        let replay = SavedCase::read(&path).map(|case| subject.cases().replay(&case, true));
+        if matches!(replay, Ok(Ok(replay)) if !replay.outcome.verdict.is_violated()) {
+            drafts.discard(&signature);
+        }
+    }
+}
+
 /// Replays a subject's saved cases, and returns a campaign that has not searched yet.
 fn replay_saved(subject: &dyn Subject, plan: &Plan) -> Explored {
     let (name, caller) = (subject.name(), plan.caller.clone());
     let (mut replayed, mut unclaimed) = (Vec::new(), Vec::new());
     // A planted bug would change the verdicts of the saved cases.
     if plan.alone.is_none() && plan.budget.narrow.mutant.is_none() {
-        for path in plan.saved.iter().flat_map(|root| saved(&name, root)) {
+        let paths: Vec<_> = plan.saved.iter().flat_map(|root| saved(&name, root)).collect();
+        // The cases of closures are so quick that each can have all of its neighbors.
+        let mut spare = if subject.has_slow_runs() { MAX_SLOW_NEIGHBORS } else { usize::MAX };
+        for (index, path) in paths.iter().enumerate() {
             if let Caller::Command { .. } = caller {
-                print(&format!("{}: replaying {}", caller.title(&name), caller.shown(&path)));
+                print(&format!("{}: replaying {}", caller.title(&name), caller.shown(path)));
             }
-            replayed.push(Replayed::new(subject.cases(), &path, caller.shown(&path)));
+            let share = spare.div_ceil(paths.len() - index);
+            let mut case = Replayed::new(subject.cases(), path, caller.shown(path), share);
+            case.save_neighbor(&repro::folder(&plan.repros, &name, None), |it| caller.shown(it));
+            spare -= case.tried;
+            replayed.push(case);
         }
         // A fixed case may now end in a known failure.
         let is_ignored =

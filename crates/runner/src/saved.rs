@@ -1,7 +1,7 @@
 //! Replays saved cases in tests, and notices those that no test runs.
 
 use explorer::printable;
-use explorer::subject::{Cases, Error, OnEngine, SavedCase};
+use explorer::subject::{Cases, Error, MAX_NEIGHBORS, OnEngine, SavedCase};
 use explorer::unclaimed::{self, Sources};
 use explorer::{Anomaly, AnyScenario, CaseOptions, Replay, Scenario, Status, repro};
 use std::collections::BTreeSet;
@@ -40,19 +40,41 @@ pub(crate) struct Replayed {
     pub(crate) shown: String,
     /// The replay, or why the file cannot be read.
     pub(crate) replay: Result<Replay, Error>,
+    /// The number of its neighbors that were tried.
+    pub(crate) tried: usize,
+    /// The neighbor that fails in its place, as an open repro.
+    pub(crate) neighbor: Option<String>,
+    /// How it has drifted, if it is fixed and passes.
+    pub(crate) drift: Option<String>,
 }
 
 impl Replayed {
-    pub(crate) fn new(cases: &dyn Cases, path: &Path, shown: String) -> Self {
-        let replay = SavedCase::read(path).map_err(Error::from);
-        let replay = replay.and_then(|case| cases.replay(&case, false));
+    /// Replays a case, and tries at most `neighbors` similar ones if it passes on changed code.
+    pub(crate) fn new(cases: &dyn Cases, path: &Path, shown: String, neighbors: usize) -> Self {
+        let case = SavedCase::read(path).map_err(Error::from);
+        let checked = case.and_then(|it| cases.check(&it, false, neighbors.min(MAX_NEIGHBORS)));
+        let parts =
+            checked.iter().map(|it| (it.tried, it.neighbor.clone(), it.drift.clone())).next();
+        let (tried, neighbor, drift) = parts.unwrap_or_default();
         // Only a failure's folder needs the events.
         let light = |it: Replay| match it.outcome.verdict.is_violated() {
             true => it,
             false => Replay { events: Vec::new(), ..it },
         };
-        let replay = replay.map(light);
-        Self { path: path.to_owned(), shown, replay }
+        let replay = checked.map(|it| light(it.replay));
+        Self { path: path.to_owned(), shown, replay, tried, neighbor, drift }
+    }
+
+    /// Saves the neighbor that fails in place of a fixed case, and adds its path to the story.
+    pub(crate) fn save_neighbor(&mut self, folder: &Path, show: impl Fn(&Path) -> String) {
+        if let (Some(text), Ok(replay)) = (&self.neighbor, &mut self.replay)
+            && replay.status == Status::Fixed
+        {
+            replay.story.push(match repro::keep(folder, text) {
+                Ok(path) => format!("  saved    {}, the similar case, as open", show(&path)),
+                Err(error) => format!("  unsaved  {error}"),
+            });
+        }
     }
 
     /// Returns how the case fails now, if it does.
@@ -82,7 +104,7 @@ impl Replayed {
 
 /// Replays a saved case, and checks the result against its status.
 fn check_saved(cases: &dyn Cases, path: &Path) -> Result<(), String> {
-    Replayed::new(cases, path, shown(path)).problem_with_story().map_or(Ok(()), Err)
+    Replayed::new(cases, path, shown(path), 0).problem_with_story().map_or(Ok(()), Err)
 }
 
 fn replay_file(cases: &dyn Cases, path: &Path, once: bool) -> Result<Replay, String> {

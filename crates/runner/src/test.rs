@@ -163,6 +163,9 @@ fn respond(test: &dyn Test, request: &Request, host: &Host) -> Result<Response, 
             Request::Replay(case, once) => {
                 cases.replay(case, *once).map(|replay| Response::Replayed(Box::new(replay)))
             }
+            Request::Check(case, once, limit) => {
+                cases.check(case, *once, *limit).map(|it| Response::Checked(Box::new(it)))
+            }
             Request::Shrink(case, time) => {
                 let effort = &Effort { time: *time, ..Effort::default() };
                 let report = |_| {

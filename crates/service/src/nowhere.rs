@@ -35,6 +35,14 @@ pub(crate) fn export_disks() -> (Vec<String>, Vec<u8>) {
 
 pub(crate) fn import_disks(_: Vec<String>, _: &[u8]) {}
 
+pub(crate) fn store_disks() -> std::io::Result<Option<(Vec<String>, PathBuf, std::fs::File)>> {
+    Ok(None)
+}
+
+pub(crate) fn map_disks(_: Option<(Vec<String>, PathBuf)>) -> std::io::Result<()> {
+    Ok(())
+}
+
 pub(crate) fn disk_hashes() -> Vec<(String, u64)> {
     Vec::new()
 }

@@ -49,6 +49,8 @@ pub struct Options {
     pub available_during: &'static str,
     /// Whether programs resolve names through DNS even without the faults `dns` and `new_address`.
     pub name_server: bool,
+    /// The most runs with which a failure is shrunk. If set, the time limit is generous.
+    pub shrink_runs: Option<u64>,
     /// The kind of clients. Only a `tribunal.toml` has other ones than closures.
     #[doc(hidden)]
     pub client_kind: ClientKind,

@@ -5,7 +5,7 @@ use crate::evidence::{Count, Entries, Fact, Totals};
 use crate::report;
 use crate::scenario::Service;
 use explorer::page::Inside;
-use explorer::subject::{Cases, Error, Export, OnEngine, SavedCase, Subject, Summary};
+use explorer::subject::{Cases, Checked, Error, Export, OnEngine, SavedCase, Subject, Summary};
 use explorer::{
     Broken, Budget, CaseOptions, Counterexample, Drafts, Effort, Expected, Finding, Progress,
     Replay, Replayed, Report, Rerun, Scenario as _, SeedToken, Shard, Share, Why,
@@ -18,6 +18,9 @@ use world::parts::ServiceKind;
 
 /// A search with fewer cases runs more, until a fault takes effect or it has run this many.
 const MIN_CASES_WITHOUT_EFFECT: u64 = 32;
+
+/// The time limit of shrinking whose runs are limited.
+const SHRINK_TIME: Duration = Duration::from_secs(30 * 60);
 
 /// A service on its engine.
 pub struct Trials<'a> {
@@ -164,9 +167,13 @@ impl Subject for Trials<'_> {
         self.on.explain(report, finding, effort)
     }
 
-    /// Cases with programs are so slow that an expected failure needs the usual time.
+    /// A limit on runs gives the same case on a busy machine, so the time is then only a backstop.
     fn shrink_time(&self, is_unexpected: bool) -> Duration {
-        self.on.shrink_time(is_unexpected || self.service.runs_programs)
+        self.service.shrink_runs().map_or(self.on.shrink_time(is_unexpected), |_| SHRINK_TIME)
+    }
+
+    fn has_slow_runs(&self) -> bool {
+        self.service.has_slow_runs()
     }
 
     fn summary(&self, report: &Report, failure: Option<&Counterexample>) -> Summary {
@@ -212,16 +219,20 @@ impl Subject for Trials<'_> {
 /// Each command first fits the case to the machines that the test has now.
 impl Cases for Trials<'_> {
     fn replay(&self, case: &SavedCase, once: bool) -> Result<Replay, Error> {
+        self.check(case, once, 0).map(|checked| checked.replay)
+    }
+
+    fn check(&self, case: &SavedCase, once: bool, limit: usize) -> Result<Checked, Error> {
         let Some((fitted, has_lost)) = self.fit(case) else {
-            return self.on.replay(case, once);
+            return self.on.check(case, once, limit);
         };
         const CHANGE: &str = "the test's machines have changed since the case was saved";
-        let mut replay = self.on.replay(&fitted, once)?;
-        replay.story.push(format!("  note     {CHANGE}"));
-        if has_lost && replay.replayed == Replayed::Passes {
-            replay.replayed = Replayed::Drifted(CHANGE.to_owned());
+        let mut checked = self.on.check(&fitted, once, limit)?;
+        checked.replay.story.push(format!("  note     {CHANGE}"));
+        if has_lost && checked.replay.replayed == Replayed::Passes {
+            checked.replay.replayed = Replayed::Drifted(CHANGE.to_owned());
         }
-        Ok(replay)
+        Ok(checked)
     }
 
     fn shrink(&self, case: &SavedCase, effort: &Effort) -> Result<Option<Counterexample>, Error> {

@@ -58,6 +58,7 @@ pub(crate) struct File {
     #[serde(default)]
     pub(crate) expected: Expected,
     pub(crate) shrink: Option<bool>,
+    pub(crate) shrink_runs: Option<NonZero<u64>>,
     /// The top of the project, such as `../..`, if that is above the file.
     pub(crate) root: Option<Spanned<String>>,
     #[serde(default)]

@@ -35,6 +35,7 @@ struct Test {
 
 fn options(file: &File) -> Options {
     let mut options = Options::default();
+    options.shrink_runs = file.shrink_runs.map(u64::from);
     options.fault_period = file.fault_period.map(|time| time.0);
     options.finish_timeout = file.finish_timeout.map(|time| time.0);
     options.startup_time = file.startup_time.map(|time| time.0);

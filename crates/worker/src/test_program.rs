@@ -8,7 +8,7 @@
 use crate::child::Host;
 use crate::process::{Exit, Worker};
 use crate::protocol::Hello;
-use explorer::subject::{Cases, Error, Export, SavedCase};
+use explorer::subject::{Cases, Checked, Error, Export, SavedCase};
 use explorer::{Counterexample, Effort, Replay, Shard, Verdict, Why};
 use serde::{Deserialize, Serialize};
 use std::io::{self, Write as _};
@@ -79,6 +79,8 @@ pub enum Request {
     Search(Search),
     /// [`Cases::replay`]
     Replay(SavedCase, bool),
+    /// [`Cases::check`]
+    Check(SavedCase, bool, usize),
     /// [`Cases::shrink`], with a time limit.
     Shrink(SavedCase, Duration),
     /// [`Cases::refit`]
@@ -155,6 +157,8 @@ pub enum Response {
     Searched(Box<Searched>),
     /// The result of a replay.
     Replayed(Box<Replay>),
+    /// The result of a replay, and of its neighbors.
+    Checked(Box<Checked>),
     /// The shrunk case, if it fails.
     Shrunk(Option<Box<Counterexample>>),
     /// The explanation, if the case fails.
@@ -299,6 +303,17 @@ impl Cases for TestProgram {
         match self.ask(&Request::Replay(case.clone(), once), &AtomicBool::new(false), &|_| {})? {
             Response::Replayed(replay) => Ok(*replay),
             _ => Err(self.mismatch()),
+        }
+    }
+
+    fn check(&self, case: &SavedCase, once: bool, limit: usize) -> Result<Checked, Error> {
+        let request = Request::Check(case.clone(), once, limit);
+        match self.ask(&request, &AtomicBool::new(false), &|_| {}) {
+            Ok(Response::Checked(checked)) => Ok(*checked),
+            Ok(_) => Err(self.mismatch()),
+            // A test that was built with an earlier release does not know the request.
+            Err(Error::Internal(_)) => self.replay(case, once).map(Checked::from),
+            Err(error) => Err(error),
         }
     }
 

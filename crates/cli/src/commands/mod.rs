@@ -9,6 +9,7 @@ mod export;
 mod init;
 mod keys;
 mod list;
+mod mark_fixed;
 mod merge;
 #[cfg(feature = "built-in")]
 mod observe;
@@ -49,6 +50,7 @@ pub(crate) enum Command {
     Merge(merge::Arguments),
     Replay(replay::Arguments),
     Shrink(shrink::Arguments),
+    MarkFixed(mark_fixed::Arguments),
     View(view::Arguments),
     Why(why::Arguments),
     Debug(debug::Arguments),
@@ -68,7 +70,7 @@ pub(crate) enum Command {
 /// The headings of `--help`, with their commands.
 const GROUPS: [(&str, &[&str]); 5] = [
     ("Search", &["explore", "test", "merge", "power"]),
-    ("A saved case", &["replay", "shrink", "view", "why", "debug", "export"]),
+    ("A saved case", &["replay", "shrink", "mark-fixed", "view", "why", "debug", "export"]),
     ("Without simulation", &["check", "observe"]),
     ("Getting started", &["init", "list", "doctor"]),
     ("Deployment", &["serve", "ask", "keys"]),
@@ -112,6 +114,7 @@ impl Command {
             Self::Merge(arguments) => merge::run(registry, arguments),
             Self::Replay(arguments) => replay::run(registry, arguments),
             Self::Shrink(arguments) => shrink::run(registry, arguments),
+            Self::MarkFixed(arguments) => mark_fixed::run(registry, arguments),
             Self::View(arguments) => view::run(registry, arguments),
             Self::Why(arguments) => why::run(registry, arguments),
             Self::Debug(arguments) => debug::run(registry, arguments),

@@ -33,14 +33,15 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "OTHER")]
     diff: Option<String>,
     /// Run the case exactly once; otherwise a run that differs from the saved one is repeated, to
-    /// detect nondeterminism
+    /// detect nondeterminism, and similar cases are tried if it passes on changed code
     #[arg(long)]
     once: bool,
 }
 
 pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
-    let case = cases::open(registry, &arguments.repro)?;
-    let (path, replay) = (&case.saved.path, case.replay(arguments.once)?);
+    let mut case = cases::open(registry, &arguments.repro)?;
+    let replay = if arguments.once { case.replay(true)? } else { case.reproduce(false)? };
+    let path = &case.saved.path;
     if let Some(machine) = &arguments.log {
         return print_log(&replay, machine);
     }

@@ -11,7 +11,7 @@ use crate::terminal::progress;
 use clap::Args;
 use explorer::page::Inside;
 use explorer::page::folder::Folder;
-use explorer::{Effort, Replayed, repro};
+use explorer::{Effort, Replayed, Status, repro};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ use std::time::Duration;
 pub(crate) struct Arguments {
     /// A saved case: its path, or a prefix of its file name
     repro: String,
-    /// First move faults whose events no longer happen, such as after a change of the protocol
+    /// First move faults whose events no longer happen, such as after a change to your code
     #[arg(long)]
     refit: bool,
     /// The time limit, such as 30s or 5m
@@ -39,14 +39,21 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     let mut case = cases::open(registry, &arguments.repro)?;
     let path = case.saved.path.clone();
     let parent = path.parent().unwrap_or(Path::new(""));
-    let replay = case.replay(false)?;
+    let replay = case.reproduce(false)?;
     if !arguments.refit && !replay.outcome.verdict.is_violated() {
         return report_no_failure(&replay, &path, "shrink");
     }
     if arguments.refit {
+        let is_service = case.header.engine.as_deref() == Some("service");
         case.saved.text = case.cases.refit(&case.saved)?;
         match &case.replay(false)?.replayed {
             Replayed::Reproduces => {}
+            // Any change can make a service pass, and then only this file still has its bug.
+            Replayed::Passes if replay.status == Status::Open && is_service => {
+                let shown = path.display();
+                print_line(format!("  refit    no similar case fails, so {shown} is unchanged"))?;
+                return Ok(exit::HOLDS);
+            }
             Replayed::Passes => return save_refitted(&path, &case.saved.text, arguments),
             Replayed::Drifted(why) => {
                 print_line(format!(

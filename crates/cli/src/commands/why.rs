@@ -30,11 +30,18 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
             "{shown} runs on {engine}: `why` works for the heap engine, services and stores"
         )));
     }
-    let case = cases::open(registry, &arguments.repro)?;
-    let Some(why) = case.cases.why(&saved)? else {
-        return report_no_failure(&case.replay(false)?, &saved.path, "why");
-    };
-    let mut lines = differences(&why);
+    let mut case = cases::open(registry, &arguments.repro)?;
+    let (mut why, mut lines) = (case.cases.why(&saved)?, Vec::new());
+    if why.is_none() {
+        let replay = case.reproduce(false)?;
+        if !replay.outcome.verdict.is_violated() {
+            return report_no_failure(&replay, &saved.path, "why");
+        }
+        lines.push("  nearby   the case passes, so this explains a similar one that fails".into());
+        why = case.cases.why(&case.saved)?;
+    }
+    let Some(why) = why else { return Ok(exit::UNKNOWN) };
+    lines.extend(differences(&why));
     lines.extend(if is_test { why.certainty() } else { turning_point(&why) });
     lines.extend(decisive_events(&why));
     print_line(wrap(&lines.join("\n")))?;

@@ -35,6 +35,7 @@ pub(crate) fn failure_json(
         "message": exhibit.anomaly.message,
         "operations": exhibit.after.0,
         "faults": exhibit.after.1,
+        "shrink_runs": exhibit.runs,
         "saved": saved.map(|saved| saved.display().to_string()),
         "replay": saved.map(|saved| repros::command(&["replay"], saved)),
     })

@@ -8,7 +8,7 @@ use crate::terminal::paste;
 use crate::terminal::print::print_line;
 use explorer::page::folder::Folder;
 use explorer::repro::{self, Header};
-use explorer::subject::{Cases, OnEngine, SavedCase};
+use explorer::subject::{Cases, Checked, MAX_NEIGHBORS, OnEngine, SavedCase};
 use explorer::{CaseOptions, Replay, unclaimed};
 use std::path::{Path, PathBuf};
 use worker::test_program::TestProgram;
@@ -95,12 +95,25 @@ impl Opened<'_> {
 
     /// Replays the case. Unless `once` is set, fails if repeated runs differ.
     pub(crate) fn replay(&self, once: bool) -> Result<Replay, Failure> {
-        let replay = self.cases.replay(&self.saved, once)?;
-        match replay.stands(&self.saved.path) {
-            Err(message) if replay.is_nondeterministic() => {
+        self.check(once, 0).map(|checked| checked.replay)
+    }
+
+    /// Like [`Opened::replay`]. If the case passes but a neighbor has its failure, that neighbor
+    /// takes its place from now on.
+    pub(crate) fn reproduce(&mut self, once: bool) -> Result<Replay, Failure> {
+        let Checked { replay, neighbor, .. } = self.check(once, MAX_NEIGHBORS)?;
+        neighbor.into_iter().for_each(|text| self.saved.text = text);
+        Ok(replay)
+    }
+
+    /// Like [`Opened::replay`], with at most `limit` neighbors.
+    pub(crate) fn check(&self, once: bool, limit: usize) -> Result<Checked, Failure> {
+        let checked = self.cases.check(&self.saved, once, limit)?;
+        match checked.replay.stands(&self.saved.path) {
+            Err(message) if checked.replay.is_nondeterministic() => {
                 Err(Failure { code: exit::NONDETERMINISM, message })
             }
-            _ => Ok(replay),
+            _ => Ok(checked),
         }
     }
 }

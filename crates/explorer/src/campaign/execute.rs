@@ -70,6 +70,7 @@ pub(super) fn execute(
         progress,
         campaign,
         end: to,
+        total: budget.time.is_none().then_some(seeds),
         next: AtomicU64::new(first),
         last: AtomicU64::new(u64::MAX),
         deadline,
@@ -148,6 +149,8 @@ struct Workers<'a> {
     campaign: u64,
     /// The exclusive end of the case indices.
     end: u64,
+    /// The number of cases in all shards, unless a time limit may end the campaign sooner.
+    total: Option<u64>,
     next: AtomicU64,
     /// The index at which the campaign stopped. Later cases do not count.
     last: AtomicU64,
@@ -190,7 +193,12 @@ impl Workers<'_> {
     fn run_case(&self, search: &mut Search<'_>, index: u64) -> (AnyCase, Judged, bool) {
         let Some(sweep) = &self.sweep else {
             let seed = self.budget.effective_strategy().seed(self.runner, self.campaign, index);
-            return search.run(self.budget.only.unwrap_or(seed), runs_twice(self.runner, index));
+            // A failure that ends the campaign runs cold when it is explained.
+            let is_trusting = self.budget.first
+                && self.budget.except.is_empty()
+                && self.runner.engine().is_some_and(|engine| engine.trusts_snapshots());
+            let replays = runs_twice(self.runner, index, self.total);
+            return search.run(self.budget.only.unwrap_or(seed), replays, is_trusting);
         };
         let case = search.swept(sweep, index);
         let judged = self.runner.judge_for_search(&case, true);
@@ -218,7 +226,10 @@ impl Workers<'_> {
                 false => Ok(String::new()),
             };
             let is_sampled = is_random && (is_new || index.is_multiple_of(RERUN_EVERY));
-            if text.is_ok() && !is_confirmed && (is_new || runs_twice(self.runner, index)) {
+            if text.is_ok()
+                && !is_confirmed
+                && (is_new || runs_twice(self.runner, index, self.total))
+            {
                 match self.check_determinism(&case, &outcome) {
                     Ok(Some(again)) if is_sampled => outcome.samples = again.samples,
                     Ok(_) => {}

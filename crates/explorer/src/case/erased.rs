@@ -13,9 +13,10 @@
 use super::value::{self, Lossy};
 #[cfg(all(feature = "real", unix, not(madsim)))]
 use crate::real::Deployable;
+use crate::run::engine::Traced;
 use crate::run::judge::judge_with;
 use crate::run::outcome::{Outcome, Record};
-use crate::run::scenario::{CaseFor, ConfigOf, ConfigShrinker, OpOf, Scenario};
+use crate::run::scenario::{Candidates, CaseFor, ConfigOf, OpOf, Pass, Scenario};
 use crate::run::shape::{Expected, Shape};
 use crate::run::watch::Watch;
 use node::{Data, NodeId, mix};
@@ -280,8 +281,14 @@ pub trait Erased: Send + Sync {
     fn has_sequence(&self) -> bool;
     /// [`Scenario::op_text`]
     fn op_text(&self, op: &AnyOp) -> String;
-    /// [`Scenario::shrink_configs`]
-    fn shrink_configs(&self, nodes: &[AnyConfig], with: ConfigShrinker<'_, AnyConfig>);
+    /// [`Scenario::has_slow_runs`]
+    fn has_slow_runs(&self) -> bool;
+    /// [`Scenario::shrink_runs`]
+    fn shrink_runs(&self) -> Option<u64>;
+    /// [`Scenario::shrink_pass`]
+    fn shrink_pass(&self, pass: Pass, case: &AnyCase, with: Candidates<'_, AnyCase>);
+    /// [`Scenario::neighbors`]
+    fn neighbors(&self, case: &AnyCase, run: &Traced) -> Vec<(String, AnyCase)>;
     /// [`Scenario::mutants`]
     fn mutants(&self) -> Vec<AnyPlanted<'_>>;
     /// Runs a case on the heap engine and checks it.
@@ -452,13 +459,28 @@ impl<S: Scenario> Erased for S {
         Scenario::op_text(self, op.get())
     }
 
-    fn shrink_configs(&self, nodes: &[AnyConfig], with: ConfigShrinker<'_, AnyConfig>) {
-        let typed = ConfigShrinker {
-            is_minimal: with.is_minimal,
-            trace: &|nodes| (with.trace)(erase_nodes(nodes)),
-            offer: &mut |nodes| (with.offer)(erase_nodes(nodes)),
+    fn has_slow_runs(&self) -> bool {
+        Scenario::has_slow_runs(self)
+    }
+
+    fn shrink_runs(&self) -> Option<u64> {
+        Scenario::shrink_runs(self)
+    }
+
+    fn shrink_pass(&self, pass: Pass, case: &AnyCase, with: Candidates<'_, AnyCase>) {
+        let candidates = Candidates {
+            trace: &|case| (with.trace)(&erase::<S::Node>(case)),
+            offer: &mut |case| (with.offer)(&erase::<S::Node>(case)),
         };
-        Scenario::shrink_configs(self, &downcast_nodes(nodes), typed);
+        Scenario::shrink_pass(self, pass, typed::<S>(case), candidates);
+    }
+
+    fn neighbors(&self, case: &AnyCase, run: &Traced) -> Vec<(String, AnyCase)> {
+        let mut neighbors = Vec::new();
+        for (change, case) in Scenario::neighbors(self, &typed::<S>(case), run) {
+            neighbors.push((change, erase::<S::Node>(&case)));
+        }
+        neighbors
     }
 
     fn mutants(&self) -> Vec<AnyPlanted<'_>> {

@@ -1,7 +1,7 @@
 //! Type-erased cases, their TOML text and repro files, and a runner that runs them on any engine.
 
+pub(crate) mod context;
 pub(crate) mod erased;
-pub(crate) mod inputs;
 mod migrate;
 pub(crate) mod repeat;
 pub mod repro;

@@ -58,8 +58,8 @@ pub struct Repro<C> {
     pub case: C,
 }
 
-/// The keys that a repro file may have: the fields of [`Repro`], plus `inputs` and the `origin` key
-/// that [`origin`] reads.
+/// The keys that a repro file may have: the fields of [`Repro`], plus the tables after the case
+/// and the `origin` key that [`origin`] reads.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct ReproFile<C> {
@@ -76,6 +76,8 @@ struct ReproFile<C> {
     case: C,
     #[serde(default, rename = "inputs")]
     _inputs: BTreeMap<String, String>,
+    #[serde(default, rename = "witnesses")]
+    _witnesses: BTreeMap<String, String>,
 }
 
 impl<C> From<ReproFile<C>> for Repro<C> {
@@ -227,6 +229,31 @@ pub fn with_origin(text: &str, flags: &[String]) -> String {
         "# These flags find the failure again, at the same commit. `case.seed` alone does not.";
     let origin = toml::Value::from(shell_words::join(flags));
     text.replacen("\nsignature = ", &format!("\n{COMMENT}\norigin = {origin}\nsignature = "), 1)
+}
+
+/// Returns the tables that follow a repro's case.
+#[doc(hidden)]
+pub fn tables(text: &str) -> String {
+    super::context::Context::of(text).to_text()
+}
+
+/// Returns a repro's text with the status `fixed`, and with the digest and the `tables` of a run
+/// that passes.
+///
+/// # Errors
+/// If the text is not TOML.
+#[doc(hidden)]
+pub fn mark_fixed(text: &str, digest: u64, tables: &str) -> Result<String, String> {
+    let mut file: toml::Table = text.parse().map_err(|error| format!("{error}"))?;
+    file.retain(|key, _| !["origin", "witnesses", "inputs"].contains(&key));
+    let revision = revision(file.get("engine").and_then(toml::Value::as_str));
+    let version = [env!("CARGO_PKG_VERSION"), revision].concat();
+    for (key, value) in [("status", "fixed".into()), ("digest", hex(digest)), ("tribunal", version)]
+    {
+        file.insert(key.to_owned(), value.into());
+    }
+    let marked = format!("{HEADER}{file}{tables}");
+    Ok(origin(text).map_or(marked.clone(), |flags| with_origin(&marked, &flags)))
 }
 
 /// Returns a repro's id: a short hash of its text, the same in every release and on every platform.

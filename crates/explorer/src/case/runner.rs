@@ -1,7 +1,7 @@
 //! Runs type-erased cases on any engine.
 
+use super::context::Context;
 use super::erased::{AnyCase, Erased};
-use super::inputs::Inputs;
 use super::text;
 use crate::run::engine::{Engine, Judged, Purpose, Traced};
 use crate::run::logs::{self, Capture};
@@ -17,13 +17,16 @@ use world::{Faults, Mutant, Outline};
 /// A campaign runs one in this many cases twice, to detect nondeterminism.
 pub(crate) const RERUN_EVERY: u64 = 20;
 
-/// Returns whether a campaign runs the case with this index twice. The first cases all do, because
-/// a short campaign would otherwise check only one or two. A real server's can take seconds each.
-pub(crate) fn runs_twice(runner: Runner<'_>, index: u64) -> bool {
-    let first = match (runner.has_snapshots(), runner.sees_syscalls()) {
-        (true, _) => 2,
-        (false, true) => 4,
-        (false, false) => RERUN_EVERY,
+/// Returns whether a campaign runs the case with this index twice. A few more than one in
+/// [`RERUN_EVERY`] do, because a short campaign would otherwise check only one or two.
+///
+/// With snapshots, a second run starts all machines again. So those are the last cases, if the
+/// campaign has a known `end`, and a search that finds a failure is spared them.
+pub(crate) fn runs_twice(runner: Runner<'_>, index: u64, end: Option<u64>) -> bool {
+    let (index, first) = match (runner.has_snapshots(), runner.sees_syscalls()) {
+        (true, _) => (end.map_or(index, |end| end.saturating_sub(index + 1)), 2),
+        (false, true) => (index, 4),
+        (false, false) => (index, RERUN_EVERY),
     };
     index < first || index.is_multiple_of(RERUN_EVERY)
 }
@@ -63,6 +66,12 @@ impl<'a> Runner<'a> {
     /// Lets the engine record extra events that help to find where two runs differ.
     pub(crate) fn for_comparing(self) -> Self {
         Self { purpose: Purpose::Comparing, ..self }
+    }
+
+    /// Lets the engine start a run that is shown from a snapshot.
+    pub(crate) fn for_contrast(self) -> Self {
+        let has_logs = self.purpose == Purpose::StoryWithLogs;
+        if has_logs { self } else { Self { purpose: Purpose::Contrast, ..self } }
     }
 
     /// Ignores the violations of one checker. Heap engine only.
@@ -174,10 +183,11 @@ impl<'a> Runner<'a> {
         (outcome, live.settled_at.map(Duration::from_nanos))
     }
 
-    /// Returns the [`Engine::inputs`] of a case.
-    pub(crate) fn inputs(&self, case: &AnyCase) -> Inputs {
+    /// Returns what a repro records about a run of its case.
+    pub(crate) fn context(&self, case: &AnyCase, run: &Traced) -> Context {
         let inputs = |engine: &Arc<dyn Engine>| Some(engine.inputs(&text::to_toml(case).ok()?));
-        Inputs(self.engine.and_then(inputs).unwrap_or_default())
+        let inputs = self.engine.and_then(inputs).unwrap_or_default();
+        Context { witnesses: run.witnesses.clone(), inputs }
     }
 
     /// Returns the engine, unless it is the heap engine.

@@ -1,8 +1,9 @@
 //! Finds the moment from which a failure on the simulated kernel is certain, and names the fault
 //! and the call that lead up to it.
 //!
-//! Such runs are too expensive for the statistics of [`why`](super::why), so this bisects instead.
-//! A failure counts as certain if every continuation without further faults has it.
+//! Such runs are too expensive for the statistics of [`why`](super::why), so this tries the moment
+//! of the last fault, and bisects if that is wrong. A failure counts as certain if every
+//! continuation without further faults has it.
 
 use super::story::{operation, time};
 use super::why::{Futures, Turning, Why, Without};
@@ -14,8 +15,12 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use world::{Edge, EventKind, Place, TraceEvent};
 
-/// The number of continuations from each branch point.
+/// The number of continuations from each branch point, and their number if runs are slow.
 const CONTINUATIONS: u32 = 8;
+const FEW_CONTINUATIONS: u32 = 4;
+
+/// A fault that follows a machine's action this soon was placed at it, in nanoseconds.
+const AT_ONCE: u64 = 20_000;
 
 /// Returns the branch points that were tried, and the two between which the failure becomes
 /// certain. There are none if it is certain from the start.
@@ -39,21 +44,37 @@ pub(super) fn bisect(
     let known = RefCell::new(BTreeMap::new());
     let fails =
         |step, seed| *known.borrow_mut().entry((step, seed)).or_insert_with(|| run(step, seed));
-    let is_certain = |step| (0..CONTINUATIONS).all(|seed| fails(step, seed));
-    let measure = |step: usize| Futures {
-        step: step as u64,
-        events: events.partition_point(|event| event.at < times[step]),
-        failed: (0..CONTINUATIONS).filter(|seed| fails(step, *seed)).count() as u32,
-        tried: CONTINUATIONS,
+    let is_slow = runner.scenario().has_slow_runs();
+    let count = if is_slow { FEW_CONTINUATIONS } else { CONTINUATIONS };
+    let first_pass = |step| (0..count).find(|seed| !fails(step, *seed));
+    let measure = |step: usize| {
+        let tried = first_pass(step).filter(|_| is_slow).map_or(count, |seed| seed + 1);
+        Futures {
+            step: step as u64,
+            events: events.partition_point(|event| event.at < times[step]),
+            failed: (0..tried).filter(|seed| fails(step, *seed)).count() as u32,
+            tried,
+        }
     };
+    let guess = last_fault(events).map(|fault| times.partition_point(|at| *at <= fault.at));
+    // The later point comes second, because it can continue from the snapshot of the earlier one.
+    let mut guesses = guess.into_iter().flat_map(|step| [step.saturating_sub(1), step]);
     let (mut open, mut certain) = (0, times.len() - 1);
     while certain - open > 1 {
-        let middle = open.midpoint(certain);
-        *if is_certain(middle) { &mut certain } else { &mut open } = middle;
+        let guess = guesses.find(|step| (open + 1..certain).contains(step));
+        let step = guess.unwrap_or(open.midpoint(certain));
+        *if first_pass(step).is_none() { &mut certain } else { &mut open } = step;
     }
     let (before, after) = (measure(open), measure(certain));
     let is_turning = before.failed < before.tried && after.failed == after.tried;
     (vec![before, after], is_turning.then_some(Turning { before, after }))
+}
+
+/// Returns the event of the last fault. That is its first one: the others are its damage.
+fn last_fault(events: &[TraceEvent]) -> Option<&TraceEvent> {
+    let last = events.iter().rfind(|event| event.what == EventKind::Fault)?;
+    let is_same = |it: &&TraceEvent| it.what == last.what && it.origin == last.origin;
+    last.origin.and_then(|_| events.iter().find(is_same)).or(Some(last))
 }
 
 /// Describes the fault at `events[index]`, with the system call or the message that it hits.
@@ -79,12 +100,15 @@ pub(super) fn describe_fault(
         Some(format!("{verb}{what}{}{line}", peer(event).unwrap_or_default()))
     };
     let own = earlier.iter().rev().take_while(|it| it.what != EventKind::Invoke);
-    match (place, own.filter(|event| event.node == fault.node).find_map(action)) {
+    let is_near = |it: &TraceEvent| !matches!(place, Place::At(_)) || it.at + AT_ONCE >= fault.at;
+    match (place, own.filter(|it| it.node == fault.node && is_near(it)).find_map(action)) {
         (Place::Message(_), _) => format!("{}{}", fault.text, peer(fault).unwrap_or_default()),
         (Place::Effect { edge: Edge::During, .. }, Some(action)) => {
             format!("{}, during or after {action}", fault.text)
         }
-        (Place::Effect { .. }, Some(action)) => format!("{}, after {action}", fault.text),
+        (Place::Effect { .. } | Place::At(_), Some(action)) => {
+            format!("{}, after {action}", fault.text)
+        }
         _ => fault.text.clone(),
     }
 }
@@ -114,21 +138,19 @@ impl Why {
         };
         let past = &self.events[..after.events.min(self.events.len())];
         let mut lines = vec![format!(
-            "  certain  at {}: {} of {} continuations without further faults fail, and {} just \
-             before",
+            "  certain  at {}: {} of {} continuations without further faults fail, and {} of {} \
+             just before",
             time(past.last().map_or(0, |event| event.at)),
             after.failed,
             after.tried,
-            before.failed
+            before.failed,
+            before.tried
         )];
         let describe = |event: &TraceEvent, text: &str| {
             let name = self.names.get(event.node.index()).map_or("", String::as_str);
             format!("{}, {name}: {text}", time(event.at))
         };
-        // A fault's first event is the fault itself, and the others are its damage.
-        if let Some(last) = past.iter().rfind(|event| event.what == EventKind::Fault) {
-            let is_same = |it: &&TraceEvent| it.what == last.what && it.origin == last.origin;
-            let fault = last.origin.and_then(|_| past.iter().find(is_same)).unwrap_or(last);
+        if let Some(fault) = last_fault(past) {
             lines.push(format!("             after the fault  {}", describe(fault, &fault.text)));
         }
         if let Some(call) = past.iter().rfind(|event| event.what == EventKind::Invoke) {

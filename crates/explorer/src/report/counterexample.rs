@@ -9,7 +9,7 @@ use crate::case::{repeat, text};
 use crate::generate::CaseOptions;
 use crate::run::engine::Traced;
 use crate::search::case_of;
-use crate::shrink::{Deadline, Effort, Shrunk, shrink_case};
+use crate::shrink::{Deadline, Depth, Effort, Shrunk, shrink_case};
 use checkers::Anomaly;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
@@ -134,11 +134,12 @@ pub(crate) fn exhibit_finding(
     let kept = text::parse_case(scenario, &finding.case);
     let case = kept.unwrap_or_else(|_| case_of(scenario, finding.seed, narrow));
     let runner = Runner::new(scenario, narrow.engine.as_ref());
-    // The campaign has confirmed its digest without a snapshot.
     let cold_digest = runner.has_snapshots().then_some(finding.digest);
-    shrink_and_describe(runner, case, effort, cold_digest)?.ok_or_else(|| Broken::Nondeterminism {
-        seed: finding.seed,
-        event: format!("it failed ({}), but not on a second run", finding.anomaly),
+    shrink_and_describe(runner, case, effort, cold_digest, Depth::Quick)?.ok_or_else(|| {
+        Broken::Nondeterminism {
+            seed: finding.seed,
+            event: format!("it failed ({}), but not on a second run", finding.anomaly),
+        }
     })
 }
 
@@ -153,7 +154,7 @@ pub(crate) fn exhibit_case(
 ) -> Result<Option<Counterexample>, Broken> {
     let takes_snapshots = runner.has_snapshots() && effort.is_some();
     let cold_digest = takes_snapshots.then(|| runner.judge(&case).digest);
-    shrink_and_describe(runner, case, effort, cold_digest)
+    shrink_and_describe(runner, case, effort, cold_digest, Depth::Thorough)
 }
 
 /// Implements [`exhibit_case`]. The shrinker's snapshots can change the original case's digest, so
@@ -163,6 +164,7 @@ fn shrink_and_describe(
     case: AnyCase,
     effort: Option<&Effort>,
     cold_digest: Option<u64>,
+    depth: Depth,
 ) -> Result<Option<Counterexample>, Broken> {
     let seed = case.seed;
     let unrepeatable = |event| Broken::Nondeterminism { seed, event };
@@ -186,13 +188,14 @@ fn shrink_and_describe(
     let (Some(effort), Some(anomaly)) = (effort, first.verdict.anomaly()) else {
         return Ok(describe(runner, unshrunk(runner, case), run));
     };
-    let shrunk = shrink_case(runner, case.clone(), &anomaly.signature(), Deadline::new(effort));
+    let (signature, deadline) = (anomaly.signature(), Deadline::new(effort));
+    let shrunk = shrink_case(runner, case.clone(), &signature, deadline, depth);
     let run = runner.with_logs().trace(&shrunk.case);
     let outcome = &run.outcome;
     let is_confirmed =
         is_thrifty && repeat::agree(outcome, &runner.for_shrinking().judge(&shrunk.case));
     if !is_confirmed && runner.blame_snapshots(&shrunk.case) {
-        return shrink_and_describe(runner, case, Some(effort), cold_digest);
+        return shrink_and_describe(runner, case, Some(effort), cold_digest, depth);
     }
     if !outcome.verdict.is_violated() {
         return Err(unrepeatable(repeat::explain(runner, &shrunk.case, &first, outcome)));
@@ -217,11 +220,9 @@ fn describe(
     run: Traced,
 ) -> Option<Counterexample> {
     let (scenario, story) = (runner.scenario(), story::tell_run(runner, &run, &case));
+    let (repro, names) = (repro_of(runner, &case, &run)?, scenario.machine_names(&case));
     let Traced { outcome, record, .. } = run;
     let anomaly = outcome.verdict.anomaly()?.clone();
-    let names = scenario.machine_names(&case);
-    let written = text::CaseFile::new(&case).ok()?;
-    let repro = Repro::open(&anomaly, outcome.digest, written).on(runner.engine_name());
     Some(Counterexample {
         scenario: scenario.name(),
         mutant: case.mutant.as_ref().map(ToString::to_string),
@@ -237,7 +238,14 @@ fn describe(
         story,
         events: record.events,
         names,
-        repro: runner.inputs(&case).append_to(repro.to_text().unwrap_or_default()),
+        repro,
         anomaly,
     })
+}
+
+/// Returns the text of an open repro for a run. Returns `None` if it did not fail.
+pub(super) fn repro_of(runner: Runner<'_>, case: &AnyCase, run: &Traced) -> Option<String> {
+    let (anomaly, written) = (run.outcome.verdict.anomaly()?, text::CaseFile::new(case).ok()?);
+    let repro = Repro::open(anomaly, run.outcome.digest, written).on(runner.engine_name());
+    Some(repro.to_text().unwrap_or_default() + &runner.context(case, run).to_text())
 }

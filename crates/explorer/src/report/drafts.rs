@@ -140,6 +140,12 @@ impl Drafts {
         Ok(saved)
     }
 
+    /// Deletes the draft with this signature.
+    pub fn discard(&self, signature: &str) {
+        let draft = self.saved().remove(&signature.to_owned());
+        draft.into_iter().for_each(|draft| self.remove(&draft));
+    }
+
     /// Deletes the drafts that no shrunk case has replaced.
     pub fn clear(&self) {
         std::mem::take(&mut *self.saved()).values().for_each(|draft| self.remove(draft));

@@ -17,15 +17,19 @@ const SIMILAR_CASES: u64 = 2000;
 /// Moves a repro's missed faults (those that are no longer injected), and returns its new text.
 pub(crate) fn refit(runner: Runner<'_>, path: &Path, text: &str) -> Result<String, ReproError> {
     let mut repro = repro::parse_any(runner.scenario(), path, text)?;
+    let saved = repro.case.clone();
     place_again(runner, &mut repro);
     if repro.status == Status::Open && repro.predates_engine() {
         search_nearby(runner, &mut repro);
     }
-    repro.digest = repro::hex(runner.judge(&repro.case).digest);
-    let inputs = runner.inputs(&repro.case);
+    let run = runner.trace(&repro.case);
+    repro.digest = repro::hex(run.outcome.digest);
+    let tables = runner.context(&repro.case, &run).to_text();
+    let origin = repro::origin(text).filter(|_| repro.case == saved);
     let written = repro.map(|case| text::CaseFile::new(&case));
     let written = written.and_then(|repro| repro.on(runner.engine_name()).to_text());
-    let written = written.map(|text| inputs.append_to(text));
+    let written = written
+        .map(|text| origin.map_or(text.clone(), |it| repro::with_origin(&text, &it)) + &tables);
     written.map_err(|reason| ReproError::Text { path: path.to_owned(), reason })
 }
 

@@ -1,13 +1,14 @@
 //! Replays a saved case, and compares the result with its file.
 
+use super::counterexample::repro_of;
 use super::story;
+use crate::case::context::Context;
 use crate::case::erased::AnyCase;
-use crate::case::inputs::Inputs;
 use crate::case::repeat;
 use crate::case::repro::{self, Repro, ReproError, Status};
 use crate::case::runner::Runner;
 use crate::run::engine::Traced;
-use crate::run::outcome::{Outcome, Record};
+use crate::run::outcome::Outcome;
 use checkers::Verdict;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
@@ -43,6 +44,30 @@ pub struct Replay {
     pub names: Vec<String>,
 }
 
+/// The most neighbors of one saved case to try.
+pub const MAX_NEIGHBORS: usize = 16;
+
+/// A replay, and the search among the case's neighbors that follows if it passes on changed code.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Checked {
+    /// The replay: of the neighbor that fails with the saved signature, or else of the case.
+    pub replay: Replay,
+    /// The number of neighbors that were run.
+    pub tried: usize,
+    /// The neighbor that fails, as an open repro.
+    pub neighbor: Option<String>,
+    /// How a fixed case that passes has drifted.
+    pub drift: Option<String>,
+    /// The tables that a repro of the case's own run would end with.
+    pub tables: String,
+}
+
+impl From<Replay> for Checked {
+    fn from(replay: Replay) -> Self {
+        Self { replay, tried: 0, neighbor: None, drift: None, tables: String::new() }
+    }
+}
+
 impl Replay {
     /// Checks the replay against the repro's status. An open repro must fail with its signature. A
     /// fixed one must pass with all of its faults injected, since passing would otherwise prove
@@ -52,20 +77,24 @@ impl Replay {
     /// If the status does not match. The message says what to do.
     pub fn stands(&self, path: &Path) -> Result<(), String> {
         let shown = path.display();
+        let mark = format!("If you have fixed its bug, run `tribunal mark-fixed {shown}`");
         match (self.status, &self.replayed) {
             (_, Replayed::Drifted(why)) if self.is_nondeterministic() => {
                 Err(format!("{shown}: {why}"))
             }
             (Status::Open, Replayed::Reproduces) | (Status::Fixed, Replayed::Passes) => Ok(()),
             (Status::Open, Replayed::Passes) => {
-                Err(format!("{shown}: open, but it passes: set its status to \"fixed\""))
+                Err(format!("{shown}: open, but it passes, which any change can cause. {mark}"))
             }
             (Status::Fixed, Replayed::Reproduces) => {
                 Err(format!("{shown}: fixed, but it fails: {}", self.outcome.verdict))
             }
-            (_, Replayed::Drifted(why)) => Err(format!(
-                "{shown}: drifted: {why}; `tribunal shrink --refit {shown}` refits its faults"
-            )),
+            (status, Replayed::Drifted(why)) => {
+                let refit = format!("`tribunal shrink --refit {shown}` refits its faults");
+                let may_be_fixed = status == Status::Open && self.outcome.verdict.holds();
+                let mark = if may_be_fixed { format!(". {mark}") } else { String::new() };
+                Err(format!("{shown}: drifted: {why}; {refit}{mark}"))
+            }
         }
     }
 
@@ -94,49 +123,95 @@ pub(crate) fn replay(
     text: &str,
     repeat: bool,
 ) -> Result<Replay, ReproError> {
-    let scenario = runner.scenario();
-    let (repro, new) = repro::parse_migrated(scenario, path, text)?;
+    check(runner, path, text, repeat, 0).map(|checked| checked.replay)
+}
+
+/// Like [`replay`], and then tries at most `limit` neighbors of a case that passes on changed code.
+pub(crate) fn check(
+    runner: Runner<'_>,
+    path: &Path,
+    text: &str,
+    repeat: bool,
+    limit: usize,
+) -> Result<Checked, ReproError> {
+    let (repro, new) = repro::parse_migrated(runner.scenario(), path, text)?;
     let run = runner.with_logs().trace(&repro.case);
-    let names = scenario.machine_names(&repro.case);
-    let mut story = story::tell_run(runner, &run, &repro.case);
-    let Traced { outcome, record, drift, .. } = run;
-    if !new.is_empty() {
-        story.push(format!(
-            "  note     fields missing from the file were set to: {}",
-            new.join(", ")
-        ));
+    let (saved, context) = (Context::of(text), runner.context(&repro.case, &run));
+    let mut notes = Vec::from_iter((!new.is_empty()).then(|| {
+        format!("  note     fields missing from the file were set to: {}", new.join(", "))
+    }));
+    notes.extend(context.describe_changes(&saved));
+    let (mut replayed, mut drifted) = (Replayed::of(&repro, &run.outcome.verdict), None);
+    if replayed == Replayed::Passes
+        && let Some(how) = drift(&run).or_else(|| context.drift_since(&saved).next())
+    {
+        // The events of a service change with its code, and a fix may well remove one.
+        match repro.status == Status::Fixed && runner.sees_syscalls() {
+            true => drifted = Some(how),
+            false => replayed = Replayed::Drifted(how),
+        }
     }
-    if let Some(saved) = Inputs::of(text) {
-        story.extend(runner.inputs(&repro.case).changes_since(&saved));
+    notes.extend(drifted.iter().map(|how| format!("  note     {how}")));
+    let verdict = &run.outcome.verdict;
+    if repro.status == Status::Fixed && verdict.is_violated() && repro.predates_engine() {
+        let note = "the case was saved under an earlier simulated kernel, which may have hidden \
+                    this failure";
+        notes.push(format!("  note     {note}"));
     }
-    let mut replayed = compare(&repro, &outcome, &record);
-    if let (Replayed::Passes, Some(how)) = (&replayed, drift.first()) {
-        replayed = Replayed::Drifted(how.clone());
-    }
-    if repro.status == Status::Fixed && outcome.verdict.is_violated() && repro.predates_engine() {
-        story.push(
-            "  note     the case was saved under an earlier simulated kernel, which may have \
-             hidden this failure"
-                .to_owned(),
-        );
-    }
-    let as_saved = repro::hex(outcome.digest) == repro.digest
+    let as_saved = repro::hex(run.outcome.digest) == repro.digest
         && (replayed == Replayed::Reproduces) == (repro.status == Status::Open);
+    let mut searches =
+        verdict.holds() && (repro.status == Status::Open || context.has_own_changes(&saved));
     if repeat
         && !as_saved
-        && let Err(event) = repeat::check(runner, &repro.case, &outcome)
+        && let Err(event) = repeat::check(runner, &repro.case, &run.outcome)
     {
         replayed = Replayed::Drifted(format!("{NONDETERMINISM}: two runs differ: {event}"));
+        searches = false;
     }
-    Ok(Replay {
+    let (tried, found) = search(runner, &repro, &run, if searches { limit } else { 0 });
+    let (mut case, mut run, mut neighbor) = (repro.case, run, None);
+    if let Some((change, similar, failed)) = found {
+        notes.push(format!("  nearby   the case passes, but similar case {tried} fails: {change}"));
+        (neighbor, replayed) = (repro_of(runner, &similar, &failed), Replayed::Reproduces);
+        (case, run) = (similar, failed);
+    } else if tried > 0 {
+        let cases = story::plural(tried, "similar case");
+        notes.push(format!("  nearby   {cases} did not have this failure either"));
+    }
+    let replay = Replay {
         status: repro.status,
         replayed,
-        outcome,
         expected_digest: repro.digest,
-        story,
-        events: record.events,
-        names,
-    })
+        story: [story::tell_run(runner, &run, &case), notes].concat(),
+        names: runner.scenario().machine_names(&case),
+        outcome: run.outcome,
+        events: run.record.events,
+    };
+    Ok(Checked { replay, tried, neighbor, drift: drifted, tables: context.to_text() })
+}
+
+/// Runs a case's neighbors until one has the saved failure. Returns their number, and that one with
+/// its change and its cold run.
+fn search(
+    runner: Runner<'_>,
+    repro: &Repro<AnyCase>,
+    run: &Traced,
+    limit: usize,
+) -> (usize, Option<(String, AnyCase, Traced)>) {
+    let fails = |outcome: &Outcome| outcome.verdict.anomaly().is_some_and(|it| repro.matches(it));
+    let (scenario, mut tried) = (runner.scenario(), 0);
+    let neighbors = if limit > 0 { scenario.neighbors(&repro.case, run) } else { Vec::new() };
+    for (change, case) in neighbors.into_iter().filter(|it| scenario.can_run(&it.1)).take(limit) {
+        tried += 1;
+        if fails(&runner.for_shrinking().judge(&case)) {
+            let run = runner.with_logs().trace(&case);
+            if fails(&run.outcome) {
+                return (tried, Some((change, case, run)));
+            }
+        }
+    }
+    (tried, None)
 }
 
 impl Replayed {
@@ -163,16 +238,12 @@ impl Replayed {
     }
 }
 
-fn compare(repro: &Repro<AnyCase>, outcome: &Outcome, record: &Record) -> Replayed {
-    match (Replayed::of(repro, &outcome.verdict), record.missed.first()) {
-        (Replayed::Passes, Some(fault)) => Replayed::Drifted(format!(
-            "fault {} ({}) finds no event at {}",
-            fault.id,
-            fault.kind.kind(),
-            place(fault)
-        )),
-        (replayed, _) => replayed,
-    }
+/// Describes the first way in which a run has not done what its case says.
+fn drift(run: &Traced) -> Option<String> {
+    let missed = |fault: &Fault| {
+        format!("fault {} ({}) finds no event at {}", fault.id, fault.kind.kind(), place(fault))
+    };
+    run.drift.first().cloned().or_else(|| run.record.missed.first().map(missed))
 }
 
 /// Describes where a fault is placed.

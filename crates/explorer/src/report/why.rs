@@ -276,7 +276,7 @@ impl Probe<'_> {
     }
 
     fn compare(&self, change: String, events: &[TraceEvent], case: &AnyCase) -> Nearest {
-        let passing = record(self.runner, case).1.events;
+        let passing = record(self.runner.for_contrast(), case).1.events;
         let same = |(a, b): &(&TraceEvent, &TraceEvent)| {
             (a.at, a.node, a.what, &a.text) == (b.at, b.node, b.what, &b.text)
         };

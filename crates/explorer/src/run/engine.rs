@@ -97,6 +97,8 @@ pub enum Purpose {
     Shrinking,
     /// It is compared with another run, so it may have more events.
     Comparing,
+    /// It is shown beside the story of a similar case.
+    Contrast,
 }
 
 /// What an event means to a story, beyond its kind and its text.
@@ -125,13 +127,16 @@ pub struct Traced {
     pub meanings: BTreeMap<usize, Meaning>,
     /// The ways in which it has not done what its case says, besides [`Record::missed`].
     pub drift: Vec<String>,
+    /// The event before each fault that is placed by a time or a count, by the fault's name.
+    pub witnesses: BTreeMap<String, String>,
     /// The engine's own data, for its other methods and its scenario.
     pub data: Rc<dyn Any>,
 }
 
 impl From<(Outcome, Record)> for Traced {
     fn from((outcome, record): (Outcome, Record)) -> Self {
-        Self { outcome, record, meanings: BTreeMap::new(), drift: Vec::new(), data: Rc::new(()) }
+        let (meanings, drift, witnesses) = Default::default();
+        Self { outcome, record, meanings, drift, witnesses, data: Rc::new(()) }
     }
 }
 
@@ -213,6 +218,13 @@ pub trait Engine: Debug + Send + Sync {
     /// [`Engine::branch`] and the methods for searching and shrinking. All others start cold.
     #[doc(hidden)]
     fn has_snapshots(&self) -> bool {
+        false
+    }
+
+    /// Returns whether a failure from a snapshot may end a search before it has run cold. Only its
+    /// shrunk case then does.
+    #[doc(hidden)]
+    fn trusts_snapshots(&self) -> bool {
         false
     }
 

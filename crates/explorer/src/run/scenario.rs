@@ -204,9 +204,28 @@ pub trait Scenario: Send + Sync + 'static {
         format!("{op:?}")
     }
 
-    /// Simplifies the choices that [`Scenario::vary_case`] has stored in the configurations.
+    /// Returns whether its runs are so slow that it has a [`Pass::Quick`].
     #[doc(hidden)]
-    fn shrink_configs(&self, _nodes: &[ConfigOf<Self>], _with: ConfigShrinker<'_, ConfigOf<Self>>) {
+    fn has_slow_runs(&self) -> bool {
+        false
+    }
+
+    /// Returns the most runs with which a search's failure is shrunk, if it limits them.
+    #[doc(hidden)]
+    fn shrink_runs(&self) -> Option<u64> {
+        None
+    }
+
+    /// Runs one of its own passes on the shrinker's smallest case so far.
+    #[doc(hidden)]
+    fn shrink_pass(&self, _pass: Pass, _case: CaseFor<Self>, _with: Candidates<'_, CaseFor<Self>>) {
+    }
+
+    /// Returns variants of a saved case that may still reach its bug, although its `run` passes.
+    /// The likeliest come first, and each has a description of its change.
+    #[doc(hidden)]
+    fn neighbors(&self, _case: &CaseFor<Self>, _run: &Traced) -> Vec<(String, CaseFor<Self>)> {
+        Vec::new()
     }
 
     /// Returns the function with which the heap engine creates nodes.
@@ -266,16 +285,31 @@ pub trait Scenario: Send + Sync + 'static {
     fn check(&self, run: &Run<Self::Node>) -> Verdict;
 }
 
-/// Lets a scenario try other configurations on the shrinker's smallest case so far.
+/// A step of shrinking that needs to know a scenario's configurations or its engine's events.
 #[doc(hidden)]
-pub struct ConfigShrinker<'a, C> {
-    /// Whether nothing else can be removed from the case. While this is false, the run may still
-    /// change, so avoid configurations that depend on its details.
-    pub is_minimal: bool,
-    /// Runs the case with these configurations.
-    pub trace: &'a dyn Fn(Vec<C>) -> Traced,
-    /// Keeps these configurations if the case still fails with them, and returns whether it does.
-    pub offer: &'a mut dyn FnMut(Vec<C>) -> bool,
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Pass {
+    /// Shrinks the whole case in few runs, and ends like [`Pass::Anchor`].
+    Quick,
+    /// Undoes [`Pass::Anchor`], so that the shrinker can move calls and faults.
+    Unanchor,
+    /// Simplifies the choices that [`Scenario::vary_case`] has stored in the configurations.
+    Choices {
+        /// Whether nothing else can be removed from the case. Until then the run may still change,
+        /// so configurations should not depend on its details.
+        is_minimal: bool,
+    },
+    /// Ties calls and faults to the events before them.
+    Anchor,
+}
+
+/// Lets a [`Pass`] try other cases.
+#[doc(hidden)]
+pub struct Candidates<'a, C> {
+    /// Runs and records a case.
+    pub trace: &'a dyn Fn(&C) -> Traced,
+    /// Keeps a case if it still fails, and returns whether it does.
+    pub offer: &'a mut dyn FnMut(&C) -> bool,
 }
 
 /// A finished run, as checks see it. It dereferences to the final [`ClusterView`].

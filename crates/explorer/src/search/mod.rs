@@ -170,11 +170,21 @@ impl<'a> Search<'a> {
 
     /// Generates and runs the case of a seed. A run under the scheduler or from a snapshot is
     /// replayed without either if it does not pass, or if `replays` is set. Also returns whether
-    /// those two runs have shown that the case is deterministic.
-    pub(crate) fn run(&mut self, seed: Seed, replays: bool) -> (AnyCase, Judged, bool) {
+    /// the case needs no further check for determinism.
+    ///
+    /// With `is_trusting`, a failure is not replayed either, because the caller will do that.
+    pub(crate) fn run(
+        &mut self,
+        seed: Seed,
+        replays: bool,
+        is_trusting: bool,
+    ) -> (AnyCase, Judged, bool) {
         let (runner, (case, scheduled)) = (self.runner, self.generate(seed));
         let mut first = scheduled
             .or_else(|| runner.has_snapshots().then(|| runner.judge_for_search(&case, false)));
+        if let Some(failed) = first.take_if(|it| is_trusting && it.outcome.verdict.is_violated()) {
+            return (case, failed, true);
+        }
         let passed = first.take_if(|first| first.outcome.verdict.holds() && !replays);
         let Judged { mut outcome, evidence } =
             passed.unwrap_or_else(|| runner.judge_for_search(&case, true));

@@ -20,7 +20,7 @@ pub(super) fn without_node(scenario: &dyn Erased, case: &AnyCase, node: NodeId) 
 
 /// Removes a range of calls, along with the faults placed on those calls or on the messages and
 /// effects that they cause.
-pub(crate) fn drop_call(case: &mut AnyCase, range: std::ops::Range<usize>) {
+pub fn drop_call<Op, Config>(case: &mut Case<Op, Config>, range: std::ops::Range<usize>) {
     let gone: Vec<u32> = case.calls.drain(range).map(|call| call.id).collect();
     case.faults.retain(|fault| match fault.place {
         Place::Call(call)

@@ -44,6 +44,11 @@ impl<'a> Deadline<'a> {
         Self { effort, end: Instant::now().checked_add(effort.time) }
     }
 
+    /// Removes the time limit.
+    pub(super) fn lifted(self) -> Self {
+        Self { end: None, ..self }
+    }
+
     /// Returns whether the time is up, or a stop was requested.
     #[expect(clippy::disallowed_methods, reason = "the time limit")]
     pub(crate) fn is_over(&self) -> bool {

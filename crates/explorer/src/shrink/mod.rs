@@ -6,6 +6,9 @@
 //! simplifies values within what the scenario's strategies can draw. It only edits the given case
 //! and never substitutes another, which might have a different bug with the same signature.
 //!
+//! A scenario with slow runs has a quick pass of its own, which comes first. If that leaves a small
+//! case of a search's failure, the other passes are skipped.
+//!
 //! The result is 1-minimal: without any one of its calls, faults, clients or removable nodes, it no
 //! longer fails with the signature. If a limit is reached first (40,000 runs, 100 million steps, or
 //! the time in [`Effort`]), the result is the best case so far.
@@ -32,7 +35,7 @@ use crate::case::erased::{AnyCase, erase, typed};
 use crate::case::runner::Runner;
 use crate::run::engine::Traced;
 use crate::run::outcome::{Outcome, Record};
-use crate::run::scenario::{CaseFor, ConfigShrinker, Scenario};
+use crate::run::scenario::{Candidates, CaseFor, Pass, Scenario};
 use crate::run::signature::{self, panic_location};
 use edit::{depends_on, remove_from, renumber, without_node};
 use node::{Map, NodeId};
@@ -74,12 +77,27 @@ const MAX_STEPS: u64 = 100_000_000;
 /// engine's step limit, candidates get that limit divided by this factor.
 const STEP_FACTOR: u64 = 16;
 
+/// The most calls and faults in a result of [`Pass::Quick`] that needs no other pass.
+const FEW_PARTS: usize = 6;
+
+/// The runs that [`Pass::Anchor`] gets beyond the limits of runs and time.
+const ANCHOR_RUNS: u64 = 20;
+
+/// How hard the shrinker tries.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Depth {
+    /// A test is waiting for the result, so the scenario's quick pass and its limit of runs apply.
+    Quick,
+    Thorough,
+}
+
 /// Shrinks a case to a smaller one that still fails with `signature`. A case that does not fail
 /// with `signature` is returned unchanged.
 #[doc(alias = "minimize")]
 pub fn shrink<S: Scenario>(scenario: &S, case: CaseFor<S>, signature: &str) -> Shrunk<CaseFor<S>> {
     let (runner, effort) = (Runner::new(scenario, None), Effort::default());
-    let small = shrink_case(runner, erase::<S::Node>(&case), signature, Deadline::new(&effort));
+    let (case, deadline) = (erase::<S::Node>(&case), Deadline::new(&effort));
+    let small = shrink_case(runner, case, signature, deadline, Depth::Thorough);
     let Shrunk { case, runs, steps, before, after, cut_short } = small;
     Shrunk { case: typed::<S>(&case), runs, steps, before, after, cut_short }
 }
@@ -89,6 +107,7 @@ pub(crate) fn shrink_case(
     case: AnyCase,
     signature: &str,
     deadline: Deadline<'_>,
+    depth: Depth,
 ) -> Shrunk<AnyCase> {
     let runner = runner.for_shrinking();
     let first = Rc::new(runner.trace(&case));
@@ -99,6 +118,7 @@ pub(crate) fn shrink_case(
         steps => steps.saturating_mul(STEP_FACTOR),
     };
     let bounded = runner.with_step_limit(steps);
+    let limit = runner.scenario().shrink_runs().filter(|_| depth == Depth::Quick);
     let mut shrinker = Shrinker {
         runner: bounded,
         signature,
@@ -106,18 +126,33 @@ pub(crate) fn shrink_case(
         deadline,
         best: case.clone(),
         runs: 0,
+        max_runs: limit.unwrap_or(MAX_RUNS),
         steps: 0,
         draws: own_draws(runner, &case),
         pool: OnceCell::new(),
         recorded: (case.clone(), first.clone()),
     };
-    shrinker.run();
+    let is_done = shrinker.run_quickly() && depth == Depth::Quick;
+    let quick = shrinker.best.clone();
+    if !is_done {
+        shrinker.own_pass(Pass::Unanchor);
+        shrinker.run();
+    }
     if !shrinker.best_fails(runner) {
         // The result fails only under the reduced step limit, so start over without that limit.
         (shrinker.runner, shrinker.best) = (runner, case);
         shrinker.run();
     }
     let cut_short = shrinker.is_exhausted();
+    if cut_short
+        && runner.scenario().has_slow_runs()
+        && runner.size(&quick) == runner.size(&shrinker.best)
+    {
+        shrinker.best = quick;
+    } else if !is_done {
+        (shrinker.max_runs, shrinker.deadline) = (shrinker.runs + ANCHOR_RUNS, deadline.lifted());
+        shrinker.own_pass(Pass::Anchor);
+    }
     let Shrinker { best: case, runs, steps, .. } = shrinker;
     let after = runner.size(&case);
     Shrunk { case, runs, steps, before, after, cut_short }
@@ -132,6 +167,7 @@ struct Shrinker<'a> {
     deadline: Deadline<'a>,
     best: AnyCase,
     runs: u64,
+    max_runs: u64,
     steps: u64,
     /// The generator's state before it drew the operation of each call, where that is known.
     draws: Map<u32, TestRunner>,
@@ -141,6 +177,17 @@ struct Shrinker<'a> {
 }
 
 impl Shrinker<'_> {
+    /// Runs the scenario's quick pass, if it has one. Returns whether the result is small.
+    fn run_quickly(&mut self) -> bool {
+        if !self.runner.scenario().has_slow_runs() {
+            return false;
+        }
+        self.drop_nodes();
+        self.own_pass(Pass::Quick);
+        let (calls, faults) = self.runner.size(&self.best);
+        calls + faults <= FEW_PARTS
+    }
+
     fn run(&mut self) {
         let found = self.best.clone();
         self.begin();
@@ -163,7 +210,7 @@ impl Shrinker<'_> {
     }
 
     fn begin(&mut self) {
-        self.shrink_configs(false);
+        self.own_pass(Pass::Choices { is_minimal: false });
         self.pin_calls();
         self.pin_faults();
         self.narrow_calls();
@@ -187,7 +234,7 @@ impl Shrinker<'_> {
             self.simplify_faults();
             self.name_places();
             self.simplify_values();
-            self.shrink_configs(self.best == before);
+            self.own_pass(Pass::Choices { is_minimal: self.best == before });
             if self.best == before {
                 self.drop_pairs();
             }
@@ -197,23 +244,28 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Lets the scenario simplify any random choices that it stores in the nodes' configurations.
-    fn shrink_configs(&mut self, is_minimal: bool) {
+    /// Runs one of the scenario's passes.
+    fn own_pass(&mut self, pass: Pass) {
         if self.is_exhausted() {
             return;
         }
         let (runner, case) = (self.runner, self.best.clone());
-        let with = ConfigShrinker {
-            is_minimal,
-            trace: &|nodes| runner.trace(&AnyCase { nodes, ..case.clone() }),
-            offer: &mut |nodes| self.edit(|case| case.nodes = nodes),
+        let offer = &mut |case: &AnyCase| {
+            let fails = self.offer(case.clone());
+            self.deadline.report_best(runner.size(&self.best));
+            fails
         };
-        runner.scenario().shrink_configs(&case.nodes, with);
+        let with = Candidates { trace: &|case| runner.trace(case), offer };
+        runner.scenario().shrink_pass(pass, &case, with);
     }
 
     /// Sets each call's time to its actual start, so that it no longer depends on the client's
-    /// previous call.
+    /// previous call. A program starts its operation after its call is due, so that time would keep
+    /// growing, and its scenario's own passes do this instead.
     fn pin_calls(&mut self) {
+        if self.runner.scenario().has_slow_runs() {
+            return;
+        }
         let record = &self.record_best().record;
         let begins = record.events.iter().filter_map(|event| match (event.what, event.origin) {
             (EventKind::Invoke, Some(Origin::Call(call))) if event.incarnation == 0 => {
@@ -281,7 +333,7 @@ impl Shrinker<'_> {
     }
 
     fn is_exhausted(&self) -> bool {
-        self.runs >= MAX_RUNS || self.steps >= MAX_STEPS || self.deadline.is_over()
+        self.runs >= self.max_runs || self.steps >= MAX_STEPS || self.deadline.is_over()
     }
 
     /// Accepts a candidate if it still fails with the signature.

@@ -2,11 +2,13 @@
 
 use super::pages::{PAGE, Page, Pages, Write};
 use crate::os::files as host;
+use crate::os::maps::map_forever;
 use node::mix;
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
+use std::io::Read as _;
 use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
-use std::os::unix::fs::{FileExt as _, PermissionsExt as _, symlink};
+use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _, PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fs, io};
@@ -69,15 +71,7 @@ impl Image {
                 host::Entry::Symlink(target) => {
                     Content::Symlink(target.into_os_string().into_vec())
                 }
-                host::Entry::File { len } => {
-                    let (mut pages, bytes) = (Pages::default(), fs::read(&path)?);
-                    pages.apply(&if len == 0 {
-                        Write::Length(0)
-                    } else {
-                        Write::Data { offset: 0, bytes }
-                    });
-                    Content::File(Arc::new(pages))
-                }
+                host::Entry::File { .. } => Content::File(Arc::new(read_pages(&path)?)),
             };
             let (index, is_directory) = (self.entries.len(), matches!(content, Content::Directory));
             self.entries.push(Entry { parent, name: name.into_vec(), mode, content });
@@ -126,23 +120,40 @@ impl Image {
 
     /// Encodes images for another process that runs the same executable. Equal pages are stored
     /// once.
-    ///
-    /// The format is the number of pages, their bytes, and then little-endian words.
     pub fn encode(images: &[Self]) -> Vec<u8> {
-        let (mut bytes, mut numbers, mut words) = (vec![0; 8], BTreeMap::new(), Vec::new());
+        let mut bytes = Vec::new();
+        Self::write(images, &mut bytes).expect("a vector takes any bytes");
+        bytes
+    }
+
+    /// Like [`encode`](Self::encode), into a temporary file that has no name.
+    ///
+    /// # Errors
+    /// If the file cannot be written.
+    pub fn store(images: &[Self]) -> io::Result<fs::File> {
+        let path = std::env::temp_dir().join(format!("tribunal-disks-{}", std::process::id()));
+        let file = fs::OpenOptions::new().write(true).create_new(true).mode(0o600).open(&path)?;
+        fs::remove_file(path)?;
+        let mut writer = io::BufWriter::with_capacity(1 << 20, file);
+        Self::write(images, &mut writer)?;
+        Ok(writer.into_inner()?)
+    }
+
+    /// Writes the pages, and then little-endian words. The last is the number of pages.
+    fn write(images: &[Self], to: &mut dyn io::Write) -> io::Result<()> {
+        let (mut result, mut numbers, mut words) = (Ok(()), BTreeMap::new(), Vec::new());
         for image in images {
             words.push(image.mode.map_or(u64::MAX, u64::from));
             image.encode_entries(&mut words, &mut |page, hash| {
                 let next = numbers.len() as u64;
                 *numbers.entry(hash).or_insert_with(|| {
-                    bytes.extend_from_slice(&page.bytes);
+                    result = std::mem::replace(&mut result, Ok(())).and(to.write_all(&page.bytes));
                     next
                 })
             });
         }
-        bytes[..8].copy_from_slice(&(numbers.len() as u64).to_le_bytes());
-        words.iter().for_each(|word| bytes.extend_from_slice(&word.to_le_bytes()));
-        bytes
+        words.push(numbers.len() as u64);
+        result.and(words.iter().try_for_each(|word| to.write_all(&word.to_le_bytes())))
     }
 
     /// Appends the image to `words`. The `number` callback receives each nonzero page and its hash,
@@ -178,10 +189,22 @@ impl Image {
 
     /// Decodes the result of [`encode`](Self::encode). Returns `None` for other bytes.
     pub fn decode(bytes: &[u8]) -> Option<Vec<Self>> {
-        let (count, rest) = bytes.split_first_chunk()?;
+        Self::decode_with(bytes, |page| Page::new(page.to_vec()))
+    }
+
+    /// Maps a file of [`store`](Self::store). All processes that do so share its pages.
+    ///
+    /// # Errors
+    /// If it cannot be mapped, or has other contents.
+    pub fn map(file: &fs::File) -> io::Result<Vec<Self>> {
+        Self::decode_with(map_forever(file)?, Page::new).ok_or(io::ErrorKind::InvalidData.into())
+    }
+
+    fn decode_with<'a>(bytes: &'a [u8], page: fn(&'a [u8]) -> Arc<Page>) -> Option<Vec<Self>> {
+        let (rest, count) = bytes.split_last_chunk()?;
         let len = u64::from_le_bytes(*count).checked_mul(PAGE)?;
         let (pages, words) = rest.split_at_checked(len as usize)?;
-        let pages: Vec<_> = pages.chunks(PAGE as usize).map(|it| Page::new(it.to_vec())).collect();
+        let pages: Vec<_> = pages.chunks(PAGE as usize).map(page).collect();
         let words = &mut words.as_chunks().0.iter().map(|word| u64::from_le_bytes(*word));
         let mut images = Vec::new();
         while let Some(mode) = words.next() {
@@ -192,6 +215,18 @@ impl Image {
             });
         }
         Some(images)
+    }
+}
+
+/// Reads a real file, a part at a time.
+fn read_pages(path: &Path) -> io::Result<Pages> {
+    let (file, mut pages) = (fs::File::open(path)?, Pages::default());
+    loop {
+        let mut bytes = Vec::new();
+        if (&file).take(256 * PAGE).read_to_end(&mut bytes)? == 0 {
+            return Ok(pages);
+        }
+        pages.apply(&Write::Data { offset: pages.len(), bytes });
     }
 }
 
@@ -210,7 +245,7 @@ fn decode_entry(words: &mut dyn Iterator<Item = u64>, pages: &[Arc<Page>]) -> Op
             let (len, count) = (words.next()?, words.next()?);
             let page = |_| Some((words.next()?, pages.get(words.next()? as usize)?.clone()));
             let pages = (0..count).map(page).collect::<Option<_>>()?;
-            Content::File(Arc::new(Pages { len, pages }))
+            Content::File(Arc::new(Pages { len, pages: Arc::new(pages) }))
         }
     };
     Some(Entry { parent, name, mode, content })

@@ -15,6 +15,8 @@ pub enum Loss {
     Drawn(u64),
     /// These writes are lost.
     Listed(Vec<Lost>),
+    /// The same, but a write that has a path is counted among the unsynced ones of that file.
+    ByFile(Vec<(Option<String>, Lost)>),
 }
 
 /// What a power loss has done to one unsynced write.

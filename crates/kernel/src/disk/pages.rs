@@ -1,5 +1,6 @@
 //! The contents of a file, as sparse pages.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::{Arc, OnceLock};
@@ -41,25 +42,26 @@ pub(crate) fn pages_of(bytes: &Range<u64>) -> Range<u64> {
 /// One page of a file. Copies of the file share it until one of them changes it.
 #[derive(Clone)]
 pub(super) struct Page {
-    pub(super) bytes: Vec<u8>,
+    /// They are borrowed from the map of a prepared disk, or else owned.
+    pub(super) bytes: Cow<'static, [u8]>,
     hash: OnceLock<Option<u64>>,
 }
 
 impl Page {
-    pub(super) fn new(bytes: Vec<u8>) -> Arc<Self> {
-        Arc::new(Self { bytes, hash: OnceLock::new() })
+    pub(super) fn new(bytes: impl Into<Cow<'static, [u8]>>) -> Arc<Self> {
+        Arc::new(Self { bytes: bytes.into(), hash: OnceLock::new() })
     }
 
     /// Returns a hash of the bytes, or `None` if all are zero.
     pub(super) fn hash(&self) -> Option<u64> {
         static ZEROS: [u8; PAGE as usize] = [0; PAGE as usize];
-        *self.hash.get_or_init(|| (self.bytes != ZEROS).then(|| crate::log::hash(&self.bytes)))
+        *self.hash.get_or_init(|| (*self.bytes != ZEROS).then(|| crate::log::hash(&self.bytes)))
     }
 
     fn bytes_mut(page: &mut Arc<Self>) -> &mut [u8] {
         let page = Arc::make_mut(page);
         page.hash.take();
-        &mut page.bytes
+        page.bytes.to_mut()
     }
 }
 
@@ -67,7 +69,8 @@ impl Page {
 #[derive(Clone, Default)]
 pub(crate) struct Pages {
     pub(super) len: u64,
-    pub(super) pages: BTreeMap<u64, Arc<Page>>,
+    /// Copies share this table too, so that a large file costs nothing until it changes.
+    pub(super) pages: Arc<BTreeMap<u64, Arc<Page>>>,
 }
 
 impl Pages {
@@ -97,9 +100,10 @@ impl Pages {
         match write {
             Write::Data { offset, bytes } => {
                 let range = *offset..offset + bytes.len() as u64;
+                let pages = Arc::make_mut(&mut self.pages);
                 for index in pages_of(&range) {
                     let zeros = || Page::new(vec![0; PAGE as usize]);
-                    let page = Page::bytes_mut(self.pages.entry(index).or_insert_with(zeros));
+                    let page = Page::bytes_mut(pages.entry(index).or_insert_with(zeros));
                     let (in_page, in_range) = overlap(index, &range);
                     page[in_page].copy_from_slice(&bytes[in_range]);
                 }
@@ -116,15 +120,15 @@ impl Pages {
     }
 
     fn zero(&mut self, range: Range<u64>) {
-        let mut emptied = Vec::new();
-        for (index, page) in self.pages.range_mut(pages_of(&range)) {
+        let (pages, mut emptied) = (Arc::make_mut(&mut self.pages), Vec::new());
+        for (index, page) in pages.range_mut(pages_of(&range)) {
             match overlap(*index, &range).0 {
                 in_page if in_page.len() == page.bytes.len() => emptied.push(*index),
                 in_page => Page::bytes_mut(page)[in_page].fill(0),
             }
         }
         for index in emptied {
-            self.pages.remove(&index);
+            pages.remove(&index);
         }
     }
 

@@ -12,6 +12,7 @@ use crate::id::Ino;
 use node::{Rng, mix};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use world::parts::Lost;
 
 /// A disk with its unsynced changes. It shares their data with the simulation.
 #[derive(Clone)]
@@ -164,6 +165,14 @@ impl Writeback<'_> {
     pub(crate) fn apply(&self, loss: &Loss, key: u64) -> Aftermath {
         let listed = match loss {
             Loss::Drawn(key) => return self.apply(&Loss::Listed(states::draw(self, *key)), 0),
+            Loss::ByFile(lost) => {
+                let all = self.report(&Loss::Listed(Vec::new()));
+                let locate = |(path, lost): &(Option<String>, Lost)| {
+                    let mut own = all.iter().filter(|it| path.iter().all(|path| *path == it.path));
+                    Some(Lost { write: own.nth(lost.write as usize)?.index, ..*lost })
+                };
+                return self.apply(&Loss::Listed(lost.iter().filter_map(locate).collect()), 0);
+            }
             Loss::Listed(listed) => &listed[..],
             Loss::Part | Loss::Everything => &[],
         };

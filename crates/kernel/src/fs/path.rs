@@ -16,16 +16,11 @@ const MAX_LINKS: u32 = 40;
 #[derive(Clone)]
 pub(crate) struct Parent {
     /// The name is empty if the path is `/`.
-    pub(super) slot: Slot,
+    pub(crate) slot: Slot,
     pub(super) trailing_slash: bool,
 }
 
 impl Parent {
-    /// Returns the directory that holds the name.
-    pub(crate) fn directory(&self) -> Ino {
-        self.slot.directory
-    }
-
     /// Returns whether the last component is an ordinary name, rather than `.`, `..` or the root.
     pub(super) fn is_name(&self) -> bool {
         !matches!(&self.slot.name[..], b"" | b"." | b"..")

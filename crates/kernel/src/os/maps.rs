@@ -10,6 +10,21 @@ use std::ops::Range;
 use std::os::fd::{AsFd, AsRawFd as _};
 use std::ptr::without_provenance_mut;
 
+/// Maps a whole file for reading, until the process ends. The file must have no name, and nothing
+/// may write to it any more.
+pub(crate) fn map_forever(file: &std::fs::File) -> io::Result<&'static [u8]> {
+    let (len, fd) = (file.metadata()?.len() as usize, file.as_raw_fd());
+    // SAFETY: without `MAP_FIXED`, the call affects no existing memory.
+    let start =
+        unsafe { libc::mmap(std::ptr::null_mut(), len, libc::PROT_READ, libc::MAP_PRIVATE, fd, 0) };
+    if start == libc::MAP_FAILED {
+        return Err(io::Error::last_os_error());
+    }
+    // SAFETY: the map has `len` readable bytes, and is never removed. They do not change, because
+    // the only descriptor that can write to the file is that of `Image::store`, which has finished.
+    Ok(unsafe { std::slice::from_raw_parts(start.cast(), len) })
+}
+
 impl AddressSpace for LocalMemory {
     fn page_size(&self) -> usize {
         // SAFETY: the call takes no pointers. It only reads the process's auxiliary vector.

@@ -6,10 +6,11 @@
 
 use super::Call;
 use crate::errno::{Stop, SysResult, fail};
-use crate::id::Ino;
-use crate::log::Activity;
+use crate::id::{Id, Ino, Slot};
+use crate::log::{Activity, without_numbers};
 use crate::scheduler::Channel;
-use crate::trigger::Action;
+use crate::state::Event;
+use crate::trigger::{Action, Cue, Effect, Response};
 use world::Edge;
 use world::parts::{IoError, Syscall};
 
@@ -33,10 +34,29 @@ pub(crate) fn attempt(call: &mut Call<'_>, number: i64, registers: [usize; 6]) -
     result
 }
 
+/// Returns the first words of an effect's label. Saved cases contain them.
+fn verb(kind: Syscall) -> &'static str {
+    match kind {
+        Syscall::Open => "open",
+        Syscall::Read => "read",
+        Syscall::Write => "write",
+        Syscall::Sync => "sync",
+        Syscall::Create => "create",
+        Syscall::Rename => "rename to",
+        Syscall::Unlink => "remove",
+        Syscall::Send => "send",
+    }
+}
+
 impl Call<'_> {
     /// Counts the call against the armed triggers, and stops the thread before the call if one says
-    /// so. A call that is retried after blocking is not counted or stopped again.
-    pub(super) fn enter(&mut self, kind: Syscall) -> SysResult<()> {
+    /// so. A call that is retried after blocking is not counted or stopped again. `object`
+    /// describes what the call acts on.
+    pub(super) fn enter(
+        &mut self,
+        kind: Syscall,
+        object: impl FnOnce(&Self) -> String,
+    ) -> SysResult<()> {
         let faults = &mut self.progress.faults;
         if faults.entered.replace(kind) != Some(kind) {
             faults.error = None;
@@ -56,17 +76,76 @@ impl Call<'_> {
                 false
             });
             self.start_error(kind);
+            if Syscall::EFFECTS.contains(&kind) {
+                self.note_effect(|call| [verb(kind), &object(call)].join(" "))?;
+            }
         }
         self.stop_at(&[Edge::Before])
+    }
+
+    /// Logs an effect, and counts it against the cues.
+    pub(super) fn note_effect(&mut self, label: impl FnOnce(&Self) -> String) -> SysResult<()> {
+        if !self.kernel.config.logs_effects || self.here == Id::TEST {
+            return Ok(());
+        }
+        let (label, kernel, mut hold) = (label(self), &mut *self.kernel, None);
+        let name = &kernel.machines[self.here.0].name;
+        let is_due = |cue: &mut Cue| {
+            let counts = cue.label == label && cue.machine == *name;
+            cue.nth = cue.nth.saturating_sub(counts.into());
+            counts && cue.nth == 0
+        };
+        let stops = &mut self.progress.faults.stops;
+        for cue in kernel.triggers.cues.extract_if(.., is_due).collect::<Vec<_>>() {
+            match cue.response {
+                Response::Stop(edge, number) => stops.push((edge, number)),
+                Response::Signal(delay, number) => {
+                    kernel.set_timer(kernel.now.saturating_add(delay), Event::Cue(number));
+                }
+                Response::Hold(delay) => hold = Some(delay),
+            }
+        }
+        hold.into_iter().for_each(|delay| kernel.hold(self.thread, delay, &label));
+        let (thread, stop) = (kernel.scheduler.threads[self.thread].ordinal, stops.last());
+        let (at, machine, stop) = (kernel.now, self.here, stop.map(|(_, number)| *number));
+        kernel.triggers.effects.push(Effect { at, machine, thread, label, stop });
+        self.progress.restarted |= hold.is_some();
+        hold.map_or(Ok(()), |_| Err(Stop::Block))
+    }
+
+    /// Returns a text without the secrets in it.
+    pub(super) fn masked(&self, mut text: String) -> String {
+        self.kernel.config.mask.into_iter().for_each(|mask| mask(&mut text));
+        text
+    }
+
+    /// Describes a file for the label of an effect.
+    pub(super) fn file_label(&self, inode: Ino) -> String {
+        without_numbers(&self.masked(self.kernel.fs.describe(inode)))
     }
 
     /// Calls [`enter`](Self::enter) if the inode is on the caller's disk, and then fails with the
     /// injected error, if there is one.
     pub(super) fn enter_disk(&mut self, kind: Syscall, inode: Ino) -> SysResult<()> {
+        self.enter_own(kind, inode, |call| call.file_label(inode))
+    }
+
+    /// Like [`enter_disk`](Self::enter_disk), for a call that changes a name.
+    pub(super) fn enter_name(&mut self, kind: Syscall, slot: &Slot) -> SysResult<()> {
+        let path = |call: &Self| call.masked(call.kernel.fs.describe_slot(slot));
+        self.enter_own(kind, slot.directory, |call| without_numbers(&path(call)))
+    }
+
+    fn enter_own(
+        &mut self,
+        kind: Syscall,
+        inode: Ino,
+        object: impl FnOnce(&Self) -> String,
+    ) -> SysResult<()> {
         if !self.kernel.fs.is_own(self.here, inode) {
             return Ok(());
         }
-        self.enter(kind)?;
+        self.enter(kind, object)?;
         let Some(errno) = self.progress.faults.errno() else { return Ok(()) };
         self.report_error(kind, inode);
         fail(errno)

@@ -11,6 +11,8 @@ pub use server::answer;
 pub(crate) use server::{Job, Server};
 
 use crate::evidence::Evidence;
+use crate::scenario::anchors;
+use crate::scenario::event::RunData;
 use crate::scenario::faults::are_alone;
 use crate::scenario::timing::races_idle_timers;
 use crate::scenario::{AnyService, ServiceCase};
@@ -24,7 +26,7 @@ use processes::{Mode, Pools, Processes, ask};
 use protocol::{Opening, Request};
 use std::any::Any;
 use std::collections::BTreeMap;
-use std::hash::Hasher as _;
+use std::hash::{Hash as _, Hasher as _};
 use std::path::Path;
 use std::process::Stdio;
 use std::rc::Rc;
@@ -85,18 +87,34 @@ pub fn campaign(
     for group in &mut service.groups {
         group.faults = group.faults.or(limits.unlisted_faults);
     }
-    let disks = Arc::new(execution::export_disks());
+    let unstored = |error| Error::File(format!("the prepared disks' temporary file: {error}"));
+    let disks = Arc::new(execution::store_disks().map_err(unstored)?);
     let [quiet, loud, warm] = [Stdio::null, Stdio::inherit, Stdio::null].map(|stderr| {
         let (test, disks) = (test.clone(), disks.clone());
         Pool::new(move || {
             let mut server =
                 test.start(Role::ForkServer, |it| execution::disable_aslr(it.stderr(stderr())))?;
-            server.send(&Opening::Serve(disks.0.clone()), &disks.1)?;
+            let stored =
+                disks.as_ref().as_ref().map(|(names, path, _)| (names.clone(), path.clone()));
+            server.send(&Opening::Serve(stored), &[])?;
             server.receive::<()>(REPORT_TIME).map(|_| server)
         })
     });
     let engine = Processes::new(limits, Pools { quiet, loud, warm }, &service, mode);
     Ok((service, Arc::new(engine)))
+}
+
+/// Returns the name and the fingerprint of the file that defines a test.
+fn source_of(Service { name, options, .. }: &Service) -> Option<(String, u64)> {
+    let mut digest = Digest::default();
+    if options.client_kind.is_system() {
+        digest.write(&std::fs::read(name).ok()?);
+        return Some((name.clone(), digest.value()));
+    }
+    // Reading a test's binary would take longer than shrinking its failure.
+    let binary = std::env::current_exe().and_then(std::fs::metadata).ok()?;
+    (binary.len(), binary.modified().ok()).hash(&mut digest);
+    Some(("the test's binary".to_owned(), digest.value()))
 }
 
 fn declare(
@@ -149,9 +167,11 @@ impl Ran {
     }
 
     fn into_traced(self) -> Traced {
-        let Self { outcome, record, payloads, drift, .. } = self;
+        let Self { outcome, record, payloads, insight, drift, .. } = self;
         let meanings = payloads.iter().filter_map(|(index, it)| Some((*index, it.meaning()?)));
-        Traced { outcome, record, meanings: meanings.collect(), drift, data: Rc::new(payloads) }
+        let (meanings, witnesses) = (meanings.collect(), BTreeMap::new());
+        let data = Rc::new(RunData { payloads, insight });
+        Traced { outcome, record, meanings, drift, witnesses, data }
     }
 
     fn into_judged(self) -> Judged {
@@ -231,6 +251,11 @@ impl Engine for Processes {
         self.shares_starts
     }
 
+    /// A Rust body's closures may depend on heap addresses, which a snapshot changes.
+    fn trusts_snapshots(&self) -> bool {
+        self.shares_starts && self.options.client_kind.is_system()
+    }
+
     fn blame_snapshots(&self, case: &str) -> bool {
         self.audit(case)
     }
@@ -243,8 +268,15 @@ impl Engine for Processes {
     }
 
     fn judge_for_shrinking(&self, _: &dyn AnyScenario, case: &str) -> Outcome {
-        let run = || self.run_variant(case, Course::Planned, Detail::Outcome).outcome;
-        self.known_outcome(case).unwrap_or_else(run)
+        let run = |detail| self.run_variant(case, Course::Planned, detail);
+        // Events cost little next to a program's run, and the shrinker needs them if this one
+        // fails.
+        self.known_outcome(case).unwrap_or_else(|| {
+            match self.has_programs.load(Ordering::Relaxed) {
+                true => self.recorded(case, Detail::Data, || run(Detail::Data)).outcome,
+                false => run(Detail::Outcome).outcome,
+            }
+        })
     }
 
     fn places_near(&self, run: &Traced, index: usize) -> Option<Vec<Place>> {
@@ -262,18 +294,29 @@ impl Engine for Processes {
     fn trace(&self, _: &dyn AnyScenario, case: &str, purpose: Purpose) -> Traced {
         let variant = || self.run_variant(case, Course::Planned, Detail::Data);
         let has_programs = self.has_programs.load(Ordering::Relaxed);
-        match purpose {
-            Purpose::Story => self.story(case),
+        let mut run = match purpose {
+            Purpose::Contrast if self.trusts_snapshots() => {
+                self.run_variant(case, Course::Planned, Detail::Sources)
+            }
+            Purpose::Story | Purpose::Contrast => self.story(case),
             Purpose::StoryWithLogs => self.story_with_logs(case),
             Purpose::Shrinking => self.recorded(case, Detail::Data, variant),
             Purpose::Comparing if has_programs => self.run_cold(case, Detail::Calls),
             Purpose::Comparing => self.run_cold(case, Detail::Sources),
         }
-        .into_traced()
+        .into_traced();
+        if matches!(purpose, Purpose::Story | Purpose::StoryWithLogs)
+            && let Ok(case) = toml::from_str(case)
+        {
+            run.drift.splice(..0, anchors::lost_anchors(&case, &run));
+            run.witnesses = anchors::witnesses(&case, &run);
+        }
+        run
     }
 
     fn inputs(&self, case: &str) -> BTreeMap<String, String> {
         let mut inputs = execution::disk_hashes();
+        inputs.extend(self.source.clone());
         for (name, value) in self.options.variables {
             // With 16 bits, a change is noticed but a secret cannot be guessed.
             let hash = value.bytes().fold(0, |hash, byte| node::mix(hash, byte.into())) >> 48;

@@ -20,6 +20,10 @@ use world::parts::nanos;
 /// halt is a run that is aborted without a verdict, for example by a timeout.
 const MAX_HALTS: u32 = 3;
 
+/// The most failing runs whose events are kept. Candidates may fail in other ways than the best
+/// one.
+const MAX_RECORDS: usize = 8;
+
 /// The value of `TRIBUNAL_SNAPSHOTS`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(super) enum Mode {
@@ -63,6 +67,8 @@ pub(super) struct Processes {
     /// Whether the cases share their starts. This does not depend on the mode.
     pub(super) shares_starts: bool,
     pub(super) idle_limit: Duration,
+    /// The name and the fingerprint of the file that defines the test.
+    pub(super) source: Option<(String, u64)>,
     /// Whether a case has run a program.
     pub(super) has_programs: AtomicBool,
     memory: Mutex<Memory>,
@@ -80,7 +86,7 @@ pub(super) struct Memory {
     has_run: bool,
     /// The outcomes of the shrinker's candidates.
     outcomes: BTreeMap<u64, Outcome>,
-    /// The latest runs with [`Detail::Data`] and with [`Detail::Sources`].
+    /// The latest failing runs that have events.
     records: Vec<(u64, Detail, Ran)>,
     /// The inputs of the latest cold run.
     inputs: Option<(u64, BTreeMap<String, String>)>,
@@ -131,7 +137,8 @@ impl Processes {
             ledger: service.ledger.clone(),
             shares_starts: service.shares_starts(),
             idle_limit: service.idle_limit,
-            has_programs: false.into(),
+            source: super::source_of(service),
+            has_programs: service.runs_programs.into(),
             memory: Mutex::new(memory),
         }
     }
@@ -186,17 +193,17 @@ impl Processes {
         self.memory().outcomes.get(&hash(case)).cloned()
     }
 
-    /// Returns the latest run with this detail if it was of this case, and otherwise calls `run`.
+    /// Returns a recent failing run of this case with this detail, or else calls `run`.
     pub(super) fn recorded(&self, case: &str, detail: Detail, run: impl FnOnce() -> Ran) -> Ran {
         let key = (hash(case), detail);
         if let Some((.., ran)) = self.memory().records.iter().find(|it| (it.0, it.1) == key) {
             return ran.clone();
         }
         let (ran, mut memory) = (run(), self.memory());
-        memory.records.retain(|(_, other, _)| *other != detail);
-        memory
-            .records
-            .extend(ran.outcome.verdict.is_violated().then(|| (key.0, detail, ran.clone())));
+        if ran.outcome.verdict.is_violated() {
+            memory.records.insert(0, (key.0, detail, ran.clone()));
+            memory.records.truncate(MAX_RECORDS);
+        }
         ran
     }
 
@@ -294,7 +301,8 @@ impl Processes {
             }
             !std::mem::replace(&mut memory.has_run, true)
         };
-        request.shown.echo = self.limits.loud && request.detail == Detail::Sources;
+        request.shown.echo =
+            self.limits.loud && request.detail == Detail::Sources && request.snapshots.is_none();
         request.shown.strace = self.limits.strace.clone().filter(|_| is_first);
         let is_planned = request.course == Course::Planned;
         // A run that captures logs is a rerun, so its output has already been shown.

@@ -1,11 +1,13 @@
 //! The messages between the engine and its fork servers.
 
 use crate::evidence::Evidence;
+use crate::scenario::anchors::Insight;
 use crate::scenario::event::Payloads;
 use explorer::engine::{Brief, Disk, Scheduled};
 use explorer::{Outcome, Record};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::time::Duration;
 use world::Faults;
 
@@ -72,6 +74,7 @@ pub(crate) struct Ran {
     pub(crate) evidence: Evidence,
     pub(crate) record: Record,
     pub(crate) payloads: Payloads,
+    pub(crate) insight: Insight,
     /// See [`Traced::drift`](explorer::engine::Traced::drift).
     pub(crate) drift: Vec<String>,
     /// The scheduler's decisions, unless the run's process has died.
@@ -87,16 +90,27 @@ pub(crate) struct Ran {
 impl From<Outcome> for Ran {
     fn from(outcome: Outcome) -> Self {
         let (evidence, record, scheduled, inputs, refusal, exported) = Default::default();
-        let (payloads, drift) = Default::default();
-        Self { outcome, evidence, record, payloads, drift, scheduled, inputs, refusal, exported }
+        let (payloads, insight, drift) = Default::default();
+        Self {
+            outcome,
+            evidence,
+            record,
+            payloads,
+            insight,
+            drift,
+            scheduled,
+            inputs,
+            refusal,
+            exported,
+        }
     }
 }
 
 /// The first message to a fork server.
 #[derive(Serialize, Deserialize)]
 pub(super) enum Opening {
-    /// Cases will follow. The attachment has the prepared disks with these names.
-    Serve(Vec<String>),
+    /// Cases will follow. The prepared disks with these names, if any, are in this file.
+    Serve(Option<(Vec<String>, PathBuf)>),
     /// Asks only for the prepared disks.
     Prepare,
 }

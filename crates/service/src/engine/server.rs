@@ -43,7 +43,7 @@ pub fn answer(body: Body<'_>) -> io::Result<()> {
     execution::hide_outputs(outputs());
     match server.host.receive()? {
         None => return Ok(()),
-        Some((Opening::Serve(names), images)) => execution::import_disks(names, &images),
+        Some((Opening::Serve(disks), _)) => execution::map_disks(disks)?,
         Some((Opening::Prepare, _)) => {
             let declared = execution::declare(NAME, body, server.options, None, None);
             let (names, images) = execution::export_disks();

@@ -6,6 +6,7 @@
 //! A disk fault is effective if it affected a system call.
 
 use super::agenda::Due;
+use super::anchors::FIRST_CALL_STOP;
 use super::machine::Code;
 use super::scheduler::{self, Scheduling};
 use super::service_faults::FIRST_STOP;
@@ -104,9 +105,10 @@ pub(super) fn drive(shared: &SharedRun) {
             }
             state.agenda.next_time()
         };
-        let stop = kernel::next_stop(next).map(|stop| match stop.checked_sub(FIRST_STOP) {
-            Some(id) => Due::ServiceFault(id as u32),
-            None => Due::Act(Act::Strike(stop)),
+        let stop = kernel::next_stop(next).map(|stop| match stop {
+            FIRST_CALL_STOP.. => Due::Release((stop - FIRST_CALL_STOP) as u32),
+            FIRST_STOP.. => Due::ServiceFault((stop - FIRST_STOP) as u32),
+            _ => Due::Act(Act::Strike(stop)),
         });
         let (mut state, now) = (shared.state(), kernel::now());
         if let Some((_, seed)) = state.faults.branch.take_if(|(at, _)| *at <= now) {
@@ -128,6 +130,7 @@ pub(super) fn drive(shared: &SharedRun) {
             Some(Due::ServiceFault(id)) => state.strike_service_fault(id),
             Some(Due::Deployed) => state.end_deployment(),
             Some(Due::Call(client)) => state.clients.queues.wake(client),
+            Some(Due::Release(call)) => state.release(call),
             Some(Due::End) => state.reach_end(),
             Some(Due::Wake) | None => {}
         }
@@ -171,7 +174,7 @@ impl State {
     pub(super) fn plan_faults(&mut self, is_due: fn(&Fault) -> bool) {
         for fault in 0..self.faults.plan.len() {
             if let Some(at) =
-                self.faults.plan.time(fault).filter(|_| is_due(self.faults.plan.fault(fault)))
+                self.fault_time(fault).filter(|_| is_due(self.faults.plan.fault(fault)))
             {
                 self.later(at, Act::Strike(fault));
             }
@@ -206,6 +209,7 @@ impl State {
         self.faults.plan.replace(&[], &mut self.faults.origins);
         control::disarm();
         control::reseed(seed);
+        self.wake_anchored();
     }
 
     /// Handles the deadline of the run, which counts from the end of the faults and the calls.
@@ -217,8 +221,11 @@ impl State {
         let limit = self.options.finish_timeout;
         let waiting = if self.clients.open > 0 { nanos(case.clients.give_up) } else { 0 };
         let planned = case.calls.iter().map(|call| call.at).fold(case.heal_at, Duration::max);
-        let idle_from =
-            nanos(planned).max(self.clients.last_call + waiting).max(self.faults.recovered_at);
+        let held = self.clients.queues.queued().filter_map(|call| self.wait_limit(call));
+        let idle_from = held
+            .fold(nanos(planned), u64::max)
+            .max(self.clients.last_call + waiting)
+            .max(self.faults.recovered_at);
         let due = idle_from + nanos(limit.unwrap_or(case.end_at - case.heal_at));
         if self.overtime.is_none() && due > kernel::now() {
             self.agenda.add(due, Due::End);
@@ -438,6 +445,7 @@ impl Cluster for State {
             for node in (0..self.size() as u16).map(NodeId).filter(|it| !stopped.contains(it)) {
                 self.arm(Some(origin), Some(node));
             }
+            self.reach(origin, false);
         }
     }
 
@@ -453,6 +461,7 @@ impl Cluster for State {
         let text = || "all faults end".to_owned();
         self.note(EventKind::Heal, NodeId(0), Some(Origin::Heal), &0u8, text);
         self.notify();
+        self.wake_anchored();
         self.faults.heal_origin
     }
 

@@ -22,6 +22,8 @@ pub(super) enum Due {
     Deployed,
     /// A call of this client may start.
     Call(u16),
+    /// The call with this id need not wait for its anchor any longer.
+    Release(u32),
     /// Nothing happens, but the scheduler or the branch point waits for this time.
     Wake,
     /// The deadline of the run.

@@ -65,12 +65,18 @@ impl State {
         }
     }
 
-    /// Tags the operations that a history's checker has cited, or that the verdict names.
-    fn mark_cited(&self, events: &mut [RunEvent], verdict: &Verdict) {
-        let Some(anomaly) = verdict.anomaly() else { return };
+    /// Returns the calls that a history's checker has cited, or that the verdict names.
+    pub(super) fn cited_calls(&self, verdict: &Verdict) -> Vec<u32> {
         let number = |text: &str| text.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok();
-        let named: Vec<u32> = anomaly.message.split("call ").skip(1).filter_map(number).collect();
-        let calls = if self.driven.history.is_some() { &self.driven.cited } else { &named };
+        match verdict.anomaly() {
+            None => Vec::new(),
+            Some(_) if self.driven.history.is_some() => self.driven.cited.clone(),
+            Some(anomaly) => anomaly.message.split("call ").skip(1).filter_map(number).collect(),
+        }
+    }
+
+    fn mark_cited(&self, events: &mut [RunEvent], verdict: &Verdict) {
+        let calls = self.cited_calls(verdict);
         for event in events.iter_mut().filter(|event| event.what == EventKind::Invoke) {
             if matches!(event.origin, Some(Origin::Call(id)) if calls.contains(&id)) {
                 event.set_tag(Tag::Cited);

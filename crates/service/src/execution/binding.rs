@@ -12,6 +12,7 @@ use super::scheduler::Draft;
 use super::state::{SharedRun, State};
 use crate::engine::protocol::Snapshots;
 use crate::engine::{Attempt, Course, Job};
+use crate::scenario::anchors::{self, Anchor};
 use crate::scenario::config::CaseSettings;
 use crate::scenario::timing::recovery_time;
 use crate::scenario::{ServiceCase, starts};
@@ -116,13 +117,15 @@ impl SharedRun {
     }
 
     /// Offers a snapshot from which clients with other numbers of operations can start. A search
-    /// never changes those. Without a shared start, this is the run's first offer.
+    /// never changes those, but the shrinker that follows it does. Without a shared start, this is
+    /// the run's first offer.
     pub(super) fn offer_before_clients(&self) {
         let state = self.state();
         let wanted = state.binding.order.as_ref().and_then(|it| it.lock().job.snapshots);
         let is_pending = state.binding.is_pending;
         drop(state);
-        if matches!(wanted, Some(Snapshots::Until(end)) if is_pending || kernel::now() < end) {
+        let is_early = matches!(wanted, Some(Snapshots::Until(end)) if kernel::now() < end);
+        if is_early || is_pending && wanted.is_some() {
             kernel::offer_snapshot();
         }
     }
@@ -252,16 +255,30 @@ impl State {
             }
             Origin::Boot(_) | Origin::Heal => false,
         };
-        let is_future = |fault: &Fault| match fault.place {
-            Place::At(at) => nanos(at) > now,
-            Place::Call(id) => is_ahead(Origin::Call(id)),
-            Place::Effect { origin, .. } => origin.is_some_and(is_ahead),
-            Place::Message(address) => is_ahead(address.origin),
+        let is_future = |case: &ServiceCase, fault: &Fault| match (
+            anchors::find(case, Origin::Fault(fault.id)),
+            &fault.place,
+        ) {
+            (Some(anchor), _) => is_ahead(anchor.since),
+            (None, Place::At(at)) => nanos(*at) > now,
+            (None, Place::Call(id)) => is_ahead(Origin::Call(*id)),
+            (None, Place::Effect { origin, .. }) => origin.is_some_and(is_ahead),
+            (None, Place::Message(address)) => is_ahead(address.origin),
         };
-        (0..old.faults.len().max(new.faults.len())).all(|index| {
-            let pair = [old.faults.get(index), new.faults.get(index)];
-            pair[0] == pair[1] || pair.into_iter().flatten().all(is_future)
-        })
+        // An anchor has also acted if it has held back a call that is due.
+        let started = |case: &ServiceCase| {
+            let is_due = |part| {
+                case.calls.iter().any(|it| Origin::Call(it.id) == part && nanos(it.at) <= now)
+            };
+            let has_acted = |it: &&Anchor| !is_ahead(it.since) || it.places.is_some_and(is_due);
+            anchors::of(case).filter(has_acted).cloned().collect::<Vec<_>>()
+        };
+        let is_same = |index: usize| {
+            let pair =
+                [old, new].map(|case| case.faults.get(index).map(|it| (it, is_future(case, it))));
+            pair[0] == pair[1] || pair.into_iter().flatten().all(|(_, is_future)| is_future)
+        };
+        (0..old.faults.len().max(new.faults.len())).all(is_same) && started(old) == started(new)
     }
 
     fn has_same_past_calls(
@@ -305,14 +322,17 @@ impl State {
         let (case, taken) = (&order.job.case, self.taken_calls());
         self.faults.plan.revise(&case.faults, &mut self.faults.origins);
         self.clients.queues.replace(case.calls.iter().filter(|call| !taken.contains(&call.id)));
+        self.case = Some(case.clone());
         let faults = (0..case.faults.len()).filter_map(|index| {
-            let key = (self.faults.plan.time(index)?, FAULT_RANKS + index as u64);
+            let key = (self.fault_time(index)?, FAULT_RANKS + index as u64);
             Some((key, Due::Act(Act::Strike(index))))
         });
-        let calls = (CALL_RANKS..).zip(&case.calls);
-        let calls = calls.map(|(rank, call)| ((nanos(call.at), rank), Due::Call(call.client)));
-        self.agenda.replace_case(faults.chain(calls), after);
-        self.case = Some(case.clone());
+        let calls = (CALL_RANKS..).zip(&case.calls).flat_map(|(rank, call)| {
+            let times = [nanos(call.at)].into_iter().chain(self.wait_limit(call));
+            times.map(move |at| ((at, rank), Due::Call(call.client)))
+        });
+        let actions: Vec<_> = faults.chain(calls).collect();
+        self.agenda.replace_case(actions.into_iter(), after);
         self.set_course(order);
     }
 }

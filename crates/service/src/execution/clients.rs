@@ -99,12 +99,20 @@ pub(super) struct Queues {
     pub(super) are_dismissed: bool,
     /// For each call that has ended, when it did, and whether it was answered.
     pub(super) ends: BTreeMap<u32, (u64, bool)>,
+    /// When a client has taken each call.
+    pub(super) taken: BTreeMap<u32, u64>,
 }
 
 impl Queues {
     /// Takes a client's next call, even if it is not due yet.
     pub(super) fn pop(&mut self, client: u16) -> Option<Call<Data>> {
-        self.calls.get_mut(&client)?.pop_front()
+        let call = self.calls.get_mut(&client)?.pop_front()?;
+        self.taken.insert(call.id, kernel::now());
+        Some(call)
+    }
+
+    pub(super) fn next(&self, client: u16) -> Option<&Call<Data>> {
+        self.calls.get(&client)?.front()
     }
 
     pub(super) fn queued(&self) -> impl Iterator<Item = &Call<Data>> {
@@ -181,13 +189,14 @@ impl SharedRun {
             return Some(call);
         }
         poll_fn(|cx| {
-            let queues = &mut self.state().clients.queues;
-            let calls = queues.calls.entry(client).or_default();
-            if calls.front().is_some_and(|call| nanos(call.at) <= kernel::now())
-                || queues.are_dismissed
-            {
+            let state = &mut *self.state();
+            let is_due =
+                |call: &Call<Data>| nanos(call.at) <= kernel::now() && !state.is_held(call);
+            let is_ready = state.clients.queues.next(client).is_some_and(is_due);
+            let queues = &mut state.clients.queues;
+            if is_ready || queues.are_dismissed {
                 queues.idle.remove(&client);
-                return Poll::Ready(calls.pop_front());
+                return Poll::Ready(queues.pop(client));
             }
             queues.idle.insert(client, cx.waker().clone());
             Poll::Pending
@@ -272,6 +281,7 @@ impl SharedRun {
         state.note(EventKind::Invoke, node, Some(Origin::Call(call.id)), &about, || text);
         state.clients.record(call, process, number, What::Invoke(call.op.clone()));
         state.plan_service_faults(Some(call.id));
+        state.reach(Origin::Call(call.id), false);
         number
     }
 
@@ -301,6 +311,7 @@ impl SharedRun {
         let has_failed = kind != EventKind::Ok && !state.driven.refused.remove(&call.id);
         state.check_availability(node, call.id, has_failed.then_some(&about.1));
         state.clients.record(call, process, number, what);
+        state.reach(Origin::Call(call.id), true);
         next
     }
 }
@@ -328,7 +339,9 @@ impl State {
 
     pub(super) fn plan_call(&mut self, call: Call<Data>) {
         if self.has_exact_calls() {
-            self.agenda.add(nanos(call.at), Due::Call(call.client));
+            for at in [nanos(call.at)].into_iter().chain(self.wait_limit(&call)) {
+                self.agenda.add(at, Due::Call(call.client));
+            }
         }
         self.clients.queues.push(call);
     }

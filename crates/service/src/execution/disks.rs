@@ -1,12 +1,15 @@
 //! Tells the kernel which system calls and packets trigger a case's faults, and carries out the
 //! case's power losses.
 
+use super::secrets::SECRETS;
 use super::state::State;
 use super::trace::RunEvent;
+use crate::scenario::anchors;
 use crate::scenario::config::{Config, LostWrite, PlacedError};
 use crate::scenario::event::EventData;
 use kernel::{Action, Fate, Loss, PacketFault, PacketTrigger, Profile, Trigger, Unsynced, control};
 use node::{NodeId, mix};
+use std::collections::BTreeMap;
 use world::parts::{Lost, Syscall, Tag, nanos};
 use world::{Address, EventKind, Kind, Origin, Place};
 
@@ -41,6 +44,7 @@ impl State {
         };
         for (index, fault) in case.faults.iter().enumerate() {
             match fault.place {
+                _ if anchors::find(case, Origin::Fault(fault.id)).is_some() => {}
                 Place::Effect { edge, node, ref effect, origin, nth } if is_due(origin, node) => {
                     let Some(machine) = self.machines.get(node.index()) else { continue };
                     let (calls, action) = (Syscall::matching(effect), Action::Stop(edge, index));
@@ -76,7 +80,10 @@ impl State {
         match (&choices.lost, choices.loss_seed, usual) {
             (Some(lost), ..) => {
                 let now = lost.iter().filter(|it| Origin::Fault(it.fault) == cause);
-                Loss::Listed(now.map(|it| Lost { write: it.write, sectors: it.sectors }).collect())
+                let convert = |it: &LostWrite| {
+                    (it.file.clone(), Lost { write: it.write, sectors: it.sectors })
+                };
+                Loss::ByFile(now.map(convert).collect())
             }
             (None, Some(seed), Loss::Part) => Loss::Drawn(mix(case.seed.0, seed.into())),
             (None, _, usual) => usual,
@@ -89,7 +96,9 @@ impl State {
             return;
         }
         self.catch_up();
+        let mut counts = BTreeMap::<String, u32>::new();
         for write in writes {
+            let in_file = *counts.entry(write.path.clone()).and_modify(|it| *it += 1).or_default();
             let index = self.trace.events.len();
             let (kept, (text, path)) = (write.fate == Fate::Kept, write.describe());
             self.note(EventKind::Mark, node, Some(cause), &text, || text.clone());
@@ -101,11 +110,10 @@ impl State {
             }
             if let Origin::Fault(fault) = cause {
                 let sectors = if let Fate::Torn { sectors, .. } = write.fate { sectors } else { 0 };
-                self.trace.tag(EventData::LostWrite(LostWrite {
-                    fault,
-                    write: write.index,
-                    sectors,
-                }));
+                // A saved case must not contain a secret.
+                let file = Some(write.path.clone()).filter(|it| SECRETS.masked(it) == *it);
+                let write = if file.is_some() { in_file } else { write.index };
+                self.trace.tag(EventData::LostWrite(LostWrite { fault, file, write, sectors }));
             }
             // Evidence has a line of its own, because a story cuts long lines off.
             let mut evidence = Vec::new();

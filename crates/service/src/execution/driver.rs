@@ -503,7 +503,9 @@ impl Driver {
 
     /// Gives up a call for which the client has no operation.
     pub fn skip(&self, Turn(call): Turn) {
-        self.0.state().clients.queues.finish(call, false);
+        let mut state = self.0.state();
+        state.clients.queues.finish(call, false);
+        [false, true].into_iter().for_each(|has_ended| state.reach(Origin::Call(call), has_ended));
     }
 
     /// Records the start of an operation. Without a turn, no fault is aimed at it.

@@ -8,6 +8,7 @@
 //! - `agenda`: the actions that are due at fixed times
 //! - `adversary`: injects the faults, and ends them at the heal
 //! - `service_faults`: injects the faults that only services have
+//! - `anchors`: faults, calls and preemptions that follow an event
 //! - `disks`: faults at system calls and on packets, and what power losses discard
 //! - `clients`: makes the calls, and records the history
 //! - `attempts`: retries and duplicates of a request
@@ -33,6 +34,7 @@
 
 mod adversary;
 mod agenda;
+mod anchors;
 mod annotations;
 mod attempts;
 mod binding;
@@ -70,7 +72,7 @@ pub use kernel::exit;
 pub(crate) use kernel::{disable_aslr, fork_each, gaps, hide_outputs};
 pub(crate) use logs::capture_logs;
 pub(crate) use run::{declare, run};
-pub(crate) use setup::{disk_hashes, export_disks, import_disks};
+pub(crate) use setup::{disk_hashes, export_disks, import_disks, map_disks, store_disks};
 pub(crate) use state::SharedRun;
 pub(crate) use tokio::time::sleep;
 

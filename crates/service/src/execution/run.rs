@@ -9,6 +9,7 @@ use super::{logs, panics, probes, setup, snapshots};
 use crate::engine::{Detail, Job, Ran, Server, Shown};
 use crate::evidence::Fact;
 use crate::options::Options;
+use crate::scenario::anchors::Insight;
 use crate::scenario::{FirstRun, Service, starts};
 use crate::trial::{Body, Trial};
 use checkers::{Anomaly, Verdict};
@@ -154,7 +155,7 @@ fn run_unmasked(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>)
         let outcome = conclude(&mut shared.state(), verdict, sources);
         let evidence = shared.state().take_evidence();
         shared.state().keep_disk(None);
-        (shared, outcome, evidence, calls, inputs, control::lookups())
+        (shared, outcome, evidence, calls, inputs, control::lookups(), control::effects())
     };
     let ran = kernel::simulate_with_snapshots(config, simulation, &mut |paused| {
         let served = server.map(|server| snapshots::serve(paused, &order, server));
@@ -168,7 +169,7 @@ fn run_unmasked(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>)
         state.bind_for_report();
         state.scheduled_case(draft.as_ref()?)
     };
-    let (shared, outcome, evidence, calls, inputs, lookups) = match ran {
+    let (shared, outcome, evidence, calls, inputs, lookups, effects) = match ran {
         Ok(ran) => ran,
         Err(halt) => {
             let scheduled = SharedRun::current().and_then(|it| finish(&mut *it.try_state()?));
@@ -178,16 +179,19 @@ fn run_unmasked(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>)
     let state = &mut *shared.state();
     let scheduled = finish(state);
     let (mut record, mut events, mut drift) = (Record::default(), Vec::new(), Vec::new());
+    let mut insight = Insight::default();
     if detail != Detail::Outcome {
         record.missed = state.faults.plan.missed().cloned().collect();
         record.drawn = std::mem::take(&mut state.trace.drawn);
         drift = state.missed_service_faults();
+        insight = state.insight(effects, &outcome.verdict);
     }
     if detail == Detail::Data {
         events = state.take_data();
     } else if detail != Detail::Outcome {
         // Tests run in the folder of their package.
-        let package = sources.then(|| std::env::current_dir().unwrap_or_default());
+        let package =
+            (detail == Detail::Sources).then(|| std::env::current_dir().unwrap_or_default());
         let machines: Vec<_> = state.kernel_ids().collect();
         events = logs::merge(state.take_events(package.as_deref()), &machines);
         state.warn_of_stray_writes(&mut events);
@@ -202,7 +206,18 @@ fn run_unmasked(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>)
     record.events = events.into_iter().map(|event| event.trace).collect();
     let inputs = inputs.into_iter().filter(|_| is_cold && (sources || !outcome.verdict.holds()));
     let inputs = inputs.map(|(path, host)| (path, host.to_string_lossy().into_owned())).collect();
-    Ran { outcome, evidence, record, payloads, drift, scheduled, inputs, refusal, exported }
+    Ran {
+        outcome,
+        evidence,
+        record,
+        payloads,
+        insight,
+        drift,
+        scheduled,
+        inputs,
+        refusal,
+        exported,
+    }
 }
 
 /// Returns the settings with which the kernel starts a job.
@@ -222,6 +237,7 @@ fn configure(
         deadline: *deadline,
         backtraces: *detail == Detail::Sources,
         snapshots: snapshots.is_some(),
+        logs_effects: true,
         echo: shown.echo,
         strace: shown.strace.clone(),
         mask: Secrets::for_kernel(options),

@@ -1,7 +1,7 @@
 //! Prepared disks. The first run of a test's body makes them, and every later run starts from them.
 //!
-//! Each step, a setup command or a host directory, gives an image of the whole disk. A fork server
-//! gets the images before it forks, so its cases share their pages until they change one.
+//! Each step, a setup command or a host directory, gives an image of the whole disk. All fork
+//! servers map one file with the images, so cases share their pages until they change one.
 
 use super::jobs::show;
 use super::state::{SharedRun, State};
@@ -11,7 +11,10 @@ use explorer::output::describe_output;
 use kernel::{Image, control};
 use node::NodeId;
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::fs::File;
+use std::io;
+use std::os::fd::AsRawFd as _;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
 
@@ -47,6 +50,28 @@ pub(crate) fn export_disks() -> (Vec<String>, Vec<u8>) {
 pub(crate) fn import_disks(names: Vec<String>, bytes: &[u8]) {
     PREPARED
         .get_or_init(|| names.into_iter().zip(Image::decode(bytes).unwrap_or_default()).collect());
+}
+
+/// Writes the images to a temporary file, if there are any. Returns their names, and a path at
+/// which other processes can open the file for as long as it stays open here.
+pub(crate) fn store_disks() -> io::Result<Option<(Vec<String>, PathBuf, File)>> {
+    let (names, images): (_, Vec<_>) = PREPARED.get().cloned().into_iter().flatten().unzip();
+    if images.is_empty() {
+        return Ok(None);
+    }
+    let file = Image::store(&images)?;
+    let path = format!("/proc/{}/fd/{}", std::process::id(), file.as_raw_fd());
+    Ok(Some((names, path.into(), file)))
+}
+
+/// Takes over the result of [`store_disks`].
+pub(crate) fn map_disks(stored: Option<(Vec<String>, PathBuf)>) -> io::Result<()> {
+    let mut images = BTreeMap::new();
+    if let Some((names, path)) = stored {
+        images.extend(names.into_iter().zip(Image::map(&File::open(path)?)?));
+    }
+    PREPARED.get_or_init(|| images);
+    Ok(())
 }
 
 /// Returns the name and the hash of each image.

@@ -2,6 +2,7 @@
 
 use super::adversary::Adversary;
 use super::agenda::Agenda;
+use super::anchors::Anchored;
 use super::binding::Binding;
 use super::clients::Clients;
 use super::driver::Driven;
@@ -54,6 +55,7 @@ pub(super) struct State {
     pub(super) agenda: Agenda,
     pub(super) faults: Adversary,
     pub(super) service: ServiceFaults,
+    pub(super) anchored: Anchored,
     pub(super) decisions: Decisions,
     pub(super) trace: Trace,
     pub(super) collector: Collector,
@@ -107,6 +109,7 @@ impl SharedRun {
             agenda: Agenda::default(),
             faults: Adversary::new(case),
             service: ServiceFaults::default(),
+            anchored: Anchored::default(),
             decisions: Decisions::default(),
             trace: Trace::default(),
             collector: Collector::new(options.client_kind),

@@ -12,6 +12,7 @@ use super::repeats::{Site, merge_repeats};
 use super::state::State;
 use crate::evidence::Fact;
 use crate::scenario::event::EventData;
+use explorer::engine::Meaning;
 use kernel::{Activity, PacketFault, Record, control};
 use node::NodeId;
 use std::hash::Hash;
@@ -151,7 +152,7 @@ impl State {
             Activity::Send => (EventKind::Send, Some(Syscall::Send)),
             Activity::Receive => (EventKind::Receive, None),
             Activity::Preempt | Activity::Output => (EventKind::Mark, None),
-            Activity::Error => (EventKind::Fault, None),
+            Activity::Error | Activity::Hold => (EventKind::Fault, None),
             Activity::Break(id) | Activity::Lookup(id) => {
                 origin = Some(Origin::Fault(id));
                 if let Some(peer) = record.peer {
@@ -215,7 +216,8 @@ impl State {
             }
         }
         self.add(event, &(&text, payload));
-        syscall.into_iter().for_each(|call| self.trace.tag(EventData::Syscall(call)));
+        let hold = (activity == Activity::Hold).then_some(EventData::Story(Meaning::Preemption));
+        syscall.map(EventData::Syscall).or(hold).into_iter().for_each(|it| self.trace.tag(it));
     }
 
     /// Records a fault on a packet, and adds it to the packet's description. `index` is `None` for

@@ -1,6 +1,7 @@
 //! A machine's configuration in a case: its name, its thread preemptions, its `buggify` sites and
 //! its disk's behavior.
 
+use super::anchors::Anchor;
 use super::faults::ServiceFault;
 use super::{Service, ServiceCase};
 use node::{Rng, mix};
@@ -26,6 +27,8 @@ pub struct Config {
     pub(crate) faults: Vec<ServiceFault>,
     /// Only the first machine's value counts.
     pub(crate) case: CaseSettings,
+    /// The anchors of the whole case. Only the first machine's count.
+    pub(crate) anchors: Vec<Anchor>,
 }
 
 /// The settings of a whole case for which the exhaustive [`world::Case`] has no field.
@@ -123,12 +126,15 @@ pub(crate) struct Start {
 }
 
 /// An unsynced write that a power loss discards.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct LostWrite {
     /// The id of the fault that cuts the power.
     pub(crate) fault: u32,
-    /// The write's position among the disk's unsynced writes, from 0.
+    /// The path of its file, relative to the disk.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) file: Option<String>,
+    /// The write's position among the unsynced ones of that file, or else of the disk, from 0.
     pub(crate) write: u32,
     /// How many of its leading sectors survive.
     pub(crate) sectors: u32,
@@ -148,7 +154,8 @@ pub(crate) struct PlacedError {
 }
 
 #[derive(Serialize, Deserialize)]
-#[serde(untagged, deny_unknown_fields, expecting = "a machine's name, or its name and choices")]
+#[serde(untagged, deny_unknown_fields, expecting = "expected a name, or valid choices and anchors")]
+#[expect(clippy::large_enum_variant, reason = "it exists only during serialization")]
 enum Saved {
     Plain(Name),
     Full {
@@ -159,6 +166,8 @@ enum Saved {
         faults: Vec<ServiceFault>,
         #[serde(default, skip_serializing_if = "is_default")]
         case: CaseSettings,
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        anchors: Vec<Anchor>,
     },
 }
 
@@ -166,7 +175,9 @@ impl From<Saved> for Config {
     fn from(saved: Saved) -> Self {
         match saved {
             Saved::Plain(name) => name.into(),
-            Saved::Full { name, choices, faults, case } => Self { name, choices, faults, case },
+            Saved::Full { name, choices, faults, case, anchors } => {
+                Self { name, choices, faults, case, anchors }
+            }
         }
     }
 }
@@ -174,15 +185,19 @@ impl From<Saved> for Config {
 impl From<Config> for Saved {
     fn from(config: Config) -> Self {
         let is_plain = config == config.name.clone().into();
-        let Config { name, choices, faults, case } = config;
-        if is_plain { Self::Plain(name) } else { Self::Full { name, choices, faults, case } }
+        let Config { name, choices, faults, case, anchors } = config;
+        if is_plain {
+            Self::Plain(name)
+        } else {
+            Self::Full { name, choices, faults, case, anchors }
+        }
     }
 }
 
 impl From<Name> for Config {
     fn from(name: Name) -> Self {
-        let (choices, faults, case) = Default::default();
-        Self { name, choices, faults, case }
+        let (choices, faults, case, anchors) = Default::default();
+        Self { name, choices, faults, case, anchors }
     }
 }
 
@@ -191,7 +206,7 @@ impl Config {
     pub(crate) fn remove_faults(&mut self) {
         let Choices { disk, posix, exact_calls, unpaced, start, .. } = self.choices;
         self.choices = Choices { disk, posix, exact_calls, unpaced, start, ..Choices::default() };
-        self.faults.clear();
+        (self.faults, self.anchors) = Default::default();
     }
 }
 
@@ -233,6 +248,10 @@ pub(crate) struct Firing {
 }
 
 impl Choices {
+    pub(crate) fn stop_preempting(&mut self) {
+        (self.preempt_one_in, self.slow, self.preempt) = (None, false, Vec::new());
+    }
+
     pub(crate) fn preempts_at_random(&self) -> bool {
         self.preempt_one_in.is_some() || self.slow
     }

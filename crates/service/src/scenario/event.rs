@@ -1,5 +1,6 @@
 //! What a trace event means to the shrinker, the scheduler and the story, as opposed to a reader.
 
+use super::anchors::Insight;
 use super::config::{Firing, LostWrite, Preemption};
 use explorer::engine::{Meaning, Traced};
 use serde::{Deserialize, Serialize};
@@ -20,10 +21,17 @@ pub(crate) enum EventData {
 /// The payloads of a run's events, by their indices.
 pub(crate) type Payloads = BTreeMap<usize, EventData>;
 
+/// The contents of [`Traced::data`].
+#[derive(Default)]
+pub(crate) struct RunData {
+    pub(crate) payloads: Payloads,
+    pub(crate) insight: Insight,
+}
+
 impl EventData {
     /// Iterates over the events of a run, each with its payload.
     pub(crate) fn of(run: &Traced) -> impl Iterator<Item = (&TraceEvent, Option<&Self>)> {
-        let payloads = run.data.downcast_ref::<Payloads>();
+        let payloads = run.data.downcast_ref::<RunData>().map(|data| &data.payloads);
         let events = run.record.events.iter().enumerate();
         events.map(move |(index, event)| (event, payloads.and_then(|all| all.get(&index))))
     }

@@ -37,7 +37,13 @@ impl Service {
             *source = (!unused.is_empty()).then(|| unused.remove(0));
         }
         rearrange(&mut repro.case, &sources, &names);
-        Some((SavedCase { text: repro.to_text().ok()?, ..saved.clone() }, has_lost))
+        Some((
+            SavedCase {
+                text: repro.to_text().ok()? + &repro::tables(&saved.text),
+                ..saved.clone()
+            },
+            has_lost,
+        ))
     }
 }
 
@@ -58,11 +64,12 @@ fn rearrange(case: &mut ServiceCase, sources: &[Option<usize>], names: &[Name]) 
         case.nodes.push(Config { name: name.clone(), ..config });
     }
     // The first machine also has the settings of the clients.
-    if let (Some(first), Some(Config { choices, case, .. })) = (case.nodes.first_mut(), old.first())
+    if let (Some(first), Some(Config { choices, case, anchors, .. })) =
+        (case.nodes.first_mut(), old.first())
     {
         first.choices.exact_calls = choices.exact_calls;
         first.choices.unpaced = choices.unpaced;
         first.choices.start = choices.start;
-        first.case = *case;
+        (first.case, first.anchors) = (*case, anchors.clone());
     }
 }

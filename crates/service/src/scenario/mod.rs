@@ -1,5 +1,6 @@
 //! Presents a service as a [`Scenario`], so that campaigns, the shrinker and repros work with it.
 
+pub(crate) mod anchors;
 pub(crate) mod config;
 pub(crate) mod event;
 pub(crate) mod faults;
@@ -19,7 +20,8 @@ use crate::evidence::{Fact, Ledger};
 use crate::trial::Workload;
 use crate::{KINDS, Options, sequence};
 use checkers::{Anomaly, Verdict};
-use explorer::scenario::ConfigShrinker;
+use explorer::engine::Traced;
+use explorer::scenario::{Candidates, Pass};
 use explorer::{Expected, Run, Scenario, Shape};
 use node::{Cx, Node, NodeId, RequestId};
 use proptest::strategy::{Just, Strategy};
@@ -29,6 +31,9 @@ use std::sync::Arc;
 use std::time::Duration;
 use world::parts::{AnyKind, ServiceKind};
 use world::{Case, FaultKind, Faults, Kind};
+
+/// The most runs with which a test that has programs shrinks a failure, unless it says otherwise.
+const SHRINK_RUNS: u64 = 150;
 
 /// A placeholder [`Node`] that only supplies the type parameters of a service's cases. It never
 /// runs.
@@ -159,10 +164,11 @@ impl Scenario for Service {
         if left < usize::from(*self.group(name)?.count.start()) {
             return None;
         }
-        let (start, case, mut nodes) = (nodes[0].choices.start, nodes[0].case, nodes.to_vec());
+        let (old, mut nodes) = (&nodes[0], nodes.to_vec());
         nodes.remove(node.index());
         if let Some(first) = nodes.first_mut() {
-            (first.choices.start, first.case) = (start, case);
+            (first.choices.start, first.case) = (old.choices.start, old.case);
+            first.anchors = old.anchors.clone();
         }
         Some(nodes)
     }
@@ -230,10 +236,20 @@ impl Scenario for Service {
         (self.workload.show)(op).unwrap_or_default()
     }
 
-    fn shrink_configs(&self, nodes: &[Config], with: ConfigShrinker<'_, Config>) {
-        let shared = self.shares_starts().then(|| starts::added(nodes, self));
-        let shared = shared.flatten().filter(|shared| (with.offer)(shared.clone()));
-        shrink::shrink(shared.as_deref().unwrap_or(nodes), with);
+    fn has_slow_runs(&self) -> bool {
+        self.runs_programs
+    }
+
+    fn shrink_runs(&self) -> Option<u64> {
+        self.options.shrink_runs.or(self.runs_programs.then_some(SHRINK_RUNS))
+    }
+
+    fn shrink_pass(&self, pass: Pass, case: ServiceCase, with: Candidates<'_, ServiceCase>) {
+        shrink::run(self, pass, case, with);
+    }
+
+    fn neighbors(&self, case: &ServiceCase, run: &Traced) -> Vec<(String, ServiceCase)> {
+        anchors::neighbors(case, &anchors::Timeline::new(case, run), self)
     }
 
     /// Checks that each operation has the test's type, and that each group's size is in range.

@@ -5,7 +5,7 @@
 
 use super::config::{CaseSettings, Choices, Config, Start};
 use super::timing::{self, CALL_TIMEOUT};
-use super::{Service, ServiceCase};
+use super::{Service, ServiceCase, anchors};
 use node::{Rng, mix};
 use std::time::Duration;
 use world::case::Clients;
@@ -97,7 +97,7 @@ pub(crate) fn prefix(case: &ServiceCase) -> Option<ServiceCase> {
         let Choices { disk, posix, exact_calls, start, .. } = *choices;
         let choices = Choices { disk, posix, exact_calls, start, ..Choices::default() };
         let case = CaseSettings { extra_wait_s: None, ..*case };
-        Config { name: name.clone(), choices, faults: Vec::new(), case }
+        Config { choices, case, ..name.clone().into() }
     };
     Some(ServiceCase {
         version: case.version,
@@ -115,10 +115,11 @@ pub(crate) fn prefix(case: &ServiceCase) -> Option<ServiceCase> {
     })
 }
 
-/// Returns a case without its calls and faults, and also without its choices of lost writes unless
-/// `with_losses` is set.
+/// Returns a case without its calls, faults and anchors, and also without its choices of lost
+/// writes unless `with_losses` is set.
 pub(crate) fn settings(case: &ServiceCase, with_losses: bool) -> ServiceCase {
     let mut settings = ServiceCase { calls: Vec::new(), faults: Vec::new(), ..case.clone() };
+    settings.nodes.iter_mut().for_each(|node| node.anchors.clear());
     for node in settings.nodes.iter_mut().filter(|_| !with_losses) {
         (node.choices.lost, node.choices.loss_seed) = (None, None);
     }
@@ -132,14 +133,17 @@ pub(crate) fn divergence(one: &ServiceCase, other: &ServiceCase) -> Duration {
     }
     let call_time = |id| one.calls.iter().find(|call| call.id == id).map(|call| call.at);
     let fault_time = |fault: &Fault| match fault.place {
-        Place::At(at) => Some(at),
+        Place::At(at) => match anchors::find(one, Origin::Fault(fault.id)).map(|it| it.since) {
+            Some(Origin::Call(id)) => call_time(id),
+            _ => Some(at),
+        },
         Place::Call(id) | Place::Effect { origin: Some(Origin::Call(id)), .. } => call_time(id),
         Place::Message(world::Address { origin: Origin::Call(id), .. }) => call_time(id),
         Place::Effect { .. } | Place::Message(_) => None,
     };
     let mut times = Vec::new();
     for (case, other) in [(one, other), (other, one)] {
-        let same_losses = case.nodes == other.nodes;
+        let same_losses = settings(case, true) == settings(other, true);
         let is_shared = |(index, fault): &(usize, &Fault)| {
             other.faults.get(*index) == Some(*fault)
                 && (same_losses || fault.kind.kind() != FaultKind::PowerLoss)

@@ -16,10 +16,21 @@ fn tribunal(folder: &Path, words: &str) -> (Option<i32>, String) {
 
 /// Like [`tribunal`], for the service of another test.
 pub(crate) fn tribunal_for(test: &str, folder: &Path, words: &str) -> (Option<i32>, String) {
+    tribunal_with(test, folder, words, &[])
+}
+
+/// Like [`tribunal_for`], with these variables.
+pub(crate) fn tribunal_with(
+    test: &str,
+    folder: &Path,
+    words: &str,
+    variables: &[(&str, &str)],
+) -> (Option<i32>, String) {
     let words: Vec<_> = ["tribunal"].into_iter().chain(words.split(' ')).collect();
     let output = folder.join("output");
     let status = Command::new(std::env::current_exe().unwrap())
         .args([test, "--exact", "--include-ignored", "--nocapture"])
+        .envs(variables.iter().copied())
         .env("TRIBUNAL_ROLE", "command")
         .env("TRIBUNAL_ARGUMENTS", format!(r#"{{"words": {words:?}, "here": {folder:?}}}"#))
         // In this role, the program prints to the file that it gets as its input.

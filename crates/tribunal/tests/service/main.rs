@@ -20,6 +20,7 @@ mod common;
 mod contention;
 mod drift;
 mod duplicates;
+mod edits;
 mod effects;
 mod evidence;
 mod green;

@@ -186,7 +186,7 @@ fn an_open_case_that_passes_says_so() {
     let mended = Keeps { name: "open", syncs: true };
     edit(&saved, "nodes = [false]", "nodes = [true]");
     let told = panic_of(|| replay(&mended, &saved));
-    assert!(told.contains("open, but it passes: set its status to \"fixed\""), "{told}");
+    assert!(told.contains("open, but it passes") && told.contains("mark-fixed"), "{told}");
     // And so does a trial, before anything else would.
     let root = saved.ancestors().nth(2).expect("the folder of repros");
     let trial = tribunal::explore_with(&mended, Budget::seeds(50), root);

@@ -5,6 +5,7 @@
 mod blocks;
 mod checks;
 mod ci;
+mod edits;
 mod evidence;
 mod faults;
 mod guides;
@@ -163,8 +164,8 @@ fn the_template_fails_replays_from_a_copy_and_holds_once_fixed() {
     second.expect("test", 1, &["still fails"]);
 
     second.edit("server.py", "# sync_directory()", "sync_directory()");
-    second.expect("test --seeds 2", 2, &["set its status to \"fixed\""]);
-    second.edit(&saved, "status = \"open\"", "status = \"fixed\"");
+    second.expect("test --seeds 2", 2, &["tribunal mark-fixed"]);
+    second.expect(&format!("mark-fixed {saved}"), 0, &["must do so from now on"]);
     second.expect("test --seeds 10", 0, &["replaying", "HOLDS", "the history"]);
 }
 

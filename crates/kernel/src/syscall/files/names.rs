@@ -9,7 +9,7 @@ use world::parts::Syscall;
 
 pub(crate) fn mkdirat(call: &mut Call<'_>, directory: i32, path: Addr, mode: u32) -> SysResult {
     let at = call.parent_at(directory, path)?;
-    call.enter_disk(Syscall::Create, at.directory())?;
+    call.enter_name(Syscall::Create, &at.slot)?;
     call.kernel.create(call.here, &at, Body::Directory(Directory::default()), mode & 0o1777)?;
     Ok(0)
 }
@@ -23,7 +23,7 @@ pub(crate) fn mknodat(call: &mut Call<'_>, directory: i32, path: Addr, mode: u32
         _ => return fail(libc::EINVAL),
     };
     let at = call.parent_at(directory, path)?;
-    call.enter_disk(Syscall::Create, at.directory())?;
+    call.enter_name(Syscall::Create, &at.slot)?;
     call.kernel.create(call.here, &at, body, mode & 0o7777)?;
     Ok(0)
 }
@@ -36,7 +36,7 @@ pub(crate) fn symlinkat(
 ) -> SysResult {
     let target = call.path(target)?;
     let at = call.parent_at(directory, path)?;
-    call.enter_disk(Syscall::Create, at.directory())?;
+    call.enter_name(Syscall::Create, &at.slot)?;
     call.kernel.create(call.here, &at, Body::Symlink(target), 0o777)?;
     Ok(0)
 }
@@ -53,7 +53,7 @@ pub(crate) fn linkat(
     let nofollow = if flags & libc::AT_SYMLINK_FOLLOW == 0 { libc::AT_SYMLINK_NOFOLLOW } else { 0 };
     let inode = simulated(call.inode_at(from_directory, from, flags | nofollow))?;
     let at = simulated(call.parent_at(to_directory, to))?;
-    call.enter_disk(Syscall::Create, at.directory())?;
+    call.enter_name(Syscall::Create, &at.slot)?;
     call.kernel.link(call.here, inode, &at)?;
     Ok(0)
 }
@@ -61,7 +61,7 @@ pub(crate) fn linkat(
 pub(crate) fn unlinkat(call: &mut Call<'_>, directory: i32, path: Addr, flags: i32) -> SysResult {
     check_flags(flags, libc::AT_REMOVEDIR)?;
     let at = call.parent_at(directory, path)?;
-    call.enter_disk(Syscall::Unlink, at.directory())?;
+    call.enter_name(Syscall::Unlink, &at.slot)?;
     match flags {
         0 => call.kernel.unlink(call.here, &at)?,
         _ => call.kernel.remove_directory(call.here, &at)?,
@@ -98,7 +98,7 @@ pub(crate) fn renameat2(
     };
     let from = simulated(call.parent_at(from_directory, from))?;
     let to = simulated(call.parent_at(to_directory, to))?;
-    call.enter_disk(Syscall::Rename, to.directory())?;
+    call.enter_name(Syscall::Rename, &to.slot)?;
     call.kernel.rename(call.here, &from, &to, mode)?;
     Ok(0)
 }

@@ -59,7 +59,7 @@ pub(crate) fn openat(
     let (at, found) = call.kernel.find_entry(here, start, &path, follow, has(O_CREAT))?;
     let inode = match found {
         None if has(O_CREAT) => {
-            call.enter_disk(Syscall::Create, at.directory())?;
+            call.enter_name(Syscall::Create, &at.slot)?;
             call.kernel.create(here, &at, Body::File(File::default()), mode)?
         }
         None => return fail(libc::ENOENT),

@@ -94,7 +94,7 @@ pub(super) fn wait_for_sync(
             Ok(true)
         }
         None => {
-            call.enter(Syscall::Sync)?;
+            call.enter(Syscall::Sync, |call| call.file_label(target.inode()))?;
             let (mark, end) = call.kernel.start_sync(call.here, target);
             (call.progress.sync, call.progress.deadline) = (Some(mark), None);
             call.block_uninterruptibly(&[], Some(end))

@@ -146,7 +146,13 @@ pub(super) fn bind(call: &mut Call<'_>, fd: i32, address: Addr, len: u32) -> Sys
 }
 
 pub(super) fn listen(call: &mut Call<'_>, fd: i32, backlog: i32) -> SysResult {
-    with_socket(call, fd, |call, open| Ok(call.kernel.listen(open.socket, backlog).map(|()| 0)?))
+    with_socket(call, fd, |call, open| {
+        call.kernel.listen(open.socket, backlog)?;
+        if matches!(open.socket, Socket::Tcp(_)) && !call.progress.restarted {
+            call.note_effect(|_| "listen".to_owned())?;
+        }
+        Ok(0)
+    })
 }
 
 pub(super) fn accept(call: &mut Call<'_>, fd: i32, address: Addr, len: Addr) -> SysResult {

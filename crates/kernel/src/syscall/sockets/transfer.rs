@@ -5,6 +5,7 @@ use super::control::{self, Writer};
 use super::{Open, netlink, with_socket};
 use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
 use crate::id::FileId;
+use crate::log::{leading_words, preview_message};
 use crate::memory::{Addr, Buffers, Plain, Timespec, plain};
 use crate::net::options::{DEFAULT_BUFFER, Opt};
 use crate::net::{Address, Ancillary, Read, Socket};
@@ -96,6 +97,24 @@ fn fast_open(call: &mut Call<'_>, open: Open, to: &Address, wait: Wait) -> SysRe
     }
 }
 
+/// Describes a send for the label of its effect: its first words, and its destination.
+fn send_label(call: &Call<'_>, open: Open, payload: Payload<'_>, to: Option<&Address>) -> String {
+    let words = leading_words(&call.masked(preview_message(&payload.take(64).unwrap_or_default())));
+    // A word by itself is masked even if it is only a short piece of a secret.
+    let words: Vec<_> = words.split(' ').map(|word| call.masked(word.to_owned())).collect();
+    let words = words.join(" ");
+    let peer = match to.cloned().or_else(|| call.kernel.net.peer_address(open.socket).ok()) {
+        Some(Address::Inet(address)) => Some(address.ip().to_canonical()),
+        _ => None,
+    };
+    let name = match call.kernel.machines.iter().find(|it| Some(it.ip.into()) == peer) {
+        Some(machine) => &machine.name,
+        None if peer.is_some_and(|ip| ip.is_loopback()) => "localhost",
+        None => "elsewhere",
+    };
+    if words.is_empty() { format!("to {name}") } else { format!("{words:?} to {name}") }
+}
+
 fn send(
     call: &mut Call<'_>,
     open: Open,
@@ -114,7 +133,9 @@ fn send(
             return netlink::send(call, id, &payload.take(payload.len())?).map(|()| payload.len());
         }
         Socket::Unix(_) => {}
-        Socket::Tcp(_) | Socket::Udp(_) => call.enter(Syscall::Send)?,
+        Socket::Tcp(_) | Socket::Udp(_) => {
+            call.enter(Syscall::Send, |call| send_label(call, open, payload, to.as_ref()))?;
+        }
     }
     let wait = with_flags(open.sending, flags);
     ancillary.has_more = flags & libc::MSG_MORE != 0;

@@ -1,32 +1,13 @@
 //! Shrinks the machines' nondeterministic choices: preemptions, `buggify` calls, I/O errors and
 //! lost writes. Only those that the failure needs are kept.
 
-use super::config::{Choices, Config, Firing, LostWrite, Preemption};
-use super::event::EventData;
-use explorer::scenario::ConfigShrinker;
+use super::Shrinker;
+use crate::scenario::ServiceCase;
+use crate::scenario::config::{Choices, Config, Firing, LostWrite, Preemption};
+use crate::scenario::event::EventData;
 
 /// A machine's index, and one of its nondeterministic choices, such as a preemption.
 type Placed<T> = (usize, T);
-
-/// Simplifies the choices of a failing case.
-///
-/// An explicit choice is identified by a count, which shifts when an earlier operation is removed.
-/// So random choices are made explicit only once the rest of the case is minimal.
-pub(super) fn shrink(nodes: &[Config], with: ConfigShrinker<'_, Config>) {
-    let mut shrinker = Shrinker { best: nodes.to_vec(), with };
-    shrinker.list::<Preemption>(&[]);
-    shrinker.list::<Firing>(&[]);
-    shrinker.drop_io_errors();
-    shrinker.drop_evictions();
-    shrinker.simplify_faults();
-    if shrinker.with.is_minimal {
-        shrinker.minimize_losses();
-        shrinker.minimize::<Firing>();
-        shrinker.minimize::<Preemption>();
-    } else if shrinker.best.iter().any(|node| node.choices.buggify_seed.is_some()) {
-        shrinker.keep_one_site();
-    }
-}
 
 /// A kind of choice, such as a preemption, that a case either draws at random or lists explicitly.
 trait Choice: Clone {
@@ -46,7 +27,8 @@ impl Choice for Preemption {
     }
 
     fn set(choices: &mut Choices, list: Vec<Self>) {
-        (choices.preempt_one_in, choices.slow, choices.preempt) = (None, false, list);
+        choices.stop_preempting();
+        choices.preempt = list;
     }
 
     fn of(machine: usize, data: EventData) -> Option<Placed<Self>> {
@@ -87,69 +69,83 @@ impl Choice for LostWrite {
     }
 }
 
-struct Shrinker<'a> {
-    best: Vec<Config>,
-    with: ConfigShrinker<'a, Config>,
-}
-
 impl Shrinker<'_> {
+    /// Simplifies the choices of a failing case.
+    ///
+    /// An explicit choice is identified by a count, which shifts when an earlier operation is
+    /// removed. So random choices are made explicit only once the rest of the case `is_minimal`.
+    pub(super) fn simplify_choices(&mut self, is_minimal: bool) {
+        self.list::<Preemption>(&[]);
+        self.list::<Firing>(&[]);
+        self.drop_io_errors();
+        self.drop_evictions();
+        self.simplify_faults();
+        if is_minimal {
+            self.list_choices();
+        } else if self.best.nodes.iter().any(|node| node.choices.buggify_seed.is_some()) {
+            self.keep_one_site();
+        }
+    }
+
+    /// Replaces the random choices by short lists.
+    pub(super) fn list_choices(&mut self) {
+        self.minimize_losses();
+        self.minimize::<Firing>();
+        self.minimize::<Preemption>();
+    }
+
     /// Replaces all choices of one kind with `list`, and keeps the change if the case still fails.
     /// Returns whether it does.
     fn list<T: Choice>(&mut self, list: &[Placed<T>]) -> bool {
-        let mut nodes = self.best.clone();
+        let mut nodes = self.best.nodes.clone();
         for (index, node) in nodes.iter_mut().enumerate() {
             let own = list.iter().filter(|(node, _)| *node == index);
             T::set(&mut node.choices, own.map(|(_, choice)| choice.clone()).collect());
         }
-        self.offer(nodes)
+        self.offer_nodes(nodes)
     }
 
-    /// Keeps these configurations if the case still fails with them, and returns whether it does.
-    fn offer(&mut self, nodes: Vec<Config>) -> bool {
-        let fails = nodes == self.best || (self.with.offer)(nodes.clone());
-        if fails {
-            self.best = nodes;
-        }
-        fails
+    fn offer_nodes(&mut self, nodes: Vec<Config>) -> bool {
+        self.offer(ServiceCase { nodes, ..self.best.clone() })
     }
 
-    fn drop_io_errors(&mut self) {
-        for node in 0..self.best.len() {
-            for error in (0..self.best[node].choices.io_errors.len()).rev() {
-                let mut nodes = self.best.clone();
+    pub(super) fn drop_io_errors(&mut self) {
+        for node in 0..self.best.nodes.len() {
+            for error in (0..self.best.nodes[node].choices.io_errors.len()).rev() {
+                let mut nodes = self.best.nodes.clone();
                 nodes[node].choices.io_errors.remove(error);
-                self.offer(nodes);
+                self.offer_nodes(nodes);
             }
         }
     }
 
-    fn simplify_faults(&mut self) {
-        for node in 0..self.best.len() {
-            for index in 0..self.best[node].faults.len() {
-                self.best[node].faults[index].simpler().into_iter().any(|fault| {
-                    let mut nodes = self.best.clone();
+    pub(super) fn simplify_faults(&mut self) {
+        for node in 0..self.best.nodes.len() {
+            for index in 0..self.best.nodes[node].faults.len() {
+                self.best.nodes[node].faults[index].simpler().into_iter().any(|fault| {
+                    let mut nodes = self.best.nodes.clone();
                     nodes[node].faults[index] = fault;
-                    self.offer(nodes)
+                    self.offer_nodes(nodes)
                 });
             }
         }
     }
 
     fn drop_evictions(&mut self) {
-        let mut nodes = self.best.clone();
+        let mut nodes = self.best.nodes.clone();
         nodes.iter_mut().for_each(|node| node.choices.evict = false);
-        self.offer(nodes);
+        self.offer_nodes(nodes);
     }
 
     /// Finds the fewest writes that power losses must discard. If the run loses none, first tries
     /// to remove the loss settings altogether.
-    fn minimize_losses(&mut self) {
+    pub(super) fn minimize_losses(&mut self) {
         if self.observe::<LostWrite>().is_empty() {
-            let mut nodes = self.best.clone();
+            let mut nodes = self.best.nodes.clone();
             for Config { choices, .. } in &mut nodes {
                 (choices.loss_seed, choices.lost) = (None, None);
             }
-            if self.offer(nodes) {
+            if self.offer_nodes(nodes) {
                 return;
             }
         }
@@ -158,7 +154,7 @@ impl Shrinker<'_> {
 
     /// Runs the best case so far, and returns the choices of one kind that it makes.
     fn observe<T: Choice>(&self) -> Vec<Placed<T>> {
-        let run = (self.with.trace)(self.best.clone());
+        let run = (self.with.trace)(&self.best);
         let events = EventData::of(&run).filter_map(|(event, data)| Some((event, data?)));
         events.filter_map(|(event, data)| T::of(event.node.index(), data.clone())).collect()
     }
@@ -169,7 +165,7 @@ impl Shrinker<'_> {
         let fired = self.observe::<Firing>().into_iter().map(|(_, firing)| firing.site);
         for site in fired.collect::<std::collections::BTreeSet<_>>() {
             let always = |node| (node, Firing { site: site.clone(), nth: None });
-            if self.list(&(0..self.best.len()).map(always).collect::<Vec<_>>()) {
+            if self.list(&(0..self.best.nodes.len()).map(always).collect::<Vec<_>>()) {
                 return;
             }
         }
@@ -177,7 +173,7 @@ impl Shrinker<'_> {
 
     /// Makes the choices of one kind explicit, then tries removing halves and ever smaller chunks.
     fn minimize<T: Choice>(&mut self) {
-        if !self.best.iter().any(|node| T::is_used(&node.choices)) {
+        if !self.best.nodes.iter().any(|node| T::is_used(&node.choices)) {
             return;
         }
         let mut list = self.observe::<T>();

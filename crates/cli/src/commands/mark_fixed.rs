@@ -1,0 +1,66 @@
+//! `tribunal mark-fixed`: turns an open case into a regression test.
+
+use crate::exit::{self, Failure};
+use crate::resolve::scenarios::Registry;
+use crate::resolve::{cases, repros};
+use crate::terminal::print::print_line;
+use clap::Args;
+use explorer::subject::{Checked, MAX_NEIGHBORS};
+use explorer::{Replayed, repro};
+use std::path::Path;
+
+/// Mark a saved case as fixed, if it passes: from then on it must keep passing
+#[derive(Args)]
+#[command(after_help = "Examples:\n  tribunal mark-fixed 4f1c")]
+pub(crate) struct Arguments {
+    /// A saved case: its path, or a prefix of its file name
+    repro: String,
+}
+
+pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
+    let mut case = cases::open(registry, &arguments.repro)?;
+    let (path, original) = (case.saved.path.clone(), case.saved.text.clone());
+    let mut drift = None;
+    for refits in [false, true] {
+        if refits {
+            case.saved.text = case.cases.refit(&case.saved)?;
+        }
+        let Checked { replay, tables, .. } = case.check(false, 0)?;
+        let verdict = &replay.outcome.verdict;
+        if !verdict.holds() {
+            print_line(format!("  verdict  {verdict}"))?;
+            print_line(format!("  refused  {} does not pass, so it is unchanged", path.display()))?;
+            print_line(format!("  replay   {}", repros::command(&["replay"], &path)))?;
+            return Ok(if verdict.is_violated() { exit::VIOLATED } else { exit::UNKNOWN });
+        }
+        let marked = repro::mark_fixed(&case.saved.text, replay.outcome.digest, &tables);
+        case.saved.text = marked.map_err(Failure::bad_input)?;
+        let checked = case.check(true, 0)?;
+        drift = checked.drift;
+        match checked.replay.replayed {
+            Replayed::Drifted(why) if refits => {
+                print_line(format!("  refused  {} has drifted: {why}", path.display()))?;
+                return Ok(exit::UNKNOWN);
+            }
+            Replayed::Drifted(_) => {}
+            _ => break,
+        }
+    }
+    let marked = std::mem::replace(&mut case.saved.text, original);
+    let Checked { replay, tried, neighbor, .. } = case.check(true, MAX_NEIGHBORS)?;
+    // That case may be the only one left with this bug, so it is saved first.
+    let folder = path.parent().unwrap_or(Path::new(""));
+    let neighbor = neighbor.map(|text| repro::save(folder, &text)).transpose()?;
+    repro::write(&path, &marked)?;
+    print_line(format!("  fixed    {} passes, and must do so from now on", path.display()))?;
+    drift.into_iter().try_for_each(|how| print_line(format!("  note     {how}")))?;
+    if let Some(saved) = neighbor {
+        print_line(format!("  warning  a similar case still fails: {}", replay.outcome.verdict))?;
+        print_line("           the bug is still there, or another one has the same signature")?;
+        print_line(format!("  saved    {}, the similar case, as open", saved.display()))?;
+    } else if tried > 0 {
+        let cases = explorer::story::plural(tried, "similar case");
+        print_line(format!("  nearby   {cases} did not have its failure either"))?;
+    }
+    Ok(exit::HOLDS)
+}

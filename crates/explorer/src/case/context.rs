@@ -1,0 +1,129 @@
+//! What a repro records about its run besides the case, so that a replay can tell what has changed.
+
+use super::text;
+use serde::Deserialize;
+use std::collections::BTreeMap;
+
+/// The directories at which programs see cargo's build and their project.
+const BUILD: &str = "/tribunal/.target/";
+const PROJECT: &str = "/tribunal/.package/";
+
+/// The tables that follow a repro's case.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Context {
+    /// See [`Traced::witnesses`](crate::run::engine::Traced::witnesses).
+    pub(crate) witnesses: BTreeMap<String, String>,
+    /// The fingerprint of each file by its path, and of anything else by its description.
+    pub(crate) inputs: BTreeMap<String, String>,
+}
+
+/// Returns whether an input belongs to the project, and not to the installation that it runs on.
+fn is_own(input: &str) -> bool {
+    let is_installed = ["/site-packages/", "/node_modules/", "/.venv/", "/venv/", ".pyc"];
+    !input.starts_with('/')
+        || input.starts_with(BUILD)
+        || input.starts_with(PROJECT) && !is_installed.iter().any(|it| input.contains(it))
+}
+
+impl Context {
+    /// Reads the tables of a repro.
+    pub(crate) fn of(repro: &str) -> Self {
+        text::read(repro).unwrap_or_default()
+    }
+
+    /// Returns the text that follows the case.
+    pub(crate) fn to_text(&self) -> String {
+        let section = |name, comment, table: &BTreeMap<_, _>| match toml::to_string(table) {
+            Ok(text) if !table.is_empty() => format!("\n# {comment}\n[{name}]\n{text}"),
+            _ => String::new(),
+        };
+        let witnesses = "The event before each fault that has no anchor. A replay compares them.";
+        let inputs = "Hashes of the files that programs read. A replay names any that change.";
+        section("witnesses", witnesses, &self.witnesses) + &section("inputs", inputs, &self.inputs)
+    }
+
+    /// Describes the faults that follow other events than in the saved run.
+    pub(crate) fn drift_since(&self, saved: &Self) -> impl Iterator<Item = String> {
+        saved.witnesses.iter().filter_map(|(fault, old)| match self.witnesses.get(fault) {
+            Some(new) if new == old => None,
+            Some(new) => Some(format!("{fault} came after `{old}`, and now comes after `{new}`")),
+            None => Some(format!("{fault} came after `{old}`, and no longer occurs")),
+        })
+    }
+
+    /// Returns whether the project differs from the saved one, or may do so.
+    pub(crate) fn has_own_changes(&self, saved: &Self) -> bool {
+        self.changes(saved).any(|(input, _)| is_own(input))
+    }
+
+    fn changes<'a>(&'a self, saved: &'a Self) -> impl Iterator<Item = (&'a String, &'static str)> {
+        let current = self.inputs.iter().filter_map(|(path, hash)| match saved.inputs.get(path) {
+            Some(old) => (old != hash).then_some((path, "has changed since the case was saved")),
+            None => Some((path, "was not read when the case was saved")),
+        });
+        // A run that halted reports no files at all, which does not mean that they are missing.
+        let has_files = self.inputs.keys().any(|input| input.starts_with('/'));
+        let unread =
+            saved.inputs.keys().filter(move |it| has_files && !self.inputs.contains_key(*it));
+        current.chain(unread.map(|path| (path, "is missing, or no longer read")))
+    }
+
+    /// Returns story lines that name the project's changed files, and count the others.
+    pub(crate) fn describe_changes(&self, saved: &Self) -> Vec<String> {
+        const MAX_LINES: usize = 8;
+        // Earlier releases recorded fewer kinds of inputs.
+        let is_known = |input: &str| match input.starts_with('/') {
+            true => !saved.inputs.is_empty(),
+            false => saved.inputs.contains_key(input),
+        };
+        let changes = self.changes(saved).filter(|(input, _)| is_known(input));
+        let (own, others): (Vec<_>, Vec<_>) = changes.partition(|(input, _)| is_own(input));
+        let line = |(path, how): &(&String, &str)| {
+            format!("  input    {} {how}", path.strip_prefix(PROJECT).unwrap_or(path))
+        };
+        let mut lines: Vec<_> = own.iter().take(MAX_LINES).map(line).collect();
+        if let hidden @ 1.. = own.len().saturating_sub(MAX_LINES) {
+            lines.push(format!("  input    and {hidden} more"));
+        }
+        match &others[..] {
+            [] => {}
+            [only] => lines.push(line(only)),
+            _ => lines.push(format!("  input    {} installed files differ", others.len())),
+        }
+        lines
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn inputs(pairs: &[(&str, &str)]) -> Context {
+        let inputs =
+            pairs.iter().map(|(path, hash)| (format!("{PROJECT}{path}"), hash.to_string()));
+        Context { inputs: inputs.collect(), ..Context::default() }
+    }
+
+    #[test]
+    fn saved_inputs_are_compared_by_path() {
+        let saved = inputs(&[("a \"b\"", "1"), ("b", "2"), ("c", "3")]);
+        let saved = Context::of(&format!("x = 1\n{}", saved.to_text()));
+        let expected = [
+            "  input    b has changed since the case was saved",
+            "  input    d was not read when the case was saved",
+            "  input    c is missing, or no longer read",
+        ];
+        let now = inputs(&[("a \"b\"", "1"), ("b", "9"), ("d", "4")]);
+        assert_eq!(now.describe_changes(&saved), expected);
+        assert!(now.has_own_changes(&saved) && !now.has_own_changes(&now));
+    }
+
+    #[test]
+    fn another_installation_is_only_counted() {
+        let paths = [".venv/lib/a.py", "node_modules/a.js", "a.pyc"];
+        let [old, new] = ["1", "2"].map(|hash| inputs(&paths.map(|path| (path, hash))));
+        assert_eq!(new.describe_changes(&old), ["  input    3 installed files differ"]);
+        assert!(!new.has_own_changes(&old));
+    }
+}

@@ -1,0 +1,72 @@
+//! Tells whether the faults of a saved case still strike where they did.
+
+use super::{Anchor, Timeline};
+use crate::scenario::starts::is_wrong_clock;
+use crate::scenario::{ServiceCase, anchors};
+use explorer::engine::Traced;
+use node::NodeId;
+use std::collections::{BTreeMap, BTreeSet};
+use world::{Edge, Origin, Place};
+
+/// The most events that a description of drift lists.
+const MAX_LISTED: usize = 4;
+
+/// Describes each fault and preemption whose event has not happened, and what has instead.
+pub(crate) fn lost_anchors(case: &ServiceCase, traced: &Traced) -> Vec<String> {
+    let run = Timeline::new(case, traced);
+    let describe = |anchor: &Anchor| {
+        let (event, since) = (anchor.event.as_ref()?, anchor.since);
+        let own = run.effects(since, u64::MAX).filter(|it| run.host(it.node) == event.machine);
+        let mut labels: Vec<&str> = own.map(|effect| &*effect.label).collect();
+        let has_happened =
+            labels.iter().filter(|it| **it == event.does).count() >= event.nth as usize;
+        let part = match anchor.places {
+            Some(Origin::Fault(id)) if !run.hits.contains_key(&id) => {
+                format!("fault {id} ({})", case.faults.iter().find(|it| it.id == id)?.kind.kind())
+            }
+            None if !has_happened => "a preemption".to_owned(),
+            _ => return None,
+        };
+        let mut seen = BTreeSet::new();
+        labels.retain(|label| seen.insert(*label));
+        labels.truncate(MAX_LISTED);
+        let now = match &labels[..] {
+            _ if has_happened => "that now comes too late, after the faults have ended".to_owned(),
+            [] => format!("{} now does nothing", event.machine),
+            _ => format!("{} now does `{}`", event.machine, labels.join("`, `")),
+        };
+        let edge = match event.edge {
+            Edge::Before => "before",
+            Edge::During => "during",
+            Edge::After => "after",
+        };
+        Some(format!("{part} came {edge} {event} since {since}, but {now}"))
+    };
+    anchors::of(case).filter_map(describe).collect()
+}
+
+/// Returns the last effect before each fault or listed preemption that has no anchor.
+pub(crate) fn witnesses(case: &ServiceCase, traced: &Traced) -> BTreeMap<String, String> {
+    let run = Timeline::new(case, traced);
+    let last = |at, node: NodeId, thread: Option<u32>| {
+        let mut earlier = run.insight().effects.iter().filter(|it| it.at <= at && it.node == node);
+        let last = earlier.rfind(|it| thread.is_none_or(|thread| thread == it.thread));
+        format!("{}: {}", run.host(node), last.map_or("start", |it| &it.label))
+    };
+    let mut witnesses = BTreeMap::new();
+    for fault in &case.faults {
+        if !is_wrong_clock(fault)
+            && !matches!(fault.place, Place::Call(_))
+            && anchors::find(case, Origin::Fault(fault.id)).is_none()
+            && let Some((at, node)) = run.hits.get(&fault.id)
+        {
+            witnesses.insert(format!("fault {}", fault.id), last(*at, *node, None));
+        }
+    }
+    let is_listed = case.nodes.iter().all(|node| !node.choices.preempts_at_random());
+    for (at, node, it) in run.preemptions.iter().filter(|_| is_listed) {
+        let name = format!("the preemption of thread {} at its call {}", it.thread, it.call);
+        witnesses.insert(name, last(*at, *node, Some(it.thread)));
+    }
+    witnesses
+}

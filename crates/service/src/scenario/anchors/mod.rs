@@ -1,0 +1,120 @@
+//! Addresses faults, calls and preemptions by meaning: by an earlier event, and a delay.
+//!
+//! A time or a count of system calls changes with every edit of the code, and with every call that
+//! the shrinker removes. "After the server's first reply since call 1" does not.
+//!
+//! - An anchored fault ignores its own place, which only records when it last struck.
+//! - An anchored call starts at its own time, or at its anchor's if that is later, up to a limit.
+//! - An anchor whose call or fault is no longer in the case has no effect.
+
+mod derive;
+mod drift;
+mod neighbors;
+mod timeline;
+
+pub(super) use derive::{Fit, anchored, holds, isolated, paced};
+pub(crate) use drift::{lost_anchors, witnesses};
+pub(super) use neighbors::neighbors;
+pub(super) use timeline::Timeline;
+pub(crate) use timeline::{Effect, Insight};
+
+use super::ServiceCase;
+use serde::{Deserialize, Serialize};
+use std::fmt;
+use std::time::Duration;
+use world::{Edge, Origin};
+
+/// The operations of a script or a final command have higher ids than this, and are in no case.
+const FIRST_SCRIPTED: u32 = 1000;
+
+/// How long past its own time a call waits for its anchor, whose event may never come.
+pub(crate) const LONGEST_WAIT: Duration = Duration::from_secs(10);
+
+/// The address of one part of a case.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Anchor {
+    /// The fault or the call. Without one, the event's thread is preempted for `delay`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) places: Option<Origin>,
+    /// The call from whose start, or the fault from whose injection, events and time count.
+    pub(crate) since: Origin,
+    /// Whether they count from the end of that call instead.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_ended: bool,
+    #[serde(with = "humantime_serde")]
+    pub(crate) delay: Duration,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) event: Option<Event>,
+}
+
+/// One of a machine's [effects](kernel::Effect).
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Event {
+    /// Where its thread stops for a fault without a delay.
+    pub(crate) edge: Edge,
+    pub(crate) machine: String,
+    /// Its label.
+    pub(crate) does: String,
+    /// Its position among those with that label, from 1.
+    pub(crate) nth: u32,
+}
+
+impl fmt::Display for Event {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "`{}: {}`", self.machine, self.does)?;
+        if self.nth > 1 { write!(f, " number {}", self.nth) } else { Ok(()) }
+    }
+}
+
+impl Anchor {
+    fn is_live(&self, case: &ServiceCase) -> bool {
+        let call = |id| case.calls.iter().position(|call| call.id == id);
+        let has = |origin| match origin {
+            Origin::Call(id) => call(id).is_some() || id > FIRST_SCRIPTED,
+            Origin::Fault(id) => case.faults.iter().any(|fault| fault.id == id),
+            Origin::Boot(_) | Origin::Heal => false,
+        };
+        match (self.places, self.since) {
+            // A call that waited for a later one might wait forever.
+            (Some(Origin::Call(own)), Origin::Call(id)) => {
+                call(id).is_some_and(|it| Some(it) < call(own))
+            }
+            (part, since) => part.is_none_or(has) && has(since),
+        }
+    }
+
+    pub(crate) fn is_for_fault(&self) -> bool {
+        matches!(self.places, Some(Origin::Fault(_)))
+    }
+}
+
+/// Iterates over the anchors of a case that have an effect.
+pub(crate) fn of(case: &ServiceCase) -> impl Iterator<Item = &Anchor> {
+    case.nodes.iter().take(1).flat_map(|first| &first.anchors).filter(|it| it.is_live(case))
+}
+
+/// Returns the anchor of a fault or a call.
+pub(crate) fn find(case: &ServiceCase, part: Origin) -> Option<&Anchor> {
+    of(case).find(|anchor| anchor.places == Some(part))
+}
+
+/// Returns a case with these anchors.
+pub(super) fn with(case: &ServiceCase, anchors: impl IntoIterator<Item = Anchor>) -> ServiceCase {
+    let (mut case, anchors) = (case.clone(), anchors.into_iter().collect());
+    if let Some(first) = case.nodes.first_mut() {
+        first.anchors = anchors;
+    }
+    case
+}
+
+/// Returns a case with one of its anchors replaced.
+pub(super) fn replacing(case: &ServiceCase, old: &Anchor, new: Anchor) -> ServiceCase {
+    with(case, of(case).map(|it| if it == old { new.clone() } else { it.clone() }))
+}
+
+/// Returns a case with only some of its anchors.
+pub(super) fn keeping(case: &ServiceCase, keeps: fn(&Anchor) -> bool) -> ServiceCase {
+    with(case, of(case).filter(|it| keeps(it)).cloned())
+}

@@ -1,0 +1,219 @@
+//! Variants of a saved case that may reach its bug again after the code has changed. They keep its
+//! seed, and so its operations.
+
+use super::derive::hold;
+use super::{Anchor, Effect, Timeline};
+use crate::scenario::faults::Effect as FaultEffect;
+use crate::scenario::starts::is_wrong_clock;
+use crate::scenario::{Config, Service, ServiceCase, anchors, timing};
+use std::time::Duration;
+use world::parts::nanos;
+use world::{Edge, Origin, Place};
+
+/// A variant, with a description of its change.
+type Neighbor = (String, ServiceCase);
+
+/// The changes to a count, and to a time in milliseconds.
+const COUNTS: [i32; 6] = [1, -1, 2, -2, 3, 4];
+const MILLISECONDS: [i32; 12] = [4, -4, 1, -1, 8, -8, 16, -16, 32, -32, 64, -64];
+
+/// The most other events to which one fault or preemption is moved.
+const MAX_EVENTS: usize = 8;
+
+/// Returns the neighbors of a case, given its run that passes. Each of its parts gets its likeliest
+/// change before any gets a second one.
+pub(in crate::scenario) fn neighbors(
+    case: &ServiceCase,
+    run: &Timeline,
+    service: &Service,
+) -> Vec<Neighbor> {
+    let mut lists = vec![Vec::from_iter(postponed(case, run))];
+    lists.extend((0..case.faults.len()).map(|index| moved_faults(case, index, run)));
+    lists.extend([
+        service_faults(case),
+        preemptions(case, run, service),
+        losses(case),
+        spread(case),
+    ]);
+    let mut all: Vec<Neighbor> = Vec::new();
+    for rank in 0..lists.iter().map(Vec::len).max().unwrap_or(0) {
+        for neighbor in lists.iter().filter_map(|list| list.get(rank)) {
+            if neighbor.1 != *case && all.iter().all(|(_, other)| *other != neighbor.1) {
+                all.push(neighbor.clone());
+            }
+        }
+    }
+    all
+}
+
+fn shifted(time: Duration, millis: i32) -> Duration {
+    let by = Duration::from_millis(millis.unsigned_abs().into());
+    if millis < 0 { time.saturating_sub(by) } else { time.saturating_add(by) }
+}
+
+/// Postpones the whole case, if its first call is late because the machines start more slowly.
+fn postponed(case: &ServiceCase, run: &Timeline) -> Option<Neighbor> {
+    let first = case.calls.iter().min_by_key(|call| call.at)?;
+    let late = run.insight().taken.get(&first.id)?.checked_sub(nanos(first.at))?;
+    let (mut case, by) = (case.clone(), Duration::from_millis(late / 1_000_000));
+    timing::postpone(&mut case, by);
+    let own = case.nodes.iter_mut().flat_map(|node| &mut node.faults);
+    let is_timed = |effect| !matches!(effect, FaultEffect::EarlyCrash { .. });
+    own.filter(|it| it.since_call.is_none() && is_timed(it.effect)).for_each(|it| it.at += by);
+    case.end_at += by;
+    Some((format!("everything is {by:?} later"), case))
+}
+
+fn moved_faults(case: &ServiceCase, index: usize, run: &Timeline) -> Vec<Neighbor> {
+    let fault = &case.faults[index];
+    if let Some(anchor) = anchors::find(case, Origin::Fault(fault.id)) {
+        return moved_anchors(case, anchor, run);
+    }
+    let counted = |by: &i32| {
+        let mut case = case.clone();
+        let (Place::Effect { nth, .. } | Place::Message(world::Address { nth, .. })) =
+            &mut case.faults[index].place
+        else {
+            return None;
+        };
+        *nth = nth.checked_add_signed(*by).filter(|nth| *nth > 0)?;
+        Some((format!("fault {} moves by {by:+} events", fault.id), case))
+    };
+    let timed = |by: &i32| {
+        let (mut case, Place::At(at)) = (case.clone(), &fault.place) else { return None };
+        case.faults[index].place = Place::At(shifted(*at, *by));
+        (!is_wrong_clock(fault)).then(|| (format!("fault {} moves by {by:+} ms", fault.id), case))
+    };
+    COUNTS.iter().filter_map(counted).chain(MILLISECONDS.iter().filter_map(timed)).collect()
+}
+
+/// Moves an anchored fault to other events of the same machine, to its recorded time, and in time.
+fn moved_anchors(case: &ServiceCase, anchor: &Anchor, run: &Timeline) -> Vec<Neighbor> {
+    let (name, since) = (anchor.places.map(String::from).unwrap_or_default(), anchor.since);
+    let mut moved = Vec::new();
+    if let Some(old) = &anchor.event {
+        let own = run.effects(since, u64::MAX).filter(|it| run.host(it.node) == old.machine);
+        let mut events: Vec<_> =
+            own.take(4 * MAX_EVENTS).map(|it| run.event(since, it, old.edge)).collect();
+        // The fault ends its run's list, so later events are known only by their counts.
+        events.extend(
+            [1, 2].map(|by| super::Event { nth: old.nth.saturating_add(by), ..old.clone() }),
+        );
+        let verb = |label: &str| label.split(' ').next().map(str::to_owned);
+        events.sort_by_key(|it| {
+            (it.does != old.does, verb(&it.does) != verb(&old.does), it.nth.abs_diff(old.nth))
+        });
+        events.dedup();
+        for event in events.into_iter().filter(|it| it != old).take(MAX_EVENTS) {
+            let text = format!("{name} moves to {event}");
+            moved.push((text, Anchor { event: Some(event), ..anchor.clone() }));
+        }
+    }
+    let timed =
+        MILLISECONDS.into_iter().filter(|by| *by > 0 || !anchor.delay.is_zero()).map(|by| {
+            let delay = shifted(anchor.delay, by);
+            (format!("{name} moves by {by:+} ms"), Anchor { delay, ..anchor.clone() })
+        });
+    for (index, variant) in timed.enumerate() {
+        moved.insert((2 * index + 1).min(moved.len()), variant);
+    }
+    let replace = |(text, new)| (text, anchors::replacing(case, anchor, new));
+    let mut all: Vec<_> = moved.into_iter().map(replace).collect();
+    let others = anchors::of(case).filter(|it| *it != anchor).cloned();
+    all.insert(1, (format!("{name} strikes at its recorded time"), anchors::with(case, others)));
+    all
+}
+
+fn service_faults(case: &ServiceCase) -> Vec<Neighbor> {
+    let mut all = Vec::new();
+    for (count, millis) in COUNTS.into_iter().zip(MILLISECONDS) {
+        for (node, config) in case.nodes.iter().enumerate() {
+            for index in 0..config.faults.len() {
+                let mut case = case.clone();
+                let fault = &mut case.nodes[node].faults[index];
+                let change = match &mut fault.effect {
+                    FaultEffect::Break { nth: nth @ 1.., .. }
+                    | FaultEffect::EarlyCrash { change: nth @ 1.., .. } => {
+                        *nth = nth.saturating_add_signed(count).max(1);
+                        format!("{count:+} events")
+                    }
+                    _ => {
+                        fault.at = shifted(fault.at, millis);
+                        format!("{millis:+} ms")
+                    }
+                };
+                all.push((format!("fault {} moves by {change}", fault.id), case));
+            }
+        }
+    }
+    all
+}
+
+/// Replaces a case's preemptions by a long one, before each effect of their machines in turn.
+fn preemptions(case: &ServiceCase, run: &Timeline, service: &Service) -> Vec<Neighbor> {
+    let is_preempted = |effect: &&Effect| {
+        let mut held = anchors::of(case).filter(|it| it.places.is_none()).flat_map(|it| &it.event);
+        let choices = case.nodes.get(effect.node.index()).map(|node| &node.choices);
+        held.any(|event| event.machine == run.host(effect.node))
+            || choices.is_some_and(|it| it.preempt.iter().any(|it| it.client.is_none()))
+            || run.preemptions.iter().any(|(_, node, _)| *node == effect.node)
+    };
+    let mut calm = anchors::keeping(case, |it| it.places.is_some());
+    calm.nodes.iter_mut().for_each(|node| node.choices.stop_preempting());
+    let effects = run.insight().effects.iter().filter(is_preempted);
+    let holds = effects.filter_map(|it| hold(case, it, run, service));
+    let mut holds: Vec<_> = holds.take(8 * MAX_EVENTS).collect();
+    holds.sort_by_key(|hold| hold.event.as_ref().map(|event| event.nth));
+    let with = |hold: Anchor| {
+        let event = hold.event.as_ref().filter(|event| event.edge == Edge::Before)?;
+        let text = format!("one preemption comes before {event} since {}", hold.since);
+        Some((text, anchors::with(&calm, anchors::of(&calm).cloned().chain([hold]))))
+    };
+    holds.into_iter().take(2 * MAX_EVENTS).filter_map(with).collect()
+}
+
+/// Changes which writes a power loss discards.
+fn losses(case: &ServiceCase) -> Vec<Neighbor> {
+    let lists = |it: &Config| it.choices.lost.iter().flatten().next().is_some();
+    let vary = |step: u32| {
+        let mut case = case.clone();
+        for choices in case.nodes.iter_mut().filter(|it| lists(it)).map(|it| &mut it.choices) {
+            choices
+                .lost
+                .iter_mut()
+                .flatten()
+                .for_each(|lost| lost.write = lost.write.saturating_add(step.div_ceil(2)));
+            if step.is_multiple_of(2) {
+                (choices.lost, choices.loss_seed) = (None, Some(step));
+            }
+        }
+        ("other unsynced writes are lost".to_owned(), case)
+    };
+    (1..=6).map(vary).collect()
+}
+
+/// Widens the gaps before the calls, and then moves single calls a little.
+fn spread(case: &ServiceCase) -> Vec<Neighbor> {
+    let mut times: Vec<Duration> = case.calls.iter().map(|call| call.at).collect();
+    times.sort_unstable();
+    times.dedup();
+    let widened = [100, 1000].map(Duration::from_millis).into_iter().map(|gap| {
+        let later =
+            |at: Duration| at + gap * times.iter().skip(1).filter(|it| **it <= at).count() as u32;
+        let mut case = case.clone();
+        case.calls.iter_mut().for_each(|call| call.at = later(call.at));
+        for fault in &mut case.faults {
+            fault.place =
+                timing::start(fault).map_or(fault.place.clone(), |at| Place::At(later(at)));
+        }
+        (case.heal_at, case.end_at) = (later(case.heal_at), later(case.end_at));
+        (format!("the calls are {gap:?} further apart"), case)
+    });
+    let nudges = [1, 3].into_iter().flat_map(|by| (0..case.calls.len()).map(move |it| (it, by)));
+    let nudged = nudges.map(|(index, by)| {
+        let mut case = case.clone();
+        case.calls[index].at = shifted(case.calls[index].at, by);
+        (format!("call {} moves by {by:+} ms", case.calls[index].id), case)
+    });
+    widened.chain(nudged).collect()
+}

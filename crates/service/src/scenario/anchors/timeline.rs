@@ -1,0 +1,122 @@
+//! When the calls and faults of a case have happened in one of its runs, among its effects.
+
+use super::Event;
+use crate::scenario::config::{LostWrite, Preemption};
+use crate::scenario::event::{EventData, RunData};
+use crate::scenario::{ServiceCase, names, role};
+use explorer::engine::Traced;
+use node::NodeId;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use world::{Edge, EventKind, Origin};
+
+/// A [`kernel::Effect`] on a node or a client.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Effect {
+    pub(crate) at: u64,
+    pub(crate) node: NodeId,
+    pub(crate) thread: u32,
+    pub(crate) label: String,
+    /// The id of the fault that was placed at it.
+    pub(crate) fault: Option<u32>,
+}
+
+/// What a recorded run tells about its case, besides its events.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Insight {
+    pub(crate) effects: Vec<Effect>,
+    /// The calls that the verdict cites.
+    pub(crate) cited: Vec<u32>,
+    /// When a client has taken each call.
+    pub(crate) taken: BTreeMap<u32, u64>,
+}
+
+/// The times of a run. Calls and faults are known by their ids.
+#[derive(Default)]
+pub(in crate::scenario) struct Timeline {
+    data: Rc<RunData>,
+    /// The host name of each node and client.
+    hosts: Vec<String>,
+    pub(in crate::scenario) began: BTreeMap<u32, u64>,
+    pub(in crate::scenario) ended: BTreeMap<u32, u64>,
+    /// When each fault has struck, and where.
+    pub(in crate::scenario) hits: BTreeMap<u32, (u64, NodeId)>,
+    pub(super) preemptions: Vec<(u64, NodeId, Preemption)>,
+    pub(in crate::scenario) lost: Vec<LostWrite>,
+}
+
+impl Timeline {
+    pub(in crate::scenario) fn new(case: &ServiceCase, run: &Traced) -> Self {
+        let groups = names(&case.nodes);
+        let nodes = (0..groups.len() as u16).map(|node| role(&groups, NodeId(node)));
+        let hosts = nodes.chain((0..case.clients.count).map(|it| format!("client-{it}"))).collect();
+        let data = run.data.clone().downcast().unwrap_or_default();
+        let mut timeline = Self { data, hosts, ..Self::default() };
+        for (event, data) in EventData::of(run) {
+            match (event.what, event.origin, data) {
+                (_, _, Some(EventData::Preempt(it))) => {
+                    timeline.preemptions.push((event.at, event.node, *it));
+                }
+                (_, _, Some(EventData::LostWrite(it))) => timeline.lost.push(it.clone()),
+                (EventKind::Invoke, Some(Origin::Call(id)), _) => {
+                    timeline.began.entry(id).or_insert(event.at);
+                }
+                (EventKind::Ok | EventKind::Fail | EventKind::Info, Some(Origin::Call(id)), _) => {
+                    timeline.ended.entry(id).or_insert(event.at);
+                }
+                (EventKind::Fault, Some(Origin::Fault(id)), _) => {
+                    timeline.hits.entry(id).or_insert((event.at, event.node));
+                }
+                _ => {}
+            }
+        }
+        timeline
+    }
+
+    pub(in crate::scenario) fn insight(&self) -> &Insight {
+        &self.data.insight
+    }
+
+    pub(super) fn host(&self, node: NodeId) -> &str {
+        self.hosts.get(node.index()).map_or("", String::as_str)
+    }
+
+    /// Returns when a call has begun, or a fault has struck.
+    pub(super) fn time(&self, origin: Origin) -> Option<u64> {
+        match origin {
+            Origin::Call(id) => self.began.get(&id).copied(),
+            Origin::Fault(id) => self.hits.get(&id).map(|(at, _)| *at),
+            Origin::Boot(_) | Origin::Heal => None,
+        }
+    }
+
+    /// Returns the call that has begun last, up to this time.
+    pub(in crate::scenario) fn latest_call(&self, until: u64) -> Option<u32> {
+        let earlier = self.began.iter().filter(|(_, at)| **at <= until);
+        earlier.max_by_key(|(_, at)| **at).map(|(id, _)| *id)
+    }
+
+    pub(in crate::scenario) fn is_open(&self, call: u32, at: u64) -> bool {
+        self.began.get(&call).is_some_and(|began| *began <= at)
+            && self.ended.get(&call).is_none_or(|ended| *ended >= at)
+    }
+
+    /// Iterates over the effects since a call or a fault, up to this time.
+    pub(super) fn effects(
+        &self,
+        since: Origin,
+        until: u64,
+    ) -> impl DoubleEndedIterator<Item = &Effect> + use<'_> {
+        let (all, from) = (&self.insight().effects, self.time(since).unwrap_or(u64::MAX));
+        let later = &all[all.partition_point(|it| it.at <= from)..];
+        later[..later.partition_point(|it| it.at <= until)].iter()
+    }
+
+    /// Returns the address of an effect, counted since a call or a fault.
+    pub(super) fn event(&self, since: Origin, effect: &Effect, edge: Edge) -> Event {
+        let is_alike = |it: &&Effect| (it.node, &it.label) == (effect.node, &effect.label);
+        let nth = self.effects(since, effect.at).filter(is_alike).count() as u32;
+        Event { edge, machine: self.host(effect.node).to_owned(), does: effect.label.clone(), nth }
+    }
+}

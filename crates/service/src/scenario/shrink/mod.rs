@@ -1,0 +1,116 @@
+//! The passes of the shrinker that know a service's configurations and events.
+
+mod choices;
+mod quick;
+
+use super::anchors::{self, Anchor, Fit, Timeline};
+use super::{Service, ServiceCase, starts};
+use explorer::scenario::{Candidates, Pass};
+
+/// The most long preemptions to try in place of short ones.
+const MAX_HOLDS: usize = 6;
+
+struct Shrinker<'a> {
+    service: &'a Service,
+    best: ServiceCase,
+    with: Candidates<'a, ServiceCase>,
+}
+
+/// Runs one pass on a failing case.
+pub(super) fn run(
+    service: &Service,
+    pass: Pass,
+    case: ServiceCase,
+    with: Candidates<'_, ServiceCase>,
+) {
+    let with = Candidates { trace: with.trace, offer: with.offer };
+    let mut shrinker = Shrinker { service, best: case, with };
+    match pass {
+        Pass::Quick => shrinker.shrink_quickly(),
+        Pass::Unanchor => {
+            _ = shrinker.offer(anchors::keeping(&shrinker.best, |it| it.places.is_none()))
+        }
+        Pass::Choices { is_minimal } => {
+            shrinker.share_start();
+            if service.runs_programs {
+                shrinker.offer(anchors::paced(&shrinker.best, &shrinker.timeline(), service));
+            }
+            shrinker.offer(anchors::keeping(&shrinker.best, |it| it.places.is_some()));
+            shrinker.simplify_choices(is_minimal);
+        }
+        Pass::Anchor => {
+            shrinker.hold_once();
+            shrinker.anchor();
+            shrinker.center_delays();
+        }
+    }
+}
+
+impl Shrinker<'_> {
+    /// Keeps a case if it still fails, and returns whether it does.
+    fn offer(&mut self, case: ServiceCase) -> bool {
+        let fails = case == self.best || (self.with.offer)(&case);
+        if fails {
+            self.best = case;
+        }
+        fails
+    }
+
+    /// Returns the times of the best case. If runs are slow, the engine still has its run.
+    fn timeline(&self) -> Timeline {
+        Timeline::new(&self.best, &(self.with.trace)(&self.best))
+    }
+
+    /// Gives the case a start that its variants can share.
+    fn share_start(&mut self) {
+        if self.service.shares_starts()
+            && let Some(nodes) = starts::added(&self.best.nodes, self.service)
+        {
+            self.offer(ServiceCase { nodes, ..self.best.clone() });
+        }
+    }
+
+    /// Replaces all preemptions by one long one that has an anchor. Returns whether that works.
+    fn hold_once(&mut self) -> bool {
+        let run = self.timeline();
+        let mut calm = anchors::anchored(&self.best, &run, self.service, Fit::Syscalls);
+        calm.nodes.iter_mut().for_each(|node| node.choices.stop_preempting());
+        let mut holds = anchors::holds(&self.best, &run, self.service).into_iter().take(MAX_HOLDS);
+        holds
+            .any(|hold| self.offer(anchors::with(&calm, anchors::of(&calm).cloned().chain([hold]))))
+    }
+
+    /// Anchors the faults and the calls, or at least the faults.
+    fn anchor(&mut self) {
+        let (run, mut tried) = (self.timeline(), Vec::new());
+        let all = [Fit::Tight, Fit::Exact]
+            .map(|it| anchors::anchored(&self.best, &run, self.service, it));
+        let without_calls =
+            |case| anchors::keeping(case, |it| it.places.is_none() || it.is_for_fault());
+        for case in all.iter().cloned().chain(all.iter().map(without_calls)) {
+            if !tried.contains(&case) && self.offer(case.clone()) {
+                return;
+            }
+            tried.push(case);
+        }
+    }
+
+    /// Moves each delayed fault away from the edge of the time in which it causes the failure.
+    fn center_delays(&mut self) {
+        let is_delayed = |it: &&Anchor| it.is_for_fault() && !it.delay.is_zero();
+        let delayed: Vec<Anchor> = anchors::of(&self.best).filter(is_delayed).cloned().collect();
+        for anchor in delayed {
+            let case = self.best.clone();
+            let mut offer = |quarters: u32| {
+                let delay = anchor.delay.saturating_mul(quarters) / 4;
+                self.offer(anchors::replacing(&case, &anchor, Anchor { delay, ..anchor.clone() }))
+            };
+            // If two delays fail, the one between them probably has room on both sides.
+            if offer(8) {
+                offer(6);
+            } else if offer(2) {
+                offer(3);
+            }
+        }
+    }
+}
