@@ -53,7 +53,7 @@ fn an_open_case_must_fail() {
     falls(
         "open_passes",
         &with(HOLDS, "\"fixed\"", "\"open\""),
-        &["open, but it passes", "\"fixed\""],
+        &["open, but it passes", "mark-fixed"],
     );
     let line = open.lines().find(|line| line.starts_with("signature = ")).expect("a signature");
     let other = with(&open, line, "signature = \"another / thing\"");

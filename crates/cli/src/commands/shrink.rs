@@ -52,6 +52,8 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
             Replayed::Passes if replay.status == Status::Open && is_service => {
                 let shown = path.display();
                 print_line(format!("  refit    no similar case fails, so {shown} is unchanged"))?;
+                let mark = repros::command(&["mark-fixed"], &path);
+                print_line(format!("  note     if you have fixed its bug, run {mark}"))?;
                 return Ok(exit::HOLDS);
             }
             Replayed::Passes => return save_refitted(&path, &case.saved.text, arguments),

@@ -89,12 +89,9 @@ impl Replay {
             (Status::Fixed, Replayed::Reproduces) => {
                 Err(format!("{shown}: fixed, but it fails: {}", self.outcome.verdict))
             }
-            (status, Replayed::Drifted(why)) => {
-                let refit = format!("`tribunal shrink --refit {shown}` refits its faults");
-                let may_be_fixed = status == Status::Open && self.outcome.verdict.holds();
-                let mark = if may_be_fixed { format!(". {mark}") } else { String::new() };
-                Err(format!("{shown}: drifted: {why}; {refit}{mark}"))
-            }
+            (_, Replayed::Drifted(why)) => Err(format!(
+                "{shown}: drifted: {why}; `tribunal shrink --refit {shown}` refits its faults"
+            )),
         }
     }
 

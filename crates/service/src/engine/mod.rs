@@ -27,6 +27,7 @@ use protocol::{Opening, Request};
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::hash::{Hash as _, Hasher as _};
+use std::io::Read as _;
 use std::path::Path;
 use std::process::Stdio;
 use std::rc::Rc;
@@ -111,9 +112,11 @@ fn source_of(Service { name, options, .. }: &Service) -> Option<(String, u64)> {
         digest.write(&std::fs::read(name).ok()?);
         return Some((name.clone(), digest.value()));
     }
-    // Reading a test's binary would take longer than shrinking its failure.
-    let binary = std::env::current_exe().and_then(std::fs::metadata).ok()?;
-    (binary.len(), binary.modified().ok()).hash(&mut digest);
+    // Reading all of a binary would take longer than shrinking. Its first page has its build id.
+    let mut binary = std::fs::File::open(std::env::current_exe().ok()?).ok()?;
+    let mut start = [0; 4096];
+    binary.read_exact(&mut start).ok()?;
+    (binary.metadata().ok()?.len(), start).hash(&mut digest);
     Some(("the test's binary".to_owned(), digest.value()))
 }
 

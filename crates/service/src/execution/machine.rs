@@ -137,6 +137,9 @@ impl SharedRun {
             // `origins` has the first boots only in runs that have a case.
             let known = state.case.is_some() || incarnation > 1;
             let origin = if known { state.faults.origins.get(boot) } else { Origin::Boot(id.0) };
+            if incarnation == 1 {
+                state.reach(Origin::Boot(id.0), false);
+            }
             if let Origin::Fault(_) = origin {
                 state.arm(Some(origin), Some(id));
             }

@@ -113,7 +113,8 @@ fn the_printed_command_fails_the_same_way_in_one_run() {
     let found = run_child(&[]);
     let command = line(&found, "  rerun    ");
     assert!(
-        command.ends_with(&format!(" --test trial -- {CHILD} --exact --nocapture")),
+        command
+            .ends_with(&format!(" --test trial -- {CHILD} --exact --include-ignored --nocapture")),
         "{command}"
     );
     let variables: Vec<_> = command.split(' ').map_while(|word| word.split_once('=')).collect();
@@ -172,7 +173,9 @@ fn a_passing_sweep_prints_its_bound() {
         return tribunal::explore_with(&scenario, budget, &folder("swept")).assert_holds();
     }
     let mut child = Command::new(std::env::current_exe().expect("this test"));
-    child.args(["a_passing_sweep_prints_its_bound", "--nocapture"]).env("TRIAL_CHILD", "");
+    child
+        .args(["a_passing_sweep_prints_its_bound", "--include-ignored", "--nocapture"])
+        .env("TRIAL_CHILD", "");
     let printed = String::from_utf8(child.output().expect("it runs").stdout).expect("text");
     assert!(printed.contains("swept: exhausted: every schedule of "), "{printed}");
 }

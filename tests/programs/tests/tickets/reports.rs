@@ -179,7 +179,7 @@ fn a_repro_travels_and_names_the_file_that_has_changed() {
     assert_has(&same, &["as saved", "reproduces"]);
     assert!(!same.contains("  input "), "{same}");
     fs::write(second.join("greeting"), "good day").unwrap();
-    assert_has(&replay(), &["input    /tribunal/.package/greeting has changed"]);
+    assert_has(&replay(), &["input    greeting has changed"]);
 }
 
 /// Returns the live processes below one, with their names.

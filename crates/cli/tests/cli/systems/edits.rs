@@ -1,6 +1,6 @@
 //! A failure is shrunk in few runs, and its saved case outlives edits of the system.
 
-use super::Project;
+use super::{Project, guide_block, matches};
 use crate::common::{files, json};
 use std::fs;
 
@@ -84,7 +84,8 @@ fn a_case_outlives_edits_and_catches_a_regression() {
     let saved = project.only_case();
     let (once, mark) = (format!("replay --once {saved}"), format!("mark-fixed {saved}"));
     let open = project.text(&saved);
-    assert!(open.contains(r#"does = "listen""#), "{open}");
+    let anchor = guide_block("saved-cases.md", "[[case.nodes.anchors]]");
+    assert!(matches(&format!("…\n{anchor}…"), &open), "{open}");
     for (old, new) in HARMLESS {
         project.edit("server.py", old, new);
         project.expect(&once, 1, &["server.py has changed"]);
@@ -113,7 +114,7 @@ fn a_case_whose_event_is_gone_drifts_and_a_similar_one_fails() {
     project.edit("server.py", "f\"ok {", "f\"info {");
     project.edit("client.sh", "entry $type", "entry ok");
     project.expect(&format!("replay --once {saved}"), 2, &["`db: send \"ok\"", "db now does"]);
-    project.expect(&format!("replay {saved}"), 1, &["similar case", "send \"info\""]);
+    project.expect(&format!("replay {saved}"), 1, &["the case passes, but similar case"]);
 
     project.edit(&saved, "status = \"open\"", "status = \"fixed\"");
     project.expect(&format!("replay --once {saved}"), 0, &["note     fault"]);
@@ -171,7 +172,7 @@ choices = { exact_calls = true }
 anchors = [{ places = "call 1", since = "call 0", has_ended = true, delay = "1ms" }]
 "#;
     let project = project.with("waits", "").with("tests/repros/tribunal-toml/a.toml", case);
-    project.expect("replay --once tests/repros/tribunal-toml/a.toml", 0, &["10200."]);
+    project.expect("replay --once tests/repros/tribunal-toml/a.toml", 0, &["10200 ms"]);
 }
 
 #[test]

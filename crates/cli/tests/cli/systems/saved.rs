@@ -25,7 +25,7 @@ fn with_saved_case() -> (Project, String) {
 #[ignore = "slow"]
 fn a_stale_case_hides_no_new_failure() {
     let (project, saved) = with_saved_case();
-    project.edit("server.sh", "echo 1 >data", "echo x >log; echo y >>log; echo 1 >data");
+    project.edit(&saved, "power_loss]\nnodes = [0]", "crash]\nnode = 0");
     project.expect("test --no-shrink", 1, &["VIOLATED   durable", &format!("stale    {saved}")]);
     assert_eq!(files(&project.path("tests")).len(), 2);
 }

@@ -4,7 +4,7 @@ use super::{Anchor, Effect, Event, Timeline};
 use crate::evidence::judge::STOPPING;
 use crate::options::ClientKind;
 use crate::scenario::starts::is_wrong_clock;
-use crate::scenario::{Service, ServiceCase, anchors};
+use crate::scenario::{Service, ServiceCase, anchors, starts};
 use std::cmp::Reverse;
 use std::time::Duration;
 use world::parts::nanos;
@@ -137,7 +137,7 @@ fn of_fault(case: &ServiceCase, fault: &Fault, run: &Timeline, fit: Fit) -> Opti
 }
 
 /// Makes a call wait for the last of these before it: another call's start or end, a fault, or a
-/// restarted machine that listens again.
+/// machine that begins to listen.
 fn of_call(case: &ServiceCase, index: usize, run: &Timeline) -> Option<Anchor> {
     let (due, mut candidates) = (nanos(case.calls[index].at), Vec::new());
     for Call { id, .. } in &case.calls[..index] {
@@ -153,6 +153,14 @@ fn of_call(case: &ServiceCase, index: usize, run: &Timeline) -> Option<Anchor> {
         candidates.extend(listen.map(|it| (it.at, since, false, Some(it))));
     }
     candidates.retain(|(at, ..)| *at <= due);
+    // A server need not listen before the call's first packet arrives.
+    let arrival = due + nanos(case.network.fastest);
+    for node in (0..case.nodes.len() as u16).filter(|_| starts::of(case).is_none()) {
+        let since = Origin::Boot(node);
+        let listen =
+            run.effects(since, arrival).find(|it| it.node.0 == node && it.label == "listen");
+        candidates.extend(listen.map(|it| (it.at.min(due), since, false, Some(it))));
+    }
     let (at, since, has_ended, listen) = candidates.into_iter().max_by_key(|(at, ..)| *at)?;
     // The call's own time keeps the run as it is, so the delay can be round.
     let delay = Duration::from_micros((due - at) / 100_000 * 100);

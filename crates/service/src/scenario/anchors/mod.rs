@@ -18,7 +18,7 @@ pub(super) use neighbors::neighbors;
 pub(super) use timeline::Timeline;
 pub(crate) use timeline::{Effect, Insight};
 
-use super::ServiceCase;
+use super::{ServiceCase, starts};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::time::Duration;
@@ -37,7 +37,7 @@ pub(crate) struct Anchor {
     /// The fault or the call. Without one, the event's thread is preempted for `delay`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) places: Option<Origin>,
-    /// The call from whose start, or the fault from whose injection, events and time count.
+    /// The call, the fault or the first boot from which events and time count.
     pub(crate) since: Origin,
     /// Whether they count from the end of that call instead.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -74,7 +74,9 @@ impl Anchor {
         let has = |origin| match origin {
             Origin::Call(id) => call(id).is_some() || id > FIRST_SCRIPTED,
             Origin::Fault(id) => case.faults.iter().any(|fault| fault.id == id),
-            Origin::Boot(_) | Origin::Heal => false,
+            // A shared start does not know its case yet.
+            Origin::Boot(_) => starts::of(case).is_none(),
+            Origin::Heal => false,
         };
         match (self.places, self.since) {
             // A call that waited for a later one might wait forever.

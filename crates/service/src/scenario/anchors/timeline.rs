@@ -87,7 +87,8 @@ impl Timeline {
         match origin {
             Origin::Call(id) => self.began.get(&id).copied(),
             Origin::Fault(id) => self.hits.get(&id).map(|(at, _)| *at),
-            Origin::Boot(_) | Origin::Heal => None,
+            Origin::Boot(_) => Some(0),
+            Origin::Heal => None,
         }
     }
 
