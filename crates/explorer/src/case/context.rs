@@ -20,10 +20,14 @@ pub(crate) struct Context {
 
 /// Returns whether an input belongs to the project, and not to the installation that it runs on.
 fn is_own(input: &str) -> bool {
-    let is_installed = ["/site-packages/", "/node_modules/", "/.venv/", "/venv/", ".pyc"];
+    let is_installed = |path: &str| {
+        let mut directories = path.rsplit('/').skip(1);
+        let is_tool = |name: &str| ["site-packages", "node_modules", "venv"].contains(&name);
+        path.ends_with(".pyc") || directories.any(|name| name.starts_with('.') || is_tool(name))
+    };
     !input.starts_with('/')
         || input.starts_with(BUILD)
-        || input.starts_with(PROJECT) && !is_installed.iter().any(|it| input.contains(it))
+        || input.strip_prefix(PROJECT).is_some_and(|path| !is_installed(path))
 }
 
 impl Context {
