@@ -190,7 +190,7 @@ impl Reader {
             // These files have a stale read or a write skew; see `prepare`.
             ["check", file, ..] => i32::from(*file == "history.edn" || file.ends_with(".jsonl")),
             ["explore", rest @ ..] => i32::from(rest.iter().any(is_broken)),
-            ["replay" | "why" | "shrink", ..] => 1,
+            ["replay" | "why" | "shrink" | "mark-fixed", ..] => 1,
             _ => 0,
         };
         let output = self.tribunal(words).output().expect("the binary runs");
