@@ -8,7 +8,7 @@ use toml::{Table, Value};
 
 /// The crate layers, lowest first. A crate may depend only on earlier rows.
 const ROWS: [&[&str]; 12] = [
-    &["clocks", "codec", "history", "node", "page", "placement", "probe"],
+    &["clocks", "codec", "history", "image", "node", "page", "placement", "probe"],
     &["macros"],
     &["checkers", "protocols", "world"],
     &["check", "kernel", "mutants", "shell"],
