@@ -4,7 +4,7 @@ use crate::compression::{BUFFER_BYTES, decompress};
 use crate::digest::Digest;
 use crate::error::{Error, Result, bail, escape};
 use crate::limits;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 use sha2::{Digest as _, Sha256};
 use std::cell::Cell;
 use std::fs::{self, File};
@@ -18,6 +18,7 @@ const INDEX: &str = "index-1";
 /// An entry of a layer. A regular file's contents are in the file named by the entry's position.
 #[derive(Deserialize, Serialize)]
 pub(crate) struct Entry {
+    #[serde(deserialize_with = "read_bytes")]
     pub(crate) path: Vec<u8>,
     pub(crate) mode: u32,
     pub(crate) owner: u32,
@@ -34,6 +35,11 @@ pub(crate) enum Body {
     HardLink(Vec<u8>),
     Fifo,
     Device,
+}
+
+/// Copies the bytes at once. `Vec` would read them one by one, which is most of a warm load.
+fn read_bytes<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<u8>, D::Error> {
+    <&[u8]>::deserialize(deserializer).map(<[u8]>::to_vec)
 }
 
 impl Entry {

@@ -16,7 +16,7 @@ pub const ALL_PATH_BYTES: usize = 256 << 20;
 pub const HEADER_BYTES: u64 = 1 << 20;
 /// The most bytes in a JSON document, `/etc/passwd` or `/etc/group`.
 pub const DOCUMENT_BYTES: u64 = 8 << 20;
-/// The most manifests and indexes that are read to find an image.
+/// The most indexes, manifests and configurations that are read to find an image.
 pub const MANIFESTS: usize = 64;
 /// The most members of an archive, outside its layers.
 pub const MEMBERS: usize = 10_000;
