@@ -201,7 +201,7 @@ check_seeds() {
   began=$(date -u +%Y-%m-%dT%H:%M:%SZ)
   if build build.log cargo build --profile campaign --bin tribunal --features cli/real --locked; then
     search=$((minutes * 60)) each=0
-    targets=(case case_toml checker_vs_brute_force codec history_edn history_jsonl history_log)
+    targets=(case case_toml checker_vs_brute_force codec history_edn history_jsonl history_log image_archive)
     if fuzz_ready; then
       each=$((search / (3 * ${#targets[@]}))) # a third of the night, shared by the targets
       search=$((search - ${#targets[@]} * each))
