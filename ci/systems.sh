@@ -54,6 +54,32 @@ check_tutorial() {
   TUTORIALS_WITH_STACK=1 cargo test --locked --test documents tutorials_print_what_they_show
 }
 
+# Usage: ci/check images [CASES]
+# Builds the images of tests/images, which needs root. Each system there must hold for this many
+# cases, by default 10, and repeat its digest. The Go server must fail once it does not sync.
+check_images() {
+  provision apt-get install buildah docker-registry golang jq mmdebstrap podman python3-pip skopeo unzip
+  need buildah docker-registry go jq mmdebstrap pip podman skopeo unzip
+  [ "$(id -u)" = 0 ] || skip "building the images needs root"
+  cargo build --bin tribunal --locked
+  local file jobs seconds tribunal=$target/debug/tribunal
+  export TRIBUNAL_CACHE=$work/cache
+  tests/images/build.sh "$work/images"
+  tests/images/tools.sh "$work/images/redis.tar"
+  cp tests/images/systems/* "$work/images"
+  cd "$work/images" || return
+  for file in *.toml; do
+    for jobs in 1 2; do
+      seconds=$(cost "$tribunal" test "$file" --seeds "${1:-10}" --jobs $jobs --out "$work/$jobs")
+      report "$work/$jobs" '.verdict == "holds"' >/dev/null || fail "$(cat "$work/output")"
+    done
+    [ "$(report "$work/1" .digest)" = "$(report "$work/2" .digest)" ] || fail "$file: digests differ"
+    echo "$file holds twice with one digest, in $seconds CPU seconds"
+  done
+  sed -i '/^image = /a command = ["-sync=false"]' go.toml
+  finds "$tribunal" test go.toml --repros "$work/repros"
+}
+
 # Runs five cases of the recipe $1 in the campaign $2, with $3 jobs, and sets $seconds. They must
 # hold, without the assumption that a call fails. The report is in $work/$3.
 recipe_holds() {

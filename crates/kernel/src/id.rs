@@ -9,9 +9,53 @@ impl Id {
     pub const TEST: Self = Self(0);
 }
 
-/// A process id. It equals the id of the process's first thread, and is unique among live
-/// processes.
+/// The index of a container.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct ContainerId(pub(crate) usize);
+
+/// A process id. It equals the id of the process's first thread, and is unique among the live
+/// processes of all machines.
 pub(crate) type Pid = i32;
+
+/// The parent of a machine's first process, and of orphans outside a container.
+pub(crate) const INIT: Pid = 1;
+
+/// The ids of a machine's processes, as those processes see them. A container has a namespace, in
+/// which they count from 1. Elsewhere, each [`Pid`] stands for itself.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct PidNamespace {
+    /// What a [`Pid`] adds to the local id.
+    base: Pid,
+}
+
+impl PidNamespace {
+    const FLAG: Pid = 1 << 30;
+    const LOCAL: Pid = 0xffff;
+
+    pub(crate) fn of_container(machine: Id) -> Self {
+        Self { base: Self::FLAG | (machine.0 as Pid) << 16 }
+    }
+
+    /// Returns the process that has the id 1, if this is a container's namespace.
+    pub(crate) fn init(self) -> Option<Pid> {
+        (self.base != 0).then_some(self.base | 1)
+    }
+
+    /// Converts a program's argument. Zero and negative values are left as they are.
+    pub(crate) fn global(self, id: i32) -> Pid {
+        if (1..=Self::LOCAL).contains(&id) { self.base | id } else { id }
+    }
+
+    /// Returns the id that a program sees. A parent outside the container has the id 0.
+    pub(crate) fn local(self, pid: Pid) -> i32 {
+        if self.base != 0 && pid == INIT { 0 } else { local_pid(pid) }
+    }
+}
+
+/// Returns the id by which a process knows itself.
+pub(crate) fn local_pid(pid: Pid) -> i32 {
+    if pid >= PidNamespace::FLAG { pid & PidNamespace::LOCAL } else { pid }
+}
 
 /// The index of a thread, over the whole simulation.
 pub(crate) type ThreadId = usize;

@@ -1,6 +1,6 @@
 //! Simulated machines: their addresses, clocks, schedules and incarnations.
 
-use crate::id::Id;
+use crate::id::{Id, PidNamespace};
 use crate::resources::Resources;
 use node::{Rng, mix};
 use std::collections::BTreeMap;
@@ -31,6 +31,7 @@ pub(crate) struct Machine {
     pub(crate) is_gated: bool,
     /// Whether it has sent a packet since the harness last asked.
     pub(crate) has_sent: bool,
+    pub(crate) pids: PidNamespace,
     pub(crate) clock: Clock,
     pub(crate) schedule: Schedule,
     /// The resources of its closure. A program's processes have their own.
@@ -91,6 +92,7 @@ impl Machine {
             paused: false,
             is_gated: false,
             has_sent: false,
+            pids: PidNamespace::default(),
             clock: Clock::default(),
             schedule: Schedule::default(),
             resources: Resources::default(),

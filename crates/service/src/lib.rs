@@ -17,6 +17,7 @@
 
 mod commands;
 mod connections;
+mod container;
 mod engine;
 mod evidence;
 #[cfg(not(all(
@@ -44,6 +45,7 @@ pub mod data {
 }
 
 pub use connections::keep_connection;
+pub use container::{Container, Mount};
 pub use engine::{Limits, Service, answer, campaign, run_in_process};
 #[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64", not(madsim)))]
 pub use execution::driver;

@@ -1,7 +1,9 @@
 //! Stubs for systems other than Linux with the GNU C library. Trials compile there, but cannot run.
 
 use crate::connections::close_idle;
+use crate::container::Container;
 use crate::data::Data;
+use crate::engine::protocol::ImageName;
 use crate::engine::{Job, Ran, Server, Shown};
 use crate::options::{ClientKind, Options};
 use crate::scenario::Service;
@@ -44,6 +46,18 @@ pub(crate) fn map_disks(_: Option<(Vec<String>, PathBuf)>) -> std::io::Result<()
 }
 
 pub(crate) fn disk_hashes() -> Vec<(String, u64)> {
+    Vec::new()
+}
+
+pub(crate) fn export_images() -> Vec<(ImageName, String)> {
+    Vec::new()
+}
+
+pub(crate) fn import_images(_: Vec<(ImageName, String)>) -> Result<(), String> {
+    Ok(())
+}
+
+pub(crate) fn image_inputs() -> Vec<(String, String)> {
     Vec::new()
 }
 
@@ -187,6 +201,22 @@ impl SharedRun {
     }
 
     pub(crate) async fn set_up(&self, _: NodeId, _: &Command) {
+        match *self.nothing {}
+    }
+
+    pub(crate) fn use_container(&self, _: NodeId, _: &Container) {
+        match *self.nothing {}
+    }
+
+    pub(crate) fn run_entrypoint(&self, _: NodeId) {
+        match *self.nothing {}
+    }
+
+    pub(crate) async fn prepare_entrypoint(&self, _: NodeId) {
+        match *self.nothing {}
+    }
+
+    pub(crate) async fn await_health(&self, _: NodeId) -> bool {
         match *self.nothing {}
     }
 

@@ -4,7 +4,7 @@ use crate::maelstrom::{Kind, Topology};
 use check::Check;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
-use service::DiskModel;
+use service::{Container, DiskModel};
 use std::collections::BTreeMap;
 use std::num::NonZero;
 use std::time::Duration;
@@ -113,9 +113,19 @@ pub(crate) struct Known {
 #[serde(deny_unknown_fields, expecting = "a table such as [machines.db]")]
 pub(crate) struct Group {
     pub(crate) count: Option<Size>,
+    pub(crate) image: Option<Spanned<String>>,
+    /// The arguments of the image's entrypoint.
+    pub(crate) command: Option<Spanned<Vec<String>>>,
+    pub(crate) user: Option<Spanned<String>>,
+    #[serde(default)]
+    pub(crate) volumes: Vec<Spanned<String>>,
+    pub(crate) prepare: Option<Spanned<bool>>,
+    /// What the keys above describe.
+    #[serde(skip)]
+    pub(crate) container: Option<Container>,
     pub(crate) files: Option<Spanned<String>>,
     pub(crate) setup: Option<Script>,
-    pub(crate) run: Script,
+    pub(crate) run: Option<Script>,
     /// The command of the new version.
     pub(crate) upgrade: Option<Script>,
     pub(crate) ready: Option<Spanned<Ready>>,
@@ -169,6 +179,9 @@ pub(crate) enum Ready {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, expecting = "the table [workload]")]
 pub(crate) struct Workload {
+    pub(crate) image: Option<Spanned<String>>,
+    #[serde(skip)]
+    pub(crate) container: Option<Container>,
     pub(crate) setup: Option<Script>,
     pub(crate) run: Option<Script>,
     pub(crate) script: Option<Script>,
@@ -322,14 +335,19 @@ impl Group {
 }
 
 impl Workload {
+    /// Returns whether there are clients: `run`, or else the entrypoint of its image.
+    pub(crate) fn has_clients(&self) -> bool {
+        self.run.is_some() || self.image.is_some() && self.script.is_none()
+    }
+
     pub(crate) fn clients(&self) -> u16 {
-        self.clients.map_or(if self.run.is_some() { 3 } else { 1 }, |count| count.0)
+        self.clients.map_or(if self.has_clients() { 3 } else { 1 }, |count| count.0)
     }
 
     /// Returns the number of operations of each client.
     pub(crate) fn operations(&self, file: &File) -> u16 {
         let share = file.calls.map(|calls| calls.0.div_ceil(self.clients()));
-        self.operations.map(|count| count.0).or(share).unwrap_or(if self.run.is_some() {
+        self.operations.map(|count| count.0).or(share).unwrap_or(if self.has_clients() {
             10
         } else {
             1

@@ -4,6 +4,7 @@
 //! its test program. So searching, shrinking and saved cases are those of `runner` and `service`.
 //!
 //! - `file`, `validate`: the file's format, and its mistakes
+//! - `containers`: the images of the machines and of the workload
 //! - `shell`: commands and their environment
 //! - `machines`: setup, start and readiness
 //! - `workload`: client programs
@@ -15,6 +16,7 @@
 #![cfg(all(target_os = "linux", target_env = "gnu", target_arch = "x86_64", not(madsim)))]
 
 mod assertions;
+mod containers;
 mod file;
 mod history;
 mod json;

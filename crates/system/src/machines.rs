@@ -35,6 +35,8 @@ pub(crate) struct Member<'a> {
     pub(crate) machine: Machine,
     /// The latest incarnation that was ready, or 0.
     ready: Cell<u32>,
+    /// Whether its container has a port or a health check, which stands for `ready`.
+    has_health: Cell<bool>,
     /// How long its first start has taken.
     pub(crate) startup: Cell<Duration>,
 }
@@ -67,6 +69,7 @@ impl<'a> Machines<'a> {
                 if let Some(kinds) = group.faults {
                     driver.limit_faults(&machine, kinds);
                 }
+                group.container.iter().for_each(|container| machine.use_container(container));
                 members.push(Member {
                     aliases,
                     group_name,
@@ -75,6 +78,7 @@ impl<'a> Machines<'a> {
                     id,
                     machine,
                     ready: Cell::new(0),
+                    has_health: Cell::new(false),
                     startup: Cell::default(),
                 });
             }
@@ -88,6 +92,10 @@ impl<'a> Machines<'a> {
             all.prepare(unprepared.remove(next)).await;
         }
         join_all(all.members.iter().map(|member| all.run(member))).await;
+        // Entrypoints rarely sync, and rely on the writeback that follows within seconds.
+        for member in all.members.iter().filter(|member| member.group.container.is_some()) {
+            driver.flush(member.id);
+        }
         all
     }
 
@@ -97,7 +105,26 @@ impl<'a> Machines<'a> {
     }
 
     fn command(&self, member: &Member<'_>, script: &str) -> Command {
-        let mut command = shell::script(self.file, &member.group.env, script);
+        match &member.group.container {
+            Some(container) => self.contained(member, shell::in_container(container, script)),
+            None => self.identify(member, shell::script(self.file, &member.group.env, script)),
+        }
+    }
+
+    fn contained(&self, member: &Member<'_>, command: Command) -> Command {
+        let project = self.driver.project();
+        self.identify(member, shell::with_variables(command, self.file, &member.group.env, &project))
+    }
+
+    /// Returns a machine's `run`, or else its image's entrypoint.
+    async fn main_command(&self, member: &Member<'_>) -> Command {
+        match &member.group.run {
+            Some(script) => self.command(member, script.get_ref()),
+            None => self.contained(member, self.driver.entrypoint(member.id).await),
+        }
+    }
+
+    fn identify(&self, member: &Member<'_>, mut command: Command) -> Command {
         command.env("TRIBUNAL_MACHINE", self.driver.name(member.id));
         command.env("TRIBUNAL_INDEX", member.number.to_string());
         command
@@ -109,6 +136,16 @@ impl<'a> Machines<'a> {
         }
         if let Some(setup) = &member.group.setup {
             member.machine.setup(self.command(member, setup.get_ref())).await;
+        }
+        if member.group.prepare.as_ref().is_some_and(|it| *it.get_ref()) {
+            let ready = async {
+                // An entrypoint's temporary server may pass `ready`, but accepts no connections.
+                if member.group.ready.is_some() {
+                    self.driver.await_listener(member.id).await;
+                }
+                self.probe(member, true).await;
+            };
+            self.driver.prepare(member.id, &self.main_command(member).await, ready).await;
         }
     }
 
@@ -125,7 +162,7 @@ impl<'a> Machines<'a> {
         if let Some(grace) = group.stop_grace {
             machine.stop_with_sigterm(grace.0);
         }
-        let old = self.command(member, group.run.get_ref());
+        let old = self.main_command(member).await;
         match &group.upgrade {
             Some(new) => machine.run_versions(old, self.command(member, new.get_ref())),
             None => machine.run(old),
@@ -146,7 +183,7 @@ impl<'a> Machines<'a> {
 
     /// Like [`await_ready`](Self::await_ready), but a machine without `ready` always gets its time.
     pub(crate) async fn await_start(&self, member: &Member<'_>) {
-        while member.group.ready.is_none() && !self.has_had_time(member) {
+        while member.group.ready.is_none() && !member.has_health.get() && !self.has_had_time(member) {
             sleep(POLL_INTERVAL).await;
         }
         self.await_ready(member).await;
@@ -162,9 +199,24 @@ impl<'a> Machines<'a> {
     }
 
     pub(crate) async fn await_ready(&self, member: &Member<'_>) {
-        let Member { id, machine, ready, .. } = member;
-        let incarnation = || self.driver.incarnation(*id);
+        let Member { id, ready, .. } = member;
         until(|| !self.driver.is_stopping(*id)).await;
+        self.probe(member, ready.get() != self.driver.incarnation(*id)).await;
+        if self.driver.keeps_exiting(*id) {
+            let works = until(|| !self.driver.keeps_exiting(*id));
+            self.driver.await_ready(*id, works, "it fails soon after each start").await;
+        }
+        ready.set(self.driver.incarnation(*id));
+        self.driver.note_ready(*id);
+    }
+
+    /// Waits for the sign that a machine is ready. `is_new` says that its process has not been yet.
+    async fn probe(&self, member: &Member<'_>, is_new: bool) {
+        let Member { id, machine, ready, group, .. } = member;
+        let incarnation = || self.driver.incarnation(*id);
+        if group.ready.is_none() && group.container.is_some() {
+            member.has_health.set(self.driver.await_health(*id).await);
+        }
         match member.group.ready.as_ref().map(Spanned::get_ref) {
             Some(Ready::Port(port)) => machine.wait_for_port(port.get()).await,
             Some(Ready::Command(text)) if text.trim().parse::<u16>().is_ok() => {
@@ -175,10 +227,10 @@ impl<'a> Machines<'a> {
                 self.driver.await_ready(*id, is_set_up, "it has not called `setup_complete`").await;
             }
             Some(Ready::Command(it)) => machine.wait_for_command(self.command(member, it)).await,
-            Some(Ready::Output { output }) if ready.get() != incarnation() => {
+            Some(Ready::Output { output }) if is_new => {
                 self.driver.await_ready_line(*id, output).await;
             }
-            None if ready.get() == 0 => {
+            None if ready.get() == 0 && !member.has_health.get() => {
                 sleep(self.startup_time()).await;
                 if incarnation() > 1 && self.driver.has_crashed_early() {
                     sleep(self.startup_time()).await;
@@ -186,12 +238,6 @@ impl<'a> Machines<'a> {
             }
             Some(Ready::Output { .. }) | None => {}
         }
-        if self.driver.keeps_exiting(*id) {
-            let works = until(|| !self.driver.keeps_exiting(*id));
-            self.driver.await_ready(*id, works, "it fails soon after each start").await;
-        }
-        ready.set(incarnation());
-        self.driver.note_ready(*id);
     }
 }
 

@@ -2,7 +2,8 @@
 
 use crate::assertions;
 use crate::file::{File, Variables};
-use service::driver::DEFAULT_PATH;
+use service::Container;
+use service::driver::{DEFAULT_PATH, find_image};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -46,8 +47,8 @@ pub(crate) fn references(value: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Replaces [`PROJECT`] and the `passed` variables in a value that no shell will see.
-fn expand(value: &str, passed: &BTreeMap<String, String>) -> String {
-    let (mut parts, project) = (value.split('$'), project().to_string_lossy());
+fn expand(value: &str, project: &Path, passed: &BTreeMap<String, String>) -> String {
+    let (mut parts, project) = (value.split('$'), project.to_string_lossy());
     let mut expanded = parts.next().unwrap_or_default().to_owned();
     for part in parts {
         expanded.extend(match split_name(part) {
@@ -61,7 +62,7 @@ fn expand(value: &str, passed: &BTreeMap<String, String>) -> String {
 
 /// Resolves a path that is relative to the file, or starts with `~`.
 pub(crate) fn in_project(path: &str) -> PathBuf {
-    let path = PathBuf::from(expand(path, &BTreeMap::new()));
+    let path = PathBuf::from(expand(path, project(), &BTreeMap::new()));
     match (path.strip_prefix("~"), std::env::var_os("HOME")) {
         (Ok(rest), Some(home)) => Path::new(&home).join(rest),
         _ => project().join(path).components().collect(),
@@ -80,14 +81,41 @@ pub(crate) fn program(file: &File, own: &Variables, executable: &Path) -> Comman
     let path: String =
         file.path.iter().map(|it| format!("{}:", in_project(it).display())).collect();
     let mut command = Command::new(executable);
-    command.env("PATH", path + DEFAULT_PATH).env(PROJECT, project()).env("LANG", "C.UTF-8");
+    command.env("PATH", path + DEFAULT_PATH).env("LANG", "C.UTF-8");
     // Without this, ICU reads every time zone to find the local one.
     command.env("TZ", "UTC");
+    with_variables(command, file, own, project())
+}
+
+/// Returns the words of a script that needs no shell.
+pub(crate) fn plain_words(script: &str) -> Option<Vec<String>> {
+    let is_plain = !script.trim().contains(|c| "$`|&;<>()*?~#\n".contains(c));
+    shell_words::split(script).ok().filter(|words| is_plain && !words.is_empty())
+}
+
+/// Returns a command that runs a script in a container, without the variables of the file.
+pub(crate) fn in_container(container: &Container, script: &str) -> Command {
+    let lacks_shell = find_image(container).is_some_and(|image| !image.has_shell);
+    let words = plain_words(script).filter(|_| lacks_shell);
+    let words = words.unwrap_or_else(|| ["/bin/sh", "-c", script].map(String::from).into());
+    let mut command = Command::new(&words[0]);
+    command.args(&words[1..]);
+    command
+}
+
+/// Adds the variables that every command has, which sees the file's directory at `project`.
+pub(crate) fn with_variables(
+    mut command: Command,
+    file: &File,
+    own: &Variables,
+    project: &Path,
+) -> Command {
+    command.env(PROJECT, project);
     // A crash would lose buffered output, and no cache outlives its case.
     command.env("PYTHONUNBUFFERED", "1").env("PYTHONDONTWRITEBYTECODE", "1");
     let variables = file.env.iter().chain(own);
     command.envs(&file.passed);
-    command.envs(variables.map(|(name, value)| (name.get_ref(), expand(value, &file.passed))));
+    command.envs(variables.map(|(name, value)| (name.get_ref(), expand(value, project, &file.passed))));
     command.envs(RESERVED);
     command
 }

@@ -2,7 +2,7 @@
 
 use crate::assertions::{self, Assertions};
 use crate::file::{Expected, File, REPEATS};
-use crate::{maelstrom, shell, validate, workload};
+use crate::{containers, maelstrom, shell, validate, workload};
 use explorer::subject::{Error, Subject};
 use explorer::{Budget, CaseOptions, Verdict, signature};
 use runner::Settings;
@@ -123,6 +123,7 @@ impl runner::Test for Test {
         for warning in validate::warnings(file) {
             runner::print(&format!("warning: {}: {warning}", self.name));
         }
+        containers::load(file).map_err(|why| Error::Invalid(format!("{}: {why}", self.name)))?;
         let chosen = budget.narrow.faults.map(|kinds| file.supports(kinds)).transpose();
         let chosen = chosen.map_err(Error::Unsupported)?;
         let deadline = Duration::from_secs(file.deadline_s.map_or(60, |it| it.get().into()));

@@ -1,5 +1,6 @@
 //! Reads a `tribunal.toml`, and finds the mistakes that show without running anything.
 
+use crate::containers;
 use crate::file::{Duplicate, File, Maelstrom, Ready, Script, Variables};
 use crate::maelstrom::Kind;
 use crate::shell::{self, PROJECT};
@@ -27,9 +28,9 @@ const COMPOSE: &str =
   Its `volumes` are the machine's own disk. `tribunal init --programs` writes a whole example";
 
 /// A mistake, and its offset in the text.
-struct Mistake(Option<usize>, String);
+pub(crate) struct Mistake(pub(crate) Option<usize>, pub(crate) String);
 
-fn mistake<T>(at: &Spanned<T>, message: impl Into<String>) -> Result<(), Mistake> {
+pub(crate) fn mistake<T, U>(at: &Spanned<T>, message: impl Into<String>) -> Result<U, Mistake> {
     Err(Mistake(Some(at.span().start), message.into()))
 }
 
@@ -46,14 +47,17 @@ pub(crate) fn read(name: &str) -> Result<File, Error> {
         let message = error.message().trim_end().replacen(" field `", " key `", 1);
         Mistake(error.span().map(|span| span.start), message)
     });
-    parsed.and_then(|mut file| pass_variables(&mut file).and(check(&file)).map(|()| file)).map_err(
-        |Mistake(offset, message)| {
-            let Some(offset) = offset else { return Error::Invalid(format!("{name}: {message}")) };
-            let index = text.bytes().take(offset).filter(|byte| *byte == b'\n').count();
-            let line = text.lines().nth(index).unwrap_or_default();
-            Error::Invalid(format!("{name}:{}: {message}\n    │ {line:.200}", index + 1))
-        },
-    )
+    let checked = parsed.and_then(|mut file| {
+        pass_variables(&mut file)?;
+        containers::describe(&mut file)?;
+        check(&file).map(|()| file)
+    });
+    checked.map_err(|Mistake(offset, message)| {
+        let Some(offset) = offset else { return Error::Invalid(format!("{name}: {message}")) };
+        let index = text.bytes().take(offset).filter(|byte| *byte == b'\n').count();
+        let line = text.lines().nth(index).unwrap_or_default();
+        Error::Invalid(format!("{name}:{}: {message}\n    │ {line:.200}", index + 1))
+    })
 }
 
 /// Reads the shell's variables that the file passes on.
@@ -104,7 +108,7 @@ pub(crate) fn warnings(file: &File) -> Vec<String> {
         }
     }
     let values = variables(file).flat_map(Variables::values);
-    let commands = file.machines.values().map(|group| group.run.get_ref().as_str());
+    let commands = file.machines.values().flat_map(|it| &it.run).map(|it| it.get_ref().as_str());
     let mut texts = variables(file).flat_map(Variables::values).map(String::as_str).chain(commands);
     if file.root.is_none() && texts.any(|text| text.contains("$TRIBUNAL_PROJECT/..")) {
         warnings.push("set `root = \"..\"`, so that programs can use files above this one".into());
@@ -165,11 +169,14 @@ fn check(file: &File) -> Result<(), Mistake> {
                 return mistake(timeout, "client programs set their own timeouts");
             }
             check_machines(file)?;
-            if workload.run.is_none() && workload.script.is_none() {
+            if !workload.has_clients() && workload.script.is_none() {
                 return Err(Mistake(None, "[workload] needs the key `run`, or a `script`".into()));
             }
             let scripts = [&workload.setup, &workload.run, &workload.script, &workload.r#final];
-            scripts.into_iter().flatten().try_for_each(check_client)
+            scripts.into_iter().flatten().try_for_each(|script| match workload.container {
+                Some(_) => check_script(script, false),
+                None => check_client(script),
+            })
         }
         _ => Err(Mistake(None, "expected [machines.NAME] and [workload], or [maelstrom]".into())),
     }
@@ -209,10 +216,12 @@ fn check_machines(file: &File) -> Result<(), Mistake> {
         if let Some(files) = group.files.as_ref().filter(|it| !Path::new(it.get_ref()).is_dir()) {
             return mistake(files, format!("{:?} is not a directory", files.get_ref()));
         }
-        for (index, script) in
-            group.setup.iter().chain([&group.run]).chain(&group.upgrade).enumerate()
-        {
-            check_script(script, index == 0 && group.files.is_none())?;
+        if group.run.is_none() && group.container.is_none() {
+            return mistake(key, "this machine needs the key `run`, or an `image`");
+        }
+        let is_empty = group.files.is_none() && group.container.is_none();
+        for (index, script) in group.setup.iter().chain(&group.run).chain(&group.upgrade).enumerate() {
+            check_script(script, index == 0 && is_empty)?;
         }
     }
     for alias in file.machines.values().flat_map(|group| &group.aliases) {

@@ -57,6 +57,7 @@
 //! Below each verdict, the trial prints what it did not test.
 
 pub use service::{Client, Ending, Failure, Judgement, KINDS, Machine, NOT_EXERCISED, Trial};
+pub use service::{Container, Mount};
 pub use service::{DiskModel, Options, Request, Script, keep_connection, sequence};
 
 use explorer::subject::{Error, Subject};

@@ -27,6 +27,8 @@ pub const ARGUMENT: &str = "TRIBUNAL_ARGUMENTS";
 pub const CRASH: &str = "TRIBUNAL_CRASH";
 /// The environment variable that lists [`TestProgram::outputs`], like `PATH`.
 const OUTPUTS: &str = "TRIBUNAL_OUTPUTS";
+/// The variable that holds [`TestProgram::pinned`].
+const PINNED: &str = "TRIBUNAL_PINNED";
 
 /// How often a waiting host checks whether it was asked to stop.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -200,6 +202,13 @@ pub struct TestProgram {
     pub package: Option<PathBuf>,
     /// The absolute paths to which the command writes. The code under test must not see them.
     pub outputs: Vec<PathBuf>,
+    /// The absolute path of a saved case, whose container images replace those that the test names.
+    pub pinned: Option<PathBuf>,
+}
+
+/// Returns the [`TestProgram::pinned`] with which this process was started.
+pub fn pinned() -> Option<PathBuf> {
+    std::env::var_os(PINNED).map(PathBuf::from)
 }
 
 /// Returns the [`TestProgram::outputs`] with which this process, or its parent, was started.
@@ -216,7 +225,7 @@ impl TestProgram {
     /// Returns a test of the running program.
     pub fn own(name: &str) -> Self {
         let program = std::env::current_exe().unwrap_or_default();
-        Self { program, name: name.to_owned(), package: None, outputs: Vec::new() }
+        Self { program, name: name.to_owned(), package: None, outputs: Vec::new(), pinned: None }
     }
 
     /// Returns the command that runs the test in a role.
@@ -229,7 +238,7 @@ impl TestProgram {
         if !self.outputs.is_empty() {
             command.envs(std::env::join_paths(&self.outputs).map(|list| (OUTPUTS, list)));
         }
-        command.env(ROLE, role.name());
+        command.envs(self.pinned.as_ref().map(|path| (PINNED, path))).env(ROLE, role.name());
         command
     }
 

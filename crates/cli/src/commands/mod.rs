@@ -1,6 +1,8 @@
 //! The commands, one module each.
 
 mod ask;
+#[cfg(systems)]
+mod cache;
 mod check;
 mod debug;
 mod doctor;
@@ -62,6 +64,8 @@ pub(crate) enum Command {
     List(list::Arguments),
     Init(init::Arguments),
     Doctor(doctor::Arguments),
+    #[cfg(systems)]
+    Cache(cache::Arguments),
     Serve(serve::Arguments),
     Ask(ask::Arguments),
     Keys(keys::Arguments),
@@ -72,7 +76,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
     ("Search", &["explore", "test", "merge", "power"]),
     ("A saved case", &["replay", "shrink", "mark-fixed", "view", "why", "debug", "export"]),
     ("Without simulation", &["check", "observe"]),
-    ("Getting started", &["init", "list", "doctor"]),
+    ("Getting started", &["init", "list", "doctor", "cache"]),
     ("Deployment", &["serve", "ask", "keys"]),
 ];
 
@@ -126,6 +130,8 @@ impl Command {
             Self::List(arguments) => list::run(registry, arguments),
             Self::Init(arguments) => init::run(arguments),
             Self::Doctor(arguments) => doctor::run(arguments),
+            #[cfg(systems)]
+            Self::Cache(arguments) => cache::run(arguments),
             Self::Serve(arguments) => serve::run(registry, arguments),
             Self::Ask(arguments) => ask::run(registry, arguments),
             Self::Keys(arguments) => keys::run(registry, arguments),

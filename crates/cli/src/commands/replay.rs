@@ -36,10 +36,13 @@ pub(crate) struct Arguments {
     /// detect nondeterminism, and similar cases are tried if it passes on changed code
     #[arg(long)]
     once: bool,
+    /// Use the container images that the case has recorded, not those that their names mean now
+    #[arg(long)]
+    pinned: bool,
 }
 
 pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
-    let mut case = cases::open(registry, &arguments.repro)?;
+    let mut case = cases::open_with(registry, &arguments.repro, arguments.pinned)?;
     let replay = if arguments.once { case.replay(true)? } else { case.reproduce(false)? };
     let path = &case.saved.path;
     if let Some(machine) = &arguments.log {

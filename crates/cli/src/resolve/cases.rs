@@ -36,10 +36,20 @@ pub(crate) fn read(name: &str) -> Result<(SavedCase, Header), Failure> {
 
 /// Reads a saved case, and builds and starts what it needs.
 pub(crate) fn open<'a>(registry: &'a Registry, name: &str) -> Result<Opened<'a>, Failure> {
+    open_with(registry, name, false)
+}
+
+/// Like [`open`]. If it `is_pinned`, the case runs with the container images that it has recorded.
+pub(crate) fn open_with<'a>(
+    registry: &'a Registry,
+    name: &str,
+    is_pinned: bool,
+) -> Result<Opened<'a>, Failure> {
     let (saved, header) = read(name)?;
+    let pinned = std::path::absolute(&saved.path).ok().filter(|_| is_pinned);
     let scenario = &header.case.scenario;
     if unclaimed::is_of_system(&header) && find(registry, scenario).is_err() {
-        let mut test = systems::of_case(&saved.path, scenario)?;
+        let mut test = TestProgram { pinned, ..systems::of_case(&saved.path, scenario)? };
         // The search that saved the case did not see its directory.
         let folder = saved.path.canonicalize().ok().and_then(|it| Some(it.parent()?.to_owned()));
         test.outputs
@@ -50,7 +60,7 @@ pub(crate) fn open<'a>(registry: &'a Registry, name: &str) -> Result<Opened<'a>,
         return Ok(Opened { saved, header, cases: Box::new(test), target, system });
     }
     if tests::is_test_engine(header.engine.as_deref()) && find(registry, scenario).is_err() {
-        let test = test_of(&saved.path, scenario, |_| Ok(Vec::new()))?;
+        let test = TestProgram { pinned, ..test_of(&saved.path, scenario, |_| Ok(Vec::new()))? };
         let target = test.program.ancestors().find(|it| it.join("CACHEDIR.TAG").is_file());
         let target = paste::relative(target.unwrap_or(Path::new("target")));
         return Ok(Opened { saved, header, cases: Box::new(test), target, system: None });

@@ -42,6 +42,7 @@ pub(crate) fn build(
     let named = built.into_iter().filter(|it| it.target.name.replace('-', "_") == target);
     let tests =
         named.filter(|it| it.profile.test).filter_map(|it| it.executable).map(|it| TestProgram {
+            pinned: None,
             program: it.into(),
             package: Some(package.to_owned()),
             ..TestProgram::own(name)

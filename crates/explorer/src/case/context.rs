@@ -8,13 +8,27 @@ use std::collections::BTreeMap;
 const BUILD: &str = "/tribunal/.target/";
 const PROJECT: &str = "/tribunal/.package/";
 
+/// The start of the name that a container image has among the inputs.
+const IMAGE: &str = "the image ";
+
+/// Returns the name that a container image has among a repro's inputs.
+pub fn image_input(name: &str) -> String {
+    format!("{IMAGE}{name}")
+}
+
+/// Returns what a repro has recorded about a container image.
+pub fn recorded_image(repro: &str, name: &str) -> Option<String> {
+    Context::of(repro).inputs.remove(&image_input(name))
+}
+
 /// The tables that follow a repro's case.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Context {
     /// See [`Traced::witnesses`](crate::run::engine::Traced::witnesses).
     pub(crate) witnesses: BTreeMap<String, String>,
-    /// The fingerprint of each file by its path, and of anything else by its description.
+    /// The fingerprint of each file by its path, and of anything else by its description. A note
+    /// on where to get it may follow, after a space.
     pub(crate) inputs: BTreeMap<String, String>,
 }
 
@@ -63,7 +77,8 @@ impl Context {
 
     fn changes<'a>(&'a self, saved: &'a Self) -> impl Iterator<Item = (&'a String, &'static str)> {
         let current = self.inputs.iter().filter_map(|(path, hash)| match saved.inputs.get(path) {
-            Some(old) => (old != hash).then_some((path, "has changed since the case was saved")),
+            Some(old) if old.split(' ').next() == hash.split(' ').next() => None,
+            Some(_) => Some((path, "has changed since the case was saved")),
             None => Some((path, "was not read when the case was saved")),
         });
         // A run that halted reports no files at all, which does not mean that they are missing.
@@ -89,6 +104,9 @@ impl Context {
         let mut lines: Vec<_> = own.iter().take(MAX_LINES).map(line).collect();
         if let hidden @ 1.. = own.len().saturating_sub(MAX_LINES) {
             lines.push(format!("  input    and {hidden} more"));
+        }
+        if own.iter().any(|(input, _)| input.starts_with(IMAGE)) {
+            lines.push("  note     `replay --pinned` uses the images that the case has recorded".into());
         }
         match &others[..] {
             [] => {}

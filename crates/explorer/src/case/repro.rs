@@ -1,5 +1,7 @@
 //! Repros: TOML files that each hold a case and its expected verdict.
 
+pub use super::context::{image_input, recorded_image};
+
 use super::erased::{AnyCase, Erased, typed};
 use super::{text, value};
 use crate::run::panic::catch;

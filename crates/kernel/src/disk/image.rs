@@ -1,6 +1,7 @@
 //! Disk images: the files that a crash has left, stored independently of any simulation.
 
 use super::pages::{PAGE, Page, Pages, Write};
+use crate::credentials::Ownership;
 use crate::os::files as host;
 use crate::os::maps::map_forever;
 use node::mix;
@@ -13,7 +14,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fs, io};
 
-/// A tree of files. Clones share their data.
+/// The bit of an encoded mode which says that an owner follows.
+const HAS_OWNER: u64 = 1 << 32;
+
+/// A tree of files, or the changes to a container's tree. Clones share their data.
 #[derive(Clone, Default)]
 pub struct Image {
     /// Each directory comes before its entries.
@@ -28,6 +32,8 @@ pub(crate) struct Entry {
     pub(crate) parent: Option<usize>,
     pub(crate) name: Vec<u8>,
     pub(crate) mode: u32,
+    /// Its owner, if it is a container's.
+    pub(crate) owner: Option<Ownership>,
     pub(crate) content: Content,
 }
 
@@ -40,6 +46,8 @@ pub(crate) enum Content {
     Fifo,
     /// Another name for the entry with this index.
     HardLink(usize),
+    /// A name that a container has removed from its image's files.
+    Removed,
 }
 
 impl Image {
@@ -74,7 +82,7 @@ impl Image {
                 host::Entry::File { .. } => Content::File(Arc::new(read_pages(&path)?)),
             };
             let (index, is_directory) = (self.entries.len(), matches!(content, Content::Directory));
-            self.entries.push(Entry { parent, name: name.into_vec(), mode, content });
+            self.entries.push(Entry { parent, name: name.into_vec(), mode, owner: None, content });
             if is_directory {
                 self.import_entries(&path, Some(index))?;
             }
@@ -82,7 +90,8 @@ impl Image {
         Ok(())
     }
 
-    /// Writes the image into an existing directory on the real file system.
+    /// Writes the image into an existing directory on the real file system. As in an image's
+    /// layer, an empty file `.wh.NAME` stands for a name that a container has removed.
     ///
     /// # Errors
     /// If a file exists already, or cannot be written. The files written so far are then removed,
@@ -98,12 +107,15 @@ impl Image {
 
     /// Creates each entry below `root`, and adds its path to `created` as soon as it exists.
     fn create_entries(&self, root: &Path, created: &mut Vec<PathBuf>) -> io::Result<()> {
-        for Entry { parent, name, mode, content } in &self.entries {
-            let path = parent.map_or(root, |parent| &created[parent]).join(OsStr::from_bytes(name));
+        for Entry { parent, name, mode, content, .. } in &self.entries {
+            let whiteout = if matches!(content, Content::Removed) { ".wh." } else { "" };
+            let name = [whiteout.as_bytes(), name].concat();
+            let path = parent.map_or(root, |parent| &created[parent]).join(OsStr::from_bytes(&name));
             let mut data = None;
             match content {
                 Content::Directory => fs::create_dir(&path)?,
                 Content::Symlink(target) => symlink(OsStr::from_bytes(target), &path)?,
+                Content::Removed => drop(fs::File::create_new(&path)?),
                 Content::Fifo => host::create_fifo(&path, mode & 0o777)?,
                 Content::HardLink(first) => fs::hard_link(&created[*first], &path)?,
                 Content::File(pages) => data = Some((fs::File::create_new(&path)?, pages)),
@@ -164,12 +176,15 @@ impl Image {
             words.extend(bytes.iter().map(|byte| u64::from(*byte)));
         }
         words.push(self.entries.len() as u64);
-        for Entry { parent, name, mode, content } in &self.entries {
-            words.extend([parent.map_or(0, |parent| parent as u64 + 1), u64::from(*mode)]);
+        for Entry { parent, name, mode, owner, content } in &self.entries {
+            let mode = u64::from(*mode) | owner.map_or(0, |_| HAS_OWNER);
+            words.extend([parent.map_or(0, |parent| parent as u64 + 1), mode]);
+            words.extend(owner.iter().flat_map(|it| [it.user, it.group]).map(u64::from));
             text(words, name);
             match content {
                 Content::Directory => words.push(0),
                 Content::Fifo => words.push(4),
+                Content::Removed => words.push(5),
                 Content::HardLink(first) => words.extend([1, *first as u64]),
                 Content::Symlink(target) => {
                     words.push(2);
@@ -234,13 +249,18 @@ fn decode_entry(words: &mut dyn Iterator<Item = u64>, pages: &[Arc<Page>]) -> Op
     fn text(words: &mut dyn Iterator<Item = u64>) -> Option<Vec<u8>> {
         (0..words.next()?).map(|_| words.next().map(|byte| byte as u8)).collect()
     }
-    let (parent, mode) = ((words.next()? as usize).checked_sub(1), words.next()? as u32);
+    let (parent, mode) = ((words.next()? as usize).checked_sub(1), words.next()?);
+    let owner = match mode & HAS_OWNER {
+        0 => None,
+        _ => Some(Ownership { user: words.next()? as u32, group: words.next()? as u32 }),
+    };
     let name = text(words)?;
     let content = match words.next()? {
         0 => Content::Directory,
         1 => Content::HardLink(words.next()? as usize),
         2 => Content::Symlink(text(words)?),
         4 => Content::Fifo,
+        5 => Content::Removed,
         _ => {
             let (len, count) = (words.next()?, words.next()?);
             let page = |_| Some((words.next()?, pages.get(words.next()? as usize)?.clone()));
@@ -248,7 +268,7 @@ fn decode_entry(words: &mut dyn Iterator<Item = u64>, pages: &[Arc<Page>]) -> Op
             Content::File(Arc::new(Pages { len, pages: Arc::new(pages) }))
         }
     };
-    Some(Entry { parent, name, mode, content })
+    Some(Entry { parent, name, mode: mode as u32, owner, content })
 }
 
 #[cfg(test)]
@@ -258,7 +278,7 @@ mod tests {
     #[test]
     fn a_failed_export_removes_only_its_own_files() -> io::Result<()> {
         let entry =
-            |parent, name: &str, content| Entry { parent, name: name.into(), mode: 0o644, content };
+            |parent, name: &str, content| Entry { parent, name: name.into(), mode: 0o644, owner: None, content };
         let entries = vec![
             entry(None, "logs", Content::Directory),
             entry(Some(0), "first", Content::File(Arc::default())),

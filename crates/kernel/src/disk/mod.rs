@@ -78,6 +78,12 @@ impl Disk {
         Self { root, profile, syncing, faults, names, files, orphans }
     }
 
+    /// Replaces all files with an empty directory. The profile and the faults stay.
+    pub(crate) fn format(&mut self, root: Ino) {
+        let (profile, faults) = (self.profile, std::mem::take(&mut self.faults));
+        *self = Self { profile, faults, ..Self::new(root) };
+    }
+
     /// Iterates over the log of one file, or over all logs if given `None`.
     pub(crate) fn logs(
         &mut self,

@@ -125,6 +125,12 @@ impl NameLog {
         self.pending.push((mark, change));
     }
 
+    /// Adds an entry that was on the disk from the start.
+    pub(crate) fn add_durable(&mut self, slot: Slot, inode: Ino) {
+        *self.references.entry(inode).or_default() += 1;
+        self.durable.insert(slot, inode);
+    }
+
     /// Returns whether an inode could have a name after a power loss.
     pub(super) fn may_restore(&self, inode: Ino) -> bool {
         self.references.get(&inode).is_some_and(|count| *count > 0)

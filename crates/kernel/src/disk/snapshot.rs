@@ -233,7 +233,8 @@ impl Writeback<'_> {
                 if matches!(content, Content::Directory) {
                     directories.push((*inode, Some(entries.len())));
                 }
-                entries.push(Entry { parent, name: slot.name.clone(), mode: *mode, content });
+                let name = slot.name.clone();
+                entries.push(Entry { parent, name, mode: *mode, owner: None, content });
             }
         }
         Image { entries, mode: None }

@@ -1,11 +1,13 @@
 //! Inodes.
 
+use super::container::ImageNode;
 use super::sharing::FileChange;
+use crate::credentials::Ownership;
 use crate::errno::{Errno, fail};
 use crate::file::File;
 use crate::id::{FileId, Id, Ino, Slot};
 use crate::memory::Timespec;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 /// Identifies a hard link, even when it is renamed.
@@ -23,10 +25,19 @@ pub(crate) enum Mount {
     Disk(Id),
 }
 
-/// A file, directory or other object in the file system. All belong to the one simulated user.
+/// One of a container's mounts, which may share a disk. The default stands for all others.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
+pub(crate) struct VolumeId(pub(crate) u32);
+
+/// A file, directory or other object in the file system.
 pub(crate) struct Inode {
     pub(crate) body: Body,
     pub(crate) mount: Mount,
+    pub(crate) volume: VolumeId,
+    /// Only processes in a container see this.
+    pub(crate) owner: Ownership,
+    /// Whether it stems from a container's image.
+    pub(super) is_from_image: bool,
     /// The number that `stat` shows.
     pub(crate) number: u64,
     /// The permission bits.
@@ -64,10 +75,26 @@ pub(crate) enum Body {
 #[derive(Default)]
 pub(crate) struct Directory {
     pub(super) entries: BTreeMap<Vec<u8>, Ino>,
-    /// The host directory that may have more entries.
-    pub(super) host: Option<PathBuf>,
-    /// The names that have been looked up on the host.
-    pub(super) imported: BTreeSet<Vec<u8>>,
+    /// The directory that may have more entries.
+    pub(super) lower: Option<Lower>,
+    /// The names that have been looked up there or mounted, with what they referred to at first.
+    pub(super) imported: BTreeMap<Vec<u8>, Option<Ino>>,
+    /// Whether it is the root of the host or of a container.
+    pub(super) is_root: bool,
+}
+
+/// A directory whose entries are imported on first use.
+#[derive(Clone)]
+pub(super) enum Lower {
+    Host(PathBuf),
+    /// An image's files, and the directory's index among them.
+    Image(&'static [ImageNode], usize),
+}
+
+impl Body {
+    pub(super) fn directory(lower: Option<Lower>) -> Self {
+        Self::Directory(Directory { lower, ..Directory::default() })
+    }
 }
 
 #[derive(Clone, Copy)]
@@ -148,9 +175,9 @@ impl Inode {
         }
     }
 
-    /// Checks the owner's permission for a combination of `R_OK`, `W_OK` and `X_OK`.
-    pub(crate) fn permit(&self, access: i32) -> Result<(), Errno> {
-        if access as u32 & !(self.mode >> 6) == 0 { Ok(()) } else { fail(libc::EACCES) }
+    /// Returns whether another inode is in the same mounted file system.
+    pub(super) fn shares_mount(&self, other: &Self) -> bool {
+        (self.mount, self.volume) == (other.mount, other.volume)
     }
 
     /// Returns the inode's hard link at a directory entry, if it has one there.

@@ -2,8 +2,11 @@
 //!
 //! The tree overlays the host's files, which are never changed. Each machine's disk is mounted at
 //! `/tribunal/<name>`. Programs see the page cache. The `disk` module separately records what a
-//! power loss would keep.
+//! power loss would keep. The processes of a container have a root of their own.
 
+mod access;
+mod changes;
+pub(crate) mod container;
 mod data;
 mod inode;
 mod inotify;
@@ -19,13 +22,14 @@ mod snapshot;
 mod system;
 mod views;
 
-pub(crate) use inode::{Body, Device, Directory, Inode, Mount};
+pub(crate) use inode::{Body, Device, Directory, Inode, Mount, VolumeId};
 pub(crate) use inotify::Inotify;
 pub(crate) use locks::{Lock, Owner};
 pub(crate) use maps::Map;
 pub(crate) use names::Rename;
 pub(crate) use path::Parent;
 
+use crate::credentials::Ownership;
 use crate::descriptor::Kind;
 use crate::disk::{Disk, DiskFaults, Profile};
 use crate::file::File;
@@ -33,7 +37,7 @@ use crate::id::{FileId, Id, Ino, Pid, Slot};
 use crate::memory::Timespec;
 use crate::scheduler::Channel;
 use crate::state::Kernel;
-use inode::LinkId;
+use inode::{LinkId, Lower};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::ops::{Index, IndexMut};
@@ -42,6 +46,9 @@ use std::path::PathBuf;
 
 /// The root directory.
 const ROOT: Ino = Ino(0);
+
+/// The major device number of a container's mounts. The minor one is the [`VolumeId`].
+pub(crate) const VOLUME_MAJOR: u32 = 253;
 
 /// The time of everything that predates the simulation: 2025-01-01T00:00:00Z.
 pub(crate) const LONG_AGO: Timespec = Timespec { seconds: 1_735_689_600, nanos: 0 };
@@ -56,6 +63,7 @@ pub(crate) struct FileSystem {
     disks: BTreeMap<Id, Disk>,
     /// The number of changes that the disks have logged.
     pub(crate) changes: u64,
+    pub(crate) containers: container::Containers,
     settings: BTreeMap<Pid, Settings>,
     /// The host files that programs have opened, keyed by their simulated paths.
     pub(crate) inputs: BTreeMap<String, PathBuf>,
@@ -117,6 +125,7 @@ impl FileSystem {
             links_made: 0,
             disks: BTreeMap::new(),
             changes: 0,
+            containers: container::Containers::default(),
             settings: BTreeMap::new(),
             inputs: BTreeMap::new(),
             host: crate::os::files::Environment::current(),
@@ -130,7 +139,8 @@ impl FileSystem {
             watches: inotify::Watches::default(),
             views: BTreeMap::new(),
         };
-        let root = Directory { host: Some("/".into()), ..Directory::default() };
+        let lower = Some(Lower::Host("/".into()));
+        let root = Directory { lower, is_root: true, ..Directory::default() };
         fs.allocate(Body::Directory(root), Mount::Overlay, 0o755, LONG_AGO);
         fs.mount_points = fs.mount(ROOT, "tribunal", Mount::Overlay, 0o755);
         fs.mount_system();
@@ -179,10 +189,20 @@ impl FileSystem {
         self.push(body, mount, number, mode, now)
     }
 
+    /// Adds an inode without a name, in the same mount as a directory.
+    fn allocate_in(&mut self, directory: Ino, body: Body, mode: u32, now: Timespec) -> Ino {
+        let inode = self.allocate(body, self[directory].mount, mode, now);
+        self[inode].volume = self[directory].volume;
+        inode
+    }
+
     fn push(&mut self, body: Body, mount: Mount, number: u64, mode: u32, now: Timespec) -> Ino {
         self.inodes.push(Inode {
             body,
             mount,
+            volume: VolumeId::default(),
+            owner: Ownership::default(),
+            is_from_image: false,
             number,
             mode,
             accessed: now,
@@ -230,6 +250,7 @@ impl FileSystem {
             && self[inode].opens == 0
             && !self.maps.contains(inode)
             && let Ok(file) = self[inode].file()
+            && file.host_path().is_none()
         {
             *file = File::default();
             if let Some(disk) = self.disk_of(inode) {

@@ -32,8 +32,8 @@ impl Kernel {
         self.check_vacant(here, at, directory)?;
         self.permit_change(at)?;
         let mode = if link { mode } else { mode & !self.settings(here).umask };
-        let (mount, now) = (self.fs[at.slot.directory].mount, self.timestamp(here));
-        let inode = self.fs.allocate(body, mount, mode, now);
+        let inode = self.fs.allocate_in(at.slot.directory, body, mode, self.timestamp(here));
+        self.claim(inode, Some(at.slot.directory));
         // A file's creation is not logged, because the record of its first write shows its name.
         if directory || link {
             self.record_names(here, Activity::Create, "creates", &[&at.slot]);
@@ -50,10 +50,11 @@ impl Kernel {
         mode: u32,
         linkable: bool,
     ) -> SysResult<Ino> {
-        self.fs[directory].permit(libc::W_OK | libc::X_OK)?;
+        self.permit(directory, libc::W_OK | libc::X_OK)?;
         let mode = mode & !self.settings(here).umask;
-        let (mount, now) = (self.fs[directory].mount, self.timestamp(here));
-        let inode = self.fs.allocate(Body::File(File::default()), mount, mode, now);
+        let now = self.timestamp(here);
+        let inode = self.fs.allocate_in(directory, Body::File(File::default()), mode, now);
+        self.claim(inode, Some(directory));
         let name = format!("#{}", self.fs[inode].number).into();
         self.fs[inode].former_name = Some(Slot { directory, name });
         self.fs[inode].linkable = linkable;
@@ -64,6 +65,7 @@ impl Kernel {
     pub(crate) fn create_anonymous(&mut self, here: Id, name: &[u8]) -> Ino {
         let now = self.timestamp(here);
         let inode = self.fs.allocate(Body::File(File::default()), Mount::System, 0o777, now);
+        self.claim(inode, None);
         let name = [b"memfd:", name].concat();
         self.fs[inode].former_name = Some(Slot { directory: ROOT, name });
         inode
@@ -83,7 +85,7 @@ impl Kernel {
     pub(crate) fn find_socket_name(&mut self, here: Id, path: &[u8]) -> SysResult<Ino> {
         let start = self.origin(here, path)?;
         let inode = self.find(here, start, path, true)?;
-        self.fs[inode].permit(libc::W_OK)?;
+        self.permit(inode, libc::W_OK)?;
         match self.fs[inode].body {
             Body::Socket => Ok(inode),
             _ => fail(libc::ECONNREFUSED),
@@ -93,7 +95,7 @@ impl Kernel {
     /// Gives an inode another name.
     pub(crate) fn link(&mut self, here: Id, inode: Ino, at: &Parent) -> SysResult<()> {
         self.check_vacant(here, at, false)?;
-        if self.fs[inode].mount != self.fs[at.slot.directory].mount {
+        if !self.fs[inode].shares_mount(&self.fs[at.slot.directory]) {
             return fail(libc::EXDEV);
         }
         self.permit_change(at)?;
@@ -115,10 +117,11 @@ impl Kernel {
         if at.trailing_slash || !at.is_name() {
             return fail(if directory { libc::EISDIR } else { libc::ENOTDIR });
         }
-        self.permit_change(at)?;
+        self.permit_removal(at, Some(inode))?;
         if directory {
             return fail(libc::EISDIR);
         }
+        self.check_movable(at, inode)?;
         self.record_names(here, Activity::Unlink, "removes", &[&at.slot]);
         self.change_names(here, Change::remove(at.slot.clone(), None));
         Ok(())
@@ -133,9 +136,9 @@ impl Kernel {
             _ => {}
         }
         let inode = self.existing(here, at)?;
-        self.permit_change(at)?;
+        self.permit_removal(at, Some(inode))?;
         self.fs[inode].directory()?;
-        self.check_movable(inode)?;
+        self.check_movable(at, inode)?;
         self.check_empty(inode)?;
         self.record_names(here, Activity::Unlink, "removes", &[&at.slot]);
         self.change_names(here, Change::remove(at.slot.clone(), Some(inode)));
@@ -150,7 +153,7 @@ impl Kernel {
         mode: Rename,
     ) -> SysResult<()> {
         let exchange = mode == Rename::Exchange;
-        if self.fs[from.slot.directory].mount != self.fs[to.slot.directory].mount {
+        if !self.fs[from.slot.directory].shares_mount(&self.fs[to.slot.directory]) {
             return fail(libc::EXDEV);
         }
         if !from.is_name() || !to.is_name() {
@@ -180,12 +183,12 @@ impl Kernel {
         if target == Some(source) {
             return Ok(());
         }
-        self.permit_change(from)?;
-        self.permit_change(to)?;
+        self.permit_removal(from, Some(source))?;
+        self.permit_removal(to, target)?;
         if !exchange && target.is_some() && moves_directory != target_directory.is_some() {
             return fail(if moves_directory { libc::ENOTDIR } else { libc::EISDIR });
         }
-        target.into_iter().chain([source]).try_for_each(|inode| self.check_movable(inode))?;
+        target.into_iter().chain([source]).try_for_each(|inode| self.check_movable(to, inode))?;
         let replaced_directory = target_directory.filter(|_| !exchange);
         replaced_directory.map_or(Ok(()), |directory| self.check_empty(directory))?;
         let verb = if exchange { "exchanges" } else { "renames" };
@@ -223,13 +226,18 @@ impl Kernel {
     }
 
     /// Fails if an inode is a mount point, or holds the disks.
-    fn check_movable(&self, inode: Ino) -> Result<(), Errno> {
-        let mounted = self.fs[inode].mount != self.fs[self.fs.parent(inode)].mount;
+    fn check_movable(&self, at: &Parent, inode: Ino) -> Result<(), Errno> {
+        let mounted = !self.fs[inode].shares_mount(&self.fs[at.slot.directory]);
         if mounted || inode == self.fs.mount_points { fail(libc::EBUSY) } else { Ok(()) }
     }
 
     fn permit_change(&self, at: &Parent) -> Result<(), Errno> {
-        self.fs[at.slot.directory].permit(libc::W_OK | libc::X_OK)
+        self.permit(at.slot.directory, libc::W_OK | libc::X_OK)
+    }
+
+    fn permit_removal(&self, at: &Parent, inode: Option<Ino>) -> Result<(), Errno> {
+        self.permit_change(at)?;
+        inode.map_or(Ok(()), |inode| self.check_sticky(at.slot.directory, inode))
     }
 
     fn record_names(&mut self, here: Id, activity: Activity, verb: &str, slots: &[&Slot]) {

@@ -1,7 +1,7 @@
 //! Path resolution, as in `path_resolution(7)`, and the paths of inodes.
 
 use super::inode::{LinkId, ProcLink};
-use super::{Body, FileSystem, LONG_AGO, Mount, ROOT};
+use super::{Body, FileSystem, LONG_AGO, Mount, ROOT, VolumeId};
 use crate::descriptor::Kind;
 use crate::errno::{Errno, SysResult, fail, unsupported};
 use crate::id::{FileId, Id, Ino, Slot};
@@ -41,13 +41,13 @@ impl Walk<'_> {
     fn parent(&mut self, start: Ino, path: &[u8]) -> SysResult<Parent> {
         let mut directory = match path.first() {
             None => return fail(libc::ENOENT),
-            Some(b'/') => ROOT,
+            Some(b'/') => self.kernel.root(),
             Some(_) => start,
         };
         let mut names = path.split(|byte| *byte == b'/').filter(|name| !name.is_empty()).peekable();
         loop {
             self.kernel.fs[directory].directory()?;
-            self.kernel.fs[directory].permit(libc::X_OK)?;
+            self.kernel.permit(directory, libc::X_OK)?;
             let slot = Slot { directory, name: names.next().unwrap_or_default().to_vec() };
             if names.peek().is_none() {
                 return Ok(Parent { slot, trailing_slash: path.ends_with(b"/") });
@@ -143,7 +143,7 @@ impl Kernel {
     /// Returns the directory where a lookup of `path` starts: the root or the working directory.
     pub(crate) fn origin(&mut self, here: Id, path: &[u8]) -> SysResult<Ino> {
         if path.starts_with(b"/") {
-            return Ok(ROOT);
+            return Ok(self.root());
         }
         if let Some(directory) = self.settings(here).working_directory {
             return Ok(directory);
@@ -175,7 +175,7 @@ impl Kernel {
         let Slot { directory, name } = slot;
         match &name[..] {
             b"" | b"." => return Ok(Some(*directory)),
-            b".." => return Ok(Some(self.fs.parent(*directory))),
+            b".." => return Ok(Some(self.visible_parent(*directory))),
             _ if self.fs.is_removed(*directory) => return fail(libc::ENOENT),
             _ if self.fs[*directory].mount != Mount::System => {}
             _ => match str::from_utf8(name).ok().and_then(|name| name.parse().ok()) {
@@ -229,8 +229,10 @@ impl Kernel {
     /// Returns an inode for a pipe or a socket, to which a path such as `/dev/stdin` leads.
     fn anonymous_inode(&mut self, here: Id, file: FileId) -> SysResult<Ino> {
         let kind = &self.descriptors.file(file)?.kind;
+        // A pipe's creator is not recorded, so every user may open it again.
+        let mode = if self.fs.containers.is_empty() { 0o600 } else { 0o666 };
         let mut add =
-            |body| self.fs.push(body, Mount::System, kind.inode_number(file), 0o600, LONG_AGO);
+            |body| self.fs.push(body, Mount::System, kind.inode_number(file), mode, LONG_AGO);
         match *kind {
             Kind::Socket(_) => Ok(add(Body::Socket)),
             Kind::Pipe(end) => {
@@ -262,7 +264,7 @@ impl Kernel {
             self.refresh_descriptor_links(here);
         }
         let mut listing =
-            vec![(0, b".".to_vec(), directory), (1, b"..".to_vec(), self.fs.parent(directory))];
+            vec![(0, b".".to_vec(), directory), (1, b"..".to_vec(), self.visible_parent(directory))];
         let mut entries: BTreeMap<_, _> = self.fs.entries(directory)?.into_iter().collect();
         entries.extend(self.list_views(here, directory));
         for (name, inode) in entries {
@@ -276,7 +278,11 @@ impl Kernel {
 impl FileSystem {
     /// Returns whether an inode has no name.
     pub(crate) fn is_removed(&self, inode: Ino) -> bool {
-        inode != ROOT && self[inode].names.is_empty()
+        self[inode].names.is_empty() && !self.is_root(inode)
+    }
+
+    pub(super) fn is_root(&self, inode: Ino) -> bool {
+        matches!(&self[inode].body, Body::Directory(directory) if directory.is_root)
     }
 
     /// Returns the link count of an inode.
@@ -285,6 +291,7 @@ impl FileSystem {
             _ if self.is_removed(inode) => 0,
             // As on Btrfs, 1 says that subdirectories are not counted.
             Body::Directory(_) if self[inode].mount == Mount::Overlay => 1,
+            Body::Directory(it) if it.lower.is_some() || !it.imported.is_empty() => 1,
             Body::Directory(directory) => {
                 2 + directory.entries.values().filter(|i| self[**i].is_directory()).count() as u32
             }
@@ -328,8 +335,11 @@ impl FileSystem {
         [b"/", &self.path_below(slot, |directory| directory == ROOT)[..]].concat()
     }
 
-    /// Returns the path of a name relative to its disk, for the log.
+    /// Returns the path of a name for the log: relative to its disk, or absolute in a container.
     pub(crate) fn describe_slot(&self, slot: &Slot) -> String {
+        if self[slot.directory].volume != VolumeId::default() {
+            return String::from_utf8_lossy(&self.slot_path(slot)).into_owned();
+        }
         let is_top = |directory| self[self.parent(directory)].mount != self[directory].mount;
         String::from_utf8_lossy(&self.path_below(slot, is_top)).into_owned()
     }
@@ -339,6 +349,9 @@ impl FileSystem {
         match self.name(inode) {
             Some(slot) if self[slot.directory].mount == self[inode].mount => {
                 self.describe_slot(slot)
+            }
+            _ if self[inode].volume != VolumeId::default() => {
+                String::from_utf8_lossy(&self.path(inode)).into_owned()
             }
             _ => "the data directory".to_owned(),
         }

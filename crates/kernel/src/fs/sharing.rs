@@ -1,7 +1,7 @@
 //! Records which machine has seen another's changes to a file. A test's commands can learn about
 //! the system in this way without using the network.
 
-use super::{FileSystem, ROOT};
+use super::FileSystem;
 use crate::id::{Id, Ino};
 use std::collections::BTreeMap;
 
@@ -22,7 +22,7 @@ impl FileSystem {
     pub(crate) fn note_sighting(&mut self, reader: Id, inode: Ino, reads_contents: bool) {
         // Any program may change the list of `/tmp`, for example by writing its pid file.
         let is_tmp =
-            self[inode].names.iter().any(|(_, it)| it.directory == ROOT && it.name == b"tmp");
+            self[inode].names.iter().any(|(_, it)| self.is_root(it.directory) && it.name == b"tmp");
         let change = self[inode].last_change.filter(|change| change.writer != reader && !is_tmp);
         if let Some(change) = change.filter(|_| !self.disks.contains_key(&reader)) {
             let seen = self.sightings.entry((reader, inode)).or_insert((change, false));

@@ -1,6 +1,6 @@
 //! Takes snapshots of a machine's disk, and restores images to it.
 
-use super::{Body, Directory, FileSystem, LONG_AGO, Mount};
+use super::{Body, FileSystem, LONG_AGO, Mount};
 use crate::disk::{Change, Content, ContentLog, Entry, Image, Node, Pages, Snapshot};
 use crate::file::File;
 use crate::id::{Id, Ino, Slot};
@@ -31,6 +31,31 @@ impl FileSystem {
         });
         Some(Snapshot::new(disk, inodes.collect()))
     }
+
+    /// Adds an inode with durable contents to the mount of a directory, unless they need none.
+    pub(super) fn allocate_content(
+        &mut self,
+        directory: Ino,
+        content: &Content,
+        mode: u32,
+    ) -> Option<Ino> {
+        let body = match content {
+            Content::HardLink(_) | Content::Removed => return None,
+            Content::Directory => Body::directory(None),
+            Content::Symlink(target) => Body::Symlink(target.clone()),
+            Content::Fifo => Body::Fifo,
+            Content::File(pages) => {
+                let mut file = File::default();
+                file.replace(Pages::clone(pages));
+                Body::File(file)
+            }
+        };
+        let inode = self.allocate_in(directory, body, mode, LONG_AGO);
+        if let (Content::File(pages), Some(disk)) = (content, self.disk_of(inode)) {
+            disk.files.insert(inode, ContentLog::synced(pages.clone()));
+        }
+        Some(inode)
+    }
 }
 
 impl Kernel {
@@ -49,15 +74,22 @@ impl Kernel {
         self.watch.history.points.extend(point);
     }
 
-    /// Returns the files that a machine's processes see on its disk.
+    /// Returns the files that a machine's processes see on its disk, or its container's changes.
     pub(crate) fn image(&mut self, machine: Id) -> Option<Image> {
         self.collect_disk_stores(machine);
-        let mode = Some(self.fs[self.fs.disk_root(machine)?].mode);
+        let root = self.fs.disk_root(machine)?;
+        if self.fs.containers.of_machine(machine).is_some() {
+            return Some(self.fs.changes(root));
+        }
+        let mode = Some(self.fs[root].mode);
         Some(Image { mode, ..self.fs.snapshot(machine)?.writeback().after_crash() })
     }
 
     /// Replaces the contents of a machine's disk with an image. All of it is durable.
     pub(crate) fn restore(&mut self, machine: Id, image: &Image) {
+        if let Some(container) = self.fs.containers.of_machine(machine) {
+            return self.restore_changes(machine, container, image);
+        }
         let Some(root) = self.fs.disk_root(machine) else { return };
         // Otherwise a power loss could undo an earlier change, and so damage the image.
         self.fs.disks.entry(machine).and_modify(|disk| disk.names = Default::default());
@@ -67,22 +99,10 @@ impl Kernel {
         }
         self.fs[root].mode = image.mode.unwrap_or(self.fs[root].mode);
         let mut inodes = Vec::new();
-        for Entry { parent, name, mode, content } in &image.entries {
-            let mut new = |body| self.fs.allocate(body, Mount::Disk(machine), *mode, LONG_AGO);
+        for Entry { parent, name, mode, content, .. } in &image.entries {
             let inode = match content {
-                Content::Directory => new(Body::Directory(Directory::default())),
-                Content::Symlink(target) => new(Body::Symlink(target.clone())),
-                Content::Fifo => new(Body::Fifo),
                 Content::HardLink(first) => inodes[*first],
-                Content::File(pages) => {
-                    let mut file = File::default();
-                    file.replace(Pages::clone(pages));
-                    let inode = new(Body::File(file));
-                    if let Some(disk) = self.fs.disk_of(inode) {
-                        disk.files.insert(inode, ContentLog::synced(pages.clone()));
-                    }
-                    inode
-                }
+                _ => self.fs.allocate_content(root, content, *mode).expect("a whole disk's entry"),
             };
             let slot = Slot { directory: parent.map_or(root, |it| inodes[it]), name: name.clone() };
             self.change_names(Id::TEST, Change::create(slot, inode));

@@ -150,7 +150,7 @@ impl FileSystem {
     }
 
     /// Returns a system directory, creating it if necessary. It hides the host's directory.
-    fn system_directory(&mut self, path: &str) -> Ino {
+    pub(super) fn system_directory(&mut self, path: &str) -> Ino {
         path.split('/').fold(ROOT, |parent, name| {
             let directory = self[parent].directory().ok();
             let existing = directory.and_then(|d| d.entries.get(name.as_bytes()).copied());

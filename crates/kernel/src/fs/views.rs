@@ -1,9 +1,10 @@
 //! The view that separate programs have of the file system. It hides details of the host, so that a
 //! test case runs the same way on any host and in any directory.
 
-use super::inode::{LinkId, ProcLink};
+use super::inode::{LinkId, Lower, ProcLink};
 use super::proc::Node;
-use super::{Body, Directory, FileSystem, LONG_AGO, Mount};
+use super::{Body, FileSystem, LONG_AGO, Mount, VolumeId};
+use crate::credentials::Ownership;
 use crate::disk::Write;
 use crate::file::File;
 use crate::id::{Id, Ino, Pid, Slot, ThreadId};
@@ -39,7 +40,7 @@ const FIXED: [(&str, &str); 4] = [
     ("/etc/group", "root:x:0:\nuser:x:1000:\nnogroup:x:65534:\n"),
 ];
 
-fn file(bytes: impl Into<Vec<u8>>) -> Body {
+pub(super) fn file(bytes: impl Into<Vec<u8>>) -> Body {
     let (mut file, bytes) = (File::default(), bytes.into());
     if !bytes.is_empty() {
         file.apply(&Write::Data { offset: 0, bytes });
@@ -56,7 +57,8 @@ impl Kernel {
             return Some(None);
         }
         let directory = &self.fs[slot.directory];
-        let is_etc = directory.names.first().is_some_and(|(_, it)| it.name == b"etc");
+        let is_etc = directory.names.first().is_some_and(|(_, it)| it.name == b"etc")
+            && directory.volume == VolumeId::default();
         if directory.mount != Mount::System && !is_etc {
             return None;
         }
@@ -85,7 +87,9 @@ impl Kernel {
             _ if is_etc => file(FIXED.iter().find(|(fixed, _)| *fixed == path)?.1),
             _ => {
                 let node = self.generate(here, pid, &path)?;
-                return self.add_node(here, slot, node).map(Some);
+                let inode = self.add_node(here, slot, node)?;
+                self.fs[inode].owner = self.entry_owner(here, &path);
+                return Some(Some(inode));
             }
         };
         Some(Some(self.fs.add_view(here, slot, body, 0o444)))
@@ -98,7 +102,7 @@ impl Kernel {
             Node::Directory(_) if self.fs.entry(slot.directory, &slot.name) != Ok(None) => {
                 return None;
             }
-            Node::Directory(_) => (Body::Directory(Directory::default()), 0o555),
+            Node::Directory(_) => (Body::directory(None), 0o555),
             Node::Symlink(target) => (Body::Symlink(target), 0o777),
             Node::Link(link) => (Body::ProcLink(link), 0o700),
             Node::File(bytes) => (file(bytes), 0o444),
@@ -206,19 +210,27 @@ impl FileSystem {
         self.entry(parent, name.as_bytes()).ok().flatten().unwrap_or_else(|| {
             let slot = Slot { directory: parent, name: name.into() };
             let number = super::overlay::number(&self.slot_path(&slot));
-            let body = Body::Directory(Directory { host, ..Directory::default() });
+            let body = Body::directory(host.map(Lower::Host));
             let inode = self.push(body, Mount::Overlay, number, 0o755, LONG_AGO);
+            self[inode].owner = Ownership::HOST;
             self.set_entry(&slot, Some(inode));
             inode
         })
     }
 
-    /// Records a file as a program's input, if its contents come from the host.
+    /// Records a file as a program's input, if its contents come from the host. An image is one
+    /// input as a whole.
     pub(crate) fn note_input(&mut self, inode: Ino) {
-        if let Ok(file) = self[inode].file()
+        if !self[inode].is_from_image
+            && let Ok(file) = self[inode].file()
             && let Some(host) = file.host_path().map(Path::to_owned)
         {
-            self.inputs.insert(String::from_utf8_lossy(&self.path(inode)).into_owned(), host);
+            // Containers may mount different files at one path.
+            let path = match self[inode].volume == VolumeId::default() {
+                true => self.path(inode),
+                false => self.portable(host.as_os_str()),
+            };
+            self.inputs.insert(String::from_utf8_lossy(&path).into_owned(), host);
         }
     }
 }

@@ -337,7 +337,8 @@ impl Kernel {
 
     pub(super) fn on_datagram(&mut self, from: Id, here: Id, datagram: Datagram) {
         let ip = datagram.to.ip();
-        if datagram.to == dns::SERVER && self.net.has_name_server {
+        let has_server = self.net.has_name_server || !self.fs.containers.is_empty();
+        if datagram.to == dns::SERVER && has_server {
             let Some((time, bytes)) = self.answer_query(here, &datagram.bytes) else { return };
             let body =
                 Body::Udp(Datagram { from: datagram.to, to: datagram.from, bytes, ..datagram });

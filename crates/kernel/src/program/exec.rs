@@ -2,6 +2,7 @@
 
 use super::registers::Registers;
 use super::signals::SignalStack;
+use crate::credentials::Credentials;
 use crate::descriptor::{Kind, OpenFile};
 use crate::elf::{Elf, Loaded};
 use crate::errno::{SysResult, fail};
@@ -44,7 +45,7 @@ impl Kernel {
     fn executable(&mut self, here: Id, path: &[u8]) -> SysResult<(Ino, &mut File)> {
         let start = self.origin(here, path)?;
         let inode = self.find(here, start, path, true)?;
-        self.fs[inode].permit(libc::X_OK)?;
+        self.permit(inode, libc::X_OK)?;
         let writes = |file: &OpenFile| {
             matches!(file.kind, Kind::Inode(handle) if handle.inode == inode)
                 && matches!(file.flags & libc::O_ACCMODE, libc::O_WRONLY | libc::O_RDWR)
@@ -78,7 +79,7 @@ impl Kernel {
             };
             let line = script.split(|byte| *byte == b'\n').next().unwrap_or_default().trim_ascii();
             // A virtual environment's scripts name their interpreter by its path on the host.
-            let line = self.fs.portable(OsStr::from_bytes(line));
+            let line = self.portable(OsStr::from_bytes(line));
             let words = line.splitn(2, u8::is_ascii_whitespace).map(|it| it.trim_ascii().to_vec());
             let rest = image.arguments.drain(..).skip(1);
             image.arguments = words.chain([path]).chain(rest).collect();
@@ -108,7 +109,10 @@ impl Kernel {
         let linker = linker.map(|linker| linker.load(&memory, LINKER.start)).transpose()?;
         let mut rng = self.machines[here.0].rng(self.config.seed, Purpose::Program);
         let random = [rng.bits().to_le_bytes(), rng.bits().to_le_bytes()].concat();
-        let stack = build_stack(&mut image, path, &random, &program, linker.as_ref());
+        let (pid, file) = (self.pid(here), image.inode.expect("it has been read"));
+        let is_confined = self.resources(here, pid).no_new_privileges;
+        let who = self.credentials().after_exec(self.fs[file].owner, self.fs[file].mode, is_confined);
+        let stack = build_stack(&mut image, path, &random, &program, linker.as_ref(), &who);
         let top = STACK.end - stack.len();
         memory.map_zeros(STACK, libc::PROT_READ | libc::PROT_WRITE)?;
         memory.write(Addr(top), &stack)?;
@@ -116,6 +120,7 @@ impl Kernel {
         let mut name = [0; 16];
         let file_name = path.rsplit(|byte| *byte == b'/').next().unwrap_or_default();
         name[..15].iter_mut().zip(file_name).for_each(|(to, byte)| *to = *byte);
+        self.set_credentials(pid, who);
         Ok(Launched { real, registers, space, image: Arc::new(image), name })
     }
 
@@ -159,6 +164,7 @@ fn build_stack(
     random: &[u8],
     program: &Loaded,
     linker: Option<&Loaded>,
+    who: &Credentials,
 ) -> Vec<u8> {
     /// The features that every x86-64 processor has.
     const HARDWARE: usize = 0x078b_fbff;
@@ -186,11 +192,11 @@ fn build_stack(
         (libc::AT_BASE, linker.map_or(0, |linker| linker.base)),
         (libc::AT_FLAGS, 0),
         (libc::AT_ENTRY, program.entry),
-        (libc::AT_UID, 1000),
-        (libc::AT_EUID, 1000),
-        (libc::AT_GID, 1000),
-        (libc::AT_EGID, 1000),
-        (libc::AT_SECURE, 0),
+        (libc::AT_UID, who.user.real as usize),
+        (libc::AT_EUID, who.user.effective as usize),
+        (libc::AT_GID, who.group.real as usize),
+        (libc::AT_EGID, who.group.effective as usize),
+        (libc::AT_SECURE, who.is_set_id().into()),
         (libc::AT_EXECFN, others[0]),
         (libc::AT_PLATFORM, others[1]),
         (libc::AT_RANDOM, others[2]),

@@ -1,7 +1,7 @@
 //! Jobs: commands that run beside a machine's own program, and whose end does not stop it.
 
 use super::Program;
-use crate::id::{Id, Pid};
+use crate::id::{Id, Pid, local_pid};
 use crate::state::Kernel;
 use std::collections::BTreeMap;
 use std::os::unix::process::ExitStatusExt as _;
@@ -9,7 +9,19 @@ use std::process::{ExitStatus, Output};
 
 /// A command that the harness has started on a machine.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub struct Job(pub(super) Pid);
+pub struct Job {
+    /// Its first process.
+    pid: Pid,
+    /// The incarnation of its machine, since a container's pids repeat.
+    incarnation: u32,
+}
+
+impl Job {
+    /// Returns whether it is PID 1 of a container.
+    pub(super) fn is_init(self) -> bool {
+        local_pid(self.pid) == 1
+    }
+}
 
 #[derive(Default)]
 pub(crate) struct Jobs {
@@ -54,15 +66,17 @@ impl Kernel {
         program: &Program,
         is_quiet: bool,
     ) -> Result<Job, String> {
-        let pid = self.start_process(machine, program)?;
-        self.programs.process(pid).job = Some(Job(pid));
-        self.programs.jobs.open.insert(Job(pid), Open { is_quiet, ..Open::default() });
-        Ok(Job(pid))
+        let pid = self.start_process(machine, program, program.is_init)?;
+        let job = Job { pid, incarnation: self.machines[machine.0].incarnation };
+        self.programs.process(pid).job = Some(job);
+        self.programs.jobs.open.insert(job, Open { is_quiet, ..Open::default() });
+        Ok(job)
     }
 
     /// Records the end of a process, in case it is the first of a job.
     pub(super) fn end_job(&mut self, pid: Pid, status: i32) {
-        if let Some(open) = self.programs.jobs.open.get_mut(&Job(pid)) {
+        let job = self.programs.process(pid).job.filter(|job| job.pid == pid);
+        if let Some(open) = job.and_then(|job| self.programs.jobs.open.get_mut(&job)) {
             open.status.get_or_insert(status);
             self.programs.has_news = true;
             self.interrupt_harness();

@@ -32,7 +32,7 @@ pub(crate) struct Reports {
     /// The answers that each machine has yet to read.
     pub(crate) answers: BTreeMap<Id, Vec<u8>>,
     /// What each process has written to each file since its last newline.
-    unfinished: BTreeMap<Pid, BTreeMap<&'static str, Vec<u8>>>,
+    pub(super) unfinished: BTreeMap<Pid, BTreeMap<&'static str, Vec<u8>>>,
     /// The links whose TCP data is reported.
     pub(crate) taps: BTreeSet<(Id, Id)>,
     unread: Vec<Report>,

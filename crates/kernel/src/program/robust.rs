@@ -2,7 +2,7 @@
 
 use super::Task;
 use crate::errno::Errno;
-use crate::id::ThreadId;
+use crate::id::{ThreadId, local_pid};
 use crate::memory::{Addr, Memory, plain};
 use crate::state::Kernel;
 
@@ -38,7 +38,7 @@ impl Kernel {
         let mut release = |entry: Addr| -> Result<(), Errno> {
             let word = entry.offset(word_offset);
             let value: u32 = memory.get(word)?;
-            let is_owner = value & !(WAITERS | OWNER_DIED) == tid as u32;
+            let is_owner = value & !(WAITERS | OWNER_DIED) == local_pid(tid) as u32;
             if is_owner {
                 memory.put(word, &(value & WAITERS | OWNER_DIED))?;
             }

@@ -2,9 +2,11 @@
 
 use super::exec::{Image, Launched};
 use super::{Process, Task};
+use super::signals::Info;
+use crate::credentials::{Credentials, Ownership};
 use crate::descriptor::Kind;
 use crate::errno::{Errno, Stop, SysResult, fail};
-use crate::id::{Id, Pid};
+use crate::id::{ContainerId, INIT, Id, Pid};
 use crate::os::child::programs_are_supported;
 use crate::state::Kernel;
 use std::collections::BTreeMap;
@@ -25,6 +27,10 @@ pub struct Program {
     directory: PathBuf,
     /// The descriptors of a closure that become its first standard streams.
     streams: Vec<i32>,
+    /// Its container and its user there.
+    credentials: Option<Credentials>,
+    /// Whether it is PID 1 of its container even as a job.
+    pub(super) is_init: bool,
 }
 
 impl Program {
@@ -43,7 +49,19 @@ impl Program {
         let arguments = std::iter::once(command.get_program()).chain(command.get_args());
         let directory = command.get_current_dir().map_or(home.to_owned(), |it| home.join(it));
         let arguments = arguments.map(OsStr::to_owned).collect();
-        Self { arguments, environment, directory, streams: Vec::new() }
+        Self { arguments, environment, directory, streams: Vec::new(), credentials: None, is_init: false }
+    }
+
+    /// Makes it run in a container, as a user with these supplementary groups.
+    #[must_use]
+    pub fn in_container(self, container: ContainerId, user: Ownership, groups: &[u32]) -> Self {
+        Self { credentials: Some(Credentials::of_container(container, user, groups)), ..self }
+    }
+
+    /// Makes it PID 1 of its container, which nothing else may be running in, even as a job.
+    #[must_use]
+    pub fn as_init(self) -> Self {
+        Self { is_init: true, ..self }
     }
 
     /// Redirects standard input and output to two descriptors of the closure that will start it.
@@ -66,15 +84,29 @@ impl Kernel {
         self.boot(machine);
         self.exits.retain(|(exited, _)| *exited != machine);
         self.programs.last_lines.remove(&machine);
-        let pid = self.start_process(machine, program)?;
+        let pid = self.start_process(machine, program, true)?;
         self.programs.first.insert(machine, pid);
         Ok(())
+    }
+
+    /// Asks a machine's program to stop. Unless `passes_shell`, a container's PID 1 gets the signal.
+    pub(crate) fn request_stop(&mut self, machine: Id, signal: i32, passes_shell: bool) {
+        let init = self.machines[machine.0].pids.init();
+        let Some(first) = init.or(self.programs.first.get(&machine).copied()) else { return };
+        if !self.programs.processes.contains_key(&first) {
+            return;
+        }
+        // The sender is outside a container's namespace.
+        let source = if init.is_some() { 0 } else { self.sent_by(INIT, signal).source };
+        for pid in if passes_shell { self.servers(first) } else { vec![first] } {
+            self.signal_process(pid, Info { source, ..self.sent_by(INIT, signal) });
+        }
     }
 
     /// Returns the processes that a request to stop is meant for, given a machine's first process.
     /// `sh -c` would die of the signal without passing it on, so its commands get it instead. Those
     /// that handle it are preferred, and then those that do not filter another's output.
-    pub(crate) fn servers(&mut self, first: Pid) -> Vec<Pid> {
+    fn servers(&mut self, first: Pid) -> Vec<Pid> {
         let commands = self.commands(first);
         let rank = |pid: Pid| {
             let handler = self.programs.process(pid).action(libc::SIGTERM).handler;
@@ -110,10 +142,19 @@ impl Kernel {
         input.is_some_and(|file| matches!(file.kind, Kind::Pipe(_)))
     }
 
-    /// Starts a process that has no parent.
-    pub(super) fn start_process(&mut self, machine: Id, program: &Program) -> Result<Pid, String> {
+    /// Starts a process that has no parent. If it `is_first`, it starts its machine's container.
+    pub(super) fn start_process(
+        &mut self,
+        machine: Id,
+        program: &Program,
+        is_first: bool,
+    ) -> Result<Pid, String> {
         programs_are_supported()?;
-        let result = self.load_process(machine, program);
+        let init = self.machines[machine.0].pids.init().filter(|_| is_first);
+        if let Some(container) = init.and(self.fs.containers.of_machine(machine)) {
+            self.start_container(container);
+        }
+        let result = self.load_process(machine, program, init);
         self.descriptors.current = None;
         let why = match result {
             Ok(pid) => return Ok(pid),
@@ -125,12 +166,13 @@ impl Kernel {
         Err(program.cannot_run(&why))
     }
 
-    fn load_process(&mut self, here: Id, program: &Program) -> SysResult<Pid> {
+    fn load_process(&mut self, here: Id, program: &Program, init: Option<Pid>) -> SysResult<Pid> {
         let streams = program.streams.iter().map(|fd| self.descriptors.resolve(*fd));
         let streams = streams.collect::<SysResult<Vec<_>>>()?;
-        let pid = self.next_id(here)?;
+        let pid = init.map_or_else(|| self.next_id(here), Ok)?;
         self.descriptors.current = Some(pid);
-        let directory = self.fs.portable(program.directory.as_os_str());
+        program.credentials.iter().for_each(|it| self.set_credentials(pid, it.clone()));
+        let directory = self.portable(program.directory.as_os_str());
         let start = self.origin(here, &directory)?;
         let directory = self.find(here, start, &directory, true);
         let directory = directory.ok().filter(|inode| self.fs[*inode].is_directory());
@@ -139,8 +181,8 @@ impl Kernel {
 
         let variable = |(name, value): (&OsString, &OsString)| [&**name, value].join("=".as_ref());
         let variables: Vec<_> = program.environment.iter().map(variable).collect();
-        let environment = variables.iter().map(|it| self.fs.portable(it)).collect();
-        let arguments = program.arguments.iter().map(|it| self.fs.portable(it)).collect();
+        let environment = variables.iter().map(|it| self.portable(it)).collect();
+        let arguments = program.arguments.iter().map(|it| self.portable(it)).collect();
         let path = self.search(here, program)?;
         let image = Image { arguments, environment, ..Image::default() };
         let Launched { real, registers, space, image, name } = match self.launch(here, &path, image)
@@ -153,7 +195,8 @@ impl Kernel {
 
         let thread = self.spawn(here);
         let started = self.machines[here.0].monotonic(self.now);
-        self.programs.processes.insert(pid, Process::new(here, pid, started, image, space));
+        let process = Process::new(here, pid, started, image, space);
+        self.programs.processes.insert(pid, Process { is_init: init.is_some(), ..process });
         self.programs.add_task(thread, Task { name, ..Task::new(pid, pid, real, registers) });
         for file in &streams {
             self.descriptors.duplicate(*file, here, 0, false);
@@ -165,25 +208,31 @@ impl Kernel {
         Ok(pid)
     }
 
-    /// Returns the path of a program's executable. A relative path is resolved against the test's
-    /// working directory.
+    /// Replaces the host's paths in a text with their aliases, unless the caller is in a container.
+    pub(super) fn portable(&mut self, text: &OsStr) -> Vec<u8> {
+        if self.container().is_some() { text.as_bytes().to_vec() } else { self.fs.portable(text) }
+    }
+
+    /// Returns the path of a program's executable. Outside a container, a relative path is resolved
+    /// against the test's working directory.
     fn search(&mut self, here: Id, program: &Program) -> SysResult<Vec<u8>> {
         let name = Path::new(&program.arguments[0]);
         let is_path = name.as_os_str().as_bytes().contains(&b'/');
         let list = program.environment.get(OsStr::new("PATH")).cloned().unwrap_or_default();
         let candidates: Vec<PathBuf> = match is_path {
+            true if program.credentials.is_some() => vec![name.to_owned()],
             true => vec![self.fs.host_path(name)],
             false => std::env::split_paths(&list).map(|directory| directory.join(name)).collect(),
         };
         for candidate in &candidates {
-            let path = self.fs.portable(candidate.as_os_str());
+            let path = self.portable(candidate.as_os_str());
             let start = self.origin(here, &path)?;
             if self.find(here, start, &path, true).is_ok() {
                 return Ok(path);
             }
         }
         match is_path {
-            true if candidates[0].exists() => Err(Stop::Failure(
+            true if program.credentials.is_none() && candidates[0].exists() => Err(Stop::Failure(
                 "temporary directories start empty in a simulation: move it elsewhere".into(),
             )),
             true => fail(libc::ENOENT),

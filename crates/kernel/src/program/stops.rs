@@ -80,7 +80,7 @@ impl Kernel {
         self.wake_all(Channel::Children(parent));
         let action = self.programs.processes.get(&parent).map(|it| it.action(SIGCHLD));
         if action.is_some_and(|it| it.handler != libc::SIG_IGN && !it.has(libc::SA_NOCLDSTOP)) {
-            self.signal_process(parent, Info::child_changed(pid, status));
+            self.signal_process(parent, self.child_changed(pid, status));
         }
     }
 }

@@ -10,7 +10,7 @@ const KINDS: [(Option<i32>, &str); 7] = [
     // These need a capability.
     (
         Some(EPERM),
-        "116:setgroups 153:vhangup 155:pivot_root 163:acct 164:settimeofday 165:mount 166:umount2 \
+        "153:vhangup 155:pivot_root 163:acct 164:settimeofday 165:mount 166:umount2 \
          167:swapon 168:swapoff 169:reboot 170:sethostname 171:setdomainname 172:iopl 173:ioperm \
          175:init_module 176:delete_module 246:kexec_load 300:fanotify_init 301:fanotify_mark \
          304:open_by_handle_at 308:setns 313:finit_module 320:kexec_file_load 428:open_tree \
@@ -52,8 +52,7 @@ const KINDS: [(Option<i32>, &str); 7] = [
     (
         None,
         "69:msgsnd 70:msgrcv 71:msgctl 136:ustat 216:remap_file_pages 219:restart_syscall \
-         241:mq_unlink 242:mq_timedsend 243:mq_timedreceive 244:mq_notify 245:mq_getsetattr \
-         274:get_robust_list",
+         241:mq_unlink 242:mq_timedsend 243:mq_timedreceive 244:mq_notify 245:mq_getsetattr",
     ),
 ];
 

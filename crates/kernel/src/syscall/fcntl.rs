@@ -86,8 +86,9 @@ fn set_owner(call: &mut Call<'_>, file: FileId, owner: Recipient) -> SysResult<(
     if !(Recipient::THREAD..=Recipient::GROUP).contains(&owner.kind) {
         return fail(EINVAL);
     }
-    if owner.id != 0 && call.kernel.group(call.here, owner.id).is_empty() {
-        call.process_of(owner.id)?;
+    let pid = call.pids().global(owner.id);
+    if pid != 0 && call.kernel.group(call.here, pid).is_empty() {
+        call.process_of(pid)?;
     }
     call.kernel.descriptors.file(file)?.owner = owner;
     Ok(())

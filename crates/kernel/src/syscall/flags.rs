@@ -1,7 +1,8 @@
 //! The decision for each flag of `mmap` and `madvise`, and each command of `fcntl` and `prctl`.
 //!
-//! The machine runs Linux 6.1 for a user without privileges. A value that has no row fails as it
-//! does there. Each row defines a constant, whose documentation is the reason for its decision.
+//! The machine runs Linux 6.1, with at most Docker's default capabilities. A value that has no row
+//! fails as it does there.
+//! Each row defines a constant, whose documentation is the reason for its decision.
 
 use crate::errno::{Errno, SysResult, fail, unsupported};
 use Decision::{Fails, Modelled, NoEffect, Stored};
@@ -148,7 +149,7 @@ tables! {
         PR_GET_UNALIGN 5 Fails(EINVAL), "It is for other processors.";
         PR_SET_UNALIGN 6 Fails(EINVAL), "It is for other processors.";
         PR_GET_KEEPCAPS 7 Stored, "It reads the flag.";
-        PR_SET_KEEPCAPS 8 Stored, "There are no capabilities to keep.";
+        PR_SET_KEEPCAPS 8 Modelled, "A change of the user then keeps the permitted capabilities.";
         PR_GET_FPEMU 9 Fails(EINVAL), "It is for other processors.";
         PR_SET_FPEMU 10 Fails(EINVAL), "It is for other processors.";
         PR_GET_FPEXC 11 Fails(EINVAL), "It is for other processors.";
@@ -161,12 +162,12 @@ tables! {
         PR_SET_ENDIAN 20 Fails(EINVAL), "It is for other processors.";
         PR_GET_SECCOMP 21 Fails(EINVAL), "The kernel has no seccomp.";
         PR_SET_SECCOMP 22 Fails(EINVAL), "The kernel has no seccomp.";
-        PR_CAPBSET_READ 23 Modelled, "The bounding set is full.";
-        PR_CAPBSET_DROP 24 Fails(EPERM), "It needs `CAP_SETPCAP`.";
+        PR_CAPBSET_READ 23 Modelled, "The bounding set is full, or that of Docker.";
+        PR_CAPBSET_DROP 24 Modelled, "It needs `CAP_SETPCAP`.";
         PR_GET_TSC 25 Modelled, "The time-stamp counter is readable.";
         PR_SET_TSC 26 Modelled, "It can stay readable. Turning it off is unknown.";
         PR_GET_SECUREBITS 27 Stored, "It shows `PR_SET_KEEPCAPS`.";
-        PR_SET_SECUREBITS 28 Fails(EPERM), "It needs `CAP_SETPCAP`.";
+        PR_SET_SECUREBITS 28 Modelled, "It needs `CAP_SETPCAP`. Only `SECBIT_KEEP_CAPS` can be set.";
         PR_SET_TIMERSLACK 29 Stored, "A timer may always fire on time.";
         PR_GET_TIMERSLACK 30 Stored, "It reads the slack.";
         PR_TASK_PERF_EVENTS_DISABLE 31 NoEffect, "No process has performance counters.";
@@ -185,7 +186,7 @@ tables! {
         PR_MPX_DISABLE_MANAGEMENT 44 Fails(EINVAL), "Linux 5.4 removed it.";
         PR_SET_FP_MODE 45 Fails(EINVAL), "It is for other processors.";
         PR_GET_FP_MODE 46 Fails(EINVAL), "It is for other processors.";
-        PR_CAP_AMBIENT 47 Modelled, "The ambient set is empty, and stays so.";
+        PR_CAP_AMBIENT 47 Modelled, "The ambient set survives `execve`.";
         PR_SVE_SET_VL 50 Fails(EINVAL), "It is for other processors.";
         PR_SVE_GET_VL 51 Fails(EINVAL), "It is for other processors.";
         PR_GET_SPECULATION_CTRL 52 NoEffect, "The result, 0, is `PR_SPEC_NOT_AFFECTED`.";

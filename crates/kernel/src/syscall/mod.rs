@@ -20,13 +20,14 @@ mod sockets;
 mod special;
 mod table;
 mod time;
+mod users;
 
 pub use assumptions::check_error_name;
 pub(crate) use faults::attempt;
 pub(crate) use table::name;
 
 use crate::errno::{Stop, SysResult, fail};
-use crate::id::{Id, Pid, ThreadId};
+use crate::id::{Id, Pid, PidNamespace, ThreadId};
 use crate::machine::Machine;
 use crate::memory::{Addr, Memory};
 use crate::progress::Progress;
@@ -46,6 +47,10 @@ pub(crate) struct Call<'a> {
 impl Call<'_> {
     pub(crate) fn machine(&mut self) -> &mut Machine {
         &mut self.kernel.machines[self.here.0]
+    }
+
+    fn pids(&self) -> PidNamespace {
+        self.kernel.machines[self.here.0].pids
     }
 
     /// Returns the process on the caller's machine that has this id, or a thread with this id.

@@ -1,9 +1,9 @@
-//! The calls of which a user without privileges can use only a part. There is one such user.
+//! The calls that need more privileges than even a container's root has, at least in part.
 
-use super::{Call, process};
+use super::Call;
+use crate::credentials::CAP_SYS_CHROOT;
 use crate::errno::{SysResult, fail, unsupported};
-use crate::id::Pid;
-use crate::memory::{Addr, Plain as _, Timespec, Timeval, plain};
+use crate::memory::{Addr, Timespec, Timeval, plain};
 use libc::{EINVAL, EPERM};
 
 /// The flags of `clone` and `unshare` that create a namespace.
@@ -15,62 +15,13 @@ pub(super) const NAMESPACES: i32 = libc::CLONE_NEWCGROUP
     | libc::CLONE_NEWUSER
     | libc::CLONE_NEWUTS;
 
-const CAPABILITIES_V3: u32 = 0x2008_0522;
-/// The effective, permitted and inheritable sets, when all are empty.
-const NO_CAPABILITIES: [u8; 24] = [0; 24];
-
-/// Handles `setuid` and `setgid`.
-pub(super) fn setuid(call: &mut Call<'_>, id: i32) -> SysResult {
-    if id == -1 { fail(EINVAL) } else { setresuid(call, id, id, id) }
-}
-
-pub(super) fn setreuid(call: &mut Call<'_>, real: i32, effective: i32) -> SysResult {
-    setresuid(call, real, effective, -1)
-}
-
-pub(super) fn setresuid(call: &mut Call<'_>, real: i32, effective: i32, saved: i32) -> SysResult {
-    let own = process::getuid(call)? as i32;
-    let is_unchanged = [real, effective, saved].iter().all(|id| [-1, own].contains(id));
-    if is_unchanged { Ok(0) } else { fail(EPERM) }
-}
-
-/// Reports that the process has no capabilities.
-pub(super) fn capget(call: &mut Call<'_>, header: Addr, sets: Addr) -> SysResult {
-    if call.memory.get::<u32>(header)? != CAPABILITIES_V3 {
-        call.memory.put(header, &CAPABILITIES_V3)?;
-        return if sets.is_null() { Ok(0) } else { fail(EINVAL) };
-    }
-    match call.memory.get::<Pid>(header.offset(u32::SIZE))? {
-        _ if sets.is_null() => {}
-        ..0 => return fail(EINVAL),
-        0 => {}
-        pid => _ = call.process_of(pid)?,
-    }
-    call.memory.put_optional(sets, &NO_CAPABILITIES)?;
-    Ok(0)
-}
-
-pub(super) fn capset(call: &mut Call<'_>, header: Addr, sets: Addr) -> SysResult {
-    if call.memory.get::<u32>(header)? != CAPABILITIES_V3 {
-        call.memory.put(header, &CAPABILITIES_V3)?;
-        return fail(EINVAL);
-    }
-    let pid = call.memory.get::<Pid>(header.offset(u32::SIZE))?;
-    let is_own = pid == 0 || call.kernel.find_thread(call.here, pid) == Some(call.thread);
-    if is_own && call.memory.get::<[u8; 24]>(sets)? == NO_CAPABILITIES {
-        Ok(0)
-    } else {
-        fail(EPERM)
-    }
-}
-
 pub(super) fn chroot(call: &mut Call<'_>, path: Addr) -> SysResult {
     let path = call.memory.string(path)?;
     let start = call.kernel.origin(call.here, &path)?;
     let inode = call.kernel.find(call.here, start, &path, true)?;
     call.kernel.fs[inode].directory()?;
-    call.kernel.fs[inode].permit(libc::X_OK)?;
-    fail(EPERM)
+    call.kernel.permit(inode, libc::X_OK)?;
+    if call.kernel.credentials().has(CAP_SYS_CHROOT) { unsupported("") } else { fail(EPERM) }
 }
 
 /// As in a container, even a user namespace needs privilege.

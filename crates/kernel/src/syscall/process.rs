@@ -1,7 +1,7 @@
 //! Calls about the process and its machine. Every machine has two cores and 8 GiB of memory.
 
-use super::Call;
 use super::flags::*;
+use super::{Call, users};
 use crate::errno::{Stop, SysResult, fail, unsupported};
 use crate::id::{Id, Pid};
 use crate::machine::Purpose;
@@ -34,27 +34,6 @@ pub(super) fn getpgid(call: &mut Call<'_>, pid: Pid) -> SysResult {
 
 pub(super) fn getppid(_: &mut Call<'_>) -> SysResult {
     Ok(1)
-}
-
-/// Returns the id of the user and of the group.
-pub(super) fn getuid(_: &mut Call<'_>) -> SysResult {
-    Ok(1000)
-}
-
-pub(super) fn getresuid(
-    call: &mut Call<'_>,
-    real: Addr,
-    effective: Addr,
-    saved: Addr,
-) -> SysResult {
-    let id = getuid(call)? as u32;
-    [real, effective, saved].into_iter().try_for_each(|address| call.memory.put(address, &id))?;
-    Ok(0)
-}
-
-/// The user belongs to no supplementary groups.
-pub(super) fn getgroups(_: &mut Call<'_>, len: i32) -> SysResult {
-    if len < 0 { fail(libc::EINVAL) } else { Ok(0) }
 }
 
 pub(super) fn uname(call: &mut Call<'_>, buffer: Addr) -> SysResult {
@@ -111,7 +90,6 @@ pub(super) fn sysinfo(call: &mut Call<'_>, buffer: Addr) -> SysResult {
 
 /// Handles `prctl`. The table in `flags` has the decision for each option.
 pub(super) fn prctl(call: &mut Call<'_>, option: i32, argument: usize, extra: usize) -> SysResult {
-    const LAST_CAPABILITY: usize = 40;
     if PRCTL.decide(option)? == Decision::NoEffect {
         return Ok(0);
     }
@@ -146,13 +124,9 @@ pub(super) fn prctl(call: &mut Call<'_>, option: i32, argument: usize, extra: us
         (PR_GET_TSC, _) => put(call, 1)?,
         (PR_SET_TSC, 1) | (PR_SET_TIMING, 0) => {}
         (PR_SET_TSC, 2) => return PRCTL.unsupported(option, "with PR_TSC_SIGSEGV"),
-        (PR_CAPBSET_READ, ..=LAST_CAPABILITY) => return Ok(1),
-        (PR_CAP_AMBIENT, _) => match (argument as i32, extra) {
-            (libc::PR_CAP_AMBIENT_CLEAR_ALL, 0) => {}
-            (libc::PR_CAP_AMBIENT_IS_SET | libc::PR_CAP_AMBIENT_LOWER, ..=LAST_CAPABILITY) => {}
-            (libc::PR_CAP_AMBIENT_RAISE, ..=LAST_CAPABILITY) => return fail(libc::EPERM),
-            _ => return fail(libc::EINVAL),
-        },
+        (PR_CAPBSET_READ | PR_CAPBSET_DROP | PR_SET_SECUREBITS | PR_CAP_AMBIENT, _) => {
+            return users::prctl(call, option, argument, extra);
+        }
         _ => return fail(libc::EINVAL),
     }
     Ok(0)

@@ -2,9 +2,8 @@
 
 use super::Call;
 use crate::errno::{SysResult, fail, unsupported};
-use crate::id::Pid;
+use crate::id::{INIT, Pid};
 use crate::memory::{Addr, Timespec};
-use crate::program::INIT;
 use crate::resources::{ALL_CORES, Attributes};
 use libc::{SCHED_BATCH, SCHED_FIFO, SCHED_IDLE, SCHED_OTHER, SCHED_RESET_ON_FORK, SCHED_RR};
 

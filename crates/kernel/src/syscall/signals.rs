@@ -4,7 +4,6 @@ use super::program::interrupts;
 use super::{Call, process};
 use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
 use crate::memory::Addr;
-use crate::program::signals::Info;
 use crate::signal::{Action, FIRST_REAL_TIME, MAX_SIGNAL, bit, is_ignored_by_default};
 
 /// Fails with `EINVAL` unless `len` is the size of the kernel's `sigset_t`.
@@ -85,7 +84,7 @@ pub(super) fn tgkill(call: &mut Call<'_>, pid: i32, tid: i32, signal: i32) -> Sy
 /// Sends the caller a signal that its own call has caused, such as `SIGPIPE`.
 pub(super) fn raise(call: &mut Call<'_>, signal: i32) -> SysResult {
     let Some(pid) = call.kernel.current() else { return send(call, signal, libc::SI_USER) };
-    call.kernel.signal_thread(call.thread, Info::sent(signal, pid));
+    call.kernel.signal_thread(call.thread, call.kernel.sent_by(pid, signal));
     call.kernel.programs.find(call.thread).map_or(Err(Stop::Exit), |_| Ok(0))
 }
 

@@ -107,10 +107,13 @@ pub(super) fn find_clock(call: &Call<'_>, id: i32) -> SysResult<Clock> {
         (_, 0) if id & PER_THREAD != 0 => Some(Clock::ThreadCpu(call.thread)),
         (_, 0) => Some(Clock::ProcessCpu(call.pid())),
         (_, tid) if id & PER_THREAD != 0 => {
-            let thread = call.kernel.find_thread(call.here, tid);
+            let thread = call.kernel.find_thread(call.here, call.pids().global(tid));
             thread.filter(|it| call.kernel.pid_of(*it) == call.pid()).map(Clock::ThreadCpu)
         }
-        (_, pid) => (call.process_of(pid) == Ok(pid)).then_some(Clock::ProcessCpu(pid)),
+        (_, id) => {
+            let pid = call.pids().global(id);
+            (call.process_of(pid) == Ok(pid)).then_some(Clock::ProcessCpu(pid))
+        }
     };
     clock.map_or(fail(libc::EINVAL), Ok)
 }

@@ -97,7 +97,7 @@ pub fn campaign(
                 test.start(Role::ForkServer, |it| execution::disable_aslr(it.stderr(stderr())))?;
             let stored =
                 disks.as_ref().as_ref().map(|(names, path, _)| (names.clone(), path.clone()));
-            server.send(&Opening::Serve(stored), &[])?;
+            server.send(&Opening::Serve(stored, execution::export_images()), &[])?;
             server.receive::<()>(REPORT_TIME).map(|_| server)
         })
     });
@@ -154,8 +154,10 @@ pub fn run_in_process(name: &str, body: Body<'_>, path: &Path) -> Result<Verdict
         helper.send(&Opening::Prepare, &[])?;
         helper.receive::<Result<_, String>>(SETUP_TIME)
     };
-    let (names, images) = prepare().map_err(|exit| format!("the setup's process {exit}"))?;
-    execution::import_disks(names?, &images);
+    let (prepared, disks) = prepare().map_err(|exit| format!("the setup's process {exit}"))?;
+    let (names, images) = prepared?;
+    execution::import_disks(names, &disks);
+    execution::import_images(images)?;
     execution::hide_outputs(outputs());
     let shown = Shown { echo: true, strace: None, disk: None };
     let (options, course, detail) = (options::current(), Course::Planned, Detail::Outcome);
@@ -333,7 +335,8 @@ impl Engine for Processes {
                 Some((path, digest.value()))
             }));
         }
-        inputs.into_iter().map(|(name, hash)| (name, format!("{hash:016x}"))).collect()
+        let hashes = inputs.into_iter().map(|(name, hash)| (name, format!("{hash:016x}")));
+        hashes.chain(execution::image_inputs()).collect()
     }
 
     fn export(&self, case: &str, disk: &Disk) -> Result<(), String> {

@@ -106,12 +106,20 @@ impl From<Outcome> for Ran {
     }
 }
 
+/// A container image as a test names it, with the user that replaces the image's own.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub(crate) struct ImageName {
+    pub(crate) source: String,
+    pub(crate) user: Option<String>,
+}
+
 /// The first message to a fork server.
 #[derive(Serialize, Deserialize)]
 pub(super) enum Opening {
-    /// Cases will follow. The prepared disks with these names, if any, are in this file.
-    Serve(Option<(Vec<String>, PathBuf)>),
-    /// Asks only for the prepared disks.
+    /// Cases will follow. The prepared disks with these names, if any, are in this file. The
+    /// container images have these ids.
+    Serve(Option<(Vec<String>, PathBuf)>, Vec<(ImageName, String)>),
+    /// Asks only for the prepared disks and the ids of the images.
     Prepare,
 }
 

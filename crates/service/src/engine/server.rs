@@ -43,11 +43,14 @@ pub fn answer(body: Body<'_>) -> io::Result<()> {
     execution::hide_outputs(outputs());
     match server.host.receive()? {
         None => return Ok(()),
-        Some((Opening::Serve(disks), _)) => execution::map_disks(disks)?,
+        Some((Opening::Serve(disks, images), _)) => {
+            execution::map_disks(disks)?;
+            execution::import_images(images).map_err(io::Error::other)?;
+        }
         Some((Opening::Prepare, _)) => {
             let declared = execution::declare(NAME, body, server.options, None, None);
-            let (names, images) = execution::export_disks();
-            return server.host.send(&declared.map(|_| names), &images);
+            let (names, disks) = execution::export_disks();
+            return server.host.send(&declared.map(|_| (names, execution::export_images())), &disks);
         }
     }
     // The host waits for this. Otherwise this process could buffer a request meant for a child.

@@ -1,12 +1,14 @@
 //! The controls that a trial from a `tribunal.toml` needs besides [`Trial`]. With them, the body
 //! runs programs as its clients, and tells the run what they report.
 
+pub use super::images::{Image, find_image, load_image};
 pub use super::proxy::{CallFault, Sent};
 pub use crate::evidence::Fact;
 pub use crate::evidence::judge::{Actor, Event, Parts, Role};
 pub use crate::report::LATENCY;
 pub use kernel::{DEFAULT_PATH, check_error_name, set_project_root};
 
+use super::containers::Contained;
 use super::state::SharedRun;
 use crate::data::Data;
 use crate::sequence;
@@ -65,6 +67,8 @@ pub(super) struct Driven {
     pub(super) refused: BTreeSet<u32>,
     /// Whether the clients do nothing, because the test has only a script.
     pub(super) hides_clients: bool,
+    /// The container in which all commands of the workload run.
+    pub(super) container: Option<Contained>,
     pub(super) messages: Option<u64>,
     pub(super) samples: Vec<Sample>,
 }
@@ -362,7 +366,8 @@ impl Driver {
         }
         self.0.state().driven.running.push(client);
         let _running = Running(&self.0, client);
-        let program = Program::new(command, "/tmp".as_ref());
+        let contained = self.0.state().driven.container.as_ref().map(|it| it.program(command));
+        let program = contained.unwrap_or_else(|| Program::new(command, "/tmp".as_ref()));
         self.0.run_job(self.machine(client), &program, false).await
     }
 

@@ -56,7 +56,8 @@ impl SharedRun {
         if !is_started {
             return Err(io::Error::other(format!("{} is down", self.state().name(node))));
         }
-        Ok(self.run_job(machine, &Program::new(command, &self.folder(node)), is_quiet).await)
+        let program = self.state().program(node, command);
+        Ok(self.run_job(machine, &program, is_quiet).await)
     }
 
     pub(super) async fn run_job(
@@ -93,7 +94,7 @@ impl SharedRun {
 pub(super) fn show(command: &Command) -> String {
     let words: Vec<_> = std::iter::once(command.get_program()).chain(command.get_args()).collect();
     let words = match words[..] {
-        [shell, flag, script] if shell == "sh" && flag == "-c" => vec![script],
+        [shell, flag, script] if (shell == "sh" || shell == "/bin/sh") && flag == "-c" => vec![script],
         _ => words,
     };
     let line = words.join(OsStr::new(" ")).to_string_lossy().replace(char::is_control, " ");

@@ -2,6 +2,7 @@
 
 use super::agenda::Due;
 use super::block_on;
+use super::containers::Contained;
 use super::exits::Exit;
 use super::programs::Stopping;
 use super::script::Scripted;
@@ -33,7 +34,10 @@ pub(super) struct Machine {
     /// The address at which it starts next, if that is another.
     pub(super) next_ip: Option<Ipv4Addr>,
     pub(super) folder: PathBuf,
+    pub(super) container: Option<Contained>,
     pub(super) code: Option<Code>,
+    /// Whether that is its container's entrypoint, so that only PID 1 is asked to stop.
+    pub(super) runs_entrypoint: bool,
     /// The new version of its code, if it has two.
     pub(super) upgrade: Option<Code>,
     /// Whether it starts with the new version. If `None`, the versions alternate.
@@ -185,7 +189,9 @@ impl State {
             folder: control::disk(id),
             ip: ip(node),
             next_ip: None,
+            container: None,
             code: None,
+            runs_entrypoint: false,
             upgrade: None,
             is_upgraded: None,
             lives: 0,

@@ -13,6 +13,7 @@
 //! - `clients`: makes the calls, and records the history
 //! - `attempts`: retries and duplicates of a request
 //! - `programs`: unmodified executables as nodes
+//! - `images`, `containers`: the trial's images, and the machines that run in them
 //! - `exits`: the end of a node's process
 //! - `jobs`: commands that run to their end
 //! - `driver`, `supervision`: the controls for a trial from a `tribunal.toml`
@@ -40,11 +41,13 @@ mod attempts;
 mod binding;
 mod causes;
 mod clients;
+mod containers;
 mod disks;
 pub mod driver;
 mod evidence;
 mod exits;
 mod hangups;
+mod images;
 mod jobs;
 mod limits;
 mod logs;
@@ -67,6 +70,7 @@ mod state;
 mod supervision;
 mod trace;
 
+pub(crate) use images::{export_images, image_inputs, import_images};
 pub(crate) use jobs::exec_here;
 pub use kernel::exit;
 pub(crate) use kernel::{disable_aslr, fork_each, gaps, hide_outputs};

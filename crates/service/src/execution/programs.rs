@@ -21,13 +21,17 @@ pub(super) struct Stopping {
 
 impl SharedRun {
     pub(crate) fn run(&self, id: NodeId, command: &Command) {
-        let program = Program::new(command, &self.folder(id));
-        self.state().machines[id.index()].code = Some(Code::Program(program));
+        {
+            let mut state = self.state();
+            let (program, machine) = (state.program(id, command), &mut state.machines[id.index()]);
+            machine.code = Some(Code::Program(program));
+            machine.runs_entrypoint = machine.container.iter().any(|it| it.is_entrypoint(command));
+        }
         self.boot(id);
     }
 
     pub(crate) fn run_versions(&self, id: NodeId, old: &Command, new: &Command) {
-        let new = Code::Program(Program::new(new, &self.folder(id)));
+        let new = Code::Program(self.state().program(id, new));
         self.state().set_upgrade(id, new, true);
         self.run(id, old);
     }
@@ -45,16 +49,18 @@ impl SharedRun {
         }
     }
 
-    /// Sends `SIGTERM` to a program, and kills it if it is still there after `grace`.
+    /// Sends a program its stop signal, and kills it if it is still there after `grace`.
     pub(super) fn terminate(&self, id: NodeId, grace: Duration) {
-        let (machine, incarnation) = {
+        let (machine, incarnation, signal, passes_shell) = {
             let mut state = self.state();
-            state.note(EventKind::Mark, id, None, &(), || "SIGTERM".into());
+            let container = state.machines[id.index()].container.as_ref();
+            let (name, signal) = container.map_or(("TERM", libc::SIGTERM), |it| it.stop_signal);
+            state.note(EventKind::Mark, id, None, &(), || format!("SIG{name}"));
             let machine = &mut state.machines[id.index()];
             machine.stopping = Some(Stopping { restart: false });
-            (machine.id, machine.incarnation)
+            (machine.id, machine.incarnation, signal, !machine.runs_entrypoint)
         };
-        control::terminate(machine);
+        control::terminate(machine, signal, passes_shell);
         let (shared, deadline) = (self.clone(), kernel::now().saturating_add(nanos(grace)));
         kernel::start(kernel::Id::TEST, move || {
             kernel::sleep_until(deadline);

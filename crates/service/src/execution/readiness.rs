@@ -20,7 +20,7 @@ use tokio::time::{sleep, timeout};
 /// How long a machine may take to get ready, unless `startup_time` is longer.
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
 /// The time between two looks at a machine's ports.
-const PORT_INTERVAL: Duration = Duration::from_millis(5);
+pub(super) const PORT_INTERVAL: Duration = Duration::from_millis(5);
 /// The first and the longest time between two runs of a command. Each run costs real time.
 const COMMAND_INTERVALS: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(5));
 /// How long one run of that command may take.

@@ -5,7 +5,7 @@ use super::binding::{Order, SharedOrder};
 use super::block_on;
 use super::secrets::{SECRETS, Secrets};
 use super::state::{SharedRun, State};
-use super::{logs, panics, probes, setup, snapshots};
+use super::{images, logs, panics, probes, setup, snapshots};
 use crate::engine::{Detail, Job, Ran, Server, Shown};
 use crate::evidence::Fact;
 use crate::options::Options;
@@ -39,7 +39,10 @@ pub(crate) fn declare(
     deadline: Option<Duration>,
     strace: Option<&str>,
 ) -> Result<Service, String> {
-    let declared = first_run(name, body, options, deadline, strace);
+    let mut declared = first_run(name, body, options, deadline, strace);
+    while images::load_missing()? {
+        declared = first_run(name, body, options, deadline, strace);
+    }
     let mut service = declared.map_err(|why| SECRETS.masked(why))?;
     let FirstRun { failures, facts, marks } = &mut service.first_run;
     failures.iter_mut().for_each(|failure| SECRETS.mask_anomaly(failure));

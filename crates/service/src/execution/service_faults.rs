@@ -268,7 +268,9 @@ impl State {
     /// Records that a machine is ready, which ends its first start. The first run measures that.
     pub(super) fn note_ready(&mut self, node: NodeId) {
         let machine = &mut self.machines[node.index()];
-        if std::mem::replace(&mut machine.was_ready, true) || self.case.is_some() {
+        // The start that prepares a container's disk does not count.
+        let is_preparing = machine.code.is_none() && machine.container.is_some();
+        if is_preparing || std::mem::replace(&mut machine.was_ready, true) || self.case.is_some() {
             return;
         }
         let since = machine.started_at;

@@ -93,6 +93,11 @@ impl SharedRun {
             let (command, how) = (show(command), describe_output(&output));
             return self.refuse(format!("{name}: the setup {command} ends with {how}")).await;
         }
+        self.end_step(machine, step, began);
+    }
+
+    /// Keeps the disk that a step has left, which has begun at this time.
+    pub(super) fn end_step(&self, machine: kernel::Id, step: String, began: u64) {
         // The command may have left a server running.
         control::crash(machine);
         let setups = &mut self.state().setups;
@@ -122,7 +127,7 @@ impl SharedRun {
 
 impl State {
     /// Restores the image of a machine's next step. If this run has to make it, returns its name.
-    fn begin_step(&mut self, node: NodeId) -> Option<String> {
+    pub(super) fn begin_step(&mut self, node: NodeId) -> Option<String> {
         let (group, earlier) = (&self.names[node.index()], &self.names[..node.index()]);
         // A machine's display name depends on the size of its group, which differs between cases.
         let member = earlier.iter().filter(|name| *name == group).count() + 1;

@@ -1,13 +1,17 @@
 //! The controls with which a system starts its machines, and watches them.
 
 use super::agenda::Due;
+use super::containers::Contained;
 use super::driver::Driver;
 use super::script::Watcher;
+use crate::container::Container;
 use crate::evidence::Fact;
 use crate::scenario::faults::ROLLOUT_PAUSE;
 use crate::trial::Machine;
 use kernel::control;
 use node::NodeId;
+use std::path::PathBuf;
+use std::process::Command;
 use std::time::Duration;
 use world::Faults;
 use world::parts::{ServiceKind, nanos};
@@ -96,6 +100,46 @@ impl Driver {
     /// Returns whether a machine's process is running.
     pub fn is_up(&self, node: NodeId) -> bool {
         self.0.state().machines[node.index()].up
+    }
+
+    /// Makes all commands of the workload run in one container. Returns its entrypoint, if any.
+    pub async fn use_container(&self, container: &Container) -> Option<Command> {
+        match Contained::new(None, "client".to_owned(), container) {
+            Ok(container) => self.0.state().driven.container.insert(container).entrypoint(),
+            Err(why) => self.refuse(format!("the workload: {why}")).await,
+        }
+    }
+
+    /// Returns the path at which containers see the test's working directory.
+    pub fn project(&self) -> PathBuf {
+        control::project()
+    }
+
+    /// Returns the entrypoint of a machine's container. If there is none, the run ends.
+    pub async fn entrypoint(&self, node: NodeId) -> Command {
+        let entrypoint = self.0.state().entrypoint(node);
+        let Some(command) = entrypoint else { return std::future::pending().await };
+        command
+    }
+
+    /// Like [`Machine::prepare`], with another command and another test of readiness.
+    pub async fn prepare(&self, node: NodeId, command: &Command, ready: impl Future) {
+        self.0.prepare(node, command, ready).await;
+    }
+
+    /// Like [`Machine::wait_until_healthy`]. Returns whether there was anything to wait for.
+    pub async fn await_health(&self, node: NodeId) -> bool {
+        self.0.await_health(node).await
+    }
+
+    /// Like [`await_health`](Self::await_health), without the health check.
+    pub async fn await_listener(&self, node: NodeId) {
+        self.0.await_listener(node).await;
+    }
+
+    /// Makes all changes to a machine's disk durable.
+    pub fn flush(&self, node: NodeId) {
+        control::flush(self.0.state().kernel_id(node));
     }
 
     /// Returns whether programs resolve names through DNS.

@@ -19,6 +19,7 @@ use futures_util::future::{join_all, join3};
 use service::Trial;
 use service::driver::{Driver, Event, Fact, PLAN, Parts, Role};
 use std::cell::RefCell;
+use std::process::Command;
 use std::time::Duration;
 use tokio::time::timeout;
 use turns::Turns;
@@ -37,6 +38,8 @@ struct Run<'a> {
     trial: &'a Trial,
     driver: &'a Driver,
     machines: &'a Machines<'a>,
+    /// The entrypoint of the workload's image.
+    entrypoint: Option<Command>,
     history: RefCell<History>,
 }
 
@@ -49,16 +52,24 @@ pub(crate) async fn run(
     assertions: &Assertions,
 ) -> Verdict {
     let machines = &Machines::start(file, trial, driver, assertions).await;
-    let run = Run { file, workload, trial, driver, machines, history: RefCell::default() };
+    let entrypoint = match &workload.container {
+        Some(container) => driver.use_container(container).await,
+        None => None,
+    };
+    if workload.has_clients() && workload.run.is_none() && entrypoint.is_none() {
+        driver.refuse("[workload] needs the key `run`: its image has no command".into()).await
+    }
+    let history = RefCell::default();
+    let run = Run { file, workload, trial, driver, machines, entrypoint, history };
     if let Some(setup) = &workload.setup {
-        run.within_limit("the workload's setup", run.exec(Role::Setup, setup.get_ref(), 0)).await;
+        run.within_limit("the workload's setup", run.exec(Role::Setup, Some(setup.get_ref()), 0)).await;
     }
     driver.report(Event::Start(Parts {
-        clients: workload.run.is_some() && !file.allow_unchecked.iter().any(|it| it == "clients"),
+        clients: workload.has_clients() && !file.allow_unchecked.iter().any(|it| it == "clients"),
         checker: workload.check.is_some(),
-        only_script: workload.run.is_none() && workload.r#final.is_none(),
+        only_script: !workload.has_clients() && workload.r#final.is_none(),
     }));
-    if workload.run.is_none() {
+    if !workload.has_clients() {
         driver.hide_clients();
     }
     let faults = async {
@@ -80,7 +91,7 @@ pub(crate) async fn run(
     driver.report(Event::Recovered);
     if let Some(last) = &workload.r#final {
         driver.allow_recovery(workload.recovery_time.map(|it| it.0).unwrap_or_default()).await;
-        run.exec(Role::Final, last.get_ref(), quotas.iter().sum()).await;
+        run.exec(Role::Final, Some(last.get_ref()), quotas.iter().sum()).await;
     }
     let history = run.history.borrow().clone();
     match &workload.check {
@@ -103,7 +114,8 @@ impl Drop for Run<'_> {
 impl Run<'_> {
     async fn clients(&self, quotas: &[u16]) {
         let busy = (0..).zip(quotas).filter(|(_, quota)| **quota > 0);
-        let client = self.workload.run.as_ref().map_or("true", |it| it.get_ref());
+        let client = self.workload.run.as_ref().map(|it| it.get_ref().as_str());
+        let client = client.or((!self.workload.has_clients()).then_some("true"));
         let all = join_all(busy.map(|(id, quota)| self.exec(Role::Client(id), client, *quota)));
         let all = join3(all, self.script(), self.driver.end_start());
         if self.driver.seed().is_some() {
@@ -134,7 +146,7 @@ impl Run<'_> {
         let script = format!("PATH=$PATH:{}\n{}", script::DIRECTORY, script.get_ref());
         tokio::select! {
             biased;
-            () = self.exec(Role::Script, &script, 0) => {}
+            () = self.exec(Role::Script, Some(&script), 0) => {}
             never = self.serve_faults() => never,
         }
         self.driver.end_scripted_faults();
@@ -157,10 +169,29 @@ impl Run<'_> {
         }
     }
 
+    /// Returns the command for a script, or else for the entrypoint of the workload's image.
+    fn command(&self, script: Option<&str>) -> Command {
+        let Workload { container, env, .. } = self.workload;
+        let command = match (container, script, &self.entrypoint) {
+            (Some(_), None, Some(entrypoint)) => {
+                let mut command = Command::new(entrypoint.get_program());
+                command.args(entrypoint.get_args());
+                command
+            }
+            (Some(container), ..) => shell::in_container(container, script.unwrap_or_default()),
+            (None, ..) => {
+                let mut command = shell::script(self.file, env, script.unwrap_or_default());
+                command.current_dir(shell::project());
+                return command;
+            }
+        };
+        shell::with_variables(command, self.file, env, &self.driver.project())
+    }
+
     /// Runs a command of the workload, and judges its exit status.
-    async fn exec(&self, role: Role, script: &str, operations: u16) {
-        let mut command = shell::script(self.file, &self.workload.env, script);
-        command.current_dir(shell::project()).env("TRIBUNAL_HISTORY", HISTORY);
+    async fn exec(&self, role: Role, script: Option<&str>, operations: u16) {
+        let mut command = self.command(script);
+        command.env("TRIBUNAL_HISTORY", HISTORY);
         command.env("TRIBUNAL_OPERATIONS", operations.to_string()).env("TRIBUNAL_PLAN", PLAN);
         let index = role.client().unwrap_or(self.workload.clients());
         command.env("TRIBUNAL_CLIENT", index.to_string());

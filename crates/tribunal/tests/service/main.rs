@@ -17,6 +17,8 @@ mod trial;
 mod attribute;
 #[path = "../common/mod.rs"]
 mod common;
+#[cfg(all(feature = "images", target_os = "linux", target_arch = "x86_64"))]
+mod containers;
 mod contention;
 mod drift;
 mod duplicates;

@@ -3,12 +3,15 @@
 
 #[path = "../../common/blocks.rs"]
 mod blocks;
+#[path = "../../../../image/tests/common/mod.rs"]
+mod builder;
 mod checks;
 mod ci;
 mod edits;
 mod evidence;
 mod faults;
 mod guides;
+mod images;
 mod machines;
 mod maelstrom;
 mod mistakes;
@@ -127,6 +130,7 @@ impl Project {
     fn command(&self, line: &str) -> Command {
         let mut command = tribunal(&[]);
         command.args(line.split(' ')).env_clear().env("PATH", "").current_dir(&self.0);
+        command.env("TRIBUNAL_CACHE", self.path("target/tribunal/cache"));
         command
     }
 

@@ -2,6 +2,7 @@
 
 use super::{Node, TICK, directory, text};
 use crate::descriptor::Kind;
+use crate::fs::{Mount, VOLUME_MAJOR};
 use crate::id::Id;
 use crate::machine::Purpose;
 use crate::net::{Address, Socket, UnixName};
@@ -153,7 +154,14 @@ impl Kernel {
         let system = [("proc", "/proc"), ("sysfs", "/sys"), ("tmpfs", "/dev")];
         let mut mounts = vec![("0:3".to_owned(), "/dev/root", "ext4", "/".to_owned())];
         mounts.extend(system.map(|(kind, path)| ("0:2".into(), kind, kind, path.into())));
-        mounts.extend(self.fs.disk_root(here).map(|root| {
+        let container = self.container();
+        for (path, inode) in container.iter().flat_map(|it| &it.mounts).filter(|it| it.0 != "/dev") {
+            let (inode, path) = (&self.fs[*inode], path.replace(' ', "\\040"));
+            let (source, kind) =
+                if inode.mount == Mount::System { ("tmpfs", "tmpfs") } else { ("/dev/vda", "ext4") };
+            mounts.push((format!("{VOLUME_MAJOR}:{}", inode.volume.0), source, kind, path));
+        }
+        mounts.extend(self.fs.disk_root(here).filter(|_| container.is_none()).map(|root| {
             let device = format!("{}:{}", 256 + here.0, self.machines[here.0].incarnation);
             let path = String::from_utf8_lossy(&self.fs.path(root)).replace(' ', "\\040");
             (device, "/dev/vda", "ext4", path)

@@ -4,7 +4,8 @@ mod machine;
 mod process;
 
 use super::inode::ProcLink;
-use crate::id::{Id, Pid};
+use crate::credentials::Ownership;
+use crate::id::{Id, Pid, local_pid};
 use crate::state::Kernel;
 
 /// The length of the clock tick in which `/proc` counts time, in nanoseconds.
@@ -30,17 +31,28 @@ fn directory<T: ToString>(names: impl IntoIterator<Item = T>) -> Node {
 }
 
 impl Kernel {
+    /// Returns the owner of a generated entry: the user of its process, or else root.
+    pub(super) fn entry_owner(&self, here: Id, path: &str) -> Ownership {
+        let id = path.split('/').nth(2).and_then(|name| name.parse().ok());
+        let of = id.map(|id| self.credentials_of(self.machines[here.0].pids.global(id)));
+        of.map_or_else(Ownership::default, |it| Ownership {
+            user: it.user.effective,
+            group: it.group.effective,
+        })
+    }
+
     /// Generates the entry at an absolute path, for the process `caller`.
     pub(super) fn generate(&mut self, here: Id, caller: Pid, path: &str) -> Option<Node> {
         let names: Vec<&str> = path.split('/').skip(1).collect();
         match names[..] {
-            ["proc", "self"] => Some(Node::Symlink(caller.to_string().into())),
+            ["proc", "self"] => Some(Node::Symlink(local_pid(caller).to_string().into())),
             ["proc", "thread-self"] => {
                 let tid = self.programs.find(self.programs.caller?)?.tid;
+                let [caller, tid] = [caller, tid].map(local_pid);
                 Some(Node::Symlink(format!("{caller}/task/{tid}").into()))
             }
             ["proc", id, ref rest @ ..] if id.starts_with(|c: char| c.is_ascii_digit()) => {
-                let id = id.parse().ok()?;
+                let id = self.machines[here.0].pids.global(id.parse().ok()?);
                 let is_process =
                     self.programs.processes.get(&id).is_some_and(|it| it.machine == here);
                 let thread = || self.programs.find(self.find_thread(here, id)?);
@@ -49,7 +61,8 @@ impl Kernel {
             ["proc"] => {
                 let own = self.programs.processes.iter().filter(|(_, it)| it.machine == here);
                 let names = machine::names_in(path).into_iter().chain(["self", "thread-self"]);
-                Some(directory(names.map(str::to_owned).chain(own.map(|(pid, _)| pid.to_string()))))
+                let ids = own.map(|(pid, _)| local_pid(*pid).to_string());
+                Some(directory(names.map(str::to_owned).chain(ids)))
             }
             ["proc" | "sys", ..] => self.machine_entry(here, path),
             _ => None,

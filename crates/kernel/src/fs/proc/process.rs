@@ -1,9 +1,10 @@
 //! The directory of a process or a thread in `/proc`. Its figures for memory and I/O are fixed.
 
 use super::{Node, TICK, directory, text};
+use crate::credentials::{Credentials, Ids};
 use crate::descriptor::Kind;
 use crate::fs::inode::ProcLink;
-use crate::id::{Pid, ThreadId};
+use crate::id::{Pid, ThreadId, local_pid};
 use crate::program::Process;
 use crate::resources::Limit;
 use crate::scheduler::Status;
@@ -36,6 +37,21 @@ fn limits(process: &Process) -> Node {
     text(row("Limit", "Soft Limit", "Hard Limit", "Units") + &rows.collect::<String>())
 }
 
+/// Returns the lines of `status` for the ids, and those for the capabilities.
+fn describe_credentials(credentials: &Credentials) -> (String, String) {
+    let Credentials { user, group, inheritable, permitted, effective, bounding, ambient, .. } =
+        credentials;
+    let ids = |it: &Ids| format!("{}\t{}\t{}\t{}", it.real, it.effective, it.saved, it.file);
+    let groups: Vec<_> = credentials.groups.iter().map(u32::to_string).collect();
+    let users =
+        format!("Uid:\t{}\nGid:\t{}\nGroups:\t{} \n", ids(user), ids(group), groups.join(" "));
+    let capabilities = format!(
+        "CapInh:\t{inheritable:016x}\nCapPrm:\t{permitted:016x}\nCapEff:\t{effective:016x}\n\
+         CapBnd:\t{bounding:016x}\nCapAmb:\t{ambient:016x}\n"
+    );
+    (users, capabilities)
+}
+
 impl Kernel {
     /// Generates an entry below the directory of a process, or of one of its threads.
     pub(super) fn process_entry(
@@ -50,9 +66,9 @@ impl Kernel {
         let tids = process.threads.iter().filter_map(|it| Some(self.programs.find(*it)?.tid));
         Some(match *path {
             [] => directory(ENTRIES.split(' ').chain(thread.is_none().then_some("task"))),
-            ["task"] if thread.is_none() => directory(tids),
+            ["task"] if thread.is_none() => directory(tids.map(local_pid)),
             ["task", tid, ref rest @ ..] if thread.is_none() => {
-                let thread = self.find_thread(here, tid.parse().ok()?);
+                let thread = self.find_thread(here, self.machines[here.0].pids.global(tid.parse().ok()?));
                 let thread = thread.filter(|it| process.threads.contains(it))?;
                 return self.process_entry(pid, Some(thread), rest);
             }
@@ -122,6 +138,8 @@ impl Kernel {
             self.programs.processes.get(&pid)?;
         let first = thread.or(process.threads.first().copied());
         let id = thread.and_then(|it| self.programs.find(it)).map_or(pid, |task| task.tid);
+        let pids = self.machines[process.machine.0].pids;
+        let [id, parent, group, session] = [id, *parent, *group, *session].map(|it| pids.local(it));
         let (name, state) = (self.name(process, thread), &self.state(process, first)[..1]);
         let cpu = thread.map_or(resources.cpu, |it| self.scheduler.threads[it].cpu) / TICK;
         let (children, start) = (resources.children_cpu / TICK, process.started / TICK);
@@ -143,8 +161,10 @@ impl Kernel {
         let task = first.and_then(|it| self.programs.find(it));
         let id = task.filter(|_| thread.is_some()).map_or(pid, |task| task.tid);
         let (name, state) = (self.name(process, thread), self.state(process, first));
-        let (parent, threads) = (process.parent, process.threads.len().max(1));
         let umask = self.fs.settings.get(&pid).map_or(0o22, |it| it.umask);
+        let (users, capabilities) = describe_credentials(self.credentials_of(pid));
+        let (pids, threads) = (self.machines[process.machine.0].pids, process.threads.len().max(1));
+        let [pid, id, parent] = [pid, id, process.parent].map(|it| pids.local(it));
         let memory = first.map_or("", |_| {
             "VmPeak:\t  262144 kB\nVmSize:\t  262144 kB\nVmLck:\t       0 kB\nVmHWM:\t   16384 kB\n\
              VmRSS:\t   16384 kB\nRssAnon:\t   16384 kB\nRssFile:\t       0 kB\n\
@@ -156,18 +176,17 @@ impl Kernel {
             let actions = process.actions.iter().filter(|(_, it)| handlers.contains(&it.handler));
             actions.fold(0, |set, (signal, _)| set | bit(*signal))
         });
-        let (blocked, none) = (first.map_or(0, |it| self.signals.mask(it)), "0".repeat(16));
+        let blocked = first.map_or(0, |it| self.signals.mask(it));
         let attributes = first.map(|it| self.scheduler.threads[it].attributes).unwrap_or_default();
         let (cores, confined) =
             (attributes.affinity, u8::from(process.resources.no_new_privileges));
         let list = ["", "0", "1", "0-1"][usize::from(cores)];
         Some(text(format!(
             "Name:\t{name}\nUmask:\t{umask:04o}\nState:\t{state}\nTgid:\t{pid}\nPid:\t{id}\n\
-             PPid:\t{parent}\nTracerPid:\t0\nUid:\t1000\t1000\t1000\t1000\n\
-             Gid:\t1000\t1000\t1000\t1000\nGroups:\t \n{memory}Threads:\t{threads}\n\
+             PPid:\t{parent}\nTracerPid:\t0\n{users}{memory}Threads:\t{threads}\n\
              SigPnd:\t{own:016x}\nShdPnd:\t{shared:016x}\nSigBlk:\t{blocked:016x}\n\
-             SigIgn:\t{ignored:016x}\nSigCgt:\t{caught:016x}\nCapInh:\t{none}\nCapPrm:\t{none}\n\
-             CapEff:\t{none}\nCapBnd:\t000001ffffffffff\nCapAmb:\t{none}\nNoNewPrivs:\t{confined}\n\
+             SigIgn:\t{ignored:016x}\nSigCgt:\t{caught:016x}\n{capabilities}\
+             NoNewPrivs:\t{confined}\n\
              Cpus_allowed:\t{cores:x}\nCpus_allowed_list:\t{list}\nvoluntary_ctxt_switches:\t0\n\
              nonvoluntary_ctxt_switches:\t0\n"
         )))

@@ -3,7 +3,7 @@
 use super::{Call, Opened, unsigned};
 use crate::errno::{SysResult, fail, unsupported};
 use crate::fs::{Body, Lock, Owner};
-use crate::id::FileId;
+use crate::id::{FileId, local_pid};
 use crate::memory::{Addr, plain};
 use crate::scheduler::Channel;
 use crate::syscall::flags::*;
@@ -113,7 +113,7 @@ fn describe_conflict(call: &Call<'_>, wanted: &Lock, request: Flock) -> Flock {
         start: held.start as i64,
         len: if held.end == Lock::END { 0 } else { (held.end - held.start) as i64 },
         pid: match held.owner {
-            Owner::Process(pid) => pid,
+            Owner::Process(pid) => local_pid(pid),
             Owner::Description(_) | Owner::Flock(_) => -1,
         },
         ..request

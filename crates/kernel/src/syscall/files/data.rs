@@ -351,7 +351,7 @@ pub(crate) fn lseek(call: &mut Call<'_>, fd: i32, offset: i64, whence: i32) -> S
 pub(crate) fn truncate(call: &mut Call<'_>, path: Addr, len: i64) -> SysResult {
     let (len, inode) = (unsigned(len)?, call.inode_at(libc::AT_FDCWD, path, 0)?);
     call.kernel.fs[inode].file()?;
-    call.kernel.fs[inode].permit(libc::W_OK)?;
+    call.kernel.permit(inode, libc::W_OK)?;
     call.kernel.check_not_running(call.here, inode)?;
     check_growth(call, inode, len)?;
     wait_for_write(call, inode)?;

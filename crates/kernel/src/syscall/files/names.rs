@@ -1,6 +1,7 @@
 //! Calls on names: creating, linking, renaming, removing and listing.
 
 use super::{Call, check_flags};
+use crate::credentials::CAP_MKNOD;
 use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
 use crate::file::File;
 use crate::fs::{Body, Directory, Rename};
@@ -19,6 +20,9 @@ pub(crate) fn mknodat(call: &mut Call<'_>, directory: i32, path: Addr, mode: u32
         0 | libc::S_IFREG => Body::File(File::default()),
         libc::S_IFSOCK => Body::Socket,
         libc::S_IFIFO => Body::Fifo,
+        libc::S_IFCHR | libc::S_IFBLK if call.kernel.credentials().has(CAP_MKNOD) => {
+            return unsupported("mknod of a device");
+        }
         libc::S_IFCHR | libc::S_IFBLK | libc::S_IFDIR => return fail(libc::EPERM),
         _ => return fail(libc::EINVAL),
     };

@@ -111,16 +111,15 @@ fn open_existing(call: &mut Call<'_>, inode: Ino, flags: i32) -> SysResult<Ino> 
     if flags & O_TRUNC != 0 {
         access |= libc::W_OK;
     }
-    let node = &mut call.kernel.fs[inode];
-    match node.body {
+    match call.kernel.fs[inode].body {
         Body::Symlink(_) | Body::ProcLink(_) => return fail(libc::ELOOP),
         Body::Directory(_) if access != libc::R_OK || flags & O_CREAT != 0 => {
             return fail(libc::EISDIR);
         }
         Body::Socket => return fail(libc::ENXIO),
-        _ => node.permit(access)?,
+        _ => call.kernel.permit(inode, access)?,
     }
-    let truncates = flags & O_TRUNC != 0 && node.file().is_ok();
+    let truncates = flags & O_TRUNC != 0 && call.kernel.fs[inode].file().is_ok();
     if access & libc::W_OK != 0 {
         call.kernel.check_not_running(call.here, inode)?;
     }
@@ -180,7 +179,7 @@ pub(crate) fn fchdir(call: &mut Call<'_>, fd: i32) -> SysResult {
 
 fn enter(call: &mut Call<'_>, directory: Ino) -> SysResult {
     call.kernel.fs[directory].directory()?;
-    call.kernel.fs[directory].permit(libc::X_OK)?;
+    call.kernel.permit(directory, libc::X_OK)?;
     call.kernel.settings(call.here).working_directory = Some(directory);
     Ok(0)
 }
@@ -190,7 +189,7 @@ pub(crate) fn getcwd(call: &mut Call<'_>, buffer: Addr, size: usize) -> SysResul
     if call.kernel.fs.is_removed(directory) {
         return fail(libc::ENOENT);
     }
-    let mut path = call.kernel.fs.path(directory);
+    let mut path = call.kernel.visible_path(directory);
     path.push(0);
     if path.len() > size {
         return fail(libc::ERANGE);

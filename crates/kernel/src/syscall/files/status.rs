@@ -1,16 +1,14 @@
 //! Reading and changing the metadata of inodes and file systems.
 
 use super::{Call, check_flags};
+use crate::credentials::{CAP_CHOWN, CAP_FSETID, Ownership, UNCHANGED};
 use crate::descriptor::Kind;
 use crate::disk::PAGE;
 use crate::errno::{Errno, SysResult, fail};
-use crate::fs::{Body, LONG_AGO, Mount};
+use crate::fs::{Body, LONG_AGO, Mount, VOLUME_MAJOR, VolumeId};
 use crate::id::Ino;
 use crate::memory::{Addr, Plain, Timespec, plain};
 use libc::{AT_EMPTY_PATH, AT_FDCWD, AT_SYMLINK_NOFOLLOW};
-
-/// The user and the group that own everything.
-const OWNER: u32 = 1000;
 
 const STAT_FLAGS: i32 =
     AT_SYMLINK_NOFOLLOW | AT_EMPTY_PATH | libc::AT_NO_AUTOMOUNT | libc::AT_STATX_SYNC_TYPE;
@@ -69,13 +67,13 @@ impl From<Statx> for Stat {
 }
 
 /// Returns the status of something that has no inode of its own, such as a socket.
-fn anonymous_status(mode: u32, inode: u64) -> Statx {
+fn anonymous_status(mode: u32, inode: u64, Ownership { user, group }: Ownership) -> Statx {
     Statx {
         mask: libc::STATX_BASIC_STATS | libc::STATX_BTIME,
         block_size: PAGE as u32,
         links: 1,
-        user: OWNER,
-        group: OWNER,
+        user,
+        group,
         mode,
         inode,
         accessed: LONG_AGO,
@@ -102,7 +100,13 @@ fn device_numbers(call: &Call<'_>, mount: Mount) -> (u32, u32) {
     }
 }
 
+/// Returns an inode's owner. Outside a container, the one user owns every file.
+fn visible_owner(call: &Call<'_>, inode: Ino) -> Ownership {
+    call.kernel.container().map_or(Ownership::HOST, |_| call.kernel.fs[inode].owner)
+}
+
 fn inode_status(call: &Call<'_>, inode: Ino) -> Statx {
+    let owner = visible_owner(call, inode);
     let (links, inode) = (call.kernel.fs.links(inode), &call.kernel.fs[inode]);
     let (size, allocated, (special_major, special_minor)) = match &inode.body {
         Body::File(file) => (file.len(), file.allocated(), (0, 0)),
@@ -111,7 +115,10 @@ fn inode_status(call: &Call<'_>, inode: Ino) -> Statx {
         Body::Device(device) => (0, 0, device.numbers()),
         Body::ProcLink(_) | Body::Socket | Body::Fifo => (0, 0, (0, 0)),
     };
-    let (major, minor) = device_numbers(call, inode.mount);
+    let (major, minor) = match inode.volume {
+        VolumeId(0) => device_numbers(call, inode.mount),
+        VolumeId(minor) => (VOLUME_MAJOR, minor),
+    };
     Statx {
         links,
         size,
@@ -124,7 +131,7 @@ fn inode_status(call: &Call<'_>, inode: Ino) -> Statx {
         special_minor,
         major,
         minor,
-        ..anonymous_status(inode.format() | inode.mode, inode.number)
+        ..anonymous_status(inode.format() | inode.mode, inode.number, owner)
     }
 }
 
@@ -133,9 +140,11 @@ fn descriptor_status(call: &mut Call<'_>, fd: i32) -> SysResult<Statx> {
     if let Some(inode) = call.kernel.fifo_of(file) {
         return Ok(inode_status(call, inode));
     }
+    let own = call.kernel.credentials();
+    let owner = Ownership { user: own.user.file, group: own.group.file };
     Ok(match &call.kernel.descriptors.file(file)?.kind {
         &Kind::Inode(handle) => inode_status(call, handle.inode),
-        kind => anonymous_status(kind.mode() | 0o600, kind.inode_number(file)),
+        kind => anonymous_status(kind.mode() | 0o600, kind.inode_number(file), owner),
     })
 }
 
@@ -246,7 +255,10 @@ pub(crate) fn faccessat2(
     check_flags(mode, libc::R_OK | libc::W_OK | libc::X_OK)?;
     check_flags(flags, libc::AT_EACCESS | AT_SYMLINK_NOFOLLOW | AT_EMPTY_PATH)?;
     let inode = call.inode_at(directory, path, flags)?;
-    call.kernel.fs[inode].permit(mode)?;
+    match flags & libc::AT_EACCESS {
+        0 => call.kernel.permit_as(&call.kernel.credentials().of_real_user(), inode, mode)?,
+        _ => call.kernel.permit(inode, mode)?,
+    }
     Ok(0)
 }
 
@@ -264,6 +276,10 @@ fn set_mode(call: &mut Call<'_>, inode: Ino, mode: u32) -> SysResult {
     if call.kernel.fs[inode].is_symlink() {
         return fail(libc::EOPNOTSUPP);
     }
+    call.kernel.check_owner(inode)?;
+    let own = call.kernel.credentials();
+    let may_set_group = own.is_member(visible_owner(call, inode).group) || own.has(CAP_FSETID);
+    let mode = if may_set_group { mode } else { mode & !libc::S_ISGID };
     call.kernel.report_use(inode, libc::IN_ATTRIB);
     let inode = &mut call.kernel.fs[inode];
     (inode.mode, inode.changed) = (mode & 0o7777, now);
@@ -290,18 +306,31 @@ pub(crate) fn fchmodat2(
     set_mode(call, inode, mode)
 }
 
-/// Handles `chown`. The user is unprivileged, so any change of owner or group fails with `EPERM`.
+/// Handles `chown`. Without a capability, an owner can only choose among its own groups.
 fn set_owner(call: &mut Call<'_>, inode: Option<Ino>, user: u32, group: u32) -> SysResult {
-    if ![user, group].iter().all(|id| [OWNER, u32::MAX].contains(id)) {
+    let own = call.kernel.credentials();
+    let unnamed = Ownership { user: own.user.file, group: own.group.file };
+    let old = inode.map_or(unnamed, |inode| visible_owner(call, inode));
+    let new = Ownership {
+        user: if user == UNCHANGED { old.user } else { user },
+        group: if group == UNCHANGED { old.group } else { group },
+    };
+    inode.map_or(Ok(()), |inode| call.kernel.check_writable(inode))?;
+    let is_allowed = [old.user, new.user] == [own.user.file; 2]
+        && (new.group == old.group || own.is_member(new.group));
+    if user & group != UNCHANGED && !is_allowed && !own.has(CAP_CHOWN) {
         return fail(libc::EPERM);
     }
     if let Some(inode) = inode {
-        if user & group != u32::MAX {
+        if user & group != UNCHANGED {
             call.kernel.report_use(inode, libc::IN_ATTRIB);
         }
-        let now = call.kernel.timestamp(call.here);
+        let (now, is_contained) = (call.kernel.timestamp(call.here), call.kernel.container().is_some());
         let inode = &mut call.kernel.fs[inode];
         inode.changed = now;
+        if is_contained {
+            inode.owner = new;
+        }
         if !inode.is_directory() {
             let group = if inode.mode & libc::S_IXGRP == 0 { 0 } else { libc::S_ISGID };
             inode.mode &= !(libc::S_ISUID | group);
@@ -354,6 +383,7 @@ pub(super) fn set_times(
     flags: i32,
 ) -> SysResult {
     let now = call.kernel.timestamp(call.here);
+    let is_touch = times.is_none_or(|times| times.iter().all(|it| it.nanos == libc::UTIME_NOW));
     let times = times.unwrap_or([now; 2]);
     if times.iter().all(|time| time.nanos == libc::UTIME_OMIT) {
         return Ok(0);
@@ -365,7 +395,12 @@ pub(super) fn set_times(
         check_flags(flags, AT_SYMLINK_NOFOLLOW | AT_EMPTY_PATH)?;
         Some(call.inode_at(directory, path, flags)?)
     };
-    let Some((id, inode)) = inode.map(|id| (id, &mut call.kernel.fs[id])) else { return Ok(0) };
+    let Some(id) = inode else { return Ok(0) };
+    match call.kernel.check_owner(id) {
+        Err(Errno(libc::EPERM)) if is_touch => call.kernel.permit(id, libc::W_OK)?,
+        result => result?,
+    }
+    let inode = &mut call.kernel.fs[id];
     let choose = |time: Timespec, old| match time.nanos {
         libc::UTIME_OMIT => Ok(old),
         libc::UTIME_NOW => Ok(now),

@@ -34,7 +34,7 @@ pub(crate) fn inotify_add_watch(call: &mut Call<'_>, fd: i32, path: Addr, mask: 
     if has(libc::IN_ONLYDIR) {
         call.kernel.fs[inode].directory()?;
     }
-    call.kernel.fs[inode].permit(libc::R_OK)?;
+    call.kernel.permit(inode, libc::R_OK)?;
     Ok(call.kernel.add_watch(file, inode, mask)? as usize)
 }
 

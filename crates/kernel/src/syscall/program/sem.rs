@@ -1,10 +1,11 @@
 //! The calls on System V semaphores.
 
 use crate::errno::{SysResult, fail, unsupported};
+use crate::id::local_pid;
 use crate::memory::{Addr, Plain as _, Timespec, plain};
 use crate::program::semaphores::{MAX_VALUE, Operation, Semaphore, Set};
 use crate::scheduler::Channel;
-use crate::syscall::{Call, process};
+use crate::syscall::Call;
 use libc::{EINVAL, ERANGE, IPC_CREAT, IPC_EXCL, IPC_PRIVATE};
 
 /// `SEMMSL`, the size of the largest set.
@@ -96,7 +97,7 @@ pub(crate) fn semctl(
     command: i32,
     argument: Addr,
 ) -> SysResult {
-    let (memory, pid, uid) = (call.memory, call.pid(), process::getuid(call)? as u32);
+    let (memory, pid, uid) = (call.memory, call.pid(), call.kernel.credentials().user.effective);
     let element = |index: usize| argument.offset(index * u16::SIZE);
     match command {
         libc::IPC_RMID => call.kernel.remove_semaphore_set(call.here, id)?,
@@ -157,7 +158,7 @@ fn inspect(set: &Set, index: usize, command: i32) -> SysResult {
     let blocked = blocked.filter(|it| usize::from(it.index) == index);
     Ok(match command {
         libc::GETVAL => semaphore.value as usize,
-        libc::GETPID => semaphore.user as usize,
+        libc::GETPID => local_pid(semaphore.user) as usize,
         _ => blocked.filter(|it| (it.change == 0) == (command == libc::GETZCNT)).count(),
     })
 }

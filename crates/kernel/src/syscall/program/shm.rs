@@ -2,10 +2,11 @@
 
 use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
 use crate::fs::Map;
+use crate::id::local_pid;
 use crate::memory::{Addr, Mapping, plain};
 use crate::program::Segment;
 use crate::space::PAGE;
-use crate::syscall::{Call, files, process};
+use crate::syscall::{Call, files};
 use libc::{IPC_CREAT, IPC_EXCL, IPC_PRIVATE, MAP_SHARED, PROT_READ, PROT_WRITE};
 use std::os::fd::AsFd as _;
 
@@ -82,13 +83,14 @@ pub(crate) fn shmctl(call: &mut Call<'_>, id: i32, command: i32, buffer: Addr) -
             let Segment { key, len, mode, creator, inode, is_removed, .. } = *find(call, id)?;
             let (key, mode) = if is_removed { (IPC_PRIVATE, mode | SHM_DEST) } else { (key, mode) };
             let (uid, attachments) =
-                (process::getuid(call)? as u32, call.kernel.fs.maps.count(inode));
+                (call.kernel.credentials().user.effective, call.kernel.fs.maps.count(inode));
             let owned =
                 Status { uid, gid: uid, creator_uid: uid, creator_gid: uid, ..Status::default() };
+            let creator = local_pid(creator);
             call.memory.put(buffer, &Status { key, mode, len, creator, attachments, ..owned })?;
         }
         libc::IPC_SET => {
-            let (new, uid) = (call.memory.get::<Status>(buffer)?, process::getuid(call)? as u32);
+            let (new, uid) = (call.memory.get::<Status>(buffer)?, call.kernel.credentials().user.effective);
             if [new.uid, new.gid] != [uid; 2] {
                 return unsupported("shmctl(IPC_SET) with another owner");
             }

@@ -1,7 +1,7 @@
 //! Signal calls of programs.
 
 use crate::errno::{SysResult, fail, unsupported};
-use crate::id::Pid;
+use crate::id::{INIT, Pid};
 use crate::memory::{Addr, Timespec};
 use crate::program::registers::Register;
 use crate::program::signals::{Info, SignalStack};
@@ -53,20 +53,27 @@ pub(crate) fn kill(call: &mut Call<'_>, id: Pid, signal: i32) -> SysResult {
     let group = if id == 0 { call.process().group } else { id.wrapping_neg() };
     let id = call.process_of(id).unwrap_or(id);
     let own = call.kernel.programs.processes.iter().filter(|(_, it)| it.machine == here);
-    let targets =
-        own.filter(|(pid, it)| **pid == id || it.group == group || id == -1 && **pid != sender);
+    let targets = own.filter(|(pid, it)| {
+        **pid == id || it.group == group || id == -1 && **pid != sender && !it.is_init
+    });
     let targets: Vec<Pid> = targets.map(|(pid, _)| *pid).collect();
+    let allowed: Vec<Pid> = targets.iter().copied().filter(|it| may_signal(call, *it)).collect();
     match signal {
-        _ if id == crate::program::INIT => return fail(libc::EPERM),
+        _ if id == INIT => return fail(libc::EPERM),
         _ if targets.is_empty() => return fail(libc::ESRCH),
+        0..=MAX_SIGNAL if allowed.is_empty() && id != -1 => return fail(libc::EPERM),
         0 => {}
         1..=MAX_SIGNAL => {
-            let info = Info::sent(signal, sender);
-            targets.into_iter().for_each(|pid| call.kernel.signal_process(pid, info));
+            let info = call.kernel.sent_by(sender, signal);
+            allowed.into_iter().for_each(|pid| call.kernel.signal_process(pid, info));
         }
         _ => return fail(libc::EINVAL),
     }
     Ok(0)
+}
+
+fn may_signal(call: &Call<'_>, target: Pid) -> bool {
+    call.kernel.credentials().may_signal(call.kernel.credentials_of(target))
 }
 
 pub(crate) fn tkill(call: &mut Call<'_>, tid: Pid, signal: i32) -> SysResult {
@@ -74,7 +81,8 @@ pub(crate) fn tkill(call: &mut Call<'_>, tid: Pid, signal: i32) -> SysResult {
 }
 
 pub(crate) fn tgkill(call: &mut Call<'_>, pid: Pid, tid: Pid, signal: i32) -> SysResult {
-    send_to_thread(call, pid, tid, Info { code: libc::SI_TKILL, ..Info::sent(signal, call.pid()) })
+    let info = Info { code: libc::SI_TKILL, ..call.kernel.sent_by(call.pid(), signal) };
+    send_to_thread(call, pid, tid, info)
 }
 
 pub(crate) fn tgsigqueueinfo(
@@ -123,6 +131,7 @@ fn send_to_thread(call: &mut Call<'_>, pid: Pid, tid: Pid, info: Info) -> SysRes
 /// Checks that a signal can be queued for a process. Returns `false` for signal 0.
 fn check_signal(call: &mut Call<'_>, pid: Pid, signal: i32) -> SysResult<bool> {
     match signal {
+        0..=MAX_SIGNAL if !may_signal(call, pid) => fail(libc::EPERM),
         0..FIRST_REAL_TIME => Ok(signal != 0),
         FIRST_REAL_TIME..=MAX_SIGNAL => check_queue(call, pid).map(|()| true),
         _ => fail(libc::EINVAL),

@@ -1,6 +1,6 @@
 //! Runs a program's thread, from one trap to the next.
 
-use super::interrupts;
+use super::{interrupts, pids};
 use crate::descriptor::Kind;
 use crate::errno::{Errno, Stop, SysResult, unsupported};
 use crate::id::ThreadId;
@@ -145,6 +145,7 @@ impl Kernel {
                 let is_handled = self.programs.process(pid).effect(signal) == Effect::Handle;
                 if !is_handled || self.signals.mask(thread) & bit(signal) != 0 {
                     self.programs.process(pid).actions.remove(&signal);
+                    self.programs.process(pid).is_init = false;
                     let (at, by) = (trap.address.0, instruction.0);
                     let report = format!("\n[signal {signal} for address {at:#x}, at {by:#x}]\n");
                     self.print(pid, libc::STDERR_FILENO, report.as_bytes());
@@ -176,7 +177,9 @@ impl Kernel {
             &mut Call { kernel: self, memory, thread, here, progress: &mut pending.progress };
         call.progress.interruptible = false;
         let result = call.replace_mask(number, arguments);
-        let mut result = result.and_then(|()| syscall::attempt(call, number, arguments));
+        let translated = pids::arguments(call.pids(), number, arguments);
+        let result = result.and_then(|()| syscall::attempt(call, number, translated));
+        let mut result = result.map(|value| pids::result(call.pids(), number, value));
         if call.kernel.programs.find(thread).is_none() {
             traced.inspect(|(tracer, text)| tracer.print(format_args!("{text} = ?")));
             return Ok(false);
@@ -224,7 +227,7 @@ impl Kernel {
         self.finish_call(thread, value, signal)?;
         if value == -i64::from(libc::EPIPE) && interrupts::raises_sigpipe(number, arguments) {
             let pid = self.programs.task(thread).pid;
-            self.signal_thread(thread, Info::sent(libc::SIGPIPE, pid));
+            self.signal_thread(thread, self.sent_by(pid, libc::SIGPIPE));
         }
         if self.programs.find(thread).is_none() || self.throttle_retries(thread, number, value) {
             return Ok(false);

@@ -84,7 +84,7 @@ pub(crate) fn timer_create(call: &mut Call<'_>, clock: i32, event: Addr, to: Add
     let SignalEvent { value, signal, notify, thread } =
         call.memory.get_optional(event)?.unwrap_or(default);
     let info = Info { signal, code: libc::SI_TIMER, source: id as u64, value, ..Info::default() };
-    let thread = call.kernel.find_thread(call.here, thread);
+    let thread = call.kernel.find_thread(call.here, call.pids().global(thread));
     let timer = match (notify, signal, thread.filter(|it| call.kernel.pid_of(*it) == pid)) {
         (libc::SIGEV_NONE, ..) => Timer::new(None, None, clock),
         (libc::SIGEV_SIGNAL | libc::SIGEV_THREAD, 1..=MAX_SIGNAL, _) => {

@@ -1,6 +1,6 @@
 //! The control messages of `sendmsg` and `recvmsg`.
 
-use super::{Credentials, Open, USER, address, encoded};
+use super::{Credentials, Open, address, encoded};
 use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
 use crate::id::{FileId, Id};
 use crate::memory::{Addr, Plain, Timespec, Timeval, plain};
@@ -63,11 +63,11 @@ fn decode(
             }
         }
         (SOL_SOCKET, libc::SCM_CREDENTIALS, len) if open.family == libc::AF_UNIX => {
-            let own = Credentials { pid: call.pid(), uid: USER, gid: USER };
+            let own = Credentials::of(call.kernel, call.pid(), NOBODY);
             if data != encoded(&own) {
                 return fail(if len == Credentials::SIZE { libc::EPERM } else { libc::EINVAL });
             }
-            ancillary.sender = Some(own.pid);
+            ancillary.sender = Some(call.pid());
         }
         (SOL_SOCKET, libc::SO_MARK, _) if open.family != libc::AF_UNIX => return fail(libc::EPERM),
         // Linux skips control messages that are meant for another protocol.
@@ -150,8 +150,7 @@ impl Writer {
                 );
             }
             (Socket::Unix(_), Some(pid)) if is_set(Opt::SO_PASSCRED) => {
-                let id = if pid == 0 { NOBODY } else { USER };
-                let credentials = encoded(&Credentials { pid, uid: id, gid: id });
+                let credentials = encoded(&Credentials::of(call.kernel, pid, NOBODY));
                 self.push(SOL_SOCKET, libc::SCM_CREDENTIALS, &credentials);
             }
             (Socket::Netlink(_), _) if is_set(Opt::NETLINK_PKTINFO) => {

@@ -17,18 +17,26 @@ use super::io::{WOULD_BLOCK, Wait, with_file};
 use super::special::FdPair;
 use crate::descriptor::Kind;
 use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
-use crate::id::FileId;
+use crate::id::{FileId, Pid, local_pid};
 use crate::memory::{Addr, Plain, plain};
 use crate::net::Socket;
+use crate::state::Kernel;
 use address::Purpose;
 
 const OPEN_FLAGS: i32 = libc::SOCK_CLOEXEC | libc::SOCK_NONBLOCK;
-/// The user and group of every simulated process.
-const USER: i32 = 1000;
 
 plain! {
     /// `struct ucred`.
     struct Credentials { pid: i32, uid: i32, gid: i32 }
+}
+
+impl Credentials {
+    /// Describes a process, or else nobody with the ids `missing`.
+    fn of(kernel: &Kernel, pid: Pid, missing: i32) -> Self {
+        let own = kernel.credentials_of(pid);
+        let [uid, gid] = [own.user, own.group].map(|it| if pid == 0 { missing } else { it.effective as i32 });
+        Self { pid: local_pid(pid), uid, gid }
+    }
 }
 
 fn encoded<T: Plain>(value: &T) -> Vec<u8> {

@@ -1,6 +1,7 @@
 //! What only programs can do: processes, signals, timers and their own address spaces.
 
 mod children;
+mod containers;
 mod jobs;
 mod limits;
 mod locks;

@@ -1,0 +1,370 @@
+//! Containers: a root of their own, which overlays an image, and its mounts.
+//!
+//! A machine's container is on its disk. The root has no name, so paths within it are those that
+//! its processes see. A directory that several roots share is *grafted* into each: it keeps its one
+//! name, and the container remembers where its `..` leads.
+
+use super::inode::Lower;
+use super::views::file;
+use super::{Body, FileSystem, LONG_AGO, Mount, ROOT, VolumeId};
+use crate::credentials::Ownership;
+use crate::errno::{Errno, fail};
+use crate::file::errno;
+use crate::id::{ContainerId, Id, Ino, PidNamespace, Slot};
+use crate::net::dns;
+use crate::state::Kernel;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+
+/// The files that the runtime writes at each start.
+const GENERATED: [&str; 3] = ["/etc/hostname", "/etc/hosts", "/etc/resolv.conf"];
+
+/// A file or directory of a container image.
+pub struct ImageNode {
+    /// The permission bits.
+    pub mode: u32,
+    /// Its user and group.
+    pub owner: Ownership,
+    /// When it was last modified, in seconds since the epoch.
+    pub modified: i64,
+    /// Its type and contents.
+    pub entry: ImageEntry,
+}
+
+/// The type and contents of an [`ImageNode`].
+pub enum ImageEntry {
+    /// The index of each entry's node.
+    Directory(BTreeMap<Vec<u8>, usize>),
+    /// A regular file.
+    File {
+        /// The host file that has its contents.
+        path: PathBuf,
+        /// Its length in bytes.
+        len: u64,
+    },
+    /// A symbolic link to this path.
+    Symlink(Vec<u8>),
+    /// A named pipe.
+    Fifo,
+}
+
+impl ImageNode {
+    pub(super) fn children(&self) -> Option<&BTreeMap<Vec<u8>, usize>> {
+        if let ImageEntry::Directory(children) = &self.entry { Some(children) } else { None }
+    }
+}
+
+/// The file system of a container.
+#[derive(Clone)]
+pub struct Container {
+    /// The image's files. The first is its root.
+    pub files: &'static [ImageNode],
+    /// The mounts besides those that every container has.
+    pub volumes: Vec<Volume>,
+    /// The working directory, which is created if the image lacks it.
+    pub directory: String,
+}
+
+/// A mount in a container. It starts with the image's files at its path.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Volume {
+    /// Its absolute path in the container.
+    pub path: String,
+    /// Where its changes are kept.
+    pub storage: Storage,
+    /// The host's file or directory with which it starts instead. That never changes.
+    pub host: Option<PathBuf>,
+    /// Whether writes fail with `EROFS`.
+    pub is_read_only: bool,
+}
+
+/// Where the changes to a [`Volume`] are kept.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Storage {
+    /// On the machine's disk.
+    Disk,
+    /// In a `tmpfs`, which is empty at each start.
+    Memory,
+    /// In a volume of this name, which all containers share. No fault affects it.
+    Shared(String),
+}
+
+#[derive(Default)]
+pub(crate) struct Containers {
+    all: Vec<Mounted>,
+    /// The number of volume ids so far.
+    volumes: u32,
+    shared: BTreeMap<String, Ino>,
+    /// The regular files that each volume has imported from its image, for their hard links.
+    pub(super) files: BTreeMap<(VolumeId, usize), Ino>,
+}
+
+/// A container whose file system exists.
+pub(crate) struct Mounted {
+    spec: Container,
+    /// The machine on whose disk it is.
+    machine: Option<Id>,
+    pub(super) root: Ino,
+    /// The name that each grafted inode has here.
+    grafts: BTreeMap<Ino, Slot>,
+    /// The inode at each path that is a mount point.
+    pub(super) mounts: Vec<(String, Ino)>,
+    pub(super) read_only: BTreeSet<VolumeId>,
+}
+
+impl Containers {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.all.is_empty()
+    }
+
+    /// Returns the container on a machine's disk.
+    pub(crate) fn of_machine(&self, machine: Id) -> Option<ContainerId> {
+        self.all.iter().position(|it| it.machine == Some(machine)).map(ContainerId)
+    }
+}
+
+impl Kernel {
+    /// Returns the container of the calling process.
+    pub(crate) fn container(&self) -> Option<&Mounted> {
+        self.credentials().container.map(|id| &self.fs.containers.all[id.0])
+    }
+
+    /// Returns the root directory of the calling process.
+    pub(super) fn root(&self) -> Ino {
+        self.container().map_or(ROOT, |container| container.root)
+    }
+
+    /// Returns the directory to which `..` leads for the calling process.
+    pub(super) fn visible_parent(&self, directory: Ino) -> Ino {
+        let Some(container) = self.container() else { return self.fs.parent(directory) };
+        match (container.grafts.get(&directory), self.fs.parent(directory)) {
+            (Some(slot), _) => slot.directory,
+            (None, ROOT) => container.root,
+            (None, parent) => parent,
+        }
+    }
+
+    /// Returns the path at which the calling process sees a directory.
+    pub(crate) fn visible_path(&self, directory: Ino) -> Vec<u8> {
+        let Some(container) = self.container() else { return self.fs.path(directory) };
+        let name = |inode: Ino| container.grafts.get(&inode).or(self.fs.name(inode));
+        let slots: Vec<_> = std::iter::successors(name(directory), |it| name(it.directory)).collect();
+        let names: Vec<_> = slots.iter().rev().map(|slot| &slot.name[..]).collect();
+        [b"/", &names.join(&b'/')[..]].concat()
+    }
+
+    /// Creates a container on a machine's disk, or else one that has no disk and no PID 1.
+    pub(crate) fn add_container(
+        &mut self,
+        machine: Option<Id>,
+        spec: Container,
+    ) -> Result<ContainerId, String> {
+        let container = self.fs.mount_container(machine, spec)?;
+        self.fs.containers.all.push(container);
+        let id = ContainerId(self.fs.containers.all.len() - 1);
+        if let Some(machine) = machine {
+            self.machines[machine.0].pids = PidNamespace::of_container(machine);
+        }
+        self.start_container(id);
+        Ok(id)
+    }
+
+    /// Discards all changes to a container's files.
+    pub(super) fn recreate_container(&mut self, id: ContainerId) {
+        let Mounted { machine, spec, .. } = &self.fs.containers.all[id.0];
+        // The same mounts have succeeded before, but a host file may be gone now.
+        if let Ok(container) = self.fs.mount_container(*machine, spec.clone()) {
+            self.fs.containers.all[id.0] = container;
+            self.start_container(id);
+        }
+    }
+
+    /// Empties a container's `tmpfs` mounts, and writes its generated files.
+    pub(crate) fn start_container(&mut self, id: ContainerId) {
+        let Mounted { machine, mounts, .. } = &self.fs.containers.all[id.0];
+        let own = machine.map(|id| &self.machines[id.0]);
+        let name = own.map_or("client", |machine| &machine.name);
+        let address = own.map(|machine| format!("{}\t{name}\n", machine.ip)).unwrap_or_default();
+        let texts = [
+            format!("{name}\n"),
+            format!("127.0.0.1\tlocalhost\n::1\tlocalhost ip6-localhost ip6-loopback\n{address}"),
+            format!("nameserver {}\noptions ndots:0\n", dns::SERVER.ip()),
+        ];
+        let (mounts, fs) = (mounts.clone(), &mut self.fs);
+        for (path, inode) in mounts {
+            if fs[inode].mount != Mount::System {
+                continue;
+            } else if let Some(index) = GENERATED.iter().position(|it| *it == path) {
+                fs[inode].body = file(&*texts[index]);
+            } else if let Ok(directory) = fs[inode].directory() {
+                let names = directory.entries.keys();
+                let added = names.filter(|it| !directory.imported.contains_key(*it)).cloned();
+                for name in added.collect::<Vec<_>>() {
+                    let old = fs.set_entry(&Slot { directory: inode, name }, None);
+                    old.into_iter().for_each(|old| fs.evict(old));
+                }
+            }
+        }
+    }
+}
+
+impl FileSystem {
+    fn mount_container(&mut self, machine: Option<Id>, spec: Container) -> Result<Mounted, String> {
+        let root = self.import_node(ROOT, spec.files, 0);
+        self.make_volume(root, machine.map_or(Mount::Overlay, Mount::Disk));
+        if let Ok(directory) = self[root].directory() {
+            directory.is_root = true;
+        }
+        if let Some(disk) = machine.and_then(|machine| self.disks.get_mut(&machine)) {
+            let (old, mount_points) = (disk.root, self.mount_points);
+            disk.format(root);
+            // The test's own code finds the root where the disk has always been.
+            let entries = self[mount_points].directory().into_iter().flat_map(|it| &mut it.entries);
+            entries.filter(|(_, inode)| **inode == old).for_each(|(_, inode)| *inode = root);
+        }
+        let (grafts, mounts, read_only) = Default::default();
+        let mut container = Mounted { spec, machine, root, grafts, mounts, read_only };
+        let describe = |path: &str, Errno(errno)| {
+            format!("cannot mount {path:?}: {}", std::io::Error::from_raw_os_error(errno))
+        };
+        self.mount_runtime(&mut container).map_err(|error| describe("/etc", error))?;
+        let mut volumes = container.spec.volumes.clone();
+        volumes.sort_by_key(|volume| volume.path.split('/').filter(|it| !it.is_empty()).count());
+        for volume in &volumes {
+            let mounted = self.mount_volume(&mut container, volume);
+            mounted.map_err(|error| describe(&volume.path, error))?;
+        }
+        let inside = format!("{}/.", container.spec.directory);
+        self.locate(root, &inside).map_err(|error| describe(&container.spec.directory, error))?;
+        Ok(container)
+    }
+
+    /// Mounts what every container has.
+    fn mount_runtime(&mut self, container: &mut Mounted) -> Result<(), Errno> {
+        for path in GENERATED {
+            self.mount_memory(container, path, file(""), 0o644)?;
+        }
+        let devices = self.mount_memory(container, "/dev", Body::directory(None), 0o755)?;
+        self.mount_memory(container, "/dev/shm", Body::directory(None), 0o1777)?;
+        let shared = self.system_directory("dev");
+        for (name, inode) in self.entries(shared)?.into_iter().filter(|(name, _)| name != b"shm") {
+            self.graft(container, Slot { directory: devices, name }, inode)?;
+        }
+        for name in ["proc", "sys"] {
+            let (slot, inode) = (self.locate(container.root, name)?, self.system_directory(name));
+            self.graft(container, slot, inode)?;
+        }
+        let project = self.host.working_directory.clone();
+        self.portable(project.as_os_str());
+        if let Some(package) = self.entry(self.mount_points, b".package")? {
+            let directory = self.mount_memory(container, "/tribunal", Body::directory(None), 0o755)?;
+            container.read_only.insert(self[directory].volume);
+            self.graft(container, Slot { directory, name: b".package".into() }, package)?;
+        }
+        Ok(())
+    }
+
+    fn mount_memory(
+        &mut self,
+        container: &mut Mounted,
+        path: &str,
+        body: Body,
+        mode: u32,
+    ) -> Result<Ino, Errno> {
+        let slot = self.locate(container.root, path)?;
+        let inode = self.allocate(body, Mount::System, mode, LONG_AGO);
+        self.make_volume(inode, Mount::System);
+        container.mounts.push((path.to_owned(), inode));
+        self.set_original(slot, Some(inode)).map(|()| inode)
+    }
+
+    fn mount_volume(&mut self, container: &mut Mounted, volume: &Volume) -> Result<(), Errno> {
+        let slot = self.locate(container.root, &volume.path)?;
+        let inode = match &volume.storage {
+            _ if matches!(&slot.name[..], b"" | b"." | b"..") => return fail(libc::EINVAL),
+            // All machines share `/proc` and `/sys`.
+            _ if self[slot.directory].volume == VolumeId::default() => return fail(libc::EROFS),
+            Storage::Memory => {
+                self.mount_memory(container, &volume.path, Body::directory(None), 0o1777)?
+            }
+            Storage::Shared(name) if self.containers.shared.contains_key(name) => {
+                let inode = self.containers.shared[name];
+                container.mounts.push((volume.path.clone(), inode));
+                self.graft(container, slot, inode).map(|()| inode)?
+            }
+            storage => {
+                let inode = self.first_contents(&slot, volume)?;
+                let is_shared = matches!(storage, Storage::Shared(_));
+                self.make_volume(inode, self[if is_shared { ROOT } else { container.root }].mount);
+                if let Storage::Shared(name) = storage {
+                    self.containers.shared.insert(name.clone(), inode);
+                }
+                container.mounts.push((volume.path.clone(), inode));
+                self.set_original(slot, Some(inode)).map(|()| inode)?
+            }
+        };
+        container.read_only.extend(volume.is_read_only.then_some(self[inode].volume));
+        Ok(())
+    }
+
+    /// Returns the inode with which a volume starts.
+    fn first_contents(&mut self, slot: &Slot, volume: &Volume) -> Result<Ino, Errno> {
+        if let Some(host) = &volume.host {
+            let host = self.host_path(host).canonicalize().map_err(errno)?;
+            return self.import(slot, host)?.ok_or(Errno(libc::ENOENT));
+        }
+        let inode = self.allocate(Body::directory(None), Mount::Overlay, 0o755, LONG_AGO);
+        if let Some(covered) = self.entry(slot.directory, &slot.name)? {
+            let lower = self[covered].directory()?.lower.clone();
+            self[inode].body = Body::directory(lower.filter(|it| matches!(it, Lower::Image(..))));
+            (self[inode].mode, self[inode].owner) = (self[covered].mode, self[covered].owner);
+        }
+        Ok(inode)
+    }
+
+    /// Makes an inode the top of a new mount.
+    fn make_volume(&mut self, inode: Ino, mount: Mount) {
+        self.containers.volumes += 1;
+        (self[inode].mount, self[inode].volume) = (mount, VolumeId(self.containers.volumes));
+    }
+
+    fn graft(&mut self, container: &mut Mounted, slot: Slot, inode: Ino) -> Result<(), Errno> {
+        let directory = self[slot.directory].directory()?;
+        directory.entries.insert(slot.name.clone(), inode);
+        directory.imported.insert(slot.name.clone(), Some(inode));
+        container.grafts.insert(inode, slot);
+        Ok(())
+    }
+
+    /// Returns the entry to which a path leads below a root, and creates its missing directories.
+    fn locate(&mut self, root: Ino, path: &str) -> Result<Slot, Errno> {
+        const MAX_STEPS: u32 = 4096;
+        let split = |path: &[u8]| -> Vec<Vec<u8>> {
+            path.rsplit(|it| *it == b'/').filter(|it| !it.is_empty()).map(Vec::from).collect()
+        };
+        let (mut names, mut ancestors) = (split(path.as_bytes()), Vec::new());
+        for _ in 0..MAX_STEPS {
+            let directory = ancestors.last().copied().unwrap_or(root);
+            let slot = Slot { directory, name: names.pop().unwrap_or_default() };
+            let entry = self.entry(directory, &slot.name)?;
+            match (entry.map(|inode| &self[inode].body), &slot.name[..]) {
+                (Some(Body::Symlink(target)), _) => {
+                    names.extend(split(target));
+                    if target.starts_with(b"/") {
+                        ancestors.clear();
+                    }
+                }
+                _ if names.is_empty() => return Ok(slot),
+                (_, b".") => {}
+                (_, b"..") => _ = ancestors.pop(),
+                (Some(_), _) => ancestors.extend(entry),
+                (None, _) => {
+                    let new = self.allocate_in(directory, Body::directory(None), 0o755, LONG_AGO);
+                    self.set_original(slot, Some(new))?;
+                    ancestors.push(new);
+                }
+            }
+        }
+        fail(libc::ELOOP)
+    }
+}

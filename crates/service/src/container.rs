@@ -1,0 +1,163 @@
+//! The API for machines that are container images.
+
+use crate::trial::Machine;
+use std::path::PathBuf;
+
+/// A container image, and the settings that override its own, as the flags of `docker run` do.
+///
+/// ```no_run
+/// # use tribunal::service::{Container, Trial};
+/// # async fn body(trial: Trial) {
+/// let db = trial.node("db");
+/// db.use_container(&Container::new("postgres:17").env("POSTGRES_PASSWORD", "secret"));
+/// db.prepare().await;
+/// db.run_entrypoint();
+/// db.wait_until_healthy().await;
+/// # }
+/// ```
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[must_use]
+pub struct Container {
+    pub(crate) image: String,
+    pub(crate) user: Option<String>,
+    pub(crate) entrypoint: Option<Vec<String>>,
+    pub(crate) command: Option<Vec<String>>,
+    pub(crate) directory: Option<String>,
+    pub(crate) variables: Vec<(String, String)>,
+    pub(crate) mounts: Vec<Mount>,
+    pub(crate) health_check: Option<Vec<String>>,
+    pub(crate) stop_signal: Option<String>,
+}
+
+fn strings(words: impl IntoIterator<Item: Into<String>>) -> Option<Vec<String>> {
+    Some(words.into_iter().map(Into::into).collect())
+}
+
+impl Container {
+    /// Names an image: `docker-archive:FILE` or `oci:DIRECTORY:TAG`, relative to the package, or a
+    /// name that docker, podman or skopeo can find.
+    pub fn new(image: impl Into<String>) -> Self {
+        Self { image: image.into(), ..Self::default() }
+    }
+
+    /// Sets the user, as `NAME`, `UID`, `NAME:GROUP` or `UID:GID`.
+    pub fn user(self, user: impl Into<String>) -> Self {
+        Self { user: Some(user.into()), ..self }
+    }
+
+    /// Replaces the entrypoint. The image's command then no longer applies.
+    pub fn entrypoint(self, words: impl IntoIterator<Item: Into<String>>) -> Self {
+        Self { entrypoint: strings(words), ..self }
+    }
+
+    /// Replaces the command, which follows the entrypoint.
+    pub fn command(self, words: impl IntoIterator<Item: Into<String>>) -> Self {
+        Self { command: strings(words), ..self }
+    }
+
+    /// Sets the working directory.
+    pub fn current_dir(self, directory: impl Into<String>) -> Self {
+        Self { directory: Some(directory.into()), ..self }
+    }
+
+    /// Sets an environment variable.
+    pub fn env(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
+        self.variables.push((name.into(), value.into()));
+        self
+    }
+
+    /// Adds a mount. It replaces the image's volume at the same path.
+    pub fn mount(mut self, mount: Mount) -> Self {
+        self.mounts.push(mount);
+        self
+    }
+
+    /// Replaces the health check's program and arguments. An empty list disables it.
+    pub fn health_check(self, words: impl IntoIterator<Item: Into<String>>) -> Self {
+        Self { health_check: strings(words), ..self }
+    }
+
+    /// Sets the signal that asks it to stop, such as `SIGINT`.
+    pub fn stop_signal(self, signal: impl Into<String>) -> Self {
+        Self { stop_signal: Some(signal.into()), ..self }
+    }
+}
+
+/// A file system that is mounted in a [`Container`].
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[must_use]
+pub struct Mount {
+    pub(crate) path: String,
+    pub(crate) host: Option<PathBuf>,
+    pub(crate) is_memory: bool,
+    pub(crate) shared: Option<String>,
+    pub(crate) is_read_only: bool,
+}
+
+impl Mount {
+    /// Creates a volume on the machine's disk, which starts with the image's files at its path.
+    pub fn volume(path: impl Into<String>) -> Self {
+        Self { path: path.into(), ..Self::default() }
+    }
+
+    /// Creates a volume that starts as a copy of a host's file or directory, which never changes. A
+    /// relative `host` starts at the package.
+    pub fn bind(host: impl Into<PathBuf>, path: impl Into<String>) -> Self {
+        Self { host: Some(host.into()), ..Self::volume(path) }
+    }
+
+    /// Creates a directory that is empty at each start.
+    pub fn tmpfs(path: impl Into<String>) -> Self {
+        Self { is_memory: true, ..Self::volume(path) }
+    }
+
+    /// Makes writes fail with `EROFS`.
+    pub fn read_only(self) -> Self {
+        Self { is_read_only: true, ..self }
+    }
+
+    /// Shares the files with all mounts of this name. They are then on no disk, so that no fault
+    /// affects them.
+    pub fn shared(self, name: impl Into<String>) -> Self {
+        Self { shared: Some(name.into()), ..self }
+    }
+}
+
+/// These need the feature `images`, which is on by default.
+impl Machine {
+    /// Gives the machine an image's files as its root. Call this before the machine runs anything.
+    ///
+    /// Its programs and commands then run in the container, with the image's user, directory and
+    /// variables. [`folder`](Self::folder) is that root as the test sees it. An image that cannot
+    /// be loaded fails the test.
+    pub fn use_container(&self, container: &Container) {
+        self.shared.use_container(self.id, container);
+    }
+
+    /// Runs the container's entrypoint and command, as [`run`](Self::run) does.
+    ///
+    /// # Panics
+    /// If the machine has no container.
+    pub fn run_entrypoint(&self) {
+        self.shared.run_entrypoint(self.id);
+    }
+
+    /// Runs the container's first start once for all cases, as [`setup`](Self::setup) does. It is
+    /// stopped as soon as it is healthy.
+    ///
+    /// # Panics
+    /// If the machine has no container.
+    pub async fn prepare(&self) {
+        self.shared.prepare_entrypoint(self.id).await;
+    }
+
+    /// Waits until the container listens, if its image exposes a port, and until its health check
+    /// succeeds, if it has one. The first wait for a port gives up after ten seconds, because
+    /// workers often share a server's image.
+    ///
+    /// # Panics
+    /// If the machine has no container.
+    pub async fn wait_until_healthy(&self) {
+        self.shared.await_health(self.id).await;
+    }
+}

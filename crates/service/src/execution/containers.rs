@@ -1,0 +1,247 @@
+//! Machines that are containers: their programs, their health and their first start.
+
+use super::images::{Image, find_image};
+use super::state::{SharedRun, State};
+use crate::container::{Container, Mount};
+use checkers::Verdict;
+use explorer::output::describe_output;
+use kernel::{ContainerId, Program, Storage, Volume, control};
+use node::NodeId;
+use std::future::poll_fn;
+use std::path::Path;
+use std::pin::pin;
+use std::process::Command;
+use std::task::Poll;
+use std::time::Duration;
+use tokio::time::{sleep, timeout};
+
+/// How long a container that exposes a port gets to listen, unless `startup_time` is longer.
+const LISTEN_TIME: Duration = Duration::from_secs(10);
+/// How long a prepared container gets to shut down.
+const STOP_TIME: Duration = Duration::from_secs(60);
+
+/// The signals that can ask a container to stop.
+const SIGNALS: [(&str, i32); 10] = [
+    ("HUP", libc::SIGHUP),
+    ("INT", libc::SIGINT),
+    ("QUIT", libc::SIGQUIT),
+    ("ABRT", libc::SIGABRT),
+    ("KILL", libc::SIGKILL),
+    ("USR1", libc::SIGUSR1),
+    ("USR2", libc::SIGUSR2),
+    ("TERM", libc::SIGTERM),
+    ("WINCH", libc::SIGWINCH),
+    ("PWR", libc::SIGPWR),
+];
+
+/// A container of this run.
+#[derive(Clone)]
+pub(super) struct Contained {
+    id: ContainerId,
+    image: &'static Image,
+    hostname: String,
+    /// The entrypoint and the command.
+    arguments: Vec<String>,
+    directory: String,
+    variables: Vec<(String, String)>,
+    health_check: Vec<String>,
+    /// The name and the number of the signal that stops it.
+    pub(super) stop_signal: (&'static str, i32),
+    /// Whether it listens on a port, once its first start has shown that.
+    listens: Option<bool>,
+}
+
+fn command_of(words: &[String]) -> Option<Command> {
+    let (program, arguments) = words.split_first()?;
+    let mut command = Command::new(program);
+    command.args(arguments);
+    Some(command)
+}
+
+fn volume_of(Mount { path, host, is_memory, shared, is_read_only }: Mount) -> Volume {
+    let own = if is_memory { Storage::Memory } else { Storage::Disk };
+    Volume { path, storage: shared.map_or(own, Storage::Shared), host, is_read_only }
+}
+
+impl Contained {
+    /// Creates a container on a machine's disk, or else one for the clients.
+    pub(super) fn new(
+        machine: Option<kernel::Id>,
+        hostname: String,
+        own: &Container,
+    ) -> Result<Self, String> {
+        let image = find_image(own).ok_or("name its image in every run, before the clients start")?;
+        let (own, defaults) = (own.clone(), image.defaults.clone());
+        let is_replaced = |volume: &Mount| {
+            own.mounts.iter().any(|it| Path::new(&it.path) == Path::new(&volume.path))
+        };
+        let inherited = defaults.mounts.into_iter().filter(|it| !is_replaced(it));
+        let volumes = inherited.chain(own.mounts.iter().cloned()).map(volume_of).collect();
+        let directory = own.directory.or(defaults.directory).unwrap_or_default();
+        let directory = format!("/{}", directory.trim_start_matches('/'));
+        let command = own.command.or(defaults.command.filter(|_| own.entrypoint.is_none()));
+        let signal = own.stop_signal.or(defaults.stop_signal).unwrap_or("TERM".into());
+        let is_it = |(name, number): &(&str, i32)| {
+            signal.to_uppercase().trim_start_matches("SIG") == *name || signal == number.to_string()
+        };
+        let stop_signal = SIGNALS.into_iter().find(is_it);
+        let root = kernel::Container { files: image.files, volumes, directory: directory.clone() };
+        Ok(Self {
+            stop_signal: stop_signal.ok_or(format!("the stop signal {signal:?} is not supported"))?,
+            id: control::container(machine, root)?,
+            arguments: own.entrypoint.or(defaults.entrypoint).into_iter().chain(command).flatten().collect(),
+            variables: [defaults.variables, own.variables].concat(),
+            health_check: own.health_check.or(defaults.health_check).unwrap_or_default(),
+            image,
+            hostname,
+            directory,
+            listens: None,
+        })
+    }
+
+    /// Returns a program that runs a command here, as `docker exec` would.
+    pub(super) fn program(&self, command: &Command) -> Program {
+        let mut merged = Command::new(command.get_program());
+        merged.args(command.get_args()).env("HOSTNAME", &self.hostname);
+        merged.envs(self.variables.iter().map(|(name, value)| (name, value)));
+        for (name, value) in command.get_envs() {
+            match value {
+                Some(value) => merged.env(name, value),
+                None => merged.env_remove(name),
+            };
+        }
+        let inside = command.get_current_dir().unwrap_or(".".as_ref());
+        merged.current_dir(Path::new(&self.directory).join(inside));
+        let Image { home, user, groups, .. } = self.image;
+        Program::new(&merged, home.as_ref()).in_container(self.id, *user, groups)
+    }
+
+    /// Returns the entrypoint with its command, unless both are empty.
+    pub(super) fn entrypoint(&self) -> Option<Command> {
+        command_of(&self.arguments)
+    }
+
+    /// Returns whether a command is the entrypoint, rather than one of the test's own.
+    pub(super) fn is_entrypoint(&self, command: &Command) -> bool {
+        let words = std::iter::once(command.get_program()).chain(command.get_args());
+        words.eq(self.arguments.iter().map(String::as_str))
+    }
+}
+
+impl State {
+    /// Returns a program that runs a command on a machine: in its container, or else in its folder.
+    pub(super) fn program(&self, node: NodeId, command: &Command) -> Program {
+        let machine = &self.machines[node.index()];
+        let plain = || Program::new(command, &machine.folder);
+        machine.container.as_ref().map_or_else(plain, |container| container.program(command))
+    }
+
+    /// Returns a machine's container, unless the run has failed to create it.
+    fn container(&mut self, node: NodeId) -> Option<&mut Contained> {
+        let (name, machine) = (self.name(node), &mut self.machines[node.index()]);
+        let has_failed = self.wrong.is_some();
+        assert!(machine.container.is_some() || has_failed, "{name}: call `use_container` first");
+        machine.container.as_mut()
+    }
+
+    /// Returns the entrypoint of a machine's container. If there is none, the run ends.
+    pub(super) fn entrypoint(&mut self, node: NodeId) -> Option<Command> {
+        let entrypoint = self.container(node)?.entrypoint();
+        if entrypoint.is_none() {
+            let why = format!("{}: its image has no entrypoint and no command", self.name(node));
+            self.found(Verdict::Unknown(why));
+        }
+        entrypoint
+    }
+}
+
+impl SharedRun {
+    pub(crate) fn use_container(&self, node: NodeId, container: &Container) {
+        let mut state = self.state();
+        let (name, machine) = (state.name(node), &mut state.machines[node.index()]);
+        let is_unused = machine.code.is_none() && machine.container.is_none();
+        assert!(is_unused && machine.setup_steps == 0, "{name}: call `use_container` first, once");
+        match Contained::new(Some(machine.id), name.clone(), container) {
+            Ok(container) => machine.container = Some(container),
+            Err(why) => state.found(Verdict::Unknown(format!("{name}: {why}"))),
+        }
+    }
+
+    pub(crate) fn run_entrypoint(&self, node: NodeId) {
+        let entrypoint = self.state().entrypoint(node);
+        entrypoint.iter().for_each(|command| self.run(node, command));
+    }
+
+    pub(crate) async fn prepare_entrypoint(&self, node: NodeId) {
+        let entrypoint = self.state().entrypoint(node);
+        if let Some(command) = entrypoint {
+            self.prepare(node, &command, async { _ = self.await_health(node).await }).await;
+        }
+    }
+
+    /// Prepares a container's disk: runs a command as its PID 1 until `ready`, and stops it.
+    pub(super) async fn prepare(&self, node: NodeId, command: &Command, ready: impl Future) {
+        let Some(step) = self.state().begin_step(node) else { return };
+        let Some(container) = self.state().container(node).cloned() else { return };
+        let (began, machine) = (kernel::now(), self.state().kernel_id(node));
+        let program = container.program(command).as_init();
+        let (mut job, mut ready) = (pin!(self.run_job(machine, &program, false)), pin!(ready));
+        let early_exit = poll_fn(|cx| match job.as_mut().poll(cx) {
+            Poll::Ready(output) => Poll::Ready(Some(output)),
+            Poll::Pending => ready.as_mut().poll(cx).map(|_| None),
+        });
+        match early_exit.await {
+            Some(output) if !output.status.success() => {
+                let (name, how) = (self.state().name(node), describe_output(&output));
+                return self.refuse(format!("{name}: its first start ends with {how}")).await;
+            }
+            Some(_) => {}
+            None => {
+                let passes_shell = !container.is_entrypoint(command);
+                control::terminate(machine, container.stop_signal.1, passes_shell);
+                timeout(STOP_TIME, job).await.ok();
+            }
+        }
+        // Cases do not know what this start has shown.
+        self.state().machines[node.index()].container = Some(container);
+        self.end_step(machine, step, began);
+    }
+
+    /// Waits until a container that exposes a port listens on any. Returns whether it does.
+    pub(super) async fn await_listener(&self, node: NodeId) -> bool {
+        let Some(container) = self.state().container(node).cloned() else { return false };
+        let machine = self.state().kernel_id(node);
+        let listening = async {
+            while control::listeners(machine).iter().all(|it| it.ip().is_loopback()) {
+                sleep(super::readiness::PORT_INTERVAL).await;
+            }
+        };
+        let listens = match container.listens {
+            Some(true) => {
+                self.await_ready(node, listening, || "it does not listen again".into()).await;
+                true
+            }
+            None if container.image.exposes_ports => {
+                let limit = self.options().startup_time.unwrap_or_default().max(LISTEN_TIME);
+                timeout(limit, listening).await.is_ok()
+            }
+            _ => false,
+        };
+        if let Some(container) = self.state().container(node) {
+            container.listens = Some(listens);
+        }
+        listens
+    }
+
+    /// Waits for a container's port and its health check. Returns whether it has either.
+    pub(crate) async fn await_health(&self, node: NodeId) -> bool {
+        let listens = self.await_listener(node).await;
+        let check = self.state().container(node).and_then(|it| command_of(&it.health_check));
+        match check {
+            Some(command) => self.await_command(node, &command).await,
+            None if listens => self.state().note_ready(node),
+            None => return false,
+        }
+        true
+    }
+}

@@ -1,0 +1,1 @@
+CREATE TABLE register AS SELECT 0 AS value;
