@@ -62,6 +62,8 @@ check_images() {
   need buildah docker-registry go jq mmdebstrap pip podman skopeo unzip
   [ "$(id -u)" = 0 ] || skip "building the images needs root"
   cargo build --bin tribunal --locked
+  # shellcheck source=/dev/null
+  source ci/programs.sh
   local file jobs seconds tribunal=$target/debug/tribunal
   export TRIBUNAL_CACHE=$work/cache
   tests/images/build.sh "$work/images"

@@ -147,7 +147,8 @@ impl Cache {
                     load.import(&Archive::Layout(directory.clone()), tag.as_deref(), progress)?;
                 load.finish(id, String::new(), None)
             }
-            Source::Name(name) => load.name(name, progress),
+            Source::Name(name) => load.name(name, true, progress),
+            Source::Built(name) => load.name(name, false, progress),
         });
         image.map_err(|it| it.context(format!("cannot load the image {}", escape(&load.name))))
     }
@@ -344,11 +345,17 @@ impl Load<'_> {
         self.finish(id, version, None)
     }
 
-    fn name(&mut self, name: &str, progress: &mut dyn FnMut(&str)) -> Result<Image> {
+    fn name(
+        &mut self,
+        name: &str,
+        may_pull: bool,
+        progress: &mut dyn FnMut(&str),
+    ) -> Result<Image> {
         let repository = repository(name)?;
         let path = self.cache.tool_path.as_deref();
         let mut tools = Tools { path, progress, failures: String::new() };
-        if let Some(stored) = tools.locate(name)? {
+        let stored = if may_pull { tools.locate(name)? } else { tools.locate_built(name)? };
+        if let Some(stored) = stored {
             let id = match self.unchanged(&stored.id) {
                 Some(id) => id,
                 None => {
@@ -363,6 +370,9 @@ impl Load<'_> {
         if let Some(known) = self.known.as_ref().filter(|known| self.cache.has(&known.id)) {
             let digest = known.registry_digest.clone();
             return self.finish(known.id.clone(), known.version.clone(), digest);
+        }
+        if !may_pull {
+            bail!("it has not been built: `tribunal test` builds it, unless it has --no-build");
         }
         let directory = self.temporary("copy")?;
         tools.copy(name, &directory)?;

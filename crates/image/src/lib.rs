@@ -23,4 +23,5 @@ pub use cache::{Cache, Image, Listing};
 pub use config::Config;
 pub use error::Error;
 pub use source::Source;
+pub use tools::Build;
 pub use tree::{Kind, Node, Tree};

@@ -18,6 +18,8 @@ pub enum Source {
     },
     /// A name for docker, podman or skopeo, such as `postgres:17`.
     Name(String),
+    /// The name of an image that [`Build`](crate::Build) has made. It is never pulled.
+    Built(String),
 }
 
 impl Source {
@@ -35,6 +37,9 @@ impl Source {
                 let tag = (!tag.is_empty()).then(|| tag.to_owned());
                 Ok(Self::Layout { directory: base.join(directory), tag })
             }
+            Some(("built", name)) if name.starts_with("//") => {
+                repository(&name[2..]).map(|_| Self::Built(name[2..].to_owned()))
+            }
             _ => repository(text).map(|_| Self::Name(text.to_owned())),
         }
     }
@@ -49,6 +54,7 @@ impl Display for Source {
                 write!(f, "oci:{}:{tag}", directory.display())
             }
             Self::Name(name) => f.write_str(name),
+            Self::Built(name) => write!(f, "built://{name}"),
         }
     }
 }

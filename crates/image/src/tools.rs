@@ -1,4 +1,4 @@
-//! Gets an image by name through docker, podman or skopeo, which have the user's credentials.
+//! Gets or builds an image through the user's tools, which have their credentials and caches.
 
 use crate::error::{Error, Result, bail, escape};
 use crate::manifest::PLATFORM;
@@ -7,8 +7,10 @@ use serde::Deserialize;
 use std::ffi::OsStr;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, ErrorKind};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+
+const BUILDERS: [&str; 3] = ["docker", "podman", "buildah"];
 
 /// An image in the store of docker or podman, as `image inspect` describes it.
 #[derive(Deserialize)]
@@ -28,6 +30,39 @@ impl Stored {
         let place = |name| repository(name).map(qualify);
         let valid = || self.repo_digests.iter().flatten().filter(|it| repository(it).is_ok());
         valid().find(|it| place(it.as_str()) == place(name)).or_else(|| valid().next()).cloned()
+    }
+}
+
+/// The recipe of an image.
+#[derive(Clone, Debug)]
+pub struct Build {
+    /// The name that the image gets.
+    pub name: String,
+    /// The directory with its files.
+    pub context: PathBuf,
+    /// Options that `docker build`, `podman build` and `buildah build` share, such as `--file=x`.
+    pub options: Vec<String>,
+}
+
+impl Build {
+    /// Builds the image with the first tool that works, and reports its output as progress.
+    pub fn run(&self, progress: &mut dyn FnMut(&str)) -> Result<(), Error> {
+        repository(&self.name)?;
+        let mut tools = Tools { path: None, progress, failures: String::new() };
+        let Some(tool) =
+            BUILDERS.into_iter().find(|it| output(tools.command(it, &["version"])).is_ok())
+        else {
+            bail!("`build` needs docker with its daemon, podman or buildah: install one of them");
+        };
+        (tools.progress)(&format!("building {} with {tool}", self.name));
+        let mut build =
+            tools.command(tool, &["build", "--platform", PLATFORM, "--tag", &self.name]);
+        if tool != "docker" {
+            // Only Docker's format has a health check.
+            build.args(["--format", "docker", "--layers"]);
+        }
+        build.args(&self.options).arg(&self.context);
+        tools.follow(build).map_err(|error| tools.failed(tool, "build", &error))
     }
 }
 
@@ -73,10 +108,29 @@ impl Tools<'_> {
         Ok(None)
     }
 
+    /// Finds an image in the store of the first builder that has it.
+    pub(crate) fn locate_built(&self, name: &str) -> Result<Option<Stored>> {
+        for engine in ["docker", "podman"] {
+            if let Ok(described) = output(self.command(engine, &["image", "inspect", name])) {
+                return parse(engine, &described).map(Some);
+            }
+        }
+        let arguments = ["inspect", "--type", "image", "--format", "{{.FromImageID}}", name];
+        let id = output(self.command("buildah", &arguments)).ok().map(|id| escape(id.trim_ascii()));
+        let (os, architecture, repo_digests) = Default::default();
+        let id = id.filter(|id| repository(id).is_ok());
+        Ok(id.map(|id| Stored { id, os, architecture, repo_digests, engine: "buildah" }))
+    }
+
     /// Saves an image by its id, because its name may have moved since `locate`.
     pub(crate) fn save(&mut self, name: &str, image: &Stored, file: &Path) -> Result<()> {
         (self.progress)(&format!("reading {name} from {}", image.engine));
-        let mut save = self.command(image.engine, &["save", &image.id]);
+        let mut save = match image.engine {
+            "buildah" => {
+                self.command("buildah", &["push", &image.id, "docker-archive:/dev/stdout"])
+            }
+            engine => self.command(engine, &["save", &image.id]),
+        };
         // With `--output`, Docker's snap could not write to a hidden directory.
         save.stdout(File::create(file).map_err(Error::at(file))?);
         output(save).map(drop).map_err(|error| self.failed(image.engine, "save", &error))

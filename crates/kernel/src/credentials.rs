@@ -128,9 +128,8 @@ impl Credentials {
             _ => mode >> 6,
         };
         // Even root can execute only a file that somebody may execute.
-        let can_override = access & libc::X_OK == 0
-            || mode & 0o111 != 0
-            || mode & libc::S_IFMT == libc::S_IFDIR;
+        let can_override =
+            access & libc::X_OK == 0 || mode & 0o111 != 0 || mode & libc::S_IFMT == libc::S_IFDIR;
         match access as u32 & !granted == 0 || can_override && self.has(CAP_DAC_OVERRIDE) {
             true => Ok(()),
             false => fail(libc::EACCES),
@@ -175,7 +174,8 @@ impl Credentials {
         let mut new = self.clone();
         let mode = if is_confined || self.container.is_none() { 0 } else { mode };
         let user = if mode & libc::S_ISUID != 0 { owner.user } else { self.user.effective };
-        let group = if mode & SETS_GROUP == SETS_GROUP { owner.group } else { self.group.effective };
+        let group =
+            if mode & SETS_GROUP == SETS_GROUP { owner.group } else { self.group.effective };
         new.user = Ids { real: self.user.real, ..Ids::all(user) };
         new.group = Ids { real: self.group.real, ..Ids::all(group) };
         if new.is_set_id() {

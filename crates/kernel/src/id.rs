@@ -26,29 +26,36 @@ pub(crate) const INIT: Pid = 1;
 pub(crate) struct PidNamespace {
     /// What a [`Pid`] adds to the local id.
     base: Pid,
+    /// Whether the runtime's own init has the id 1, as with `docker run --init`.
+    has_init: bool,
 }
 
 impl PidNamespace {
     const FLAG: Pid = 1 << 30;
     const LOCAL: Pid = 0xffff;
 
-    pub(crate) fn of_container(machine: Id) -> Self {
-        Self { base: Self::FLAG | (machine.0 as Pid) << 16 }
+    pub(crate) fn of_container(machine: Id, has_init: bool) -> Self {
+        Self { base: Self::FLAG | (machine.0 as Pid) << 16, has_init }
     }
 
-    /// Returns the process that has the id 1, if this is a container's namespace.
+    /// Returns the id of the entrypoint, if this is a container's namespace.
+    pub(crate) fn entrypoint(self) -> Option<Pid> {
+        (self.base != 0).then_some(self.base | (1 + Pid::from(self.has_init)))
+    }
+
+    /// Returns the id of the entrypoint, if that is PID 1.
     pub(crate) fn init(self) -> Option<Pid> {
-        (self.base != 0).then_some(self.base | 1)
+        self.entrypoint().filter(|_| !self.has_init)
     }
 
     /// Converts a program's argument. Zero and negative values are left as they are.
     pub(crate) fn global(self, id: i32) -> Pid {
-        if (1..=Self::LOCAL).contains(&id) { self.base | id } else { id }
+        if (1 + Pid::from(self.has_init)..=Self::LOCAL).contains(&id) { self.base | id } else { id }
     }
 
     /// Returns the id that a program sees. A parent outside the container has the id 0.
     pub(crate) fn local(self, pid: Pid) -> i32 {
-        if self.base != 0 && pid == INIT { 0 } else { local_pid(pid) }
+        if pid == INIT && self.init().is_some() { 0 } else { local_pid(pid) }
     }
 }
 

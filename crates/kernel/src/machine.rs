@@ -16,6 +16,8 @@ pub(crate) struct Machine {
     id: Id,
     pub(crate) ip: Ipv4Addr,
     pub(crate) name: String,
+    /// The name that it knows itself by.
+    pub(crate) hostname: String,
     /// Its other host names.
     pub(crate) aliases: Vec<String>,
     /// The number of times that its process has ended.
@@ -83,6 +85,7 @@ impl Machine {
             id,
             ip,
             name: name.to_owned(),
+            hostname: name.to_owned(),
             aliases: Vec::new(),
             incarnation: 0,
             threads: 0,

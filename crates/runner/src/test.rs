@@ -42,6 +42,14 @@ pub trait Test {
     /// Returns the test's own settings, with those of the environment applied.
     fn settings(&self) -> Settings;
 
+    /// Builds what the test runs. Only a search does this, so that a replay runs the same code.
+    ///
+    /// # Errors
+    /// If the build fails.
+    fn build(&self) -> Result<(), Error> {
+        Ok(())
+    }
+
     /// Prepares the subject, and passes it to `work` with the budget for its searches. With `loud`,
     /// the code under test shows its output.
     fn with_subject(
@@ -152,6 +160,9 @@ fn respond(test: &dyn Test, request: &Request, host: &Host) -> Result<Response, 
     let mut settings = test.settings();
     if let Request::Search(search) = request {
         settings.apply(search);
+        if !search.no_build {
+            test.build()?;
+        }
     }
     let loud = settings.seed.is_some() && matches!(request, Request::Search(_));
     let mut response = Err(Error::Internal("the test has no subject".into()));

@@ -1,6 +1,7 @@
 //! The API for machines that are container images.
 
 use crate::trial::Machine;
+use std::net::Ipv4Addr;
 use std::path::PathBuf;
 
 /// A container image, and the settings that override its own, as the flags of `docker run` do.
@@ -27,6 +28,11 @@ pub struct Container {
     pub(crate) mounts: Vec<Mount>,
     pub(crate) health_check: Option<Vec<String>>,
     pub(crate) stop_signal: Option<String>,
+    pub(crate) hostname: Option<String>,
+    pub(crate) address: Option<Ipv4Addr>,
+    pub(crate) is_read_only: bool,
+    pub(crate) has_init: bool,
+    pub(crate) label: Option<String>,
 }
 
 fn strings(words: impl IntoIterator<Item: Into<String>>) -> Option<Vec<String>> {
@@ -38,6 +44,11 @@ impl Container {
     /// name that docker, podman or skopeo can find.
     pub fn new(image: impl Into<String>) -> Self {
         Self { image: image.into(), ..Self::default() }
+    }
+
+    /// Replaces the image, and keeps the other settings.
+    pub fn image(self, image: impl Into<String>) -> Self {
+        Self { image: image.into(), label: None, ..self }
     }
 
     /// Sets the user, as `NAME`, `UID`, `NAME:GROUP` or `UID:GID`.
@@ -81,6 +92,31 @@ impl Container {
     pub fn stop_signal(self, signal: impl Into<String>) -> Self {
         Self { stop_signal: Some(signal.into()), ..self }
     }
+
+    /// Sets the name that it knows itself by. Others need [`Machine::add_alias`] to use it.
+    pub fn hostname(self, name: impl Into<String>) -> Self {
+        Self { hostname: Some(name.into()), ..self }
+    }
+
+    /// Sets its machine's address, which must be outside 10.1.0.0/16.
+    pub fn address(self, address: Ipv4Addr) -> Self {
+        Self { address: Some(address), ..self }
+    }
+
+    /// Makes its root read-only, apart from its mounts.
+    pub fn read_only(self) -> Self {
+        Self { is_read_only: true, ..self }
+    }
+
+    /// Makes the entrypoint PID 2, below an init that reaps orphans.
+    pub fn init(self) -> Self {
+        Self { has_init: true, ..self }
+    }
+
+    /// Sets the name under which saved cases record the image, if its own depends on the checkout.
+    pub fn label(self, label: impl Into<String>) -> Self {
+        Self { label: Some(label.into()), ..self }
+    }
 }
 
 /// A file system that is mounted in a [`Container`].
@@ -89,8 +125,10 @@ impl Container {
 pub struct Mount {
     pub(crate) path: String,
     pub(crate) host: Option<PathBuf>,
+    pub(crate) bytes: Option<Vec<u8>>,
     pub(crate) is_memory: bool,
-    pub(crate) shared: Option<String>,
+    /// Its name among containers, and whether this one has it on its disk.
+    pub(crate) shared: Option<(String, bool)>,
     pub(crate) is_read_only: bool,
 }
 
@@ -106,6 +144,11 @@ impl Mount {
         Self { host: Some(host.into()), ..Self::volume(path) }
     }
 
+    /// Creates a read-only file with these contents.
+    pub fn file(path: impl Into<String>, bytes: impl Into<Vec<u8>>) -> Self {
+        Self { bytes: Some(bytes.into()), ..Self::volume(path).read_only() }
+    }
+
     /// Creates a directory that is empty at each start.
     pub fn tmpfs(path: impl Into<String>) -> Self {
         Self { is_memory: true, ..Self::volume(path) }
@@ -116,10 +159,15 @@ impl Mount {
         Self { is_read_only: true, ..self }
     }
 
-    /// Shares the files with all mounts of this name. They are then on no disk, so that no fault
-    /// affects them.
+    /// Shares the files with all mounts of this name. Unless one is [`published`](Self::published),
+    /// they are on no disk, so that no fault affects them.
     pub fn shared(self, name: impl Into<String>) -> Self {
-        Self { shared: Some(name.into()), ..self }
+        Self { shared: Some((name.into(), false)), ..self }
+    }
+
+    /// Keeps the files on this machine's disk, and lets the shared mounts of this name use them.
+    pub fn published(self, name: impl Into<String>) -> Self {
+        Self { shared: Some((name.into(), true)), ..self }
     }
 }
 

@@ -60,6 +60,15 @@ pub struct Options {
     /// The host names of a system's machines, which are no secret even if a variable has them.
     #[doc(hidden)]
     pub hosts: &'static [&'static str],
+    /// The names and values of further settings, of which a saved case has short hashes.
+    #[doc(hidden)]
+    pub hashed: &'static [(&'static str, &'static str)],
+    /// What the report should say about a system's configuration.
+    #[doc(hidden)]
+    pub notes: &'static [&'static str],
+    /// Whether a system's machines only run, without clients or a script.
+    #[doc(hidden)]
+    pub has_no_workload: bool,
 }
 
 /// The kind of a trial's clients.

@@ -202,7 +202,7 @@ impl Campaign<'_> {
         for (fact, Count { cases, seed }) in &self.totals.facts {
             let cases = format!("in {}, such as seed {seed}", plural(*cases as usize, "case"));
             match fact {
-                Fact::Unreachable(what) => warnings.push(what.clone()),
+                Fact::Unreachable(what) | Fact::Warning(what) => warnings.push(what.clone()),
                 Fact::SlowRecovery => warnings.push(format!(
                     "recovery was slow {cases}: final got its answers only after an extra wait. \
                      If that is expected, set `recovery_time` in [workload]"

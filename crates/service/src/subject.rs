@@ -191,6 +191,7 @@ impl Subject for Trials<'_> {
             lines.extend(campaign.checked());
         }
         lines.extend(campaign.coverage());
+        lines.extend(campaign.options.notes.iter().map(|note| format!("  note     {note}")));
         if let runs @ 1.. = self.service.ledger.verified.load(Ordering::Relaxed) {
             lines
                 .push(format!("  verified {runs} runs from snapshots, by running each again cold"));

@@ -57,6 +57,10 @@ impl Assertions {
         self.complete.borrow().contains(&(node, incarnation))
     }
 
+    pub(crate) fn is_any_set_up(&self) -> bool {
+        !self.complete.borrow().is_empty()
+    }
+
     /// Handles all records as they come.
     pub(crate) async fn watch(&self, driver: &Driver) -> ! {
         loop {
@@ -80,7 +84,12 @@ impl Assertions {
 
     fn handle(&self, driver: &Driver, node: NodeId, record: Record) -> Result<(), String> {
         if record.antithesis_error.is_some() {
-            return Err("the SDK could not serialize it".into());
+            // The assertion itself follows, without them.
+            let why = format!(
+                "an SDK on {} could not serialize an assertion's details",
+                driver.name(node)
+            );
+            driver.add_fact(Fact::Warning(why));
         }
         if record.antithesis_setup.is_some_and(|setup| setup["status"] == "complete") {
             self.complete.borrow_mut().insert((node, driver.incarnation(node)));

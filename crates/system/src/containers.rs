@@ -1,6 +1,6 @@
 //! The containers that a file's machines and its workload run in.
 
-use crate::file::{File, Group, Ready, Script};
+use crate::file::{File, Group, Ready, Script, WorkloadImage};
 use crate::shell;
 use crate::validate::{Mistake, mistake};
 use service::driver::load_image;
@@ -11,12 +11,15 @@ use toml::Spanned;
 pub(crate) fn describe(file: &mut File) -> Result<(), Mistake> {
     for group in file.machines.values_mut() {
         if let Some(image) = &group.image {
-            group.container = Some(Container::new(image.get_ref()));
+            group.container =
+                Some(group.container.take().unwrap_or_default().image(image.get_ref()));
         }
         apply_keys(group)?;
     }
-    if let Some(workload) = &mut file.workload {
-        workload.container = workload.image.as_ref().map(|image| Container::new(image.get_ref()));
+    if let Some(workload) = &mut file.workload
+        && let Some(WorkloadImage::Name(name)) = workload.image.as_ref().map(Spanned::get_ref)
+    {
+        workload.container = Some(Container::new(name));
     }
     Ok(())
 }
@@ -31,7 +34,9 @@ fn apply_keys(group: &mut Group) -> Result<(), Mistake> {
             ("prepare", prepare.as_ref().map(Spanned::span)),
         ];
         return match keys.into_iter().find_map(|(key, span)| Some((key, span?))) {
-            Some((key, span)) => mistake(&Spanned::new(span, ()), format!("`{key}` needs an `image`")),
+            Some((key, span)) => {
+                mistake(&Spanned::new(span, ()), format!("`{key}` needs an `image`"))
+            }
             None => Ok(()),
         };
     };
@@ -46,7 +51,8 @@ fn apply_keys(group: &mut Group) -> Result<(), Mistake> {
         container = container.user(user.get_ref());
     }
     for volume in volumes {
-        container = container.mount(parse_volume(volume.get_ref()).or_else(|why| mistake(volume, why))?);
+        container =
+            container.mount(parse_volume(volume.get_ref()).or_else(|why| mistake(volume, why))?);
     }
     group.container = Some(container);
     Ok(())
@@ -54,11 +60,14 @@ fn apply_keys(group: &mut Group) -> Result<(), Mistake> {
 
 /// Parses `PATH`, `HOST:PATH` or `HOST:PATH:ro`.
 fn parse_volume(text: &str) -> Result<Mount, String> {
-    const USAGE: &str = r#"expected a volume such as "/data", "./seed:/data" or "./app.conf:/etc/app.conf:ro""#;
+    const USAGE: &str =
+        r#"expected a volume such as "/data", "./seed:/data" or "./app.conf:/etc/app.conf:ro""#;
     let bind = |host: &str, path: &str| match shell::in_project(host) {
         _ if !path.starts_with('/') => Err(USAGE.to_owned()),
         found if found.exists() => Ok(Mount::bind(found, path)),
-        _ => Err(format!("there is no {host} beside this file. For an empty volume, write {path:?}")),
+        _ => {
+            Err(format!("there is no {host} beside this file. For an empty volume, write {path:?}"))
+        }
     };
     match text.split(':').collect::<Vec<_>>()[..] {
         [path] if path.starts_with('/') => Ok(Mount::volume(path)),
@@ -76,7 +85,8 @@ pub(crate) fn load(file: &File) -> Result<(), String> {
             _ => None,
         });
         let scripts = texts([&group.setup, &group.run, &group.upgrade]).chain(ready);
-        check(group.container.as_ref(), scripts).map_err(|why| format!("[machines.{name}]: {why}"))?;
+        check(group.container.as_ref(), scripts)
+            .map_err(|why| format!("[machines.{name}]: {why}"))?;
     }
     file.workload.iter().try_for_each(|it| {
         // `fault` is a shell script.
@@ -98,7 +108,7 @@ fn check<'a>(
     let has_shell = load_image(container)?.has_shell;
     match scripts.find(|script| !has_shell && shell::plain_words(script).is_none()) {
         Some(script) => Err(format!(
-            "the image has no /bin/sh, which {script:?} needs: write a program and its arguments alone"
+            "the image has no /bin/sh, which {script:?} needs: write only a program and arguments"
         )),
         None => Ok(()),
     }

@@ -1,5 +1,6 @@
 //! The format of a `tribunal.toml`. `docs/reference/tribunal-toml.md` describes each key.
 
+use crate::compose::Composed;
 use crate::maelstrom::{Kind, Topology};
 use check::Check;
 use serde::de::Error as _;
@@ -18,6 +19,9 @@ pub(crate) const REPEATS: Faults = Faults::of(&[FaultKind::Retry, FaultKind::Dup
 /// The kinds of faults on a client's calls.
 pub(crate) const CLIENT_FAULTS: Faults =
     Faults::of(&[FaultKind::Retry, FaultKind::DuplicateRequest, FaultKind::ClientCrash]);
+
+/// How long a command may run without faults, unless the file has a `finish_timeout`.
+const CALM_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 
 pub(crate) type Variables = BTreeMap<Spanned<String>, String>;
 /// A script for `sh -c`.
@@ -70,10 +74,40 @@ pub(crate) struct File {
     /// The values of `pass_env`.
     #[serde(skip)]
     pub(crate) passed: BTreeMap<String, String>,
+    pub(crate) compose: Option<Spanned<Paths>>,
+    #[serde(skip)]
+    pub(crate) composed: Composed,
     #[serde(default)]
     pub(crate) machines: BTreeMap<Spanned<String>, Group>,
     pub(crate) workload: Option<Workload>,
     pub(crate) maelstrom: Option<Maelstrom>,
+}
+
+#[derive(Deserialize, Clone)]
+#[serde(
+    untagged,
+    expecting = "expected a Compose file, such as \"compose.yaml\", or a list of them"
+)]
+pub(crate) enum Paths {
+    One(String),
+    Several(Vec<String>),
+}
+
+impl Paths {
+    pub(crate) fn all(&self) -> &[String] {
+        match self {
+            Self::One(path) => std::slice::from_ref(path),
+            Self::Several(paths) => paths,
+        }
+    }
+}
+
+#[derive(Deserialize, Clone)]
+#[serde(untagged, deny_unknown_fields)]
+#[serde(expecting = "expected an image, such as \"python:3\", or { service = \"web\" }")]
+pub(crate) enum WorkloadImage {
+    Name(String),
+    Service { service: String },
 }
 
 #[derive(Deserialize, Default, PartialEq)]
@@ -109,7 +143,7 @@ pub(crate) struct Known {
 }
 
 /// Machines that run the same program.
-#[derive(Deserialize)]
+#[derive(Deserialize, Default)]
 #[serde(deny_unknown_fields, expecting = "a table such as [machines.db]")]
 pub(crate) struct Group {
     pub(crate) count: Option<Size>,
@@ -123,6 +157,14 @@ pub(crate) struct Group {
     /// What the keys above describe.
     #[serde(skip)]
     pub(crate) container: Option<Container>,
+    pub(crate) skip: Option<Spanned<bool>>,
+    /// Whether it stems from the Compose file, and whether it has no `build:` there.
+    #[serde(skip)]
+    pub(crate) is_service: bool,
+    #[serde(skip)]
+    pub(crate) is_stock: bool,
+    /// Whether its program runs once, to its end.
+    pub(crate) job: Option<bool>,
     pub(crate) files: Option<Spanned<String>>,
     pub(crate) setup: Option<Script>,
     pub(crate) run: Option<Script>,
@@ -131,8 +173,7 @@ pub(crate) struct Group {
     pub(crate) ready: Option<Spanned<Ready>>,
     #[serde(default)]
     pub(crate) after: Vec<Spanned<String>>,
-    #[serde(default)]
-    pub(crate) restart: Restart,
+    pub(crate) restart: Option<Restart>,
     #[serde(default, deserialize_with = "machine_faults")]
     pub(crate) faults: Option<Faults>,
     #[serde(default)]
@@ -149,12 +190,6 @@ pub(crate) struct Group {
 pub(crate) enum Restart {
     Any(bool),
     Statuses(Vec<u8>),
-}
-
-impl Default for Restart {
-    fn default() -> Self {
-        Self::Any(false)
-    }
 }
 
 /// The HTTP requests that may be delivered again: those that match either key.
@@ -176,10 +211,12 @@ pub(crate) enum Ready {
     Output { output: String },
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, Default)]
 #[serde(deny_unknown_fields, expecting = "the table [workload]")]
 pub(crate) struct Workload {
-    pub(crate) image: Option<Spanned<String>>,
+    /// The name of a test template of Antithesis.
+    pub(crate) template: Option<Spanned<String>>,
+    pub(crate) image: Option<Spanned<WorkloadImage>>,
     #[serde(skip)]
     pub(crate) container: Option<Container>,
     pub(crate) setup: Option<Script>,
@@ -229,12 +266,17 @@ impl TryFrom<toml::Value> for Availability {
 #[derive(Clone, Copy)]
 pub(crate) struct Count<const MAX: u16>(pub(crate) u16);
 
+impl<const MAX: u16> Count<MAX> {
+    pub(crate) fn new(number: u16) -> Result<Self, String> {
+        let is_valid = (1..=MAX).contains(&number);
+        is_valid.then_some(Self(number)).ok_or_else(|| format!("expected a number from 1 to {MAX}"))
+    }
+}
+
 impl<'de, const MAX: u16> Deserialize<'de> for Count<MAX> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let number = toml::Value::deserialize(deserializer)?.try_into().ok();
-        let number = number.filter(|it| (1..=MAX).contains(it));
-        let error = || D::Error::custom(format!("expected a number from 1 to {MAX}"));
-        number.map(Self).ok_or_else(error)
+        let number = toml::Value::deserialize(deserializer)?.try_into().unwrap_or(0);
+        Self::new(number).map_err(D::Error::custom)
     }
 }
 
@@ -293,6 +335,10 @@ fn check<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Check>, D:
 }
 
 impl File {
+    pub(crate) fn finish_timeout(&self) -> Duration {
+        self.finish_timeout.map_or(CALM_TIMEOUT, |time| time.0)
+    }
+
     /// Returns the kinds of faults of a machine that lists none.
     pub(crate) fn default_faults(&self) -> Faults {
         self.faults.unwrap_or(if self.workload.is_some() { SYSTEM_DEFAULT } else { Faults::NONE })
@@ -303,6 +349,12 @@ impl File {
         let own = self.machines.values().filter_map(|group| group.faults);
         let all = own.fold(self.default_faults(), Faults::and);
         if self.duplicates() && all.only(REPEATS).is_empty() { all.and(REPEATS) } else { all }
+    }
+
+    /// Returns the kinds of faults of a machine without a list, if others have further kinds.
+    pub(crate) fn unlisted_faults(&self) -> Option<Faults> {
+        let usual = self.default_faults();
+        (self.all_faults().without(REPEATS) != usual.without(REPEATS)).then_some(usual)
     }
 
     fn duplicates(&self) -> bool {
@@ -332,6 +384,19 @@ impl Group {
     pub(crate) fn count(&self) -> u16 {
         self.count.map_or(1, |count| count.0)
     }
+
+    pub(crate) fn is_skipped(&self) -> bool {
+        self.skip.as_ref().is_some_and(|skip| *skip.get_ref())
+    }
+
+    pub(crate) fn is_job(&self) -> bool {
+        self.job == Some(true)
+    }
+
+    /// Returns whether it gets only the faults that stock servers survive.
+    pub(crate) fn is_sheltered(&self) -> bool {
+        self.is_stock && self.faults.is_none()
+    }
 }
 
 impl Workload {
@@ -340,17 +405,22 @@ impl Workload {
         self.run.is_some() || self.image.is_some() && self.script.is_none()
     }
 
+    /// Returns whether it does nothing while faults occur.
+    pub(crate) fn is_idle(&self) -> bool {
+        !self.has_clients() && self.script.is_none() && self.template.is_none()
+    }
+
     pub(crate) fn clients(&self) -> u16 {
-        self.clients.map_or(if self.has_clients() { 3 } else { 1 }, |count| count.0)
+        self.clients
+            .map_or(if self.has_clients() || self.template.is_some() { 3 } else { 1 }, |count| {
+                count.0
+            })
     }
 
     /// Returns the number of operations of each client.
     pub(crate) fn operations(&self, file: &File) -> u16 {
         let share = file.calls.map(|calls| calls.0.div_ceil(self.clients()));
-        self.operations.map(|count| count.0).or(share).unwrap_or(if self.has_clients() {
-            10
-        } else {
-            1
-        })
+        let default = if self.has_clients() { 10 } else { 1 + u16::from(self.template.is_some()) };
+        self.operations.map(|count| count.0).or(share).unwrap_or(default)
     }
 }

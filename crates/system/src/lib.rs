@@ -4,6 +4,7 @@
 //! its test program. So searching, shrinking and saved cases are those of `runner` and `service`.
 //!
 //! - `file`, `validate`: the file's format, and its mistakes
+//! - `compose`: the machines that a Compose file describes
 //! - `containers`: the images of the machines and of the workload
 //! - `shell`: commands and their environment
 //! - `machines`: setup, start and readiness
@@ -16,6 +17,7 @@
 #![cfg(all(target_os = "linux", target_env = "gnu", target_arch = "x86_64", not(madsim)))]
 
 mod assertions;
+mod compose;
 mod containers;
 mod file;
 mod history;
@@ -27,4 +29,5 @@ mod test;
 mod validate;
 mod workload;
 
+pub use compose::draft::{Draft, draft};
 pub use test::play_role;

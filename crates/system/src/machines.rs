@@ -3,6 +3,9 @@
 use crate::assertions::Assertions;
 use crate::file::{File, Group, Ready, Restart};
 use crate::shell;
+use crate::workload::template;
+use explorer::Verdict;
+use explorer::output::describe_output;
 use futures_util::future::join_all;
 use node::NodeId;
 use service::driver::Driver;
@@ -10,13 +13,32 @@ use service::{Machine, Trial};
 use std::cell::Cell;
 use std::process::Command;
 use std::time::Duration;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 use toml::Spanned;
+use world::parts::ServiceKind;
+use world::{FaultKind, Faults};
 
 /// The time between two looks at a machine that is starting.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// How long a machine without `ready` gets, unless the file has a `startup_time`.
 const STARTUP_TIME: Duration = Duration::from_secs(1);
+
+/// How often a job with `restart` is tried.
+const JOB_ATTEMPTS: u32 = 60;
+
+/// The kinds of faults that stock servers do not survive.
+const HARSH: Faults = Faults::of(&[
+    FaultKind::PowerLoss,
+    FaultKind::Reboot,
+    FaultKind::CrashLoop,
+    FaultKind::FailedSync,
+    FaultKind::FullDisk,
+])
+.and(Faults::of_service(&[ServiceKind::EarlyCrash]));
+
+/// The kinds of faults for a machine that runs a template's commands.
+const NETWORK: Faults = Faults::of(&[FaultKind::Cut, FaultKind::SlowLink])
+    .and(Faults::of_service(&[ServiceKind::Reset, ServiceKind::HalfOpen]));
 
 pub(crate) struct Machines<'a> {
     file: &'a File,
@@ -33,6 +55,8 @@ pub(crate) struct Member<'a> {
     number: u16,
     pub(crate) id: NodeId,
     pub(crate) machine: Machine,
+    /// The commands that it has of the workload's template.
+    pub(crate) commands: Vec<String>,
     /// The latest incarnation that was ready, or 0.
     ready: Cell<u32>,
     /// Whether its container has a port or a health check, which stands for `ready`.
@@ -66,9 +90,6 @@ impl<'a> Machines<'a> {
                         machine.add_alias(&format!("{alias}."));
                     }
                 }
-                if let Some(kinds) = group.faults {
-                    driver.limit_faults(&machine, kinds);
-                }
                 group.container.iter().for_each(|container| machine.use_container(container));
                 members.push(Member {
                     aliases,
@@ -77,11 +98,18 @@ impl<'a> Machines<'a> {
                     number,
                     id,
                     machine,
+                    commands: Vec::new(),
                     ready: Cell::new(0),
                     has_health: Cell::new(false),
                     startup: Cell::default(),
                 });
             }
+        }
+        for member in &mut members {
+            if let Some(name) = file.workload.as_ref().and_then(|it| it.template.as_ref()) {
+                member.commands = template::commands_of(member, name.get_ref());
+            }
+            member.limit_faults(file, driver);
         }
         let all = Self { file, driver, assertions, members };
         // No machine runs yet, because cases would lack whatever a setup did to it.
@@ -92,11 +120,14 @@ impl<'a> Machines<'a> {
             all.prepare(unprepared.remove(next)).await;
         }
         join_all(all.members.iter().map(|member| all.run(member))).await;
-        // Entrypoints rarely sync, and rely on the writeback that follows within seconds.
-        for member in all.members.iter().filter(|member| member.group.container.is_some()) {
-            driver.flush(member.id);
-        }
+        all.flush();
         all
+    }
+
+    /// Syncs the containers' disks. Entrypoints rely on the writeback that follows within seconds.
+    pub(crate) fn flush(&self) {
+        let containers = self.members.iter().filter(|member| member.group.container.is_some());
+        containers.for_each(|member| self.driver.flush(member.id));
     }
 
     /// Waits until all are ready again.
@@ -111,9 +142,12 @@ impl<'a> Machines<'a> {
         }
     }
 
-    fn contained(&self, member: &Member<'_>, command: Command) -> Command {
+    pub(crate) fn contained(&self, member: &Member<'_>, command: Command) -> Command {
         let project = self.driver.project();
-        self.identify(member, shell::with_variables(command, self.file, &member.group.env, &project))
+        self.identify(
+            member,
+            shell::with_variables(command, self.file, &member.group.env, &project),
+        )
     }
 
     /// Returns a machine's `run`, or else its image's entrypoint.
@@ -152,10 +186,13 @@ impl<'a> Machines<'a> {
     async fn run(&self, member: &Member<'_>) {
         let Member { group, machine, .. } = member;
         until(|| self.members.iter().all(|it| !member.needs(it) || it.ready.get() > 0)).await;
+        if group.is_job() {
+            return self.run_job(member).await;
+        }
         match &group.restart {
-            Restart::Any(false) => {}
-            Restart::Any(true) => self.driver.supervise(machine, None),
-            Restart::Statuses(all) => {
+            None | Some(Restart::Any(false)) => {}
+            Some(Restart::Any(true)) => self.driver.supervise(machine, None),
+            Some(Restart::Statuses(all)) => {
                 self.driver.supervise(machine, Some(all.iter().copied().map(i32::from).collect()));
             }
         }
@@ -171,6 +208,35 @@ impl<'a> Machines<'a> {
         member.startup.set(self.driver.uptime(member.id));
     }
 
+    /// Runs a job until it succeeds, or may not be tried again.
+    async fn run_job(&self, member: &Member<'_>) {
+        let may_retry = matches!(member.group.restart, Some(Restart::Any(true)));
+        let (command, name) = (self.main_command(member).await, self.driver.name(member.id));
+        let attempts = async {
+            for attempt in 1.. {
+                let output = self.driver.run_once(member.id, &command).await;
+                if output.status.success() || !may_retry || attempt == JOB_ATTEMPTS {
+                    return (!output.status.success())
+                        .then(|| format!("ends with {}", describe_output(&output)));
+                }
+                sleep(Duration::from_secs(1)).await;
+            }
+            None
+        };
+        let limit = self.file.finish_timeout();
+        let failure = timeout(limit, attempts)
+            .await
+            .unwrap_or(Some(format!("is still running after {limit:?}")));
+        match (failure.map(|how| format!("the job {name} {how}")), self.driver.seed()) {
+            (None, _) => member.ready.set(1),
+            (Some(why), None) => self.driver.refuse(why).await,
+            // It has succeeded in the first run.
+            (Some(why), Some(_)) => {
+                self.driver.violate(Verdict::violated("service", "job failed", why))
+            }
+        }
+    }
+
     /// Tells each rolling upgrade when it may go on to its next machine.
     pub(crate) async fn watch_upgrades<T>(&self) -> T {
         loop {
@@ -183,7 +249,8 @@ impl<'a> Machines<'a> {
 
     /// Like [`await_ready`](Self::await_ready), but a machine without `ready` always gets its time.
     pub(crate) async fn await_start(&self, member: &Member<'_>) {
-        while member.group.ready.is_none() && !member.has_health.get() && !self.has_had_time(member) {
+        while member.group.ready.is_none() && !member.has_health.get() && !self.has_had_time(member)
+        {
             sleep(POLL_INTERVAL).await;
         }
         self.await_ready(member).await;
@@ -199,7 +266,10 @@ impl<'a> Machines<'a> {
     }
 
     pub(crate) async fn await_ready(&self, member: &Member<'_>) {
-        let Member { id, ready, .. } = member;
+        let Member { id, ready, group, .. } = member;
+        if group.is_job() {
+            return;
+        }
         until(|| !self.driver.is_stopping(*id)).await;
         self.probe(member, ready.get() != self.driver.incarnation(*id)).await;
         if self.driver.keeps_exiting(*id) {
@@ -242,6 +312,21 @@ impl<'a> Machines<'a> {
 }
 
 impl Member<'_> {
+    fn limit_faults(&self, file: &File, driver: &Driver) {
+        let usual = file.unlisted_faults().unwrap_or(service::ALL_KINDS);
+        let kinds = match self.group.faults {
+            Some(own) => own,
+            None if self.group.is_job() => Faults::NONE,
+            None if !self.commands.is_empty() => usual.only(NETWORK),
+            None if self.group.is_stock => {
+                driver.shelter(self.id);
+                usual.without(HARSH)
+            }
+            None => return,
+        };
+        driver.limit_faults(&self.machine, kinds);
+    }
+
     fn needs(&self, other: &Self) -> bool {
         self.group.after.iter().any(|name| name.get_ref() == other.group_name)
     }

@@ -115,7 +115,9 @@ pub(crate) fn with_variables(
     command.env("PYTHONUNBUFFERED", "1").env("PYTHONDONTWRITEBYTECODE", "1");
     let variables = file.env.iter().chain(own);
     command.envs(&file.passed);
-    command.envs(variables.map(|(name, value)| (name.get_ref(), expand(value, project, &file.passed))));
+    command.envs(
+        variables.map(|(name, value)| (name.get_ref(), expand(value, project, &file.passed))),
+    );
     command.envs(RESERVED);
     command
 }

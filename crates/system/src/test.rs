@@ -1,7 +1,7 @@
 //! A `tribunal.toml` as a test of the runner.
 
 use crate::assertions::{self, Assertions};
-use crate::file::{Expected, File, REPEATS};
+use crate::file::{Expected, File};
 use crate::{containers, maelstrom, shell, validate, workload};
 use explorer::subject::{Error, Subject};
 use explorer::{Budget, CaseOptions, Verdict, signature};
@@ -47,8 +47,13 @@ fn options(file: &File) -> Options {
     options.allow_unchecked = file.allow_unchecked.iter().map(leak).collect::<Vec<_>>().leak();
     let errors = file.unsimulated.iter().map(|(call, error)| (leak(call), leak(error.get_ref())));
     options.unsimulated = errors.collect::<Vec<_>>().leak();
-    let variables = file.passed.iter().map(|(name, value)| (leak(name), leak(value)));
+    let secrets = file.passed.iter().chain(&file.composed.secrets);
+    let variables = secrets.map(|(name, value)| (leak(name), leak(value)));
     options.variables = variables.collect::<Vec<_>>().leak();
+    let hashed = file.composed.hashed.iter().map(|(name, value)| (leak(name), leak(value)));
+    options.hashed = hashed.collect::<Vec<_>>().leak();
+    options.notes = file.composed.notes.iter().map(leak).collect::<Vec<_>>().leak();
+    options.has_no_workload = file.workload.as_ref().is_some_and(|it| it.is_idle());
     let aliases = file.machines.values().flat_map(|group| &group.aliases);
     let hosts = file.machines.keys().chain(aliases).map(|name| leak(name.get_ref()));
     options.hosts = hosts.collect::<Vec<_>>().leak();
@@ -95,7 +100,10 @@ impl runner::Test for Test {
         let except = known.map(|it| signature::pattern(it.signature.get_ref(), &it.message));
         // Failures are masked before they are compared with the patterns.
         let mask = |pattern: String| {
-            let passed = file.iter().flat_map(|it| &it.passed).filter(|it| it.1.len() >= 6);
+            let passed = file
+                .iter()
+                .flat_map(|it| it.passed.iter().chain(&it.composed.secrets))
+                .filter(|it| it.1.len() >= 6);
             let masked = passed
                 .fold(pattern.clone(), |it, (name, value)| it.replace(value, &format!("${name}")));
             BTreeSet::from([pattern, masked])
@@ -113,6 +121,14 @@ impl runner::Test for Test {
         }
     }
 
+    fn build(&self) -> Result<(), Error> {
+        let builds = self.file.iter().flat_map(|file| &file.composed.builds);
+        let built = builds
+            .into_iter()
+            .try_for_each(|it| it.run(&mut |line| runner::print(&format!("  build    {line}"))));
+        built.map_err(|error| Error::Invalid(format!("{}: {error}", self.name)))
+    }
+
     fn with_subject(
         &self,
         budget: Budget,
@@ -128,9 +144,7 @@ impl runner::Test for Test {
         let chosen = chosen.map_err(Error::Unsupported)?;
         let deadline = Duration::from_secs(file.deadline_s.map_or(60, |it| it.get().into()));
         // The test has the kinds of all machines, which must not spread to those without a list.
-        let usual = file.default_faults();
-        let has_more = file.all_faults().without(REPEATS) != usual.without(REPEATS);
-        let unlisted_faults = (chosen.is_none() && has_more).then_some(usual);
+        let unlisted_faults = file.unlisted_faults().filter(|_| chosen.is_none());
         let limits =
             Limits { deadline, loud, strace: runner::overrides::strace(), unlisted_faults };
         let declared = service::campaign(&self.name, &|trial| Box::pin(body(file, trial)), limits);

@@ -1,9 +1,9 @@
 //! Reads a `tribunal.toml`, and finds the mistakes that show without running anything.
 
-use crate::containers;
-use crate::file::{Duplicate, File, Maelstrom, Ready, Script, Variables};
+use crate::file::{Duplicate, File, Maelstrom, Ready, Script, Variables, Workload};
 use crate::maelstrom::Kind;
 use crate::shell::{self, PROJECT};
+use crate::{compose, containers};
 use explorer::subject::Error;
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -18,14 +18,7 @@ use world::parts::ServiceKind;
 
 /// The answer to a Compose file.
 const COMPOSE: &str =
-    "Tribunal runs programs of this host, and no containers. Write a tribunal.toml \
-    with a table for each service of a Compose file:
-    [machines.db]                     # its name, which is still its host name
-    run = \"redis-server --protected-mode no\"  # `image` and `command`: install that program here
-    env = { TZ = \"UTC\" }              # `environment`
-    after = []                        # `depends_on`
-    ready = 6379                      # `healthcheck`
-  Its `volumes` are the machine's own disk. `tribunal init --programs` writes a whole example";
+    "this is a Compose file: `tribunal init --compose` writes a tribunal.toml for it";
 
 /// A mistake, and its offset in the text.
 pub(crate) struct Mistake(pub(crate) Option<usize>, pub(crate) String);
@@ -49,7 +42,11 @@ pub(crate) fn read(name: &str) -> Result<File, Error> {
     });
     let checked = parsed.and_then(|mut file| {
         pass_variables(&mut file)?;
+        compose::apply(&mut file)?;
         containers::describe(&mut file)?;
+        if file.workload.is_none() && file.maelstrom.is_none() && file.compose.is_some() {
+            file.workload = Some(Workload::default());
+        }
         check(&file).map(|()| file)
     });
     checked.map_err(|Mistake(offset, message)| {
@@ -82,7 +79,7 @@ fn pass_variables(file: &mut File) -> Result<(), Mistake> {
 
 /// Returns what is probably a mistake, although the test can run.
 pub(crate) fn warnings(file: &File) -> Vec<String> {
-    let mut warnings = Vec::new();
+    let mut warnings = file.composed.warnings.clone();
     for path in file.path.iter().filter(|path| !shell::in_project(path).is_dir()) {
         warnings.push(format!(
             "`path` has {path:?}, which is not a directory: the system's programs run instead"
@@ -169,9 +166,10 @@ fn check(file: &File) -> Result<(), Mistake> {
                 return mistake(timeout, "client programs set their own timeouts");
             }
             check_machines(file)?;
-            if !workload.has_clients() && workload.script.is_none() {
+            if workload.is_idle() && (file.compose.is_none() || workload.check.is_some()) {
                 return Err(Mistake(None, "[workload] needs the key `run`, or a `script`".into()));
             }
+            workload.template.iter().try_for_each(|name| check_template(name, workload))?;
             let scripts = [&workload.setup, &workload.run, &workload.script, &workload.r#final];
             scripts.into_iter().flatten().try_for_each(|script| match workload.container {
                 Some(_) => check_script(script, false),
@@ -182,23 +180,53 @@ fn check(file: &File) -> Result<(), Mistake> {
     }
 }
 
+fn check_template(name: &Spanned<String>, workload: &Workload) -> Result<(), Mistake> {
+    if workload.has_clients() || workload.check.is_some() {
+        return mistake(
+            name,
+            "a template brings its own clients and assertions: remove `run`, `image` and `check`",
+        );
+    }
+    match name.get_ref().is_empty() || name.get_ref().contains('/') {
+        true => mistake(name, "expected the name of a directory in /opt/antithesis/test/v1"),
+        false => Ok(()),
+    }
+}
+
 fn check_machines(file: &File) -> Result<(), Mistake> {
     let mut hosts = BTreeSet::new();
     for (key, group) in &file.machines {
         let name = key.get_ref();
         let is_allowed = |c: char| c.is_ascii_alphanumeric() || "-_".contains(c);
-        if !name.starts_with(char::is_alphabetic)
-            || !name.chars().all(is_allowed)
-            || name.len() > 60
-        {
+        let is_valid = match group.is_service {
+            true => {
+                name.chars().all(|c| is_allowed(c) || c == '.')
+                    && name.contains(char::is_alphabetic)
+            }
+            false => name.starts_with(char::is_alphabetic) && name.chars().all(is_allowed),
+        };
+        if !is_valid || name.len() > 60 {
             return mistake(
                 key,
                 "expected a host name: an ASCII letter, then letters, digits or -",
             );
         }
         let lower = name.to_ascii_lowercase();
-        if ["localhost", "test", "client"].contains(&&*lower) || lower.starts_with("client-") {
-            return mistake(key, format!("the host name {name:?} is reserved"));
+        let is_client = lower.strip_prefix("client-").is_some_and(|it| it.parse::<u16>().is_ok());
+        if ["localhost", "test"].contains(&&*lower)
+            || is_client
+            || lower == "client" && group.count.is_some()
+        {
+            let advice = if group.is_service { ": rename the service, or `skip` it" } else { "" };
+            return mistake(key, format!("the host name {name:?} is reserved{advice}"));
+        }
+        if group.is_job()
+            && (group.ready.is_some() || group.faults.is_some() || group.prepare.is_some())
+        {
+            return mistake(
+                key,
+                "a job runs once, to its end: it has no `ready`, `faults` or `prepare`",
+            );
         }
         for number in 1..=group.count() {
             let host = if group.count() == 1 { name.clone() } else { format!("{name}-{number}") };
@@ -220,7 +248,9 @@ fn check_machines(file: &File) -> Result<(), Mistake> {
             return mistake(key, "this machine needs the key `run`, or an `image`");
         }
         let is_empty = group.files.is_none() && group.container.is_none();
-        for (index, script) in group.setup.iter().chain(&group.run).chain(&group.upgrade).enumerate() {
+        for (index, script) in
+            group.setup.iter().chain(&group.run).chain(&group.upgrade).enumerate()
+        {
             check_script(script, index == 0 && is_empty)?;
         }
     }

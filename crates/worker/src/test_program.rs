@@ -110,6 +110,9 @@ pub struct Search {
     pub first: bool,
     /// Whether to leave a failure unshrunk.
     pub no_shrink: bool,
+    /// Whether to use the container images that were built before.
+    #[serde(default)]
+    pub no_build: bool,
     /// The directory for new cases.
     pub repros: Option<PathBuf>,
     /// The kinds of faults.

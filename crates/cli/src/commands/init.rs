@@ -2,6 +2,7 @@
 //! directory with a system of programs.
 
 use crate::exit::{self, Failure};
+use crate::resolve::systems;
 use crate::terminal::paste::{self, quote};
 use crate::terminal::print::{note, print_line};
 use clap::Args;
@@ -16,9 +17,13 @@ use worker::build::Source;
     tribunal init --service my-service && cd my-service && cargo test"
 )]
 pub(crate) struct Arguments {
-    /// The directory to create; if it exists, it must be empty
+    /// The directory to create, which must be empty if it exists; with --compose, a Compose file or
+    /// its directory
     #[arg(value_name = "PATH", default_value = "my-protocol")]
-    #[arg(default_value_if("programs", "true", "my-system"))]
+    #[arg(
+        default_value_if("programs", "true", "my-system"),
+        default_value_if("compose", "true", ".")
+    )]
     directory: PathBuf,
     /// Start from a tokio service instead of a state machine
     #[arg(long)]
@@ -29,6 +34,9 @@ pub(crate) struct Arguments {
     /// Start from a small system in Python, for `tribunal test`; this needs no Rust
     #[arg(long, conflicts_with_all = ["service", "store", "tribunal"])]
     programs: bool,
+    /// Write a tribunal.toml beside a Compose file, and a client to fill in
+    #[arg(long, conflicts_with_all = ["service", "store", "programs", "tribunal"])]
+    compose: bool,
     /// Where the package gets Tribunal: a clone's path, a git URL or a version [default: the source
     /// of this program, which for an unchanged clone is its origin]
     #[arg(long, value_name = "SOURCE")]
@@ -110,6 +118,9 @@ const SYSTEM_WORKFLOWS: Files = &[
 
 pub(crate) fn run(arguments: &Arguments) -> Result<u8, Failure> {
     let directory = &arguments.directory;
+    if arguments.compose {
+        return from_compose(directory);
+    }
     let shown = directory.display();
     let occupied = std::fs::read_dir(directory).is_ok_and(|mut entries| entries.next().is_some());
     if occupied || directory.is_file() {
@@ -162,6 +173,33 @@ pub(crate) fn run(arguments: &Arguments) -> Result<u8, Failure> {
         );
     }
     Ok(exit::HOLDS)
+}
+
+/// Writes a test of the services in a Compose file.
+#[cfg(systems)]
+fn from_compose(path: &Path) -> Result<u8, Failure> {
+    let draft = system::draft(path)?;
+    if let Some((taken, _)) = draft.files.iter().find(|(path, _)| path.symlink_metadata().is_ok()) {
+        return Err(Failure::file(format!("{} already exists", taken.display())));
+    }
+    draft.files.iter().try_for_each(|(path, text)| write(path, text).map(drop))?;
+    let file = draft.files[0].0.to_string_lossy();
+    print_line(format!("{file}: a test of {}", explorer::printable(&draft.services.join(", "))))?;
+    for (service, why) in &draft.skipped {
+        print_line(explorer::printable(&format!("  skipped  {service}: {why}")))?;
+    }
+    print_line(format!("  client   fill in {}, to check results", draft.files[1].0.display()))?;
+    let words = ["test", &file];
+    print_line(format!(
+        "  next     {}",
+        paste::line(&words[..2 - usize::from(file == systems::FILE)])
+    ))?;
+    Ok(exit::HOLDS)
+}
+
+#[cfg(not(systems))]
+fn from_compose(path: &Path) -> Result<u8, Failure> {
+    systems::open(path).map(|_| exit::HOLDS)
 }
 
 /// Rewrites a template's manifest to get Tribunal's crates from the source given as `tribunal`. If

@@ -59,6 +59,9 @@ pub(crate) struct Arguments {
     /// Do not shrink failing cases
     #[arg(long)]
     no_shrink: bool,
+    /// Do not build the images of the Compose file's services first
+    #[arg(long)]
+    no_build: bool,
     /// Print JSON lines instead of stories
     #[arg(long)]
     json: bool,
@@ -173,6 +176,7 @@ impl Arguments {
         words.extend(self.seeds.map(|seeds| format!("--seeds={seeds}")));
         words.extend(self.campaign.map(|campaign| format!("--campaign={campaign}")));
         words.extend(self.faults.map(|kinds| format!("--faults={}", fault_list(kinds))));
+        words.extend(self.no_build.then(|| "--no-build".to_owned()));
         words.extend(self.except.iter().map(|known| format!("--except={known}")));
         words
     }
@@ -194,6 +198,7 @@ impl Arguments {
             jobs: self.jobs,
             first: self.first,
             no_shrink: self.no_shrink,
+            no_build: self.no_build,
             repros: self.repros.as_deref().map(repros::for_test).transpose()?,
             faults: self.faults,
             except: self.except.clone(),

@@ -106,7 +106,9 @@ impl Context {
             lines.push(format!("  input    and {hidden} more"));
         }
         if own.iter().any(|(input, _)| input.starts_with(IMAGE)) {
-            lines.push("  note     `replay --pinned` uses the images that the case has recorded".into());
+            lines.push(
+                "  note     `replay --pinned` uses the images that the case has recorded".into(),
+            );
         }
         match &others[..] {
             [] => {}

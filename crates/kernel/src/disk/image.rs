@@ -110,7 +110,8 @@ impl Image {
         for Entry { parent, name, mode, content, .. } in &self.entries {
             let whiteout = if matches!(content, Content::Removed) { ".wh." } else { "" };
             let name = [whiteout.as_bytes(), name].concat();
-            let path = parent.map_or(root, |parent| &created[parent]).join(OsStr::from_bytes(&name));
+            let path =
+                parent.map_or(root, |parent| &created[parent]).join(OsStr::from_bytes(&name));
             let mut data = None;
             match content {
                 Content::Directory => fs::create_dir(&path)?,
@@ -277,8 +278,13 @@ mod tests {
 
     #[test]
     fn a_failed_export_removes_only_its_own_files() -> io::Result<()> {
-        let entry =
-            |parent, name: &str, content| Entry { parent, name: name.into(), mode: 0o644, owner: None, content };
+        let entry = |parent, name: &str, content| Entry {
+            parent,
+            name: name.into(),
+            mode: 0o644,
+            owner: None,
+            content,
+        };
         let entries = vec![
             entry(None, "logs", Content::Directory),
             entry(Some(0), "first", Content::File(Arc::default())),

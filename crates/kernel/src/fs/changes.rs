@@ -60,7 +60,8 @@ impl Walk<'_> {
             _ if !has_changed => return,
             _ if self.first_names.contains_key(&id) => Content::HardLink(self.first_names[&id]),
             Body::File(file) if file.host_path().is_some() => {
-                let (mut pages, bytes) = (Pages::default(), file.read(0, u64::MAX).unwrap_or_default());
+                let (mut pages, bytes) =
+                    (Pages::default(), file.read(0, u64::MAX).unwrap_or_default());
                 if !bytes.is_empty() {
                     pages.apply(&Write::Data { offset: 0, bytes });
                 }

@@ -63,19 +63,36 @@ pub struct Container {
     pub volumes: Vec<Volume>,
     /// The working directory, which is created if the image lacks it.
     pub directory: String,
+    /// The name that it knows itself by.
+    pub hostname: String,
+    /// Whether only its volumes can be written.
+    pub is_read_only: bool,
+    /// Whether an init of the runtime is PID 1, and the entrypoint PID 2.
+    pub has_init: bool,
 }
 
-/// A mount in a container. It starts with the image's files at its path.
+/// A mount in a container.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Volume {
     /// Its absolute path in the container.
     pub path: String,
     /// Where its changes are kept.
     pub storage: Storage,
-    /// The host's file or directory with which it starts instead. That never changes.
-    pub host: Option<PathBuf>,
+    /// What it starts with.
+    pub contents: Contents,
     /// Whether writes fail with `EROFS`.
     pub is_read_only: bool,
+}
+
+/// What a [`Volume`] starts with.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Contents {
+    /// The image's files at its path.
+    Image,
+    /// A file or directory of the host, which never changes.
+    Host(PathBuf),
+    /// These bytes, as a file that every user may read.
+    Bytes(Vec<u8>),
 }
 
 /// Where the changes to a [`Volume`] are kept.
@@ -85,7 +102,9 @@ pub enum Storage {
     Disk,
     /// In a `tmpfs`, which is empty at each start.
     Memory,
-    /// In a volume of this name, which all containers share. No fault affects it.
+    /// On the machine's disk, where other containers can mount it by this name.
+    Published(String),
+    /// In the volume of this name. Unless a machine publishes it, no fault affects it.
     Shared(String),
 }
 
@@ -100,6 +119,7 @@ pub(crate) struct Containers {
 }
 
 /// A container whose file system exists.
+#[derive(Clone)]
 pub(crate) struct Mounted {
     spec: Container,
     /// The machine on whose disk it is.
@@ -148,7 +168,8 @@ impl Kernel {
     pub(crate) fn visible_path(&self, directory: Ino) -> Vec<u8> {
         let Some(container) = self.container() else { return self.fs.path(directory) };
         let name = |inode: Ino| container.grafts.get(&inode).or(self.fs.name(inode));
-        let slots: Vec<_> = std::iter::successors(name(directory), |it| name(it.directory)).collect();
+        let slots: Vec<_> =
+            std::iter::successors(name(directory), |it| name(it.directory)).collect();
         let names: Vec<_> = slots.iter().rev().map(|slot| &slot.name[..]).collect();
         [b"/", &names.join(&b'/')[..]].concat()
     }
@@ -159,12 +180,14 @@ impl Kernel {
         machine: Option<Id>,
         spec: Container,
     ) -> Result<ContainerId, String> {
+        if let Some(id) = machine {
+            let machine = &mut self.machines[id.0];
+            machine.pids = PidNamespace::of_container(id, spec.has_init);
+            machine.hostname = spec.hostname.clone();
+        }
         let container = self.fs.mount_container(machine, spec)?;
         self.fs.containers.all.push(container);
         let id = ContainerId(self.fs.containers.all.len() - 1);
-        if let Some(machine) = machine {
-            self.machines[machine.0].pids = PidNamespace::of_container(machine);
-        }
         self.start_container(id);
         Ok(id)
     }
@@ -181,9 +204,10 @@ impl Kernel {
 
     /// Empties a container's `tmpfs` mounts, and writes its generated files.
     pub(crate) fn start_container(&mut self, id: ContainerId) {
-        let Mounted { machine, mounts, .. } = &self.fs.containers.all[id.0];
+        self.fs.follow_shared_volumes(id);
+        let Mounted { machine, mounts, spec, .. } = &self.fs.containers.all[id.0];
         let own = machine.map(|id| &self.machines[id.0]);
-        let name = own.map_or("client", |machine| &machine.name);
+        let name = &spec.hostname;
         let address = own.map(|machine| format!("{}\t{name}\n", machine.ip)).unwrap_or_default();
         let texts = [
             format!("{name}\n"),
@@ -209,6 +233,20 @@ impl Kernel {
 }
 
 impl FileSystem {
+    /// Mounts those shared volumes again that their publishers have created anew.
+    fn follow_shared_volumes(&mut self, id: ContainerId) {
+        let mut container = self.containers.all[id.0].clone();
+        for volume in container.spec.volumes.clone() {
+            if let Storage::Shared(name) = &volume.storage
+                && !container.mounts.contains(&(volume.path.clone(), self.containers.shared[name]))
+            {
+                container.mounts.retain(|(path, _)| *path != volume.path);
+                self.mount_volume(&mut container, &volume).ok();
+            }
+        }
+        self.containers.all[id.0] = container;
+    }
+
     fn mount_container(&mut self, machine: Option<Id>, spec: Container) -> Result<Mounted, String> {
         let root = self.import_node(ROOT, spec.files, 0);
         self.make_volume(root, machine.map_or(Mount::Overlay, Mount::Disk));
@@ -224,6 +262,7 @@ impl FileSystem {
         }
         let (grafts, mounts, read_only) = Default::default();
         let mut container = Mounted { spec, machine, root, grafts, mounts, read_only };
+        container.read_only.extend(container.spec.is_read_only.then_some(self[root].volume));
         let describe = |path: &str, Errno(errno)| {
             format!("cannot mount {path:?}: {}", std::io::Error::from_raw_os_error(errno))
         };
@@ -257,7 +296,8 @@ impl FileSystem {
         let project = self.host.working_directory.clone();
         self.portable(project.as_os_str());
         if let Some(package) = self.entry(self.mount_points, b".package")? {
-            let directory = self.mount_memory(container, "/tribunal", Body::directory(None), 0o755)?;
+            let directory =
+                self.mount_memory(container, "/tribunal", Body::directory(None), 0o755)?;
             container.read_only.insert(self[directory].volume);
             self.graft(container, Slot { directory, name: b".package".into() }, package)?;
         }
@@ -293,10 +333,11 @@ impl FileSystem {
                 self.graft(container, slot, inode).map(|()| inode)?
             }
             storage => {
-                let inode = self.first_contents(&slot, volume)?;
                 let is_shared = matches!(storage, Storage::Shared(_));
-                self.make_volume(inode, self[if is_shared { ROOT } else { container.root }].mount);
-                if let Storage::Shared(name) = storage {
+                let mount = if is_shared { Mount::Overlay } else { self[container.root].mount };
+                let inode = self.first_contents(&slot, volume, mount)?;
+                self.make_volume(inode, mount);
+                if let Storage::Shared(name) | Storage::Published(name) = storage {
                     self.containers.shared.insert(name.clone(), inode);
                 }
                 container.mounts.push((volume.path.clone(), inode));
@@ -308,12 +349,18 @@ impl FileSystem {
     }
 
     /// Returns the inode with which a volume starts.
-    fn first_contents(&mut self, slot: &Slot, volume: &Volume) -> Result<Ino, Errno> {
-        if let Some(host) = &volume.host {
-            let host = self.host_path(host).canonicalize().map_err(errno)?;
-            return self.import(slot, host)?.ok_or(Errno(libc::ENOENT));
+    fn first_contents(&mut self, slot: &Slot, volume: &Volume, mount: Mount) -> Result<Ino, Errno> {
+        match &volume.contents {
+            Contents::Image => {}
+            Contents::Host(host) => {
+                let host = self.host_path(host).canonicalize().map_err(errno)?;
+                return self.import(slot, host)?.ok_or(Errno(libc::ENOENT));
+            }
+            Contents::Bytes(bytes) => {
+                return Ok(self.allocate(file(&bytes[..]), mount, 0o444, LONG_AGO));
+            }
         }
-        let inode = self.allocate(Body::directory(None), Mount::Overlay, 0o755, LONG_AGO);
+        let inode = self.allocate(Body::directory(None), mount, 0o755, LONG_AGO);
         if let Some(covered) = self.entry(slot.directory, &slot.name)? {
             let lower = self[covered].directory()?.lower.clone();
             self[inode].body = Body::directory(lower.filter(|it| matches!(it, Lower::Image(..))));

@@ -263,8 +263,10 @@ impl Kernel {
         if directory == self.fs.descriptor_links {
             self.refresh_descriptor_links(here);
         }
-        let mut listing =
-            vec![(0, b".".to_vec(), directory), (1, b"..".to_vec(), self.visible_parent(directory))];
+        let mut listing = vec![
+            (0, b".".to_vec(), directory),
+            (1, b"..".to_vec(), self.visible_parent(directory)),
+        ];
         let mut entries: BTreeMap<_, _> = self.fs.entries(directory)?.into_iter().collect();
         entries.extend(self.list_views(here, directory));
         for (name, inode) in entries {

@@ -22,7 +22,8 @@ const VIEW: LinkId = LinkId(0);
 const HIDDEN: [&str; 5] =
     ["/etc/localtime", "/etc/timezone", "/etc/gai.conf", "/etc/host.conf", "/etc/ld.so.preload"];
 
-/// The Antithesis SDKs report to this library instead of a file, if the host has it.
+/// The Antithesis SDKs report to this library instead of a file, if they can open it. A program of
+/// an image that is linked against it needs it to start, so its dynamic linker sees it until then.
 const ANTITHESIS_LIBRARY: &[u8] = b"libvoidstar.so";
 
 /// The directories that saving a failure creates in a package. Programs always see them, so that a
@@ -54,7 +55,8 @@ impl Kernel {
     /// special.
     pub(super) fn view(&mut self, here: Id, pid: Pid, slot: &Slot) -> Option<Option<Ino>> {
         if slot.name == ANTITHESIS_LIBRARY {
-            return Some(None);
+            let is_loading = self.programs.processes.get(&pid).is_some_and(|it| it.is_loading);
+            return (!is_loading || self.container().is_none()).then_some(None);
         }
         let directory = &self.fs[slot.directory];
         let is_etc = directory.names.first().is_some_and(|(_, it)| it.name == b"etc")

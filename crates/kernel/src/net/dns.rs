@@ -79,19 +79,21 @@ impl Kernel {
     pub(super) fn answer_query(&mut self, asker: Id, query: &[u8]) -> Option<(u64, Vec<u8>)> {
         let (name, kind, len) = parse_question(query)?;
         let (delay, result) = match name.strip_suffix(".in-addr.arpa") {
-            Some(reversed) => (0, self.name_of(reversed).map(|it| (TYPE_PTR, encode_name(it)))),
+            Some(reversed) => {
+                (0, self.name_of(reversed).map(|it| (TYPE_PTR, vec![encode_name(it)])))
+            }
             None => {
                 let (delay, result) = self.look_up(asker, &name);
-                (delay, result.map(|ip| (TYPE_A, ip.octets().to_vec())))
+                (delay, result.map(|ip| (TYPE_A, self.replicas(&name, ip))))
             }
         };
         let code = result.as_ref().err().map_or(0, |error| *error as u8);
-        let record = result.ok().filter(|(has, _)| *has == kind);
+        let records = result.ok().filter(|(has, _)| *has == kind).unwrap_or_default().1;
         // An authoritative reply from a server that offers recursion, with the query's own wish.
         let flags = [0x84 | query[2] & 1, 0x80 | code];
-        let counts = [0, 1, 0, record.is_some().into(), 0, 0, 0, 0];
+        let counts = [0, 1, 0, records.len() as u8, 0, 0, 0, 0];
         let mut reply = [&query[..2], &flags, &counts, &query[HEADER_LEN..len]].concat();
-        if let Some((kind, data)) = record {
+        for data in records {
             // The name is a pointer to that in the question, and the class is the Internet.
             reply
                 .extend([0xc000 | HEADER_LEN as u16, kind, 1].map(u16::to_be_bytes).as_flattened());
@@ -100,6 +102,22 @@ impl Kernel {
             reply.extend(data);
         }
         Some((LATENCY.saturating_add(delay), reply))
+    }
+
+    /// Returns the addresses of the running containers that share a name, in rotating order, or
+    /// else only that of the first machine with the name.
+    fn replicas(&mut self, name: &str, first: Ipv4Addr) -> Vec<Vec<u8>> {
+        /// More addresses might not fit in a reply.
+        const MAX_RECORDS: usize = 16;
+        let running = self.machines.iter().filter(|it| it.is_up && it.pids.entrypoint().is_some());
+        let mut all: Vec<_> = running.filter(|it| it.has_name(name)).map(|it| it.ip).collect();
+        if all.is_empty() {
+            all.push(first);
+        }
+        let turn = self.net.rotations.entry(name.to_owned()).or_default();
+        *turn = (*turn + 1) % all.len();
+        all.rotate_left(*turn);
+        all.iter().take(MAX_RECORDS).map(|ip| ip.octets().to_vec()).collect()
     }
 
     /// Returns the name of the machine with an address whose parts are in reverse order.

@@ -35,6 +35,8 @@ pub(crate) struct Net {
     pub(crate) has_unbounded_udp: bool,
     /// Whether programs find the other machines through the name server, and not in `/etc/hosts`.
     pub(crate) has_name_server: bool,
+    /// The position of the address that came first in the last reply for each name.
+    rotations: BTreeMap<String, usize>,
     pub(crate) name_faults: Vec<dns::NameFault>,
     pub(crate) closings: Vec<Closing>,
     /// The links that hold their packets back, with those packets.

@@ -26,6 +26,8 @@ pub(crate) struct Image {
     pub(crate) inode: Option<Ino>,
     pub(crate) arguments: Vec<Vec<u8>>,
     pub(crate) environment: Vec<Vec<u8>>,
+    /// Whether its dynamic linker is also its C library, as with musl, and stems from an image.
+    pub(crate) has_libc_linker: bool,
     /// The auxiliary vector.
     pub(crate) auxiliary: Vec<u8>,
 }
@@ -100,6 +102,8 @@ impl Kernel {
             return fail(libc::E2BIG);
         }
         let elf = self.read_executable(here, path, &mut image)?;
+        let is_musl = |path: &Vec<u8>| path.ends_with(b"/ld-musl-x86_64.so.1");
+        image.has_libc_linker = self.container().is_some() && elf.interpreter.iter().any(is_musl);
         let linker = elf.interpreter.as_ref().map(|it| Elf::parse(self.executable(here, it)?.1));
         let linker = linker.transpose()?;
         let (real, id) = (Arc::new(child::Thread::launch()?), self.programs.next_space());
@@ -111,7 +115,8 @@ impl Kernel {
         let random = [rng.bits().to_le_bytes(), rng.bits().to_le_bytes()].concat();
         let (pid, file) = (self.pid(here), image.inode.expect("it has been read"));
         let is_confined = self.resources(here, pid).no_new_privileges;
-        let who = self.credentials().after_exec(self.fs[file].owner, self.fs[file].mode, is_confined);
+        let who =
+            self.credentials().after_exec(self.fs[file].owner, self.fs[file].mode, is_confined);
         let stack = build_stack(&mut image, path, &random, &program, linker.as_ref(), &who);
         let top = STACK.end - stack.len();
         memory.map_zeros(STACK, libc::PROT_READ | libc::PROT_WRITE)?;
@@ -148,6 +153,7 @@ impl Kernel {
         (process.has_executed, process.resources.dumpable, process.resources.barriers) =
             (true, true, 0);
         (process.resources.keeps_capabilities, process.read_time) = (false, super::READ_TIME);
+        process.is_loading = true;
         let parent = process.parent;
         self.delete_timers(pid, |id| id >= 0);
         self.close_on_exec(pid);

@@ -1,7 +1,7 @@
 //! Jobs: commands that run beside a machine's own program, and whose end does not stop it.
 
 use super::Program;
-use crate::id::{Id, Pid, local_pid};
+use crate::id::{Id, Pid};
 use crate::state::Kernel;
 use std::collections::BTreeMap;
 use std::os::unix::process::ExitStatusExt as _;
@@ -14,13 +14,8 @@ pub struct Job {
     pid: Pid,
     /// The incarnation of its machine, since a container's pids repeat.
     incarnation: u32,
-}
-
-impl Job {
-    /// Returns whether it is PID 1 of a container.
-    pub(super) fn is_init(self) -> bool {
-        local_pid(self.pid) == 1
-    }
+    /// Whether it stands for its container's own program.
+    pub(super) is_entrypoint: bool,
 }
 
 #[derive(Default)]
@@ -67,7 +62,8 @@ impl Kernel {
         is_quiet: bool,
     ) -> Result<Job, String> {
         let pid = self.start_process(machine, program, program.is_init)?;
-        let job = Job { pid, incarnation: self.machines[machine.0].incarnation };
+        let incarnation = self.machines[machine.0].incarnation;
+        let job = Job { pid, incarnation, is_entrypoint: program.is_init };
         self.programs.process(pid).job = Some(job);
         self.programs.jobs.open.insert(job, Open { is_quiet, ..Open::default() });
         Ok(job)

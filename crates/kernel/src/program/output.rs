@@ -1,6 +1,5 @@
 //! The standard output and standard error of programs, which are logged line by line.
 
-use super::Job;
 use crate::id::Pid;
 use crate::log::Activity;
 use crate::os::files::write_stream;
@@ -50,7 +49,7 @@ impl Kernel {
                 write_stream(libc::STDERR_FILENO, part.as_bytes());
             }
         }
-        if job.is_none_or(Job::is_init) {
+        if job.is_none_or(|job| job.is_entrypoint) {
             let last = self.programs.last_lines.entry(machine).or_default();
             last.drain(..(last.len() + 1).saturating_sub(LAST_LINES));
             last.push(text.clone());

@@ -1,8 +1,8 @@
 //! Starts the first process of a machine's program, or of a job.
 
 use super::exec::{Image, Launched};
-use super::{Process, Task};
 use super::signals::Info;
+use super::{Process, Task};
 use crate::credentials::{Credentials, Ownership};
 use crate::descriptor::Kind;
 use crate::errno::{Errno, Stop, SysResult, fail};
@@ -49,7 +49,14 @@ impl Program {
         let arguments = std::iter::once(command.get_program()).chain(command.get_args());
         let directory = command.get_current_dir().map_or(home.to_owned(), |it| home.join(it));
         let arguments = arguments.map(OsStr::to_owned).collect();
-        Self { arguments, environment, directory, streams: Vec::new(), credentials: None, is_init: false }
+        Self {
+            arguments,
+            environment,
+            directory,
+            streams: Vec::new(),
+            credentials: None,
+            is_init: false,
+        }
     }
 
     /// Makes it run in a container, as a user with these supplementary groups.
@@ -89,9 +96,9 @@ impl Kernel {
         Ok(())
     }
 
-    /// Asks a machine's program to stop. Unless `passes_shell`, a container's PID 1 gets the signal.
+    /// Asks a machine's program to stop. Unless `passes_shell`, only its first process is asked.
     pub(crate) fn request_stop(&mut self, machine: Id, signal: i32, passes_shell: bool) {
-        let init = self.machines[machine.0].pids.init();
+        let init = self.machines[machine.0].pids.entrypoint();
         let Some(first) = init.or(self.programs.first.get(&machine).copied()) else { return };
         if !self.programs.processes.contains_key(&first) {
             return;
@@ -150,7 +157,7 @@ impl Kernel {
         is_first: bool,
     ) -> Result<Pid, String> {
         programs_are_supported()?;
-        let init = self.machines[machine.0].pids.init().filter(|_| is_first);
+        let init = self.machines[machine.0].pids.entrypoint().filter(|_| is_first);
         if let Some(container) = init.and(self.fs.containers.of_machine(machine)) {
             self.start_container(container);
         }
@@ -196,7 +203,8 @@ impl Kernel {
         let thread = self.spawn(here);
         let started = self.machines[here.0].monotonic(self.now);
         let process = Process::new(here, pid, started, image, space);
-        self.programs.processes.insert(pid, Process { is_init: init.is_some(), ..process });
+        let is_init = self.machines[here.0].pids.init() == Some(pid);
+        self.programs.processes.insert(pid, Process { is_init, is_loading: true, ..process });
         self.programs.add_task(thread, Task { name, ..Task::new(pid, pid, real, registers) });
         for file in &streams {
             self.descriptors.duplicate(*file, here, 0, false);

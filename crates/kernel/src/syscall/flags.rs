@@ -167,7 +167,7 @@ tables! {
         PR_GET_TSC 25 Modelled, "The time-stamp counter is readable.";
         PR_SET_TSC 26 Modelled, "It can stay readable. Turning it off is unknown.";
         PR_GET_SECUREBITS 27 Stored, "It shows `PR_SET_KEEPCAPS`.";
-        PR_SET_SECUREBITS 28 Modelled, "It needs `CAP_SETPCAP`. Only `SECBIT_KEEP_CAPS` can be set.";
+        PR_SET_SECUREBITS 28 Modelled, "It needs `CAP_SETPCAP`. Only `SECBIT_KEEP_CAPS` exists.";
         PR_SET_TIMERSLACK 29 Stored, "A timer may always fire on time.";
         PR_GET_TIMERSLACK 30 Stored, "It reads the slack.";
         PR_TASK_PERF_EVENTS_DISABLE 31 NoEffect, "No process has performance counters.";

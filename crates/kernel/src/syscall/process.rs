@@ -38,7 +38,7 @@ pub(super) fn getppid(_: &mut Call<'_>) -> SysResult {
 
 pub(super) fn uname(call: &mut Call<'_>, buffer: Addr) -> SysResult {
     const FIELD_LEN: usize = 65;
-    let name = &call.kernel.machines[call.here.0].name;
+    let name = &call.kernel.machines[call.here.0].hostname;
     let fields = ["Linux", name, "6.1.0", "#1 SMP", std::env::consts::ARCH, "(none)"];
     let mut bytes = [0; 6 * FIELD_LEN];
     for (to, field) in bytes.chunks_mut(FIELD_LEN).zip(fields) {

@@ -94,8 +94,9 @@ pub(super) fn set_all<const IS_USER: bool>(
     saved: u32,
 ) -> SysResult {
     let (old, is_privileged) = ids(call, IS_USER);
-    let [real, effective, saved] = [(real, old.real), (effective, old.effective), (saved, old.saved)]
-        .map(|(new, old)| if new == UNCHANGED { old } else { new });
+    let [real, effective, saved] =
+        [(real, old.real), (effective, old.effective), (saved, old.saved)]
+            .map(|(new, old)| if new == UNCHANGED { old } else { new });
     if !is_privileged && ![real, effective, saved].into_iter().all(|id| old.contains(id)) {
         return fail(EPERM);
     }
@@ -162,7 +163,8 @@ pub(super) fn capget(call: &mut Call<'_>, header: Addr, sets: Addr) -> SysResult
     for half in 0..2 {
         let [effective, permitted, inheritable] =
             [of.effective, of.permitted, of.inheritable].map(|set| (set >> (32 * half)) as u32);
-        call.memory.put(sets.offset(half * Sets::SIZE), &Sets { effective, permitted, inheritable })?;
+        call.memory
+            .put(sets.offset(half * Sets::SIZE), &Sets { effective, permitted, inheritable })?;
     }
     Ok(0)
 }
@@ -175,7 +177,8 @@ pub(super) fn capset(call: &mut Call<'_>, header: Addr, sets: Addr) -> SysResult
     let (low, high): (Sets, Sets) =
         (call.memory.get(sets)?, call.memory.get(sets.offset(Sets::SIZE))?);
     let join = |low, high| (u64::from(high) << 32 | u64::from(low)) & ((1 << CAPABILITIES) - 1);
-    let (effective, permitted) = (join(low.effective, high.effective), join(low.permitted, high.permitted));
+    let (effective, permitted) =
+        (join(low.effective, high.effective), join(low.permitted, high.permitted));
     let (inheritable, old) = (join(low.inheritable, high.inheritable), call.kernel.credentials());
     let may_inherit = old.bounding & if old.has(CAP_SETPCAP) { u64::MAX } else { old.permitted };
     if permitted & !old.permitted != 0
@@ -208,7 +211,9 @@ pub(super) fn prctl(call: &mut Call<'_>, option: i32, argument: usize, extra: us
         (_, libc::PR_CAP_AMBIENT_CLEAR_ALL) if extra == 0 => update(call, |own| own.ambient = 0),
         (_, libc::PR_CAP_AMBIENT_IS_SET) => Ok((own.ambient & bit != 0).into()),
         (_, libc::PR_CAP_AMBIENT_LOWER) => update(call, |own| own.ambient &= !bit),
-        (_, libc::PR_CAP_AMBIENT_RAISE) if own.permitted & own.inheritable & bit == 0 => fail(EPERM),
+        (_, libc::PR_CAP_AMBIENT_RAISE) if own.permitted & own.inheritable & bit == 0 => {
+            fail(EPERM)
+        }
         (_, libc::PR_CAP_AMBIENT_RAISE) => update(call, |own| own.ambient |= bit),
         _ => fail(EINVAL),
     }

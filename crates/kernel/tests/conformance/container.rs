@@ -2,7 +2,9 @@
 //! and `chroot`. The root holds this test binary, its libraries and the files of [`LAYOUT`].
 
 use crate::program::assert_same;
-use kernel::{Config, Container, ImageEntry, ImageNode, Ownership, Program, Storage, Volume, control};
+use kernel::{
+    Config, Container, ImageEntry, ImageNode, Ownership, Program, Storage, Volume, control,
+};
 use std::collections::BTreeMap;
 use std::fs;
 use std::net::Ipv4Addr;
@@ -72,10 +74,17 @@ fn simulated(root: &Path, command: &Command) -> String {
     let volumes = [("/data", false), ("/ro", true)].map(|(path, is_read_only)| Volume {
         path: path.to_owned(),
         storage: Storage::Disk,
-        host: None,
+        contents: kernel::Contents::Image,
         is_read_only,
     });
-    let container = Container { files: nodes.leak(), volumes: volumes.into(), directory: "/".into() };
+    let container = Container {
+        files: nodes.leak(),
+        volumes: volumes.into(),
+        directory: "/".into(),
+        hostname: "server".into(),
+        is_read_only: false,
+        has_init: false,
+    };
     let deadline = Some(Duration::from_secs(120));
     let seen = kernel::simulate(Config { deadline, ..Config::default() }, || {
         let machine = control::machine(Ipv4Addr::new(10, 1, 0, 0), "server");
@@ -84,7 +93,8 @@ fn simulated(root: &Path, command: &Command) -> String {
         let program = Program::new(command, "/".as_ref());
         control::run(machine, &program.in_container(id, Ownership::default(), &[]))?;
         kernel::exited(None);
-        fs::read_to_string(root.join("tmp/result")).or(Err(control::last_output(machine).join("\n")))
+        fs::read_to_string(root.join("tmp/result"))
+            .or(Err(control::last_output(machine).join("\n")))
     });
     seen.unwrap_or_else(|halt| panic!("{halt}")).unwrap_or_else(|why| panic!("{why}"))
 }
@@ -115,7 +125,11 @@ pub fn compare(body: fn(&mut Vec<String>)) {
 
     let mut real = Command::new("unshare");
     real.args(["-mpf", "sh", "-ec", &format!("umask 022{ENTER}"), "sh", "/test"]);
-    let output = real.args(command.get_args()).env(INSIDE, "1").current_dir(&root).output().unwrap();
+    let output =
+        real.args(command.get_args()).env(INSIDE, "1").current_dir(&root).output().unwrap();
     let error = |_| panic!("{}", String::from_utf8_lossy(&output.stderr));
-    assert_same(&simulated, &fs::read_to_string(root.path().join("tmp/result")).unwrap_or_else(error));
+    assert_same(
+        &simulated,
+        &fs::read_to_string(root.path().join("tmp/result")).unwrap_or_else(error),
+    );
 }

@@ -322,10 +322,13 @@ impl Engine for Processes {
     fn inputs(&self, case: &str) -> BTreeMap<String, String> {
         let mut inputs = execution::disk_hashes();
         inputs.extend(self.source.clone());
-        for (name, value) in self.options.variables {
+        let variables =
+            self.options.variables.iter().map(|(it, value)| (format!("the variable {it}"), value));
+        let hashed = self.options.hashed.iter().map(|(name, value)| ((*name).to_owned(), value));
+        for (name, value) in variables.chain(hashed) {
             // With 16 bits, a change is noticed but a secret cannot be guessed.
             let hash = value.bytes().fold(0, |hash, byte| node::mix(hash, byte.into())) >> 48;
-            inputs.push((format!("the variable {name}"), hash));
+            inputs.push((name, hash));
         }
         if self.has_programs.load(Ordering::Relaxed) {
             let paths = self.input_paths(case).into_iter().filter(|(path, _)| path != LINKER_CACHE);

@@ -111,6 +111,8 @@ impl From<Outcome> for Ran {
 pub(crate) struct ImageName {
     pub(crate) source: String,
     pub(crate) user: Option<String>,
+    /// Its name in saved cases.
+    pub(crate) label: String,
 }
 
 /// The first message to a fork server.

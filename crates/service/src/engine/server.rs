@@ -50,7 +50,9 @@ pub fn answer(body: Body<'_>) -> io::Result<()> {
         Some((Opening::Prepare, _)) => {
             let declared = execution::declare(NAME, body, server.options, None, None);
             let (names, disks) = execution::export_disks();
-            return server.host.send(&declared.map(|_| (names, execution::export_images())), &disks);
+            return server
+                .host
+                .send(&declared.map(|_| (names, execution::export_images())), &disks);
         }
     }
     // The host waits for this. Otherwise this process could buffer a request meant for a child.

@@ -106,6 +106,8 @@ pub enum Fact {
     Drawn(ServiceKind),
     /// Such a fault took effect.
     Hit(ServiceKind),
+    /// The report should give this warning.
+    Warning(String),
     /// An operation ended under faults that must not make it fail.
     Available,
     /// The body injected a fault.
@@ -156,7 +158,9 @@ impl Fact {
         match self {
             Unchecked(text) | Assumed(text) | Unsimulated(text) | Unjudged(text)
             | Required(text) | Buggify(text) | Fallback(text) | StrayWrite(text)
-            | Unreachable(text) | KeepsExiting(text) | Duplicated(text) => Some(text),
+            | Unreachable(text) | KeepsExiting(text) | Duplicated(text) | Warning(text) => {
+                Some(text)
+            }
             SlowRecovery | UnjudgedHistory | Effect | ScriptedFault | Unanswered | IoError
             | DiskWrite | Traffic | Program | Closure | Ignored | Undecided | Drawn(_) | Hit(_)
             | Available => None,

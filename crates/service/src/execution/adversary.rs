@@ -125,6 +125,7 @@ pub(super) fn drive(shared: &SharedRun) {
                 act(&mut *state, Act::Heal);
                 state.finish_rollout();
             }
+            Some(Due::Act(Act::Strike(fault))) => state.strike_or_postpone(fault),
             Some(Due::Act(due)) => act(&mut *state, due),
             Some(Due::LoseFailedSync(fault)) => state.lose_failed_sync(fault),
             Some(Due::ServiceFault(id)) => state.strike_service_fault(id),
@@ -179,6 +180,25 @@ impl State {
                 self.later(at, Act::Strike(fault));
             }
         }
+    }
+
+    fn strike_or_postpone(&mut self, fault: usize) {
+        let sheltered = (fault < self.faults.plan.len()).then(|| self.faults.plan.fault(fault));
+        let until = sheltered.and_then(|fault| match fault.kind {
+            Kind::Crash { node, .. } | Kind::Restart { node } => {
+                self.machines.get(node.index())?.sheltered_until()
+            }
+            _ => None,
+        });
+        match until {
+            Some(at) => self.later(at, Act::Strike(fault)),
+            None => act(self, Act::Strike(fault)),
+        }
+    }
+
+    /// Returns whether a fault that begins now hits a call. Without a workload, every fault counts.
+    pub(super) fn is_busy(&self) -> bool {
+        self.clients.open > 0 || self.options.has_no_workload
     }
 
     /// Ends the start of a system. Faults that are overdue are injected at once.
@@ -412,7 +432,7 @@ impl Cluster for State {
             Change::Disk(node) => self.set_disk(node),
             Change::Pause(node) => {
                 control::pause(self.machines[node.index()].id, true);
-                if self.clients.open > 0 {
+                if self.is_busy() {
                     self.faults.plan.count(Faults::of(&[FaultKind::Pause]));
                 }
             }
@@ -422,9 +442,7 @@ impl Cluster for State {
     fn note_fault(&mut self, what: EventKind, node: NodeId, fault: usize) {
         let Fault { id, kind, .. } = self.faults.plan.fault(fault).clone();
         let begins = what == EventKind::Fault;
-        if begins
-            && (LASTING.has(kind.kind()) || kind.kind() == FaultKind::Cut && self.clients.open > 0)
-        {
+        if begins && (LASTING.has(kind.kind()) || kind.kind() == FaultKind::Cut && self.is_busy()) {
             self.faults.plan.effective(fault);
         }
         let origin = self.faults.origins.get(self.faults.plan.origin(fault));

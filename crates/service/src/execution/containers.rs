@@ -5,7 +5,7 @@ use super::state::{SharedRun, State};
 use crate::container::{Container, Mount};
 use checkers::Verdict;
 use explorer::output::describe_output;
-use kernel::{ContainerId, Program, Storage, Volume, control};
+use kernel::{ContainerId, Contents, Program, Storage, Volume, control};
 use node::NodeId;
 use std::future::poll_fn;
 use std::path::Path;
@@ -58,9 +58,15 @@ fn command_of(words: &[String]) -> Option<Command> {
     Some(command)
 }
 
-fn volume_of(Mount { path, host, is_memory, shared, is_read_only }: Mount) -> Volume {
-    let own = if is_memory { Storage::Memory } else { Storage::Disk };
-    Volume { path, storage: shared.map_or(own, Storage::Shared), host, is_read_only }
+fn volume_of(Mount { path, host, bytes, is_memory, shared, is_read_only }: Mount) -> Volume {
+    let storage = match shared {
+        Some((name, true)) => Storage::Published(name),
+        Some((name, false)) => Storage::Shared(name),
+        None if is_memory => Storage::Memory,
+        None => Storage::Disk,
+    };
+    let contents = host.map(Contents::Host).or(bytes.map(Contents::Bytes));
+    Volume { path, storage, contents: contents.unwrap_or(Contents::Image), is_read_only }
 }
 
 impl Contained {
@@ -70,7 +76,8 @@ impl Contained {
         hostname: String,
         own: &Container,
     ) -> Result<Self, String> {
-        let image = find_image(own).ok_or("name its image in every run, before the clients start")?;
+        let image =
+            find_image(own).ok_or("name its image in every run, before the clients start")?;
         let (own, defaults) = (own.clone(), image.defaults.clone());
         let is_replaced = |volume: &Mount| {
             own.mounts.iter().any(|it| Path::new(&it.path) == Path::new(&volume.path))
@@ -85,11 +92,26 @@ impl Contained {
             signal.to_uppercase().trim_start_matches("SIG") == *name || signal == number.to_string()
         };
         let stop_signal = SIGNALS.into_iter().find(is_it);
-        let root = kernel::Container { files: image.files, volumes, directory: directory.clone() };
+        let hostname = own.hostname.filter(|_| machine.is_some()).unwrap_or(hostname);
+        let root = kernel::Container {
+            files: image.files,
+            volumes,
+            directory: directory.clone(),
+            hostname: hostname.clone(),
+            is_read_only: own.is_read_only,
+            has_init: own.has_init,
+        };
         Ok(Self {
-            stop_signal: stop_signal.ok_or(format!("the stop signal {signal:?} is not supported"))?,
+            stop_signal: stop_signal
+                .ok_or(format!("the stop signal {signal:?} is not supported"))?,
             id: control::container(machine, root)?,
-            arguments: own.entrypoint.or(defaults.entrypoint).into_iter().chain(command).flatten().collect(),
+            arguments: own
+                .entrypoint
+                .or(defaults.entrypoint)
+                .into_iter()
+                .chain(command)
+                .flatten()
+                .collect(),
             variables: [defaults.variables, own.variables].concat(),
             health_check: own.health_check.or(defaults.health_check).unwrap_or_default(),
             image,
@@ -161,6 +183,10 @@ impl SharedRun {
         let (name, machine) = (state.name(node), &mut state.machines[node.index()]);
         let is_unused = machine.code.is_none() && machine.container.is_none();
         assert!(is_unused && machine.setup_steps == 0, "{name}: call `use_container` first, once");
+        if let Some(address) = container.address {
+            machine.ip = address;
+            control::set_ip(machine.id, address);
+        }
         match Contained::new(Some(machine.id), name.clone(), container) {
             Ok(container) => machine.container = Some(container),
             Err(why) => state.found(Verdict::Unknown(format!("{name}: {why}"))),

@@ -154,7 +154,12 @@ impl State {
     /// Describes a call of `exit` or a fatal signal, with a program's last lines of output.
     fn describe_exit(&mut self, node: NodeId, status: Option<i32>) -> Exit {
         let how = status.map_or("by `exit`".into(), |code| format!("with status {code}"));
+        let is_service =
+            self.options.client_kind.is_system() && self.machines[node.index()].container.is_some();
         let hint = match (&self.machines[node.index()].code, status) {
+            (Some(Code::Program(_)), Some(0)) if is_service => {
+                " (a one-off task needs `job = true`)"
+            }
             (Some(Code::Program(_)), Some(0)) => " (a program must stay in the foreground)",
             _ => "",
         };

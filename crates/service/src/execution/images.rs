@@ -38,7 +38,12 @@ fn images() -> MutexGuard<'static, Images> {
 }
 
 fn name_of(container: &Container) -> ImageName {
-    ImageName { source: container.image.clone(), user: container.user.clone() }
+    let Container { image, user, label, .. } = container;
+    ImageName {
+        source: image.clone(),
+        user: user.clone(),
+        label: label.as_ref().unwrap_or(image).clone(),
+    }
 }
 
 /// Returns a container's image if it is loaded, and otherwise notes that it is missing.
@@ -87,7 +92,7 @@ pub(crate) fn import_images(ids: Vec<(ImageName, String)>) -> Result<(), String>
 pub(crate) fn image_inputs() -> Vec<(String, String)> {
     let entry = |(name, image): (&ImageName, &&Image)| {
         let digest = image.registry_digest.iter().map(|digest| format!(" {digest}"));
-        (explorer::repro::image_input(&name.source), image.id.clone() + &digest.collect::<String>())
+        (explorer::repro::image_input(&name.label), image.id.clone() + &digest.collect::<String>())
     };
     images().loaded.iter().map(entry).collect()
 }
@@ -109,12 +114,13 @@ mod cache {
     /// Reads an image by its id, or else as the pinned case has recorded it, or else by its name.
     pub(super) fn read(name: &ImageName, id: Option<&str>) -> Result<Image, String> {
         let cache = Cache::user().map_err(|error| error.to_string())?;
-        let recorded = id.map(str::to_owned).map_or_else(|| pinned(&name.source), |it| Ok(Some(it)))?;
+        let recorded =
+            id.map(str::to_owned).map_or_else(|| pinned(&name.label), |it| Ok(Some(it)))?;
         let found = find(&cache, &name.source, recorded.as_deref());
         let image = found.map_err(|error| error.to_string())?.ok_or_else(|| {
             let (source, cache) = (&name.source, cache.path().display());
             format!(
-                "the recorded version of {source} is neither in {cache} nor in a registry: its id is {}",
+                "the recorded version of {source} is neither in {cache} nor in a registry: {}",
                 recorded.unwrap_or_default()
             )
         })?;
@@ -130,7 +136,11 @@ mod cache {
     }
 
     /// Finds an image. Returns `None` if the `recorded` one is nowhere.
-    fn find(cache: &Cache, name: &str, recorded: Option<&str>) -> Result<Option<image::Image>, Error> {
+    fn find(
+        cache: &Cache,
+        name: &str,
+        recorded: Option<&str>,
+    ) -> Result<Option<image::Image>, Error> {
         let load = |name: &str| {
             let source = Source::parse(name, "".as_ref())?;
             cache.load(&source, &mut |line| eprintln!("  image    {line}"))

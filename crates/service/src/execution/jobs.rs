@@ -94,7 +94,9 @@ impl SharedRun {
 pub(super) fn show(command: &Command) -> String {
     let words: Vec<_> = std::iter::once(command.get_program()).chain(command.get_args()).collect();
     let words = match words[..] {
-        [shell, flag, script] if (shell == "sh" || shell == "/bin/sh") && flag == "-c" => vec![script],
+        [shell, flag, script] if (shell == "sh" || shell == "/bin/sh") && flag == "-c" => {
+            vec![script]
+        }
         _ => words,
     };
     let line = words.join(OsStr::new(" ")).to_string_lossy().replace(char::is_control, " ");

@@ -51,6 +51,8 @@ pub(super) struct Machine {
     /// How long its program has to exit after `SIGTERM`. If `None`, the program is killed at once.
     pub(super) grace: Option<Duration>,
     pub(super) stopping: Option<Stopping>,
+    /// Whether a generated crash waits until its latest restart is over.
+    pub(super) is_sheltered: bool,
     pub(super) up: bool,
     pub(super) incarnation: u32,
     /// When its latest process has started.
@@ -95,6 +97,12 @@ impl Machine {
         self.ready_at = self.ready_at.max(kernel::now() + self.startup_time);
     }
 
+    /// Returns the time until which no generated crash may hit it, if that lies ahead.
+    pub(super) fn sheltered_until(&self) -> Option<u64> {
+        let end = self.started_at + self.startup_time;
+        (self.is_sheltered && self.up && self.incarnation > 1 && kernel::now() < end).then_some(end)
+    }
+
     /// Returns whether the process is running, or the machine has no code to run.
     pub(super) fn is_started(&self) -> bool {
         self.up || self.code.is_none()
@@ -117,7 +125,7 @@ impl SharedRun {
     pub(super) fn boot(&self, id: NodeId) {
         let (machine, code) = {
             let mut state = self.state();
-            let busy = state.clients.open > 0;
+            let busy = state.is_busy();
             let (events, machine) = (state.trace.events.len(), &mut state.machines[id.index()]);
             let can_start = !machine.up && !machine.scripted.is_stopped;
             let Some(code) = machine.next_code().filter(|_| can_start) else { return };
@@ -199,6 +207,7 @@ impl State {
             is_wiped: false,
             grace: None,
             stopping: None,
+            is_sheltered: false,
             up: false,
             incarnation: 0,
             started_at: 0,

@@ -11,7 +11,7 @@ use crate::trial::Machine;
 use kernel::control;
 use node::NodeId;
 use std::path::PathBuf;
-use std::process::Command;
+use std::process::{Command, Output};
 use std::time::Duration;
 use world::Faults;
 use world::parts::{ServiceKind, nanos};
@@ -120,6 +120,27 @@ impl Driver {
         let entrypoint = self.0.state().entrypoint(node);
         let Some(command) = entrypoint else { return std::future::pending().await };
         command
+    }
+
+    /// Runs a command to its end as a machine's program, which is not restarted.
+    pub async fn run_once(&self, node: NodeId, command: &Command) -> Output {
+        let (machine, program) = {
+            let state = self.0.state();
+            (state.kernel_id(node), state.program(node, command).as_init())
+        };
+        let output = self.0.run_job(machine, &program, false).await;
+        control::crash(machine);
+        output
+    }
+
+    /// Makes each generated crash of a machine wait until its latest restart is over.
+    pub fn shelter(&self, node: NodeId) {
+        self.0.state().machines[node.index()].is_sheltered = true;
+    }
+
+    /// Records that any call of a client can be removed without changing its others.
+    pub fn note_independent_calls(&self) {
+        self.0.state().driven.reads_plan = true;
     }
 
     /// Like [`Machine::prepare`], with another command and another test of readiness.

@@ -5,6 +5,7 @@ mod client;
 mod http;
 mod proxy;
 mod script;
+pub(crate) mod template;
 mod turns;
 
 use crate::assertions::Assertions;
@@ -28,9 +29,6 @@ pub(crate) const HISTORY: &str = "/dev/tribunal/history.jsonl";
 /// The file to which `fault` writes its arguments.
 pub(crate) const COMMANDS: &str = "/dev/tribunal/faults";
 
-/// How long a command may run without faults, unless the file has a `finish_timeout`.
-const CALM_TIMEOUT: Duration = Duration::from_secs(15 * 60);
-
 /// The state that the commands of one run share.
 struct Run<'a> {
     file: &'a File,
@@ -38,6 +36,8 @@ struct Run<'a> {
     trial: &'a Trial,
     driver: &'a Driver,
     machines: &'a Machines<'a>,
+    assertions: &'a Assertions,
+    template: template::Template,
     /// The entrypoint of the workload's image.
     entrypoint: Option<Command>,
     history: RefCell<History>,
@@ -59,25 +59,31 @@ pub(crate) async fn run(
     if workload.has_clients() && workload.run.is_none() && entrypoint.is_none() {
         driver.refuse("[workload] needs the key `run`: its image has no command".into()).await
     }
-    let history = RefCell::default();
-    let run = Run { file, workload, trial, driver, machines, entrypoint, history };
+    let (history, template) = Default::default();
+    let run =
+        Run { file, workload, trial, driver, machines, assertions, template, entrypoint, history };
+    if let Some(name) = &workload.template {
+        run.start_template(name.get_ref()).await;
+    }
+    let has_template = workload.template.is_some();
     if let Some(setup) = &workload.setup {
-        run.within_limit("the workload's setup", run.exec(Role::Setup, Some(setup.get_ref()), 0)).await;
+        run.within_limit("the workload's setup", run.exec(Role::Setup, Some(setup.get_ref()), 0))
+            .await;
     }
     driver.report(Event::Start(Parts {
         clients: workload.has_clients() && !file.allow_unchecked.iter().any(|it| it == "clients"),
         checker: workload.check.is_some(),
-        only_script: !workload.has_clients() && workload.r#final.is_none(),
+        only_script: !workload.has_clients() && !has_template && workload.r#final.is_none(),
     }));
-    if !workload.has_clients() {
+    if !workload.has_clients() && !has_template {
         driver.hide_clients();
     }
     let faults = async {
         let clients = async |quotas: &[u16]| run.clients(quotas).await;
         let quotas = driver.clients(workload.clients(), clients).await;
-        match workload.r#final {
-            Some(_) => trial.heal().await,
-            None => driver.heal_briefly().await,
+        match workload.r#final.is_some() || has_template {
+            true => trial.heal().await,
+            false => driver.heal_briefly().await,
         }
         quotas
     };
@@ -89,8 +95,13 @@ pub(crate) async fn run(
     };
     machines.recover().await;
     driver.report(Event::Recovered);
-    if let Some(last) = &workload.r#final {
+    if workload.r#final.is_some() || has_template {
         driver.allow_recovery(workload.recovery_time.map(|it| it.0).unwrap_or_default()).await;
+    }
+    if has_template {
+        run.finish_template().await;
+    }
+    if let Some(last) = &workload.r#final {
         run.exec(Role::Final, Some(last.get_ref()), quotas.iter().sum()).await;
     }
     let history = run.history.borrow().clone();
@@ -116,7 +127,10 @@ impl Run<'_> {
         let busy = (0..).zip(quotas).filter(|(_, quota)| **quota > 0);
         let client = self.workload.run.as_ref().map(|it| it.get_ref().as_str());
         let client = client.or((!self.workload.has_clients()).then_some("true"));
-        let all = join_all(busy.map(|(id, quota)| self.exec(Role::Client(id), client, *quota)));
+        let all = join_all(busy.map(async |(id, quota)| match self.workload.template {
+            Some(_) => self.drive_template(id, *quota).await,
+            None => self.exec(Role::Client(id), client, *quota).await,
+        }));
         let all = join3(all, self.script(), self.driver.end_start());
         if self.driver.seed().is_some() {
             all.await;
@@ -131,6 +145,7 @@ impl Run<'_> {
         }
         let is_served = |client| self.driver.has_sent_to(client, began);
         if let Some(why) = self.driver.unreachable_listener()
+            && self.workload.template.is_none()
             && (self.driver.has_failures() || !(0..self.workload.clients()).any(is_served))
         {
             self.driver.refuse(why).await
@@ -152,13 +167,9 @@ impl Run<'_> {
         self.driver.end_scripted_faults();
     }
 
-    fn finish_timeout(&self) -> Duration {
-        self.file.finish_timeout.map_or(CALM_TIMEOUT, |time| time.0)
-    }
-
     /// Limits the time of something that no fault but an early crash can hit.
     async fn within_limit(&self, name: &str, work: impl Future) {
-        let limit = self.finish_timeout();
+        let limit = self.file.finish_timeout();
         if timeout(limit, work).await.is_err() {
             if self.driver.has_crashed_early() {
                 let why = format!("{name} is still running after {limit:?}");

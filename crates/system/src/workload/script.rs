@@ -68,7 +68,7 @@ impl Run<'_> {
             ["wait-ready", name] => self.machines.await_ready(self.member(name)?).await,
             ["wait-for-output", name, text] => {
                 // This must end before the script's own time does.
-                let limit = self.finish_timeout() * 2 / 3;
+                let limit = self.file.finish_timeout() * 2 / 3;
                 self.driver.await_line(self.member(name)?.id, text, limit).await;
                 let sent = nanos(self.driver.now());
                 self.driver.report(Event::Reply { to: Role::Script, sent });

@@ -20,7 +20,7 @@ pub(super) struct Turns<'a> {
     pub(super) count: u16,
     taken: Cell<u16>,
     /// The call that it has taken last, until an operation uses that.
-    ready: RefCell<Option<Turn>>,
+    pub(super) ready: RefCell<Option<Turn>>,
     /// The id of its first call, until it reads the plan.
     first: Cell<Option<u32>>,
     pub(super) reads_plan: Cell<bool>,
@@ -40,7 +40,7 @@ impl<'a> Turns<'a> {
     }
 
     /// Takes the next call, and returns its id. With `waits`, first waits for its time.
-    async fn advance(&self, waits: bool) -> Option<u32> {
+    pub(super) async fn advance(&self, waits: bool) -> Option<u32> {
         let (driver, nth) = (self.run.driver, self.taken.get());
         self.ready.take().into_iter().for_each(|unused| driver.skip(unused));
         let client = self.client.filter(|_| nth < self.count)?;

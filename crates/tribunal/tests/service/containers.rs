@@ -16,7 +16,8 @@ const ARCHIVE: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/container.tar");
 fn a_container_is_prepared_once_and_runs_commands() {
     let name = "service::containers::a_container_is_prepared_once_and_runs_commands";
     if std::env::var_os("TRIBUNAL_ROLE").is_none() {
-        let layer = Layer::new().program("bin/sh", "/bin/sh").program("bin/sleep", "/usr/bin/sleep");
+        let layer =
+            Layer::new().program("bin/sh", "/bin/sh").program("bin/sleep", "/usr/bin/sleep");
         let script = "trap exit TERM; echo $$ $0 $WORD >>/data/starts; : >/run/up; \
                       while :; do sleep 1; done";
         let settings = serde_json::json!({"Entrypoint": ["sh", "-c", script], "Cmd": ["image"]});
@@ -36,10 +37,13 @@ fn a_container_is_prepared_once_and_runs_commands() {
         app.prepare().await;
         app.run_entrypoint();
         app.wait_until_healthy().await;
-        trial.clients(1, || proptest::strategy::Just(0), async |_, _: u8| Ok::<_, Failure>(())).await;
+        trial
+            .clients(1, || proptest::strategy::Just(0), async |_, _: u8| Ok::<_, Failure>(()))
+            .await;
         let starts = std::fs::read_to_string(app.folder().join("data/starts")).expect("a file");
         assert_eq!(starts, "1 own set\n".repeat(2));
-        let inside = app.exec(Command::new("sh").args(["-c", "[ $$ != 1 ] && [ ! -e /usr/bin ]"])).await;
+        let inside =
+            app.exec(Command::new("sh").args(["-c", "[ $$ != 1 ] && [ ! -e /usr/bin ]"])).await;
         assert!(inside.expect("it is up").status.success());
         Verdict::Holds
     };

@@ -68,5 +68,5 @@ fn a_passed_variable_is_an_input_and_is_not_saved() {
 #[test]
 fn a_compose_file_gets_advice() {
     let project = Project::empty().with("compose.yaml", "services:\n  db:\n    image: redis\n");
-    project.expect("test compose.yaml", 65, &["[machines.db]", "`depends_on`"]);
+    project.expect("test compose.yaml", 65, &["tribunal init --compose"]);
 }

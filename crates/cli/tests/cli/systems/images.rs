@@ -8,7 +8,7 @@ use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::os::unix::process::CommandExt as _;
 
-const PROGRAMS: &str = "cat chown getent id ls mkdir mv rm setpriv sleep stat sync";
+const PROGRAMS: &str = "cat chown getent id ls mkdir mv rm setpriv sleep stat sync uname";
 
 /// Refuses to start if the process in its pid file exists.
 const STALE_PID: &str = r#"
@@ -25,7 +25,8 @@ count=$(cat /data/count) promised=$(cat $TRIBUNAL_PROJECT/promised 2>/dev/null |
 [ "${count:-0}" -ge "${promised:-0}" ] && kept=true || kept=false
 assert always true true $kept durable
 while sleep 0.2; do
-  count=$((count + 1)); echo $count >/data/new; $SYNC /data/new; mv /data/new /data/count; $SYNC /data
+  count=$((count + 1)); echo $count >/data/new
+  $SYNC /data/new; mv /data/new /data/count; $SYNC /data
   echo $count >$TRIBUNAL_PROJECT/promised
 done
 "#;
@@ -56,12 +57,16 @@ fn project(settings: Value, start: &str, keys: &str, client: &str) -> Project {
 }
 
 fn with_faults(project: Project, kinds: &str) -> Project {
-    project.edit("tribunal.toml", "'none'\nseeds = 3\nshrink = false", &format!("'{kinds}'\nseeds = 8"));
+    project.edit(
+        "tribunal.toml",
+        "'none'\nseeds = 3\nshrink = false",
+        &format!("'{kinds}'\nseeds = 8"),
+    );
     project.set("fault_period = '2s'");
     project
 }
 
-fn saved_case(project: &Project) -> String {
+pub(super) fn saved_case(project: &Project) -> String {
     let saved = &files(&project.path("tests/repros"))[0];
     saved.strip_prefix(&project.0).expect("its own").display().to_string()
 }
@@ -75,11 +80,16 @@ fn the_settings_of_an_image_apply() {
     });
     let start = r#"echo "$$ $* $(id -u) $(id -G) $PWD $HOME $HOSTNAME $KEPT $REPLACED" >/tmp/seen
         sleep 5; : >/tmp/up; sleep 1d"#;
-    let client = "set -ex; [ -f /tribunal/app/tmp/up ]; [ \"$(cat /tribunal/app/tmp/seen)\" = \"$SEEN\" ]; checked";
+    let client = r#"cd /tribunal/app/tmp; set -ex; [ -f up ]; [ "$(cat seen)" = "$SEEN" ]
+        checked"#;
     let project = project(settings, start, "env.REPLACED = 'file'", client);
     project.set("env.SEEN = '1 first second 70 70 50 /new /home/app app image file'");
     project.expect("test", 0, &["HOLDS"]);
-    project.edit("tribunal.toml", "env.REPLACED", "command = ['third']\nuser = '0:5'\nenv.REPLACED");
+    project.edit(
+        "tribunal.toml",
+        "env.REPLACED",
+        "command = ['third']\nuser = '0:5'\nenv.REPLACED",
+    );
     project.edit("tribunal.toml", "second 70 70 50 /new /home/app", "third 0 5 /new /root");
     project.expect("test", 0, &["HOLDS"]);
     project.edit("tribunal.toml", "command = ['third']", "run = 'exec /start alone'");
@@ -92,10 +102,11 @@ fn each_machine_has_its_own_root() {
     let start = r#"set -x
         [ ! -e /usr/bin/env ] && [ ! -e /proc/../usr/bin/env ] && [ ! -e /tribunal/app-1 ] || exit 1
         [ ! -e $TRIBUNAL_PROJECT/../../usr/bin/env ] && [ -e $TRIBUNAL_PROJECT/client.sh ] || exit 1
-        for file in /run/mine /dev/shm/mine /etc/motd /etc/hosts /seed/file; do echo "# $HOSTNAME" >>$file; done
+        for file in /run/mine /dev/shm/mine /etc/motd /seed/file; do echo $HOSTNAME >>$file; done
+        echo >>/etc/hosts
         sleep 0.1
-        [ "$(cat /run/mine /dev/shm/mine)" = "$(printf '# %s\n' $HOSTNAME $HOSTNAME)" ]
-        [ "$(cat /seed/file)" = "host# $HOSTNAME" ] && [ "$(cat /etc/app.conf)" = host ] || exit 1
+        [ "$(cat /run/mine /dev/shm/mine)" = "$(printf '%s\n' $HOSTNAME $HOSTNAME)" ]
+        [ "$(cat /seed/file)" = host$HOSTNAME ] && [ "$(cat /etc/app.conf)" = host ] || exit 1
         if echo >/etc/app.conf || mkdir /proc/new; then exit 1; fi
         getent hosts app-1 app-2
         mkdir /data/own; chown app:staff /data/own
@@ -122,7 +133,8 @@ fn a_stale_pid_file_is_found_and_replays_for_another_user() {
         // The build directory may be closed to other users.
         fs::copy(command.get_program(), other.path("tribunal")).expect("a copy");
         std::os::unix::fs::chown(other.path(""), Some(65534), None).expect("a new owner");
-        command = crate::common::command(other.path("tribunal"), &Vec::from_iter(replay.split(' ')));
+        command =
+            crate::common::command(other.path("tribunal"), &Vec::from_iter(replay.split(' ')));
         command.env("TRIBUNAL_CACHE", other.path("cache")).current_dir(&other.0).uid(65534);
     }
     run(&mut command).exits(1).mentions(&[", as saved"]);
@@ -141,7 +153,8 @@ fn an_unsynced_write_is_lost_in_a_volume_and_in_the_writable_layer() {
     for volumes in [json!({"/data": {}}), json!({})] {
         let project = project(json!({"Volumes": volumes}), COUNTER, "env.SYNC = 'sync'", "sleep 1");
         let project = with_faults(project, "power_loss");
-        let digest = |line| json(&project.run(line).exits(0)).pop().expect("a report")["digest"].take();
+        let digest =
+            |line| json(&project.run(line).exits(0)).pop().expect("a report")["digest"].take();
         assert_eq!(digest("test --json --jobs 1"), digest("test --json --jobs 2"));
         project.edit("tribunal.toml", "'sync'", "':'");
         project.expect("test", 1, &["assertion / durable", "/data/"]);
@@ -197,7 +210,8 @@ fn prepare_runs_the_first_start_once_and_export_writes_what_changed() {
 #[test]
 fn the_workload_runs_in_an_image_and_an_image_needs_no_shell() {
     let project = Project::new(
-        "faults = 'none'\nseeds = 2\n[machines.app]\nimage = 'oci:layout:scratch'\nrun = '/nap 1d'\n\
+        "faults = 'none'\nseeds = 2\n\
+         [machines.app]\nimage = 'oci:layout:scratch'\nrun = '/nap 1d'\n\
          [workload]\nimage = 'oci:layout:client'\nclients = 2\n\
          final = '. $TRIBUNAL_PROJECT/functions.sh; [ -e /tmp/0 ] && checked'",
     );

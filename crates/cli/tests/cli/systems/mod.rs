@@ -7,6 +7,7 @@ mod blocks;
 mod builder;
 mod checks;
 mod ci;
+mod compose;
 mod edits;
 mod evidence;
 mod faults;

@@ -133,7 +133,7 @@ impl Kernel {
                 ))
             }
             "/proc/net/unix" => self.unix_sockets(here),
-            "/proc/sys/kernel/hostname" => text(format!("{}\n", machine.name)),
+            "/proc/sys/kernel/hostname" => text(format!("{}\n", machine.hostname)),
             "/proc/sys/kernel/random/boot_id" => {
                 uuid(Rng::at(seed, [here.0 as u64, machine.power_losses.into()]))
             }
@@ -155,10 +155,14 @@ impl Kernel {
         let mut mounts = vec![("0:3".to_owned(), "/dev/root", "ext4", "/".to_owned())];
         mounts.extend(system.map(|(kind, path)| ("0:2".into(), kind, kind, path.into())));
         let container = self.container();
-        for (path, inode) in container.iter().flat_map(|it| &it.mounts).filter(|it| it.0 != "/dev") {
+        for (path, inode) in container.iter().flat_map(|it| &it.mounts).filter(|it| it.0 != "/dev")
+        {
             let (inode, path) = (&self.fs[*inode], path.replace(' ', "\\040"));
-            let (source, kind) =
-                if inode.mount == Mount::System { ("tmpfs", "tmpfs") } else { ("/dev/vda", "ext4") };
+            let (source, kind) = if inode.mount == Mount::System {
+                ("tmpfs", "tmpfs")
+            } else {
+                ("/dev/vda", "ext4")
+            };
             mounts.push((format!("{VOLUME_MAJOR}:{}", inode.volume.0), source, kind, path));
         }
         mounts.extend(self.fs.disk_root(here).filter(|_| container.is_none()).map(|root| {

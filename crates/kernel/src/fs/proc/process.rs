@@ -68,7 +68,8 @@ impl Kernel {
             [] => directory(ENTRIES.split(' ').chain(thread.is_none().then_some("task"))),
             ["task"] if thread.is_none() => directory(tids.map(local_pid)),
             ["task", tid, ref rest @ ..] if thread.is_none() => {
-                let thread = self.find_thread(here, self.machines[here.0].pids.global(tid.parse().ok()?));
+                let thread =
+                    self.find_thread(here, self.machines[here.0].pids.global(tid.parse().ok()?));
                 let thread = thread.filter(|it| process.threads.contains(it))?;
                 return self.process_entry(pid, Some(thread), rest);
             }

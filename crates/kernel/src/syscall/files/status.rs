@@ -325,7 +325,8 @@ fn set_owner(call: &mut Call<'_>, inode: Option<Ino>, user: u32, group: u32) -> 
         if user & group != UNCHANGED {
             call.kernel.report_use(inode, libc::IN_ATTRIB);
         }
-        let (now, is_contained) = (call.kernel.timestamp(call.here), call.kernel.container().is_some());
+        let (now, is_contained) =
+            (call.kernel.timestamp(call.here), call.kernel.container().is_some());
         let inode = &mut call.kernel.fs[inode];
         inode.changed = now;
         if is_contained {

@@ -9,7 +9,7 @@ use libc::*;
 /// Replaces the ids among a call's arguments with those that the kernel uses.
 pub(super) fn arguments(pids: PidNamespace, number: i64, mut all: [usize; 6]) -> [usize; 6] {
     let positions: &[usize] = match number {
-        _ if pids.init().is_none() => &[],
+        _ if pids.entrypoint().is_none() => &[],
         SYS_kill | SYS_tkill | SYS_wait4 | SYS_getpgid | SYS_getsid | SYS_prlimit64 => &[0],
         SYS_sched_getaffinity | SYS_sched_getparam | SYS_sched_getscheduler => &[0],
         SYS_sched_setaffinity | SYS_sched_setparam | SYS_sched_setscheduler => &[0],
@@ -31,8 +31,8 @@ pub(super) fn arguments(pids: PidNamespace, number: i64, mut all: [usize; 6]) ->
 /// Returns a call's result as its caller sees it.
 pub(super) fn result(pids: PidNamespace, number: i64, value: usize) -> usize {
     match number {
-        SYS_getpid | SYS_gettid | SYS_getppid | SYS_getpgid | SYS_getsid | SYS_setsid | SYS_clone
-        | SYS_wait4 | SYS_set_tid_address => pids.local(value as i32) as usize,
+        SYS_getpid | SYS_gettid | SYS_getppid | SYS_getpgid | SYS_getsid | SYS_setsid
+        | SYS_clone | SYS_wait4 | SYS_set_tid_address => pids.local(value as i32) as usize,
         #[cfg(target_arch = "x86_64")]
         SYS_getpgrp | SYS_fork | SYS_vfork => pids.local(value as i32) as usize,
         _ => value,

@@ -90,7 +90,8 @@ pub(crate) fn shmctl(call: &mut Call<'_>, id: i32, command: i32, buffer: Addr) -
             call.memory.put(buffer, &Status { key, mode, len, creator, attachments, ..owned })?;
         }
         libc::IPC_SET => {
-            let (new, uid) = (call.memory.get::<Status>(buffer)?, call.kernel.credentials().user.effective);
+            let (new, uid) =
+                (call.memory.get::<Status>(buffer)?, call.kernel.credentials().user.effective);
             if [new.uid, new.gid] != [uid; 2] {
                 return unsupported("shmctl(IPC_SET) with another owner");
             }

@@ -83,7 +83,10 @@ impl Kernel {
             return self.suspend_spinner(thread);
         }
         self.programs.task(thread).spins = 0;
-        let is_linking = LINKER.contains(&registers.address(Rip).0);
+        let process = self.programs.process(self.pid_of(thread));
+        let is_in_linker = LINKER.contains(&registers.address(Rip).0);
+        let is_linking = is_in_linker && !process.image.has_libc_linker;
+        process.is_loading &= is_linking;
         match (trap.signal, trap.code) {
             (libc::SIGSYS, SYS_USER_DISPATCH) if trap.architecture == AUDIT_ARCH_X86_64 => {}
             (libc::SIGSYS, SYS_USER_DISPATCH) => return unsupported("a 32-bit system call"),

@@ -34,7 +34,8 @@ impl Credentials {
     /// Describes a process, or else nobody with the ids `missing`.
     fn of(kernel: &Kernel, pid: Pid, missing: i32) -> Self {
         let own = kernel.credentials_of(pid);
-        let [uid, gid] = [own.user, own.group].map(|it| if pid == 0 { missing } else { it.effective as i32 });
+        let [uid, gid] =
+            [own.user, own.group].map(|it| if pid == 0 { missing } else { it.effective as i32 });
         Self { pid: local_pid(pid), uid, gid }
     }
 }

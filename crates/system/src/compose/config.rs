@@ -1,0 +1,103 @@
+//! Reads a Compose file in its canonical form, through the user's tool.
+//!
+//! That resolves anchors, variables, `env_file`, `extends` and short forms. The result has secrets,
+//! so it is never saved.
+
+use explorer::output::one_line;
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output, Stdio};
+
+const TOOLS: [&[&str]; 3] = [&["docker", "compose"], &["docker-compose"], &["podman", "compose"]];
+
+/// The shell's variables that a tool needs. Any other could change the file unnoticed.
+const VARIABLES: [&str; 4] = ["PATH", "HOME", "DOCKER_CONFIG", "XDG_RUNTIME_DIR"];
+
+const PASS_ENV: &str = "A Compose file sees only `.env`, and the shell's variables in `pass_env`";
+
+pub(crate) struct Config {
+    pub(crate) document: Value,
+    /// The directory at which relative paths start.
+    pub(crate) directory: PathBuf,
+    pub(crate) warnings: Vec<String>,
+}
+
+/// Reads and merges Compose files, or reads their canonical form from one JSON file.
+pub(crate) fn read(files: &[PathBuf], passed: &BTreeMap<String, String>) -> Result<Config, String> {
+    let first = files.first().ok_or("expected a Compose file, such as \"compose.yaml\"")?;
+    let unreadable = |file: &Path, error| format!("{}: {error}", file.display());
+    for file in files {
+        std::fs::metadata(file).map_err(|error| unreadable(file, error))?;
+    }
+    let (json, warnings) = match files {
+        [file] if file.extension().is_some_and(|it| it == "json") => {
+            (std::fs::read(file).map_err(|error| unreadable(file, error))?, Vec::new())
+        }
+        _ => convert(files, passed)?,
+    };
+    let text = history::text::decode(json);
+    let mut document: Value = serde_json::from_str(text.trim_start_matches('\u{feff}'))
+        .map_err(|error| format!("this is not the JSON of `docker compose config`: {error}"))?;
+    if document["services"].as_object().is_none_or(|services| services.is_empty()) {
+        return Err("the Compose file has no services".to_owned());
+    }
+    unescape(&mut document);
+    let directory = std::path::absolute(first).map_err(|error| unreadable(first, error))?;
+    Ok(Config { document, directory: directory.with_file_name(""), warnings })
+}
+
+/// Returns the canonical form, and a warning for each variable that is not set.
+fn convert(
+    files: &[PathBuf],
+    passed: &BTreeMap<String, String>,
+) -> Result<(Vec<u8>, Vec<String>), String> {
+    for tool in TOOLS {
+        let run = |configure: &dyn Fn(&mut Command) -> &mut Command| {
+            let mut command = Command::new(tool[0]);
+            let inherited = VARIABLES.iter().filter_map(|it| Some((it, std::env::var_os(it)?)));
+            command.args(&tool[1..]).env_clear().envs(inherited).envs(passed).stdin(Stdio::null());
+            configure(&mut command).output()
+        };
+        let flags = || files.iter().flat_map(|file| ["--file".as_ref(), file.as_os_str()]);
+        let converted = run(&|it| it.args(flags()).args(["config", "--format", "json"]));
+        let Ok(Output { status, stdout, stderr }) = converted else { continue };
+        let stderr = String::from_utf8_lossy(&stderr).replace('\\', "");
+        if status.success() {
+            return Ok((stdout, unset_variables(&stderr)));
+        } else if run(&|it| it.arg("version")).is_ok_and(|output| output.status.success()) {
+            let why = stderr.trim().lines().last().unwrap_or_default();
+            let hint = match why {
+                _ if why.contains("variable") => format!(". {PASS_ENV}"),
+                _ if stderr.contains("--format") || stderr.contains("sage:") => {
+                    ". This needs version 2 of Docker Compose".to_owned()
+                }
+                _ => String::new(),
+            };
+            return Err(format!("`{} config` failed: {}{hint}", tool.join(" "), one_line(why)));
+        }
+    }
+    Err("a Compose file needs `docker compose`, `docker-compose` or `podman compose`: install one, \
+         or name a .json file with the output of `docker compose config --format json`"
+        .to_owned())
+}
+
+fn unset_variables(stderr: &str) -> Vec<String> {
+    let mut names: Vec<_> = stderr.split("\" variable is not set").collect();
+    names.pop();
+    let mut names: Vec<_> = names.iter().filter_map(|text| text.rsplit('"').next()).collect();
+    names.sort_unstable();
+    names.dedup();
+    let warning = format!("these variables are empty: {}. {PASS_ENV}", names.join(", "));
+    Vec::from_iter((!names.is_empty()).then_some(warning))
+}
+
+/// Replaces each `$$` by the `$` that it stands for.
+fn unescape(value: &mut Value) {
+    match value {
+        Value::String(text) => *text = text.replace("$$", "$"),
+        Value::Array(items) => items.iter_mut().for_each(unescape),
+        Value::Object(fields) => fields.values_mut().for_each(unescape),
+        _ => {}
+    }
+}

@@ -1,0 +1,98 @@
+//! Writes a first `tribunal.toml` for a Compose file, as `tribunal init --compose` does.
+
+use super::{config, service, table_name};
+use explorer::output::one_line;
+use explorer::subject::Error;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+/// The names under which Compose looks for its file, in its order.
+const NAMES: [&str; 4] =
+    ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
+
+/// Parts of the names of images whose first start initializes a database.
+const DATABASES: [&str; 8] =
+    ["postgres", "postgresql", "postgis", "pgvector", "timescaledb", "mysql", "mariadb", "mongo"];
+
+const CLIENT: &str = "tribunal_client.py";
+
+/// The files of a first test.
+pub struct Draft {
+    /// The path and the text of the `tribunal.toml`, and then those of its client.
+    pub files: [(PathBuf, String); 2],
+    /// The services that it runs.
+    pub services: Vec<String>,
+    /// The services that cannot run, each with the reason.
+    pub skipped: Vec<(String, String)>,
+}
+
+/// Returns a test of a Compose file, or of the one in a directory.
+///
+/// # Errors
+/// If there is no such file, or it cannot be read.
+pub fn draft(path: &Path) -> Result<Draft, Error> {
+    let files = find(path)?;
+    let invalid = |why| Error::Invalid(format!("{}: {why}", files[0].display()));
+    let config = config::read(&files, &BTreeMap::new()).map_err(invalid)?;
+    let names = files.iter().filter_map(|file| file.file_name()?.to_str());
+    let compose = match names.map(toml::Value::from).collect::<Vec<_>>() {
+        names if names.len() == 1 => names[0].clone(),
+        names => names.into(),
+    };
+    let mut text = format!(
+        "# `tribunal test` runs these services on a simulated network, disk and clock.\n\
+         compose = {compose}\nfaults = \"crash,power_loss,partition\"\nseeds = 20\n"
+    );
+    let (mut services, mut skipped, mut server) = (Vec::new(), Vec::new(), None);
+    for (name, keys) in config.document["services"].as_object().into_iter().flatten() {
+        let table = format!("\n[machines.{}]\n", table_name(name));
+        match service::read(&config, name, &BTreeMap::new()) {
+            Ok(service) => {
+                let repository =
+                    service.image.rsplit('/').next().and_then(|it| it.split([':', '@']).next());
+                if repository.is_some_and(|it| DATABASES.contains(&it))
+                    && keys["entrypoint"].is_null()
+                {
+                    text += &format!(
+                        "{table}prepare = true # runs its first start once for all cases\n"
+                    );
+                } else if let Some(port) = keys["ports"][0]["target"].as_u64() {
+                    server = server.max(Some((service.build.is_some(), format!("{name}:{port}"))));
+                }
+                services.push(name.clone());
+            }
+            Err(why) => {
+                text += &format!("{table}skip = true # {}\n", one_line(&why));
+                skipped.push((name.clone(), why));
+            }
+        }
+    }
+    if let (true, Some((name, why))) = (services.is_empty(), skipped.first()) {
+        return Err(invalid(format!("none of its services can run. {name}: {why}")));
+    }
+    text += &format!(
+        "\n# Without a workload, the test checks only that each service stays up or recovers.\n\
+         # To check results too, fill in the client, and uncomment this table.\n\
+         # [workload]\n# run = \"python3 {CLIENT}\"\n\
+         # check = \"--model cas-register --initial 0\"\n"
+    );
+    let client = include_str!("client.py");
+    let client = server.map_or(client.to_owned(), |(_, it)| client.replace("web:8000", &it));
+    let files = [("tribunal.toml", text), (CLIENT, client)]
+        .map(|(name, text)| (files[0].with_file_name(name), text));
+    Ok(Draft { files, services, skipped })
+}
+
+/// Returns the files that `docker compose` would read.
+fn find(path: &Path) -> Result<Vec<PathBuf>, Error> {
+    if path.is_file() {
+        return Ok(vec![path.to_owned()]);
+    }
+    let directory = path.strip_prefix(".").unwrap_or(path);
+    let file = NAMES.iter().map(|name| directory.join(name)).find(|file| file.is_file());
+    let missing =
+        || format!("{}: expected a Compose file, or a directory with compose.yaml", path.display());
+    let file = file.ok_or_else(|| Error::File(missing()))?;
+    let overrides = ["override.yaml", "override.yml"].map(|it| file.with_extension(it));
+    Ok([file].into_iter().chain(overrides.into_iter().find(|it| it.is_file())).collect())
+}

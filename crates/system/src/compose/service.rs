@@ -1,0 +1,354 @@
+//! The keys of one service. Each is applied, listed as ignored, or refused.
+
+use super::config::Config;
+use image::Build;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use service::{Container, Mount};
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::Ipv4Addr;
+use std::path::Path;
+use std::time::Duration;
+
+/// The keys that have no effect here. Nested ones are written with their parent.
+const IGNORED: &str = "\
+    annotations attach blkio_config cap_add cap_drop cgroup cgroup_parent cpu_count cpu_percent \
+    cpu_period cpu_quota cpu_rt_period cpu_rt_runtime cpu_shares cpus cpuset develop dns dns_opt \
+    dns_search domainname expose extra_hosts group_add isolation labels logging mac_address \
+    mem_limit mem_reservation mem_swappiness memswap_limit oom_kill_disable oom_score_adj \
+    pids_limit ports pull_policy security_opt shm_size stdin_open storage_opt sysctls tty ulimits \
+    userns_mode deploy.endpoint_mode deploy.labels deploy.mode deploy.placement deploy.resources \
+    deploy.rollback_config deploy.update_config build.cache_from build.cache_to build.labels \
+    build.platforms build.shm_size build.tags build.ulimits";
+
+/// How long Docker lets a container stop.
+const STOP_GRACE: Duration = Duration::from_secs(10);
+
+#[derive(Default)]
+pub(crate) struct Service {
+    /// Its settings, apart from its volumes.
+    pub(crate) container: Container,
+    pub(crate) image: String,
+    pub(crate) build: Option<Build>,
+    pub(crate) volumes: Vec<Volume>,
+    pub(crate) replicas: Option<u16>,
+    pub(crate) aliases: BTreeSet<String>,
+    /// The names that it uses for other services, each with that service.
+    pub(crate) links: Vec<(String, String)>,
+    /// The services that it needs, and whether each must have ended.
+    pub(crate) needs: BTreeMap<String, bool>,
+    pub(crate) restarts: bool,
+    pub(crate) stop_grace: Option<Duration>,
+    /// The settings of which a saved case has hashes.
+    pub(crate) hashed: BTreeMap<String, String>,
+    pub(crate) secrets: BTreeMap<String, String>,
+    pub(crate) ignored: BTreeSet<String>,
+}
+
+/// A mount that other services may have too.
+pub(crate) struct Volume {
+    pub(crate) mount: Mount,
+    /// The name of the volume, or the host's path.
+    pub(crate) source: String,
+    pub(crate) is_read_only: bool,
+}
+
+#[derive(Deserialize)]
+struct VolumeEntry {
+    r#type: String,
+    source: Option<String>,
+    target: String,
+    #[serde(default)]
+    read_only: bool,
+    #[serde(default)]
+    volume: BTreeMap<String, Value>,
+}
+
+#[derive(Deserialize)]
+struct FileEntry {
+    source: String,
+    target: Option<String>,
+}
+
+#[derive(Deserialize, Default)]
+#[serde(default)]
+struct Network {
+    aliases: Vec<String>,
+    ipv4_address: Option<Ipv4Addr>,
+}
+
+/// Decodes a value of the canonical form.
+fn typed<T: DeserializeOwned>(value: &Value) -> Result<T, String> {
+    // The decoder's message would quote the value, which may be a secret.
+    T::deserialize(value)
+        .or(Err("this is not in the form that `docker compose config` prints".into()))
+}
+
+fn fields(value: &Value) -> Result<impl Iterator<Item = (String, Value)>, String> {
+    let all = typed::<BTreeMap<String, Value>>(value)?.into_iter();
+    Ok(all.filter(|(key, value)| !value.is_null() && !key.starts_with("x-")))
+}
+
+/// Reads a service. The error names the key that cannot work.
+pub(crate) fn read(
+    config: &Config,
+    name: &str,
+    passed: &BTreeMap<String, String>,
+) -> Result<Service, String> {
+    let keys = &config.document["services"][name];
+    let project = config.document["name"].as_str().unwrap_or("tribunal");
+    let built = keys.get("build").map(|_| format!("{project}-{name}").to_lowercase());
+    let image = keys["image"].as_str().map(str::to_owned).or(built);
+    let image = image.ok_or("it has neither `image` nor `build`")?;
+    let container = match keys["build"].is_null() {
+        true => Container::new(&image),
+        // The image's name depends on that of the checkout's directory.
+        false => Container::new(format!("built://{image}")).label(format!("of {name}")),
+    };
+    let mut reader =
+        Reader { config, passed, service: Service { container, image, ..Service::default() } };
+    for (key, value) in fields(keys)? {
+        reader.apply(&key, &value).map_err(|why| format!("`{key}`: {why}"))?;
+        if ["command", "entrypoint", "healthcheck", "user"].contains(&&*key) {
+            reader.service.hashed.insert(key, value.to_string());
+        }
+    }
+    Ok(reader.service)
+}
+
+struct Reader<'a> {
+    config: &'a Config,
+    passed: &'a BTreeMap<String, String>,
+    service: Service,
+}
+
+impl Reader<'_> {
+    fn set(&mut self, change: impl FnOnce(Container) -> Container) {
+        self.service.container = change(std::mem::take(&mut self.service.container));
+    }
+
+    fn set_to<T: DeserializeOwned>(
+        &mut self,
+        value: &Value,
+        change: fn(Container, T) -> Container,
+    ) -> Result<(), String> {
+        typed(value).map(|value| self.set(|container| change(container, value)))
+    }
+
+    fn apply(&mut self, key: &str, value: &Value) -> Result<(), String> {
+        match key {
+            "image" | "profiles" => {}
+            "build" => self.build(value)?,
+            "command" => self.set_to::<Vec<String>>(value, Container::command)?,
+            "entrypoint" => self.set_to::<Vec<String>>(value, Container::entrypoint)?,
+            "user" => self.set_to::<String>(value, Container::user)?,
+            "working_dir" => self.set_to::<String>(value, Container::current_dir)?,
+            "init" | "read_only" | "privileged" if *value == false => {}
+            "init" => self.set(Container::init),
+            "read_only" => self.set(Container::read_only),
+            "environment" => {
+                let all = typed::<BTreeMap<String, Option<String>>>(value)?.into_iter();
+                for (name, value) in all.filter_map(|(name, value)| Some((name, value?))) {
+                    self.set(|it| it.env(&name, &value));
+                    self.service.hashed.insert(format!("variable {name}"), value);
+                }
+            }
+            "healthcheck" => self.health_check(value)?,
+            "depends_on" => {
+                for (name, how) in typed::<BTreeMap<String, Value>>(value)? {
+                    let is_job = how["condition"] == "service_completed_successfully";
+                    self.service.needs.insert(name, is_job);
+                }
+            }
+            "restart" => self.service.restarts = typed::<String>(value)? != "no",
+            "deploy.restart_policy" => self.service.restarts = value["condition"] != "none",
+            "scale" | "deploy.replicas" => self.service.replicas = Some(typed(value)?),
+            "deploy" => {
+                fields(value)?
+                    .try_for_each(|(key, it)| self.apply(&format!("deploy.{key}"), &it))?;
+            }
+            "stop_signal" => {
+                self.service.stop_grace.get_or_insert(STOP_GRACE);
+                self.set_to::<String>(value, Container::stop_signal)?;
+            }
+            "stop_grace_period" => {
+                let time = humantime_serde::re::humantime::parse_duration(&typed::<String>(value)?);
+                self.service.stop_grace = Some(time.map_err(|error| error.to_string())?);
+            }
+            "container_name" => _ = self.service.aliases.insert(typed(value)?),
+            "hostname" => {
+                self.service.aliases.insert(typed(value)?);
+                self.set_to::<String>(value, Container::hostname)?;
+            }
+            "links" => {
+                let links = typed::<Vec<String>>(value)?;
+                let named = links.iter().filter_map(|link| link.split_once(':'));
+                self.service.links.extend(named.map(|(to, name)| (name.into(), to.into())));
+            }
+            "networks" => self.networks(value)?,
+            "volumes" => typed::<Vec<_>>(value)?.into_iter().try_for_each(|it| self.volume(it))?,
+            "tmpfs" => {
+                for entry in typed::<Vec<String>>(value)? {
+                    let path = entry.split(':').next().unwrap_or_default();
+                    self.set(|it| it.mount(Mount::tmpfs(path)));
+                }
+            }
+            "secrets" | "configs" => {
+                typed::<Vec<_>>(value)?.into_iter().try_for_each(|entry| self.file(key, entry))?;
+            }
+            "platform" if typed::<String>(value)?.contains("amd64") || *value == "linux/x86_64" => {
+            }
+            "platform" => return Err("only linux/amd64 can run".into()),
+            "privileged" | "devices" | "gpus" => return Err("a simulation has no devices".into()),
+            "network_mode" | "pid" | "ipc" | "uts" => {
+                return Err("each machine has a network and processes of its own".into());
+            }
+            _ if IGNORED.split(' ').any(|it| it == key) => {
+                _ = self.service.ignored.insert(key.into())
+            }
+            _ => return Err("this key is not supported".into()),
+        }
+        Ok(())
+    }
+
+    fn build(&mut self, value: &Value) -> Result<(), String> {
+        let context = value["context"].as_str().unwrap_or(".");
+        let is_remote = context.contains("://") || context.starts_with("git@");
+        let context = if is_remote { context.into() } else { self.config.directory.join(context) };
+        let mut options = Vec::new();
+        for (key, value) in fields(value)? {
+            let pairs = |flag: &str| -> Result<Vec<String>, String> {
+                let all = typed::<BTreeMap<String, Option<String>>>(&value)?.into_iter();
+                Ok(all.filter_map(|(name, it)| Some(format!("{flag}={name}={}", it?))).collect())
+            };
+            match &*key {
+                "context" => {}
+                "dockerfile" if is_remote => {
+                    options.push(format!("--file={}", typed::<String>(&value)?))
+                }
+                "dockerfile" => {
+                    options.push(format!(
+                        "--file={}",
+                        context.join(typed::<String>(&value)?).display()
+                    ));
+                }
+                "args" => options.extend(pairs("--build-arg")?),
+                "additional_contexts" => options.extend(pairs("--build-context")?),
+                "target" | "network" => {
+                    options.push(format!("--{key}={}", typed::<String>(&value)?))
+                }
+                "no_cache" | "pull" => {}
+                _ if IGNORED.split(' ').any(|it| it.strip_prefix("build.") == Some(&key)) => {
+                    self.service.ignored.insert(format!("build.{key}"));
+                }
+                _ => {
+                    return Err(format!(
+                        "`{key}` is not supported: build the image yourself, and name it in `image`"
+                    ));
+                }
+            }
+        }
+        self.service.build = Some(Build { name: self.service.image.clone(), context, options });
+        Ok(())
+    }
+
+    fn health_check(&mut self, value: &Value) -> Result<(), String> {
+        let test = typed::<Option<Vec<String>>>(&value["test"])?.unwrap_or_default();
+        let words = match &test[..] {
+            _ if value["disable"] == true => Vec::new(),
+            [] => return Ok(()),
+            [kind] if kind == "NONE" => Vec::new(),
+            [kind, words @ ..] if kind == "CMD" => words.to_vec(),
+            [kind, words @ ..] if kind == "CMD-SHELL" => {
+                [&["/bin/sh".into(), "-c".into()], words].concat()
+            }
+            _ => return Err("`test` must start with CMD, CMD-SHELL or NONE".into()),
+        };
+        self.set(|it| it.health_check(words));
+        Ok(())
+    }
+
+    fn networks(&mut self, value: &Value) -> Result<(), String> {
+        let networks = typed::<BTreeMap<String, Option<Network>>>(value)?;
+        if self.config.document["networks"].as_object().is_some_and(|all| all.len() > 1) {
+            self.service.ignored.insert("separate networks".into());
+        }
+        let networks: Vec<_> = networks.into_values().flatten().collect();
+        self.service.aliases.extend(networks.iter().flat_map(|it| it.aliases.clone()));
+        match networks.iter().filter_map(|it| it.ipv4_address).collect::<Vec<_>>()[..] {
+            [] => {}
+            [address] if address.octets()[..2] != [10, 1] => self.set(|it| it.address(address)),
+            _ => return Err("a machine can have one fixed address, outside 10.1.0.0/16".into()),
+        }
+        Ok(())
+    }
+
+    fn volume(&mut self, entry: VolumeEntry) -> Result<(), String> {
+        let VolumeEntry { r#type, source, target, read_only, volume } = entry;
+        let source = source.unwrap_or_default();
+        let host = self.config.directory.join(&source);
+        let is_below = |paths: &[&str]| paths.iter().any(|it| host.starts_with(it));
+        let options = &self.config.document["volumes"][&source]["driver_opts"];
+        let (mount, source) = match &*r#type {
+            "bind" if source.ends_with(".sock") => {
+                return Err(format!(
+                    "no daemon of the host, such as that of {source}, can be reached"
+                ));
+            }
+            "bind"
+                if host == Path::new("/")
+                    || is_below(&["/proc", "/sys", "/dev", "/run", "/var/run"]) =>
+            {
+                return Err(format!("the host's {source} cannot be mounted"));
+            }
+            "bind" if is_below(&["/etc/localtime", "/etc/timezone"]) => {
+                self.service.ignored.insert(format!("the mount of {source}"));
+                return Ok(());
+            }
+            "bind" if host.exists() => (Mount::bind(&host, target), host.display().to_string()),
+            // Docker creates a missing directory.
+            "bind" => (Mount::volume(target), host.display().to_string()),
+            "tmpfs" => (Mount::tmpfs(target), String::new()),
+            "volume" if volume.contains_key("subpath") => {
+                return Err("`subpath` is not supported".into());
+            }
+            "volume" => {
+                let unused = volume.keys().map(|key| format!("volume.{key}"));
+                self.service
+                    .ignored
+                    .extend(unused.chain(options.is_object().then(|| "driver_opts".into())));
+                (Mount::volume(target), source)
+            }
+            other => return Err(format!("a mount of the type {other:?} is not supported")),
+        };
+        let mount = if read_only { mount.read_only() } else { mount };
+        self.service.volumes.push(Volume { mount, source, is_read_only: read_only });
+        Ok(())
+    }
+
+    /// Mounts an entry of `secrets` or `configs`, as `kind` says.
+    fn file(&mut self, kind: &str, FileEntry { source, target }: FileEntry) -> Result<(), String> {
+        let (definition, is_secret) = (&self.config.document[kind][&source], kind == "secrets");
+        let text = |key: &str| definition[key].as_str();
+        let bytes = match (text("file"), text("environment"), text("content")) {
+            (Some(file), ..) => std::fs::read(self.config.directory.join(file))
+                .map_err(|error| format!("{file}: {error}"))?,
+            (_, Some(name), _) if self.passed.contains_key(name) => {
+                self.passed[name].clone().into()
+            }
+            (_, _, Some(content)) => content.into(),
+            (_, Some(name), _) => return Err(format!("{source} needs `pass_env = [{name:?}]`")),
+            _ => return Err(format!("{source} is external, so its value is unknown")),
+        };
+        let path = Path::new(if is_secret { "/run/secrets" } else { "/" })
+            .join(target.unwrap_or(source.clone()));
+        let value = String::from_utf8_lossy(&bytes).into_owned();
+        match is_secret {
+            true => self.service.secrets.insert(source, value),
+            false => self.service.hashed.insert(format!("config {source}"), value),
+        };
+        self.set(|it| it.mount(Mount::file(path.to_string_lossy(), bytes)));
+        Ok(())
+    }
+}

@@ -1,0 +1,166 @@
+//! Runs a test template of Antithesis: commands in the machines' images, whose names say when.
+
+use super::Run;
+use super::turns::Turns;
+use crate::machines::{Member, until};
+use explorer::output::{describe_output, error_line, gist};
+use explorer::{Anomaly, Verdict};
+use node::mix;
+use service::Failure;
+use service::driver::{Role, Turn};
+use std::cell::Cell;
+use std::io::Read as _;
+use std::os::unix::process::ExitStatusExt as _;
+use std::path::Path;
+use std::process::Command;
+use tokio::sync::RwLock;
+
+/// The directory of the templates.
+const DIRECTORY: &str = "opt/antithesis/test/v1";
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Phase {
+    First,
+    Parallel,
+    Serial,
+    Singleton,
+    Anytime,
+    Last,
+}
+
+const PREFIXES: [(&str, Phase); 7] = [
+    ("first_", Phase::First),
+    ("parallel_driver_", Phase::Parallel),
+    ("serial_driver_", Phase::Serial),
+    ("singleton_driver_", Phase::Singleton),
+    ("anytime_", Phase::Anytime),
+    ("eventually_", Phase::Last),
+    ("finally_", Phase::Last),
+];
+
+/// Returns the names of a template's commands on a machine, in order.
+pub(crate) fn commands_of(member: &Member<'_>, template: &str) -> Vec<String> {
+    let entries = std::fs::read_dir(member.machine.folder().join(DIRECTORY).join(template));
+    let names =
+        entries.into_iter().flatten().filter_map(|it| it.ok()?.file_name().into_string().ok());
+    let mut names: Vec<_> = names.filter(|name| phase(name).is_some()).collect();
+    names.sort();
+    names
+}
+
+fn phase(command: &str) -> Option<Phase> {
+    PREFIXES.iter().find(|(prefix, _)| command.starts_with(prefix)).map(|(_, phase)| *phase)
+}
+
+/// The state of a template in one run.
+#[derive(Default)]
+pub(super) struct Template {
+    /// Parallel drivers share this lock, and the others hold it alone.
+    drivers: RwLock<()>,
+    has_run_singleton: Cell<bool>,
+}
+
+/// A command, and its machine.
+type Step<'a> = (&'a Member<'a>, &'a str);
+
+impl Run<'_> {
+    fn steps(&self, phases: &[Phase]) -> Vec<Step<'_>> {
+        let members = self.machines.members.iter();
+        let all = members.flat_map(|member| member.commands.iter().map(move |it| (member, &**it)));
+        all.filter(|(_, command)| phase(command).is_some_and(|it| phases.contains(&it))).collect()
+    }
+
+    fn choose(&self, phases: &[Phase], random: u64) -> Option<Step<'_>> {
+        let steps = self.steps(phases);
+        steps.get((random % steps.len().max(1) as u64) as usize).copied()
+    }
+
+    /// Waits for `setup_complete`, and runs one `first_` command.
+    pub(super) async fn start_template(&self, name: &str) {
+        let drivers =
+            self.steps(&[Phase::Parallel, Phase::Serial, Phase::Singleton, Phase::Anytime]);
+        let Some((member, _)) = drivers.first() else {
+            let why = format!(
+                "no machine has a driver in /{DIRECTORY}/{name}: expected an executable whose name \
+                 starts with parallel_driver_, serial_driver_, singleton_driver_ or anytime_"
+            );
+            return self.driver.refuse(why).await;
+        };
+        let is_set_up = until(|| self.assertions.is_any_set_up());
+        self.driver
+            .await_ready(member.id, is_set_up, "no machine has called `setup_complete`")
+            .await;
+        // Cases may share this part of the run, so the choice must not depend on the case's seed.
+        let mut random = [0; 8];
+        _ = std::fs::File::open("/dev/urandom").and_then(|mut it| it.read_exact(&mut random));
+        if let Some(step) = self.choose(&[Phase::First], u64::from_le_bytes(random)) {
+            self.within_limit(step.1, self.execute(step, None, None)).await;
+        }
+        self.machines.flush();
+    }
+
+    /// Runs a command for each call of a client.
+    pub(super) async fn drive_template(&self, client: u16, quota: u16) {
+        self.driver.note_independent_calls();
+        self.driver.bound().await;
+        let (turns, seed) =
+            (Turns::new(self, Role::Client(client), quota), self.driver.seed().unwrap_or(0));
+        // A singleton is the only driver of its case.
+        let any =
+            self.choose(&[Phase::Parallel, Phase::Serial, Phase::Singleton], mix(seed, u64::MAX));
+        let phases: &[Phase] = match any.and_then(|(_, command)| phase(command)) {
+            Some(Phase::Singleton) => &[Phase::Singleton, Phase::Anytime],
+            _ => &[Phase::Parallel, Phase::Serial, Phase::Anytime],
+        };
+        while let Some(id) = turns.advance(self.driver.is_paced()).await {
+            let Some(step) = self.choose(phases, mix(seed, id.into())) else { continue };
+            let Template { drivers, has_run_singleton } = &self.template;
+            let _guards = match phase(step.1) {
+                Some(Phase::Singleton) if has_run_singleton.replace(true) => continue,
+                Some(Phase::Parallel) => (Some(drivers.read().await), None),
+                Some(Phase::Serial) => (None, Some(drivers.write().await)),
+                _ => (None, None),
+            };
+            self.execute(step, Some(client), turns.ready.take()).await;
+        }
+    }
+
+    /// Runs one `eventually_` or `finally_` command.
+    pub(super) async fn finish_template(&self) {
+        if let Some(step) =
+            self.choose(&[Phase::Last], mix(self.driver.seed().unwrap_or(0), u64::MAX - 1))
+        {
+            self.execute(step, None, None).await;
+        }
+    }
+
+    /// Runs a command on its machine as one operation, and judges its exit status.
+    async fn execute(&self, (member, name): Step<'_>, client: Option<u16>, turn: Option<Turn>) {
+        let template = self.workload.template.as_ref().map_or("", |it| it.get_ref());
+        let path = Path::new("/").join(DIRECTORY).join(template).join(name);
+        let (driver, incarnation) = (self.driver, self.driver.incarnation(member.id));
+        let operation = driver.begin(client, turn, name.to_owned());
+        let output = member.machine.exec(self.machines.contained(member, Command::new(path))).await;
+        let was_crashed = !driver.is_up(member.id) || driver.incarnation(member.id) != incarnation;
+        let output = match output {
+            Ok(output) if output.status.success() => {
+                return driver.end(operation, Ok(output.status.to_string()));
+            }
+            Ok(output) if !(was_crashed && output.status.signal().is_some()) => output,
+            _ => {
+                return driver.end(operation, Err(Failure::Info("its machine has crashed".into())));
+            }
+        };
+        driver.end(operation, Err(Failure::Info(output.status.to_string())));
+        let message = format!("{name} ends with {}", describe_output(&output));
+        if phase(name) == Some(Phase::First) || matches!(output.status.code(), Some(126 | 127)) {
+            return driver.refuse(message).await;
+        }
+        let place = format!("{name}, {} {}", output.status, gist(&error_line(&output)));
+        let anomaly = Anomaly::new("workload", "nonzero exit", message);
+        driver.violate(Verdict::Violated(Anomaly {
+            place: place.trim_end().to_owned().into(),
+            ..anomaly
+        }));
+    }
+}
