@@ -356,7 +356,9 @@ impl Load<'_> {
         let mut tools = Tools { path, progress, failures: String::new() };
         let stored = if may_pull { tools.locate(name)? } else { tools.locate_built(name)? };
         if let Some(stored) = stored {
-            let id = match self.unchanged(&stored.id) {
+            // Other names may stand for the same image.
+            let mut known = self.cache.names()?.into_iter().filter(|it| it.version == stored.id);
+            let id = match known.find(|it| self.cache.has(&it.id)).map(|it| it.id) {
                 Some(id) => id,
                 None => {
                     let file = self.temporary("archive")?;

@@ -53,8 +53,7 @@ impl Display for Source {
             Self::Layout { directory, tag: Some(tag) } => {
                 write!(f, "oci:{}:{tag}", directory.display())
             }
-            Self::Name(name) => f.write_str(name),
-            Self::Built(name) => write!(f, "built://{name}"),
+            Self::Name(name) | Self::Built(name) => f.write_str(name),
         }
     }
 }

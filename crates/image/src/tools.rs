@@ -9,6 +9,7 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
 
 const BUILDERS: [&str; 3] = ["docker", "podman", "buildah"];
 
@@ -36,8 +37,8 @@ impl Stored {
 /// The recipe of an image.
 #[derive(Clone, Debug)]
 pub struct Build {
-    /// The name that the image gets.
-    pub name: String,
+    /// The names that the image gets.
+    pub names: Vec<String>,
     /// The directory with its files.
     pub context: PathBuf,
     /// Options that `docker build`, `podman build` and `buildah build` share, such as `--file=x`.
@@ -45,24 +46,39 @@ pub struct Build {
 }
 
 impl Build {
-    /// Builds the image with the first tool that works, and reports its output as progress.
+    /// Builds the image with the first tool that works. The tool's output is reported as progress
+    /// if the build fails or takes a while.
+    #[expect(clippy::disallowed_methods, reason = "progress depends on real time")]
     pub fn run(&self, progress: &mut dyn FnMut(&str)) -> Result<(), Error> {
-        repository(&self.name)?;
-        let mut tools = Tools { path: None, progress, failures: String::new() };
-        let Some(tool) =
-            BUILDERS.into_iter().find(|it| output(tools.command(it, &["version"])).is_ok())
-        else {
+        const QUIET_TIME: Duration = Duration::from_secs(10);
+        self.names.iter().try_for_each(|name| repository(name).map(drop))?;
+        let tools = Tools { path: None, progress, failures: String::new() };
+        let works = |tool: &&str| output(tools.command(tool, &["version"])).is_ok();
+        let Some(tool) = BUILDERS.into_iter().find(works) else {
             bail!("`build` needs docker with its daemon, podman or buildah: install one of them");
         };
-        (tools.progress)(&format!("building {} with {tool}", self.name));
-        let mut build =
-            tools.command(tool, &["build", "--platform", PLATFORM, "--tag", &self.name]);
+        let mut build = tools.command(tool, &["build", "--platform", PLATFORM]);
+        build.args(self.names.iter().flat_map(|name| ["--tag", name]));
         if tool != "docker" {
             // Only Docker's format has a health check.
             build.args(["--format", "docker", "--layers"]);
         }
         build.args(&self.options).arg(&self.context);
-        tools.follow(build).map_err(|error| tools.failed(tool, "build", &error))
+
+        progress(&format!("{} with {tool}", self.names.join(", ")));
+        let (began, mut held) = (Instant::now(), Vec::new());
+        let mut hold = |line: &str| {
+            held.push(line.to_owned());
+            if began.elapsed() > QUIET_TIME {
+                held.drain(..).for_each(|line| progress(&line));
+            }
+        };
+        let built =
+            Tools { path: None, progress: &mut hold, failures: String::new() }.follow(build);
+        built.map_err(|error| {
+            held.iter().for_each(|line| progress(line));
+            Error(format!("`{tool} build` failed: {error}"))
+        })
     }
 }
 

@@ -61,12 +61,16 @@ impl Campaign<'_> {
             faults.map(|(kind, it)| format!("{kind} {}/{}", it.effective, it.drawn)).collect();
         let (begun, ok) = self.report.operations;
         let unit = self.options.client_kind.call_unit();
+        let calls = match self.options.has_no_workload {
+            true => "no workload".to_owned(),
+            false => format!("{ok} of {begun} {unit} ok"),
+        };
         let fault = match self.totals.cases(&Fact::ScriptedFault) {
             0 => "a fault",
             cases => &format!("scripted faults in {cases}, a generated fault"),
         };
         format!(
-            "  tried    {}, {ok} of {begun} {unit} ok, {fault} took effect in {} · cases in which \
+            "  tried    {}, {calls}, {fault} took effect in {} · cases in which \
              each fault hit a call: {}",
             plural(self.report.cases as usize, "case"),
             self.totals.cases(&Fact::Effect),

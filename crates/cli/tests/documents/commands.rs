@@ -224,7 +224,7 @@ fn every_command_runs() {
                 || words.contains(&"--engine") && !words.contains(&"heap");
             if needs_engine && !cfg!(feature = "real")
                 || matches!(words[0], "debug" | "export" | "test")
-                || words.contains(&"--junit")
+                || ["--junit", "--compose", "--pinned"].iter().any(|it| words.contains(it))
             {
                 // These need another build or other files, so only check the flags.
                 words.push("--help");

@@ -266,7 +266,10 @@ impl FileSystem {
 
     /// Notes that a machine has changed something that is not on its own disk.
     fn note_stray(&mut self, machine: Id, slot: &Slot) {
-        if machine != Id::TEST && self[slot.directory].mount != Mount::System {
+        let directory = &self[slot.directory];
+        // Containers share a volume on purpose.
+        let is_meant = directory.mount == Mount::System || directory.volume != VolumeId::default();
+        if machine != Id::TEST && !is_meant {
             self.stray_writes.insert((machine, OsString::from_vec(self.slot_path(slot)).into()));
         }
     }

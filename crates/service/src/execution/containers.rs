@@ -1,6 +1,6 @@
 //! Machines that are containers: their programs, their health and their first start.
 
-use super::images::{Image, find_image};
+use super::images::{Image, await_image};
 use super::state::{SharedRun, State};
 use crate::container::{Container, Mount};
 use checkers::Verdict;
@@ -75,9 +75,9 @@ impl Contained {
         machine: Option<kernel::Id>,
         hostname: String,
         own: &Container,
+        is_first_run: bool,
     ) -> Result<Self, String> {
-        let image =
-            find_image(own).ok_or("name its image in every run, before the clients start")?;
+        let image = await_image(own, is_first_run)?;
         let (own, defaults) = (own.clone(), image.defaults.clone());
         let is_replaced = |volume: &Mount| {
             own.mounts.iter().any(|it| Path::new(&it.path) == Path::new(&volume.path))
@@ -180,6 +180,7 @@ impl State {
 impl SharedRun {
     pub(crate) fn use_container(&self, node: NodeId, container: &Container) {
         let mut state = self.state();
+        let is_first_run = state.case.is_none();
         let (name, machine) = (state.name(node), &mut state.machines[node.index()]);
         let is_unused = machine.code.is_none() && machine.container.is_none();
         assert!(is_unused && machine.setup_steps == 0, "{name}: call `use_container` first, once");
@@ -187,7 +188,7 @@ impl SharedRun {
             machine.ip = address;
             control::set_ip(machine.id, address);
         }
-        match Contained::new(Some(machine.id), name.clone(), container) {
+        match Contained::new(Some(machine.id), name.clone(), container, is_first_run) {
             Ok(container) => machine.container = Some(container),
             Err(why) => state.found(Verdict::Unknown(format!("{name}: {why}"))),
         }

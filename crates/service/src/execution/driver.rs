@@ -351,6 +351,12 @@ impl Driver {
         Written { text: String::from_utf8_lossy(&report.bytes).into_owned(), node, report }
     }
 
+    /// Attributes what the body's machine does from now on to a command.
+    pub fn take_role(&self, role: Role) {
+        self.observe_commands();
+        self.0.state().collector.own_commands.push((kernel::now(), role));
+    }
+
     /// Runs a command of the workload to its end.
     pub async fn exec(&self, role: Role, command: &Command) -> Output {
         struct Running<'a>(&'a SharedRun, Option<u16>);
@@ -361,8 +367,7 @@ impl Driver {
         }
         let client = role.client();
         if client.is_none() {
-            self.observe_commands();
-            self.0.state().collector.own_commands.push((kernel::now(), role));
+            self.take_role(role);
         }
         self.0.state().driven.running.push(client);
         let _running = Running(&self.0, client);

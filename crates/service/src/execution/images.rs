@@ -1,8 +1,8 @@
 //! The container images of this process's trial.
 //!
-//! Images are loaded outside the simulation, and stay for the life of the process. A run that names
-//! a new one ends early, and is repeated once that is loaded. Fork servers get the ids of all
-//! images, and open them before they fork.
+//! Images are loaded outside the simulation, and stay for the life of the process. The first run
+//! pauses while a new one is loaded. Fork servers get the ids of all images, and open them before
+//! they fork.
 
 use crate::container::Container;
 use crate::engine::protocol::ImageName;
@@ -28,12 +28,12 @@ pub struct Image {
 
 struct Images {
     loaded: BTreeMap<ImageName, &'static Image>,
-    /// The first image that the latest run has lacked.
-    missing: Option<ImageName>,
+    /// The image for which the first run has paused, or why that could not be loaded.
+    request: Option<Result<ImageName, String>>,
 }
 
 fn images() -> MutexGuard<'static, Images> {
-    static IMAGES: Mutex<Images> = Mutex::new(Images { loaded: BTreeMap::new(), missing: None });
+    static IMAGES: Mutex<Images> = Mutex::new(Images { loaded: BTreeMap::new(), request: None });
     IMAGES.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -46,12 +46,19 @@ fn name_of(container: &Container) -> ImageName {
     }
 }
 
-/// Returns a container's image if it is loaded, and otherwise notes that it is missing.
+/// Returns a container's image if it is loaded.
 pub fn find_image(container: &Container) -> Option<&'static Image> {
-    let (name, mut images) = (name_of(container), images());
-    let image = images.loaded.get(&name).copied();
-    images.missing = images.missing.take().or(image.is_none().then_some(name));
-    image
+    images().loaded.get(&name_of(container)).copied()
+}
+
+/// Returns a container's image. The first run pauses until it is loaded.
+pub(super) fn await_image(container: &Container, is_first: bool) -> Result<&'static Image, String> {
+    if is_first && find_image(container).is_none() {
+        images().request = Some(Ok(name_of(container)));
+        kernel::offer_snapshot();
+        images().request.take().transpose()?;
+    }
+    find_image(container).ok_or("name its image in every run, before the clients start".into())
 }
 
 /// Loads a container's image, and shows the progress. Call this outside a simulation.
@@ -62,10 +69,11 @@ pub fn load_image(container: &Container) -> Result<&'static Image, String> {
     load(name_of(container), None)
 }
 
-/// Loads the image that the latest run has lacked, and returns whether there was one.
-pub(super) fn load_missing() -> Result<bool, String> {
-    let missing = images().missing.take();
-    missing.map(|name| load(name, None)).transpose().map(|image| image.is_some())
+/// Loads the image for which the first run has paused.
+pub(super) fn serve_request() {
+    let Some(Ok(name)) = images().request.take() else { return };
+    let failure = load(name, None).err();
+    images().request = failure.map(Err);
 }
 
 fn load(name: ImageName, id: Option<&str>) -> Result<&'static Image, String> {

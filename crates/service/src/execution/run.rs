@@ -39,10 +39,7 @@ pub(crate) fn declare(
     deadline: Option<Duration>,
     strace: Option<&str>,
 ) -> Result<Service, String> {
-    let mut declared = first_run(name, body, options, deadline, strace);
-    while images::load_missing()? {
-        declared = first_run(name, body, options, deadline, strace);
-    }
+    let declared = first_run(name, body, options, deadline, strace);
     let mut service = declared.map_err(|why| SECRETS.masked(why))?;
     let FirstRun { failures, facts, marks } = &mut service.first_run;
     failures.iter_mut().for_each(|failure| SECRETS.mask_anomaly(failure));
@@ -63,8 +60,9 @@ fn first_run(
         kernel::check_error_name(error).map_err(|why| format!("`unsimulated`, {call}: {why}"))?;
     }
     let mask = Secrets::for_kernel(&options);
-    let config = Config { deadline, strace, mask, unsimulated, ..Config::default() };
-    let declared = kernel::simulate(config, || {
+    let config =
+        Config { deadline, strace, mask, unsimulated, snapshots: true, ..Config::default() };
+    let simulation = || {
         let shared = SharedRun::new(None, options);
         let verdict = play(&shared, body, |shared| {
             let state = shared.state();
@@ -80,6 +78,10 @@ fn first_run(
         }
         drop(state);
         (shared, verdict)
+    };
+    let declared = kernel::simulate_with_snapshots(config, simulation, &mut |paused| {
+        images::serve_request();
+        deadline.into_iter().for_each(|deadline| paused.set_deadline(deadline));
     });
     let (shared, verdict) = declared.map_err(|halt| halt.to_string())?;
     let mut state = shared.state();

@@ -104,7 +104,7 @@ impl Driver {
 
     /// Makes all commands of the workload run in one container. Returns its entrypoint, if any.
     pub async fn use_container(&self, container: &Container) -> Option<Command> {
-        match Contained::new(None, "client".to_owned(), container) {
+        match Contained::new(None, "client".to_owned(), container, self.seed().is_none()) {
             Ok(container) => self.0.state().driven.container.insert(container).entrypoint(),
             Err(why) => self.refuse(format!("the workload: {why}")).await,
         }
@@ -131,6 +131,11 @@ impl Driver {
         let output = self.0.run_job(machine, &program, false).await;
         control::crash(machine);
         output
+    }
+
+    /// Like [`Machine::exec`], without a line in the story. Returns `None` if the machine is down.
+    pub async fn exec_on(&self, node: NodeId, command: &Command) -> Option<Output> {
+        self.0.exec_on(node, command, false).await.ok()
     }
 
     /// Makes each generated crash of a machine wait until its latest restart is over.

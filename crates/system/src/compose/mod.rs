@@ -163,9 +163,14 @@ fn summarize(
     let has_own_image = |name: &str| file.machines[name].image.is_some();
     let built =
         services.iter().filter(|(name, _)| !has_own_image(name)).map(|(_, it)| it).chain(client);
-    let builds: BTreeMap<_, _> =
-        built.filter_map(|it| Some((&it.image, it.build.clone()?))).collect();
-    composed.builds = builds.into_values().collect();
+    for build in built.filter_map(|it| it.build.clone()) {
+        let mut all = composed.builds.iter_mut();
+        match all.find(|it| it.context == build.context && it.options == build.options) {
+            Some(same) if same.names.contains(&build.names[0]) => {}
+            Some(same) => same.names.extend(build.names),
+            None => composed.builds.push(build),
+        }
+    }
     for (name, service) in services {
         composed.secrets.extend(service.secrets.clone());
         let hashed = service.hashed.iter();

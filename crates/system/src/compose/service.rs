@@ -249,7 +249,8 @@ impl Reader<'_> {
                 }
             }
         }
-        self.service.build = Some(Build { name: self.service.image.clone(), context, options });
+        self.service.build =
+            Some(Build { names: vec![self.service.image.clone()], context, options });
         Ok(())
     }
 

@@ -127,6 +127,7 @@ impl Run<'_> {
 
     /// Runs one `eventually_` or `finally_` command.
     pub(super) async fn finish_template(&self) {
+        self.driver.take_role(Role::Final);
         if let Some(step) =
             self.choose(&[Phase::Last], mix(self.driver.seed().unwrap_or(0), u64::MAX - 1))
         {
@@ -140,13 +141,14 @@ impl Run<'_> {
         let path = Path::new("/").join(DIRECTORY).join(template).join(name);
         let (driver, incarnation) = (self.driver, self.driver.incarnation(member.id));
         let operation = driver.begin(client, turn, name.to_owned());
-        let output = member.machine.exec(self.machines.contained(member, Command::new(path))).await;
+        let output =
+            driver.exec_on(member.id, &self.machines.contained(member, Command::new(path))).await;
         let was_crashed = !driver.is_up(member.id) || driver.incarnation(member.id) != incarnation;
         let output = match output {
-            Ok(output) if output.status.success() => {
+            Some(output) if output.status.success() => {
                 return driver.end(operation, Ok(output.status.to_string()));
             }
-            Ok(output) if !(was_crashed && output.status.signal().is_some()) => output,
+            Some(output) if !(was_crashed && output.status.signal().is_some()) => output,
             _ => {
                 return driver.end(operation, Err(Failure::Info("its machine has crashed".into())));
             }

@@ -82,11 +82,9 @@ fn the_keys_of_services_apply() {
         "'none'",
         "'none'\nmachines.proxy.skip = true\nworkload.script = 'sleep 3'",
     );
-    let ran = project
-        .run("test")
-        .exits(0)
-        .mentions(&["no effect: deploy.resources, ports", "may write: notes"]);
-    assert_eq!((ran.out + &ran.err).matches("ports").count(), 1);
+    let Ran { out, err, .. } = project.run("test").exits(0);
+    assert!(out.contains("no effect: deploy.resources, ports\n"), "{out}");
+    assert!(out.contains("may write: notes") && !err.contains("ports"), "{out}{err}");
 }
 
 #[test]
@@ -124,7 +122,7 @@ fn a_stock_service_gets_only_the_faults_that_it_survives() {
         while sleep 0.1; do echo 1 >/data/next; mv /data/next /data/count.new; done";
     let project = project(
         json!({"services": {"db": service(script, json!({}))}}),
-        "faults = 'crash,power_loss'",
+        "faults = 'crash,power_loss'\nfault_period = '2s'",
     );
     project.expect("test --seeds 20", 0, &["only recovery in", "no power loss", "`faults`: db"]);
     project.edit(
@@ -184,17 +182,14 @@ fn init_writes_a_test_that_builds_and_runs() {
     project.expect("init --compose", 65, &["docker-compose", ".json"]);
     with_docker("init --compose").exits(74).complains(&["tribunal.toml already exists"]);
     fs::remove_file(project.path("tribunal.toml")).expect("a file");
-    with_docker("init --compose").exits(0).mentions(&[
-        "a test of web",
-        "skipped  proxy",
-        "tribunal test",
-    ]);
+    let out = with_docker("init --compose").exits(0).out;
+    assert!(out.contains("a test of web") && out.contains("skipped  proxy"), "{out}");
     let text = |name| fs::read_to_string(project.path(name)).expect("a file");
     assert!(text("tribunal_client.py").contains("http://web:3000"));
 
     with_docker("test --no-build").exits(65).complains(&["it has not been built"]);
     let Ran { out, err, .. } = with_docker("test --seeds 3").exits(0);
-    assert!(out.contains("only recovery") && err.contains("step 1"), "{out}{err}");
+    assert!(out.contains("only recovery") && err.contains("shop-web with docker"), "{out}{err}");
     let log = text("target/docker.log");
     assert_eq!(
         log.matches("build --platform linux/amd64 --tag shop-web --build-arg=A=b c").count(),
@@ -290,7 +285,7 @@ fn a_template_runs_in_its_phases_and_shrinks() {
     project.expect(
         "test --seeds 12",
         1,
-        &["assertion / final", "0 faults", "serial_driver_alone", " 2 ops"],
+        &["assertion / final", "0 faults", "serial_driver_alone", " 1 op,"],
     );
     project.edit("tribunal.toml", "'main'", "'other'");
     project.expect("test", 2, &["no machine has a driver in /opt/antithesis/test/v1/other"]);

@@ -27,7 +27,7 @@ assert always true true $kept durable
 while sleep 0.2; do
   count=$((count + 1)); echo $count >/data/new
   $SYNC /data/new; mv /data/new /data/count; $SYNC /data
-  echo $count >$TRIBUNAL_PROJECT/promised
+  echo $count >$TRIBUNAL_PROJECT/promised; checked
 done
 "#;
 
@@ -122,7 +122,7 @@ fn each_machine_has_its_own_root() {
 fn a_stale_pid_file_is_found_and_replays_for_another_user() {
     let project = with_faults(project(json!({}), STALE_PID, "", "sleep 1; checked"), "crash");
     let ran = project.run("test").exits(1);
-    assert_shows(&guide_block("images.md", "tribunal.toml"), &ran);
+    assert_shows(&guide_block("images.md", "…"), &ran);
     let replay = format!("replay {}", saved_case(&project));
 
     let other = Project::empty();
