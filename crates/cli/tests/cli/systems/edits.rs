@@ -1,8 +1,9 @@
 //! A failure is shrunk in few runs, and its saved case outlives edits of the system.
 
 use super::{Project, guide_block, matches};
-use crate::common::{files, json};
+use crate::common::{copy, files, json, run};
 use std::fs;
+use std::path::Path;
 
 /// A register that answers before its rename is durable.
 const REGISTER: &str = r#"
@@ -27,7 +28,11 @@ while True:
     connection = _socket.socket(fileno=listener._accept()[0])
     try:
         connection.settimeout(1)
-        connection.sendall(f"ok {handle(*connection.recv(99).decode().split())}\n".encode())
+        request = b""
+        while not request.endswith(b"\n") and (more := connection.recv(99)):
+            request += more
+        if request.endswith(b"\n"):
+            connection.sendall(f"ok {handle(*request.decode().split())}\n".encode())
     except (OSError, TypeError):
         pass
     connection.close()
@@ -44,6 +49,31 @@ def handle(f):
 os.fork()
 while True:"#;
 
+/// Sleeps instead of waiting for its thread. Only a preemption makes that thread late.
+const SLEEPER: &str = r#"
+import _thread
+def store(value):
+    # on request
+    os.pwrite(result, value.encode().ljust(20), 0)
+def handle(f, value="null"):
+    _thread.start_new_thread(store, (value,))
+    time.sleep(0.0005)
+    return int(os.pread(result, 20, 0) or -1)
+result = os.open("result", os.O_RDWR | os.O_CREAT)
+while True:"#;
+
+/// A counter whose client does not wait for its datagrams to arrive.
+const DATAGRAMS: &str = r#"
+import _socket
+server, total = _socket.socket(_socket.AF_INET, _socket.SOCK_DGRAM), 0
+server.bind(("", 7000))
+print("bound", flush=True)
+while True:
+    request, peer = server.recvfrom(99)
+    total += request.startswith(b"add")
+    server.sendto(b"ok %d\n" % total, peer)
+"#;
+
 /// Edits that leave the bug in place.
 const HARMLESS: [(&str, &str); 2] = [
     ("# on start", "time.sleep(0.05)"),
@@ -58,6 +88,25 @@ fn register() -> Project {
     project.with("server.py", REGISTER)
 }
 
+fn datagrams() -> Project {
+    let client = "ask() { { echo $1 >&3 && read type value < <(head -1 <&3); } 3<>$db; }
+        db=/dev/udp/db/7000; [ $1 ] && { sleep 1; call read; exit; }
+        while read -u 4 _; do entry invoke add 1; echo add >$db; entry ok add 1
+        done 4<$TRIBUNAL_PLAN";
+    let keys = "final = 'bash client.sh final'\ncheck = '--checker counter'";
+    let project = Project::of_server("", client, keys);
+    project.edit("tribunal.toml", "'none'\nseeds = 3\nshrink = false", "'loss'");
+    project.edit("tribunal.toml", "ready = 7000", "ready = { output = 'bound' }");
+    project.with("server.py", DATAGRAMS)
+}
+
+/// Returns a copy of a system whose case bc6f03a5 has saved. That case is unpaced.
+fn released() -> Project {
+    let (project, root) = (Project::empty(), Path::new(env!("CARGO_MANIFEST_DIR")));
+    copy(&root.join("../../tests/saved-systems/unpaced"), &project.path(""));
+    project
+}
+
 impl Project {
     /// Returns the path of its only saved case.
     fn only_case(&self) -> String {
@@ -67,6 +116,23 @@ impl Project {
 
     fn text(&self, name: &str) -> String {
         fs::read_to_string(self.path(name)).expect("a file")
+    }
+
+    /// Asserts the numbers of calls and faults in its only saved case.
+    #[track_caller]
+    fn assert_size(&self, calls: usize, faults: usize) {
+        let text = self.text(&self.only_case());
+        let count = |header| text.matches(header).count();
+        assert_eq!((count(".calls]]"), count(".faults]]")), (calls, faults), "{text}");
+    }
+
+    /// Replaces its only saved case by the result of `tribunal shrink`, and returns the new path.
+    #[track_caller]
+    fn shrink(&self, words: &[&str]) -> String {
+        let old = self.only_case();
+        self.expect(&format!("shrink --budget 10m {old}"), 1, words);
+        fs::remove_file(self.path(&old)).expect("the old case");
+        self.only_case()
     }
 
     /// Searches, and returns the number of runs that have shrunk the failure.
@@ -182,4 +248,146 @@ fn shrinking_is_limited_by_runs() {
     project.expect("test", 1, &["shrinking stopped early"]);
     project.edit("tribunal.toml", "shrink_runs = 2", "shrink_runs = 0");
     project.expect("test", 65, &["shrink_runs"]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_released_case_gets_anchors() {
+    let project = released();
+    let saved = project.shrink(&["1 op, 1 fault"]);
+    assert!(project.text(&saved).contains("does = 'send \"ok\" to client-0'"));
+    // The case used to name the first send.
+    let metric = "socket.socket(type=socket.SOCK_DGRAM).sendto(b'adds', ('127.0.0.1', 8125))";
+    project.edit("server.py", "log.write(", &format!("{metric}; log.write("));
+    project.expect(&format!("replay --once {saved}"), 1, &["reproduces"]);
+}
+
+/// Each call of an unpaced case starts when the previous one ends, so it moves if that is removed.
+#[test]
+#[ignore = "slow"]
+fn an_unpaced_case_loses_calls() {
+    let client = "[ $1 ] && { call read; exit; }
+        while read -u 4 n _; do call add $n; done 4<$TRIBUNAL_PLAN";
+    let answer = "'ok ' + (value if f == 'add' else '[' + ','.join(items) + ']')";
+    let keys = "final = 'bash client.sh final'\ncheck = '--checker set'";
+    let project = Project::of_server(answer, client, keys);
+    project.edit("tribunal.toml", "'none'", "'crash'");
+    let old = released();
+    let call = |id| {
+        format!(
+            "[[case.calls]]\nid = {id}\nat = '0s'\nclient = 0\nto = 0\nop = 'another operation'\n"
+        )
+    };
+    let calls: String = (1..6).map(call).collect();
+    let case = old.text(&old.only_case()).replace("\"call 0\"", "\"call 3\"");
+    let case = case.replace("[[case.faults]]", &format!("{calls}[[case.faults]]"));
+    let signature = case.lines().find(|it| it.starts_with("signature")).expect("a signature");
+    let case = case.replace(signature, "signature = 'set / lost'");
+    let project = project.with("tests/repros/tribunal-toml/a.toml", case);
+    project.shrink(&[]);
+    project.assert_size(1, 1);
+}
+
+/// The server cannot start from 400 to 1,400 ms after its last request.
+#[test]
+#[ignore = "slow"]
+fn a_delay_ends_with_room_on_both_sides() {
+    let answer = "open('lease', 'w').write(str(time.time())) and 'ok 0'";
+    let client = "while read -u 4 _; do call read; done 4<$TRIBUNAL_PLAN";
+    let project = Project::of_server(answer, client, "check = '--model cas-register --initial 0'");
+    project.edit("tribunal.toml", "'none'\nseeds = 3\nshrink = false", "'crash'");
+    project.edit("tribunal.toml", "operations = 4", "operations = 2");
+    let start = "import time\nif os.path.exists('lease'):
+    assert not 0.4 < time.time() - float(open('lease').read() or 0) < 1.4\nlistener =";
+    project.edit("server.py", "listener =", start);
+    project.expect("test", 1, &["1 op, 1 fault"]);
+    let saved = project.only_case();
+    project.edit("server.py", "0.4 <", "0.5 <");
+    project.edit("server.py", "< 1.4", "< 1.2");
+    project.expect(&format!("replay --once {saved}"), 1, &["reproduces"]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_reset_is_shrunk_in_few_runs() {
+    let (project, root) = (Project::empty(), Path::new(env!("CARGO_MANIFEST_DIR")));
+    copy(&root.join("../../tests/outages"), &project.path(""));
+    fs::rename(project.path("reset.toml"), project.path("tribunal.toml")).expect("a rename");
+    project.edit("tribunal.toml", "pass_env = [\"FIXED\"]", "");
+    project.edit("tribunal.toml", "operations = 4", "operations = 12");
+    assert!(project.shrink_runs() <= 30);
+    project.assert_size(1, 1);
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_packet_fault_is_shrunk_in_few_runs_and_its_witness_shows_drift() {
+    let project = datagrams();
+    assert!(project.shrink_runs() <= 30);
+    project.assert_size(1, 1);
+    let saved = project.only_case();
+    project.edit("client.sh", "echo add", "echo ping >$db; echo add");
+    project.expect(&format!("replay --once {saved}"), 2, &["drifted", "\"add\"", "\"ping\""]);
+    project.expect(&format!("replay {saved}"), 1, &["the case passes, but similar case"]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn an_anchored_preemption_outlives_edits() {
+    let client = "while read -u 4 n _; do call echo $n; done 4<$TRIBUNAL_PLAN";
+    let project = Project::of_server("", client, "check = '--checker echo'");
+    project.edit("tribunal.toml", "seeds = 3\nshrink = false", "seeds = 40");
+    let project = project.with("server.py", REGISTER.replace("while True:", SLEEPER));
+    project.expect("test", 1, &["1 op"]);
+    let saved = project.only_case();
+    let text = project.text(&saved);
+    assert!(text.contains("edge = \"before\"") && !text.contains("choices.preempt"), "{text}");
+    for (old, new) in HARMLESS {
+        project.edit("server.py", old, new);
+        project.expect(&format!("replay --once {saved}"), 1, &["reproduces"]);
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_test_tries_32_similar_cases_in_all() {
+    let project = released();
+    let saved = project.only_case();
+    project.edit("server.py", "\"w+\"", "\"a\"");
+    project.edit(&saved, "status = \"open\"", "status = \"fixed\"");
+    for name in 0..5 {
+        let other = project.path(&format!("tests/repros/tribunal-toml/{name}.toml"));
+        fs::copy(project.path(&saved), other).expect("a copy");
+    }
+    project.expect("test --seeds 1 --faults none", 0, &["nearby   tried 32 cases"]);
+}
+
+/// A case has the words of the server's replies, and the names of its files.
+#[test]
+#[ignore = "slow"]
+fn an_anchor_has_no_secret() {
+    let lock = "os.mkdir(TOKEN); time.sleep(0.1); os.rmdir(TOKEN)";
+    for (faults, edits, label) in [
+        ("power_loss", &[("f\"ok {", "f\"{TOKEN} {")][..], "send \"TOKEN"),
+        ("power_loss", &[("\"new\"", "TOKEN")], "choices.lost"),
+        (
+            "crash",
+            &[("# on request", lock), ("# on start", "assert not os.path.exists(TOKEN)")],
+            "$TOKEN\"",
+        ),
+    ] {
+        let project = register();
+        project.set("pass_env = ['TOKEN']");
+        project.edit("tribunal.toml", "power_loss", faults);
+        project.edit("server.py", "def sync", "TOKEN = os.environ['TOKEN']\ndef sync");
+        edits.iter().for_each(|(old, new)| project.edit("server.py", old, new));
+        project.edit("client.sh", "entry $type", "entry ok");
+        let with = |line: &str| run(project.command(line).env("TOKEN", "swordfish-marlin7"));
+        with("test").exits(1);
+        let saved = project.only_case();
+        let text = project.text(&saved);
+        assert!(text.contains("anchors.event") && text.contains(label), "{text}");
+        assert!(!text.contains("swordfish") && !text.contains("marlin"), "{text}");
+        with(&format!("replay --once {saved}")).exits(1);
+    }
 }

@@ -97,6 +97,8 @@ impl Shrinker<'_> {
         self.minimize_losses();
         while self.drop_each() {
             self.anchor();
+            // The removed part may have widened the time in which a fault causes the failure.
+            self.center_delays();
         }
         self.list_choices();
     }
