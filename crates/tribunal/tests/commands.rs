@@ -41,9 +41,14 @@ impl Node for Counter {
     fn new(_: NodeId, (): &()) -> Self {
         Self(0)
     }
-    fn on_start(&mut self, _: &[()], _: &mut Cx<Self>) {}
+    fn on_start(&mut self, records: &[()], _: &mut Cx<Self>) {
+        self.0 = records.len() as u8;
+    }
     fn on_request(&mut self, request: RequestId, _: u8, cx: &mut Cx<Self>) {
         self.0 += 1;
+        if is_fixed() {
+            cx.force(());
+        }
         cx.reply(request, self.0);
     }
     fn on_message(&mut self, _: NodeId, (): (), _: &mut Cx<Self>) {}
@@ -70,6 +75,11 @@ impl Scenario for Counter {
     }
 }
 
+/// Returns whether `FIXED` is set, which stands for a fix of the subject's source.
+fn is_fixed() -> bool {
+    std::env::var_os("FIXED").is_some()
+}
+
 fn unique(history: &History<u8, u8>) -> Verdict {
     let (mut seen, operations) = (BTreeSet::new(), history.operations());
     match operations.iter().any(|it| matches!(it.outcome, Outcome::Ok(n) if !seen.insert(*n))) {
@@ -79,12 +89,21 @@ fn unique(history: &History<u8, u8>) -> Verdict {
 }
 
 async fn service(trial: Trial) -> Verdict {
-    trial.node("server").serve(async |address| {
-        let listener = TcpListener::bind(address).await?;
-        for number in 0..=u8::MAX {
-            let _gone = listener.accept().await?.0.write_u8(number).await;
+    let server = trial.node("server");
+    let folder = server.folder();
+    server.serve(move |address| {
+        let folder = folder.clone();
+        async move {
+            let listener = TcpListener::bind(address).await?;
+            let first = fs::read_dir(&folder)?.count() as u8;
+            for number in first..=u8::MAX {
+                if is_fixed() {
+                    fs::write(folder.join(number.to_string()), "")?;
+                }
+                let _gone = listener.accept().await?.0.write_u8(number).await;
+            }
+            std::io::Result::Ok(())
         }
-        std::io::Result::Ok(())
     });
     let ask =
         async |client: Client, _| Ok(TcpStream::connect(client.server).await?.read_u8().await?);
@@ -93,7 +112,9 @@ async fn service(trial: Trial) -> Verdict {
 
 /// Refuses to start again after a crash, because of its stale lock.
 async fn program(trial: Trial) -> Verdict {
-    trial.node("server").run(Command::new("sh").args(["-c", "mkdir lock && exec sleep 9999"]));
+    let flag = if is_fixed() { "-p " } else { "" };
+    let script = format!("mkdir {flag}lock && exec sleep 9999");
+    trial.node("server").run(Command::new("sh").args(["-c", &script]));
     trial.clients(1, || Just(0_u8), async |_, _| Ok(())).await;
     trial.heal().await;
     Verdict::Holds
@@ -112,7 +133,14 @@ impl KeyValue for Files {
     }
     fn apply(&mut self, batch: &Batch) -> tribunal::store::Result {
         for (key, value) in batch {
-            fs::write(self.0.join(str::from_utf8(key)?), value.as_deref().unwrap_or_default())?;
+            let path = self.0.join(str::from_utf8(key)?);
+            let new = if is_fixed() { self.0.join("new") } else { path.clone() };
+            fs::write(&new, value.as_deref().unwrap_or_default())?;
+            if is_fixed() {
+                fs::File::open(&new)?.sync_all()?;
+                fs::rename(new, path)?;
+                fs::File::open(&self.0)?.sync_all()?;
+            }
         }
         Ok(())
     }
@@ -152,6 +180,7 @@ fn play_test(subject: &str, package: &'static str) {
 struct Package {
     subject: &'static str,
     home: PathBuf,
+    is_fixed: bool,
 }
 
 impl Package {
@@ -178,7 +207,7 @@ impl Package {
             fs::set_permissions(path, fs::Permissions::from_mode(0o755)).expect("a file");
         }
         fs::hard_link(std::env::current_exe().expect("a path"), program).expect("a link");
-        Self { subject, home }
+        Self { subject, home, is_fixed: false }
     }
 
     /// Returns the command that runs the package's test, or with `words` the command line.
@@ -190,7 +219,7 @@ impl Package {
             .current_dir(&self.home)
             .env_remove("CI");
         command.env("SUBJECT", self.subject).env("WORDS", words).env("PATH", path);
-        command.env("CARGO_MANIFEST_DIR", &self.home);
+        command.env("CARGO_MANIFEST_DIR", &self.home).envs(self.is_fixed.then_some(("FIXED", "1")));
         command
     }
 
@@ -280,7 +309,22 @@ fn every_command_works_on_every_subject() {
         fs::copy(small, &outside).expect("a copy");
         package.run(&format!("replay {}", outside.display()), 1, "as saved");
         fs::remove_file(outside).expect("the copy");
+        mark_fixed(package, small);
     }
+}
+
+/// Marks a case once its subject is fixed, and then reverts the fix.
+fn mark_fixed(mut package: Package, case: &Path) {
+    let [mark, replay] = ["mark-fixed", "replay"].map(|verb| format!("{verb} {}", case.display()));
+    let open = repro::read(case).expect("a case");
+    package.run(&mark, 1, "does not pass");
+    assert_eq!(repro::read(case).expect("a case"), open);
+    package.is_fixed = true;
+    package.run(&mark, 0, "must do so from now on");
+    assert!(repro::read(case).expect("a case").contains(r#"status = "fixed""#));
+    package.run(&replay, 0, "as saved");
+    package.is_fixed = false;
+    package.run(&replay, 1, "VIOLATED");
 }
 
 /// Returns the ids of these processes' children. Both lists are separated by commas.
