@@ -32,6 +32,7 @@ pub struct Container {
     pub(crate) address: Option<Ipv4Addr>,
     pub(crate) is_read_only: bool,
     pub(crate) has_init: bool,
+    pub(crate) exposes_ports: bool,
     pub(crate) label: Option<String>,
 }
 
@@ -111,6 +112,11 @@ impl Container {
     /// Makes the entrypoint PID 2, below an init that reaps orphans.
     pub fn init(self) -> Self {
         Self { has_init: true, ..self }
+    }
+
+    /// Says that it listens on a port, even if its image exposes none.
+    pub fn expose(self) -> Self {
+        Self { exposes_ports: true, ..self }
     }
 
     /// Sets the name under which saved cases record the image, if its own depends on the checkout.

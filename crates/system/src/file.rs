@@ -190,6 +190,9 @@ pub(crate) struct Group {
 pub(crate) enum Restart {
     Any(bool),
     Statuses(Vec<u8>),
+    /// Compose's `on-failure`.
+    #[serde(skip)]
+    OnFailure,
 }
 
 /// The HTTP requests that may be delivered again: those that match either key.

@@ -143,11 +143,9 @@ impl<'a> Machines<'a> {
     }
 
     pub(crate) fn contained(&self, member: &Member<'_>, command: Command) -> Command {
-        let project = self.driver.project();
-        self.identify(
-            member,
-            shell::with_variables(command, self.file, &member.group.env, &project),
-        )
+        let (project, Group { env, is_service, .. }) = (self.driver.project(), member.group);
+        // A Compose file decides which of the shell's variables each service gets.
+        self.identify(member, shell::with_variables(command, self.file, env, &project, !is_service))
     }
 
     /// Returns a machine's `run`, or else its image's entrypoint.
@@ -192,6 +190,7 @@ impl<'a> Machines<'a> {
         match &group.restart {
             None | Some(Restart::Any(false)) => {}
             Some(Restart::Any(true)) => self.driver.supervise(machine, None),
+            Some(Restart::OnFailure) => self.driver.supervise_failures(machine),
             Some(Restart::Statuses(all)) => {
                 self.driver.supervise(machine, Some(all.iter().copied().map(i32::from).collect()));
             }
@@ -210,7 +209,8 @@ impl<'a> Machines<'a> {
 
     /// Runs a job until it succeeds, or may not be tried again.
     async fn run_job(&self, member: &Member<'_>) {
-        let may_retry = matches!(member.group.restart, Some(Restart::Any(true)));
+        let may_retry =
+            matches!(member.group.restart, Some(Restart::Any(true) | Restart::OnFailure));
         let (command, name) = (self.main_command(member).await, self.driver.name(member.id));
         let attempts = async {
             for attempt in 1.. {

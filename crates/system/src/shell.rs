@@ -84,7 +84,7 @@ pub(crate) fn program(file: &File, own: &Variables, executable: &Path) -> Comman
     command.env("PATH", path + DEFAULT_PATH).env("LANG", "C.UTF-8");
     // Without this, ICU reads every time zone to find the local one.
     command.env("TZ", "UTC");
-    with_variables(command, file, own, project())
+    with_variables(command, file, own, project(), true)
 }
 
 /// Returns the words of a script that needs no shell.
@@ -109,12 +109,13 @@ pub(crate) fn with_variables(
     file: &File,
     own: &Variables,
     project: &Path,
+    gets_passed: bool,
 ) -> Command {
     command.env(PROJECT, project);
     // A crash would lose buffered output, and no cache outlives its case.
     command.env("PYTHONUNBUFFERED", "1").env("PYTHONDONTWRITEBYTECODE", "1");
     let variables = file.env.iter().chain(own);
-    command.envs(&file.passed);
+    command.envs(file.passed.iter().filter(|_| gets_passed));
     command.envs(
         variables.map(|(name, value)| (name.get_ref(), expand(value, project, &file.passed))),
     );

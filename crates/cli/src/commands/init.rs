@@ -189,6 +189,9 @@ fn from_compose(path: &Path) -> Result<u8, Failure> {
         print_line(explorer::printable(&format!("  skipped  {service}: {why}")))?;
     }
     print_line(format!("  client   fill in {}, to check results", draft.files[1].0.display()))?;
+    print_line(
+        "  ignore   list target in .gitignore, and target and tests/repros in .dockerignore",
+    )?;
     let words = ["test", &file];
     print_line(format!(
         "  next     {}",

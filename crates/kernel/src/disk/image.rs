@@ -32,8 +32,8 @@ pub(crate) struct Entry {
     pub(crate) parent: Option<usize>,
     pub(crate) name: Vec<u8>,
     pub(crate) mode: u32,
-    /// Its owner, if it is a container's.
-    pub(crate) owner: Option<Ownership>,
+    /// Its owner and its modification time in seconds, if it is a container's.
+    pub(crate) metadata: Option<(Ownership, i64)>,
     pub(crate) content: Content,
 }
 
@@ -82,7 +82,13 @@ impl Image {
                 host::Entry::File { .. } => Content::File(Arc::new(read_pages(&path)?)),
             };
             let (index, is_directory) = (self.entries.len(), matches!(content, Content::Directory));
-            self.entries.push(Entry { parent, name: name.into_vec(), mode, owner: None, content });
+            self.entries.push(Entry {
+                parent,
+                name: name.into_vec(),
+                mode,
+                metadata: None,
+                content,
+            });
             if is_directory {
                 self.import_entries(&path, Some(index))?;
             }
@@ -177,10 +183,12 @@ impl Image {
             words.extend(bytes.iter().map(|byte| u64::from(*byte)));
         }
         words.push(self.entries.len() as u64);
-        for Entry { parent, name, mode, owner, content } in &self.entries {
-            let mode = u64::from(*mode) | owner.map_or(0, |_| HAS_OWNER);
+        for Entry { parent, name, mode, metadata, content } in &self.entries {
+            let mode = u64::from(*mode) | metadata.map_or(0, |_| HAS_OWNER);
             words.extend([parent.map_or(0, |parent| parent as u64 + 1), mode]);
-            words.extend(owner.iter().flat_map(|it| [it.user, it.group]).map(u64::from));
+            if let Some((owner, modified)) = *metadata {
+                words.extend([owner.user.into(), owner.group.into(), modified as u64]);
+            }
             text(words, name);
             match content {
                 Content::Directory => words.push(0),
@@ -251,9 +259,12 @@ fn decode_entry(words: &mut dyn Iterator<Item = u64>, pages: &[Arc<Page>]) -> Op
         (0..words.next()?).map(|_| words.next().map(|byte| byte as u8)).collect()
     }
     let (parent, mode) = ((words.next()? as usize).checked_sub(1), words.next()?);
-    let owner = match mode & HAS_OWNER {
+    let metadata = match mode & HAS_OWNER {
         0 => None,
-        _ => Some(Ownership { user: words.next()? as u32, group: words.next()? as u32 }),
+        _ => {
+            let owner = Ownership { user: words.next()? as u32, group: words.next()? as u32 };
+            Some((owner, words.next()? as i64))
+        }
     };
     let name = text(words)?;
     let content = match words.next()? {
@@ -269,7 +280,7 @@ fn decode_entry(words: &mut dyn Iterator<Item = u64>, pages: &[Arc<Page>]) -> Op
             Content::File(Arc::new(Pages { len, pages: Arc::new(pages) }))
         }
     };
-    Some(Entry { parent, name, mode: mode as u32, owner, content })
+    Some(Entry { parent, name, mode: mode as u32, metadata, content })
 }
 
 #[cfg(test)]
@@ -282,7 +293,7 @@ mod tests {
             parent,
             name: name.into(),
             mode: 0o644,
-            owner: None,
+            metadata: None,
             content,
         };
         let entries = vec![

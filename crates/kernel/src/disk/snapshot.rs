@@ -234,7 +234,7 @@ impl Writeback<'_> {
                     directories.push((*inode, Some(entries.len())));
                 }
                 let name = slot.name.clone();
-                entries.push(Entry { parent, name, mode: *mode, owner: None, content });
+                entries.push(Entry { parent, name, mode: *mode, metadata: None, content });
             }
         }
         Image { entries, mode: None }

@@ -3,6 +3,7 @@
 use super::{Body, FileSystem, LONG_AGO};
 use crate::disk::{Change, Content, Entry, Image, Pages, Write};
 use crate::id::{ContainerId, Id, Ino, Slot};
+use crate::memory::Timespec;
 use crate::state::Kernel;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -41,7 +42,7 @@ impl Walk<'_> {
                 && current.is_none_or(|inode| self.fs[inode].is_directory())
             {
                 let (name, content) = (name.clone(), Content::Removed);
-                self.entries.push(Entry { parent, name, mode: 0, owner: None, content });
+                self.entries.push(Entry { parent, name, mode: 0, metadata: None, content });
             }
         }
         for (name, inode) in entries {
@@ -72,8 +73,8 @@ impl Walk<'_> {
             Body::Fifo => Content::Fifo,
             Body::ProcLink(_) | Body::Device(_) | Body::Socket => return,
         };
-        let (mode, owner) = (inode.mode, Some(inode.owner));
-        self.entries.push(Entry { parent, name, mode, owner, content });
+        let (mode, metadata) = (inode.mode, Some((inode.owner, inode.modified.seconds)));
+        self.entries.push(Entry { parent, name, mode, metadata, content });
         if !inode.is_directory() {
             self.first_names.entry(id).or_insert(index);
             return;
@@ -95,12 +96,13 @@ impl Kernel {
         for entry in &changes.entries {
             let directory = entry.parent.map_or(Some(root), |index| inodes[index]);
             let directory = directory.filter(|directory| self.fs.is_own(machine, *directory));
-            inodes.push(directory.and_then(|it| self.restore_entry(it, entry, &inodes)));
+            inodes.push(directory.and_then(|it| self.restore_entry(container, it, entry, &inodes)));
         }
     }
 
     fn restore_entry(
         &mut self,
+        container: ContainerId,
         directory: Ino,
         entry: &Entry,
         earlier: &[Option<Ino>],
@@ -113,6 +115,14 @@ impl Kernel {
                 return None;
             }
             (Content::Directory, Some(old)) if self.fs[old].is_directory() => old,
+            // The host's files are copied through links, as by `docker cp`.
+            (Content::Directory, Some(old))
+                if entry.metadata.is_none() && self.fs[old].is_symlink() =>
+            {
+                let container = self.fs.containers.all[container.0].clone();
+                let inside = String::from_utf8_lossy(&self.fs.path(old)).into_owned() + "/.";
+                self.fs.locate(&container, &inside).ok()?.directory
+            }
             (content, _) => {
                 let inode = match content {
                     Content::HardLink(first) => earlier[*first]?,
@@ -124,11 +134,12 @@ impl Kernel {
                 inode
             }
         };
-        if let Some(owner) = entry.owner {
+        if let Some((owner, seconds)) = entry.metadata {
             let now = self.timestamp(Id::TEST);
             let inode = &mut self.fs[inode];
             (inode.owner, inode.mode, inode.changed, inode.created) =
                 (owner, entry.mode, now, LONG_AGO);
+            inode.modified = Timespec { seconds, nanos: 0 };
         }
         Some(inode)
     }

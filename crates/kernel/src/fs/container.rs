@@ -4,12 +4,10 @@
 //! its processes see. A directory that several roots share is *grafted* into each: it keeps its one
 //! name, and the container remembers where its `..` leads.
 
-use super::inode::Lower;
 use super::views::file;
 use super::{Body, FileSystem, LONG_AGO, Mount, ROOT, VolumeId};
 use crate::credentials::Ownership;
 use crate::errno::{Errno, fail};
-use crate::file::errno;
 use crate::id::{ContainerId, Id, Ino, PidNamespace, Slot};
 use crate::net::dns;
 use crate::state::Kernel;
@@ -110,10 +108,10 @@ pub enum Storage {
 
 #[derive(Default)]
 pub(crate) struct Containers {
-    all: Vec<Mounted>,
+    pub(super) all: Vec<Mounted>,
     /// The number of volume ids so far.
     volumes: u32,
-    shared: BTreeMap<String, Ino>,
+    pub(super) shared: BTreeMap<String, Ino>,
     /// The regular files that each volume has imported from its image, for their hard links.
     pub(super) files: BTreeMap<(VolumeId, usize), Ino>,
 }
@@ -126,7 +124,11 @@ pub(crate) struct Mounted {
     machine: Option<Id>,
     pub(super) root: Ino,
     /// The name that each grafted inode has here.
-    grafts: BTreeMap<Ino, Slot>,
+    pub(super) grafts: BTreeMap<Ino, Slot>,
+    /// Its volumes, outermost first, each with the inode that it has created for it.
+    pub(super) volumes: Vec<(Volume, Ino)>,
+    /// Its mounts inside shared volumes, which other containers must not see.
+    pub(super) inner: BTreeMap<Slot, Ino>,
     /// The inode at each path that is a mount point.
     pub(super) mounts: Vec<(String, Ino)>,
     pub(super) read_only: BTreeSet<VolumeId>,
@@ -204,7 +206,7 @@ impl Kernel {
 
     /// Empties a container's `tmpfs` mounts, and writes its generated files.
     pub(crate) fn start_container(&mut self, id: ContainerId) {
-        self.fs.follow_shared_volumes(id);
+        self.fs.follow_shared_volumes();
         let Mounted { machine, mounts, spec, .. } = &self.fs.containers.all[id.0];
         let own = machine.map(|id| &self.machines[id.0]);
         let name = &spec.hostname;
@@ -233,20 +235,6 @@ impl Kernel {
 }
 
 impl FileSystem {
-    /// Mounts those shared volumes again that their publishers have created anew.
-    fn follow_shared_volumes(&mut self, id: ContainerId) {
-        let mut container = self.containers.all[id.0].clone();
-        for volume in container.spec.volumes.clone() {
-            if let Storage::Shared(name) = &volume.storage
-                && !container.mounts.contains(&(volume.path.clone(), self.containers.shared[name]))
-            {
-                container.mounts.retain(|(path, _)| *path != volume.path);
-                self.mount_volume(&mut container, &volume).ok();
-            }
-        }
-        self.containers.all[id.0] = container;
-    }
-
     fn mount_container(&mut self, machine: Option<Id>, spec: Container) -> Result<Mounted, String> {
         let root = self.import_node(ROOT, spec.files, 0);
         self.make_volume(root, machine.map_or(Mount::Overlay, Mount::Disk));
@@ -260,8 +248,9 @@ impl FileSystem {
             let entries = self[mount_points].directory().into_iter().flat_map(|it| &mut it.entries);
             entries.filter(|(_, inode)| **inode == old).for_each(|(_, inode)| *inode = root);
         }
-        let (grafts, mounts, read_only) = Default::default();
-        let mut container = Mounted { spec, machine, root, grafts, mounts, read_only };
+        let (grafts, volumes, inner, mounts, read_only) = Default::default();
+        let mut container =
+            Mounted { spec, machine, root, grafts, volumes, inner, mounts, read_only };
         container.read_only.extend(container.spec.is_read_only.then_some(self[root].volume));
         let describe = |path: &str, Errno(errno)| {
             format!("cannot mount {path:?}: {}", std::io::Error::from_raw_os_error(errno))
@@ -269,12 +258,18 @@ impl FileSystem {
         self.mount_runtime(&mut container).map_err(|error| describe("/etc", error))?;
         let mut volumes = container.spec.volumes.clone();
         volumes.sort_by_key(|volume| volume.path.split('/').filter(|it| !it.is_empty()).count());
-        for volume in &volumes {
-            let mounted = self.mount_volume(&mut container, volume);
-            mounted.map_err(|error| describe(&volume.path, error))?;
+        // All are created first, because each starts with the image's files, not an outer mount's.
+        for volume in volumes {
+            let created = self.create_volume(&container, &volume);
+            let inode = created.map_err(|error| describe(&volume.path, error))?;
+            container.volumes.push((volume, inode));
         }
-        let inside = format!("{}/.", container.spec.directory);
-        self.locate(root, &inside).map_err(|error| describe(&container.spec.directory, error))?;
+        for (volume, own) in container.volumes.clone() {
+            let attached = self.attach(&mut container, &volume, own);
+            attached.map_err(|error| describe(&volume.path, error))?;
+        }
+        let directory = &container.spec.directory;
+        self.locate(&container, &format!("{directory}/.")).map_err(|it| describe(directory, it))?;
         Ok(container)
     }
 
@@ -290,7 +285,7 @@ impl FileSystem {
             self.graft(container, Slot { directory: devices, name }, inode)?;
         }
         for name in ["proc", "sys"] {
-            let (slot, inode) = (self.locate(container.root, name)?, self.system_directory(name));
+            let (slot, inode) = (self.locate(container, name)?, self.system_directory(name));
             self.graft(container, slot, inode)?;
         }
         let project = self.host.working_directory.clone();
@@ -311,71 +306,25 @@ impl FileSystem {
         body: Body,
         mode: u32,
     ) -> Result<Ino, Errno> {
-        let slot = self.locate(container.root, path)?;
+        let slot = self.locate(container, path)?;
         let inode = self.allocate(body, Mount::System, mode, LONG_AGO);
         self.make_volume(inode, Mount::System);
         container.mounts.push((path.to_owned(), inode));
         self.set_original(slot, Some(inode)).map(|()| inode)
     }
 
-    fn mount_volume(&mut self, container: &mut Mounted, volume: &Volume) -> Result<(), Errno> {
-        let slot = self.locate(container.root, &volume.path)?;
-        let inode = match &volume.storage {
-            _ if matches!(&slot.name[..], b"" | b"." | b"..") => return fail(libc::EINVAL),
-            // All machines share `/proc` and `/sys`.
-            _ if self[slot.directory].volume == VolumeId::default() => return fail(libc::EROFS),
-            Storage::Memory => {
-                self.mount_memory(container, &volume.path, Body::directory(None), 0o1777)?
-            }
-            Storage::Shared(name) if self.containers.shared.contains_key(name) => {
-                let inode = self.containers.shared[name];
-                container.mounts.push((volume.path.clone(), inode));
-                self.graft(container, slot, inode).map(|()| inode)?
-            }
-            storage => {
-                let is_shared = matches!(storage, Storage::Shared(_));
-                let mount = if is_shared { Mount::Overlay } else { self[container.root].mount };
-                let inode = self.first_contents(&slot, volume, mount)?;
-                self.make_volume(inode, mount);
-                if let Storage::Shared(name) | Storage::Published(name) = storage {
-                    self.containers.shared.insert(name.clone(), inode);
-                }
-                container.mounts.push((volume.path.clone(), inode));
-                self.set_original(slot, Some(inode)).map(|()| inode)?
-            }
-        };
-        container.read_only.extend(volume.is_read_only.then_some(self[inode].volume));
-        Ok(())
-    }
-
-    /// Returns the inode with which a volume starts.
-    fn first_contents(&mut self, slot: &Slot, volume: &Volume, mount: Mount) -> Result<Ino, Errno> {
-        match &volume.contents {
-            Contents::Image => {}
-            Contents::Host(host) => {
-                let host = self.host_path(host).canonicalize().map_err(errno)?;
-                return self.import(slot, host)?.ok_or(Errno(libc::ENOENT));
-            }
-            Contents::Bytes(bytes) => {
-                return Ok(self.allocate(file(&bytes[..]), mount, 0o444, LONG_AGO));
-            }
-        }
-        let inode = self.allocate(Body::directory(None), mount, 0o755, LONG_AGO);
-        if let Some(covered) = self.entry(slot.directory, &slot.name)? {
-            let lower = self[covered].directory()?.lower.clone();
-            self[inode].body = Body::directory(lower.filter(|it| matches!(it, Lower::Image(..))));
-            (self[inode].mode, self[inode].owner) = (self[covered].mode, self[covered].owner);
-        }
-        Ok(inode)
-    }
-
     /// Makes an inode the top of a new mount.
-    fn make_volume(&mut self, inode: Ino, mount: Mount) {
+    pub(super) fn make_volume(&mut self, inode: Ino, mount: Mount) {
         self.containers.volumes += 1;
         (self[inode].mount, self[inode].volume) = (mount, VolumeId(self.containers.volumes));
     }
 
-    fn graft(&mut self, container: &mut Mounted, slot: Slot, inode: Ino) -> Result<(), Errno> {
+    pub(super) fn graft(
+        &mut self,
+        container: &mut Mounted,
+        slot: Slot,
+        inode: Ino,
+    ) -> Result<(), Errno> {
         let directory = self[slot.directory].directory()?;
         directory.entries.insert(slot.name.clone(), inode);
         directory.imported.insert(slot.name.clone(), Some(inode));
@@ -383,17 +332,17 @@ impl FileSystem {
         Ok(())
     }
 
-    /// Returns the entry to which a path leads below a root, and creates its missing directories.
-    fn locate(&mut self, root: Ino, path: &str) -> Result<Slot, Errno> {
+    /// Returns the entry to which a path leads in a container, and creates missing directories.
+    pub(super) fn locate(&mut self, container: &Mounted, path: &str) -> Result<Slot, Errno> {
         const MAX_STEPS: u32 = 4096;
         let split = |path: &[u8]| -> Vec<Vec<u8>> {
             path.rsplit(|it| *it == b'/').filter(|it| !it.is_empty()).map(Vec::from).collect()
         };
         let (mut names, mut ancestors) = (split(path.as_bytes()), Vec::new());
         for _ in 0..MAX_STEPS {
-            let directory = ancestors.last().copied().unwrap_or(root);
+            let directory = ancestors.last().copied().unwrap_or(container.root);
             let slot = Slot { directory, name: names.pop().unwrap_or_default() };
-            let entry = self.entry(directory, &slot.name)?;
+            let entry = container.inner.get(&slot).copied().or(self.entry(directory, &slot.name)?);
             match (entry.map(|inode| &self[inode].body), &slot.name[..]) {
                 (Some(Body::Symlink(target)), _) => {
                     names.extend(split(target));

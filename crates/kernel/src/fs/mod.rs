@@ -21,6 +21,7 @@ pub(crate) mod sharing;
 mod snapshot;
 mod system;
 mod views;
+mod volumes;
 
 pub(crate) use inode::{Body, Device, Directory, Inode, Mount, VolumeId};
 pub(crate) use inotify::Inotify;

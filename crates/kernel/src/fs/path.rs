@@ -173,6 +173,9 @@ impl Kernel {
     /// Looks up one component.
     pub(super) fn child(&mut self, here: Id, slot: &Slot) -> Result<Option<Ino>, Errno> {
         let Slot { directory, name } = slot;
+        if let Some(mounted) = self.container().and_then(|container| container.inner.get(slot)) {
+            return Ok(Some(*mounted));
+        }
         match &name[..] {
             b"" | b"." => return Ok(Some(*directory)),
             b".." => return Ok(Some(self.visible_parent(*directory))),
@@ -269,6 +272,9 @@ impl Kernel {
         ];
         let mut entries: BTreeMap<_, _> = self.fs.entries(directory)?.into_iter().collect();
         entries.extend(self.list_views(here, directory));
+        let mounts = self.container().into_iter().flat_map(|container| &container.inner);
+        let mounts = mounts.filter(|(slot, _)| slot.directory == directory);
+        entries.extend(mounts.map(|(slot, inode)| (slot.name.clone(), *inode)));
         for (name, inode) in entries {
             listing.push((self.fs.listing_position(directory, &name), name, inode));
         }

@@ -117,7 +117,7 @@ impl Contained {
             image,
             hostname,
             directory,
-            listens: None,
+            listens: (!own.exposes_ports && !image.exposes_ports).then_some(false),
         })
     }
 
@@ -248,11 +248,11 @@ impl SharedRun {
                 self.await_ready(node, listening, || "it does not listen again".into()).await;
                 true
             }
-            None if container.image.exposes_ports => {
+            None => {
                 let limit = self.options().startup_time.unwrap_or_default().max(LISTEN_TIME);
                 timeout(limit, listening).await.is_ok()
             }
-            _ => false,
+            Some(false) => false,
         };
         if let Some(container) = self.state().container(node) {
             container.listens = Some(listens);

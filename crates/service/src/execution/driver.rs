@@ -45,6 +45,10 @@ const MAX_LOAD_TIME: Duration = Duration::from_millis(25);
 pub(super) struct Driven {
     /// The machines whose programs may exit: with any status, or with those listed.
     pub(super) supervised: BTreeMap<NodeId, Option<Vec<i32>>>,
+    /// Those of them that must not exit with status 0.
+    pub(super) never_succeed: BTreeSet<NodeId>,
+    /// While exits are watched, the machines that have failed.
+    pub(super) watched: Option<BTreeSet<NodeId>>,
     /// How long the clients have taken in the first run.
     pub(super) calm_length: Duration,
     /// The clients whose commands have not ended.

@@ -61,7 +61,8 @@ impl SharedRun {
         let name = state.name(id);
         let is_listed = |codes: &Vec<i32>| status.is_some_and(|status| codes.contains(&status));
         let may_exit =
-            state.driven.supervised.get(&id).is_some_and(|it| it.as_ref().is_none_or(is_listed));
+            state.driven.supervised.get(&id).is_some_and(|it| it.as_ref().is_none_or(is_listed))
+                && !(status == Some(0) && state.driven.never_succeed.contains(&id));
         // With these statuses, the shell could not start the program. No restart will help.
         if may_exit && matches!(status, Some(126 | 127)) {
             return state.found(Verdict::Unknown(format!("{name} cannot start: it exits {why}")));
@@ -89,6 +90,10 @@ impl SharedRun {
         let is_failure = status != Some(0) && !is_listed;
         if let Some(verdict) = state.crash_loop(id, is_failure, &why) {
             return state.found(verdict);
+        }
+        if is_failure && state.driven.watched.as_mut().is_some_and(|failed| !failed.insert(id)) {
+            let text = format!("{name} keeps exiting, although the faults have ended: {why}");
+            return state.found(Verdict::violated("progress", "not ready", text));
         }
         let text = format!("exits: {why}");
         state.note(EventKind::Mark, id, None, &text, || text.clone());

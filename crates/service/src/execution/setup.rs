@@ -33,6 +33,8 @@ pub(super) struct Setups {
     pub(super) time: u64,
     /// When the latest such command ended.
     until: u64,
+    /// The state of the volumes that each running step must not change.
+    omitted: BTreeMap<kernel::Id, Vec<(String, u64)>>,
 }
 
 /// Keeps the images that a run has made for all later runs.
@@ -100,7 +102,18 @@ impl SharedRun {
     pub(super) fn end_step(&self, machine: kernel::Id, step: String, began: u64) {
         // The command may have left a server running.
         control::crash(machine);
-        let setups = &mut self.state().setups;
+        let state = &mut self.state();
+        let before = state.setups.omitted.remove(&machine).unwrap_or_default();
+        let mut after = control::omitted_volumes(machine).into_iter();
+        if let Some((path, _)) = after.find(|volume| !before.contains(volume)) {
+            let name = state.column(machine).map(|node| state.name(node)).unwrap_or_default();
+            state.found(Verdict::Unknown(format!(
+                "{name}: its `setup` or `prepare` writes to {path}, which cases would not see, \
+                 because other machines share that volume. Remove the step, or make the volume \
+                 read-only for the others"
+            )));
+        }
+        let setups = &mut state.setups;
         setups.time += kernel::now() - began.max(setups.until);
         setups.until = kernel::now();
         // Cases start from a synced image, and so must the rest of this run.
@@ -138,7 +151,10 @@ impl State {
         machine.last_step = Some(name.clone());
         match PREPARED.get().and_then(|images| images.get(&name)) {
             Some(image) => control::restore(machine.id, image),
-            None if self.case.is_none() => return Some(name),
+            None if self.case.is_none() => {
+                self.setups.omitted.insert(machine.id, control::omitted_volumes(machine.id));
+                return Some(name);
+            }
             None => self.found(Verdict::Unknown(UNPREPARED.into())),
         }
         None

@@ -38,6 +38,18 @@ impl Driver {
         self.0.state().driven.supervised.insert(machine.id, statuses);
     }
 
+    /// Restarts a machine's program whenever it fails. An exit with status 0 is unexpected.
+    pub fn supervise_failures(&self, machine: &Machine) {
+        self.supervise(machine, None);
+        self.0.state().driven.never_succeed.insert(machine.id);
+    }
+
+    /// Lets the machines run for a while. A machine that fails twice meanwhile fails the case.
+    pub async fn watch_exits(&self, time: Duration) {
+        self.0.state().driven.watched = Some(Default::default());
+        self.0.recover_until(kernel::now() + nanos(time)).await;
+    }
+
     /// Limits the generated faults on a machine's group.
     pub fn limit_faults(&self, machine: &Machine, kinds: Faults) {
         self.0.limit_faults(machine.id, kinds);

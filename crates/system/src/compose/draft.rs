@@ -74,7 +74,9 @@ pub fn draft(path: &Path) -> Result<Draft, Error> {
         "\n# Without a workload, the test checks only that each service stays up or recovers.\n\
          # To check results too, fill in the client, and uncomment this table.\n\
          # [workload]\n# run = \"python3 {CLIENT}\"\n\
-         # check = \"--model cas-register --initial 0\"\n"
+         # check = \"--model cas-register --initial 0\"\n\
+         # The client runs on the host. To run it in a service's image instead, add\n\
+         # `image = {{ service = \"NAME\" }}`, and find the script in $TRIBUNAL_PROJECT.\n"
     );
     let client = include_str!("client.py");
     let client = server.map_or(client.to_owned(), |(_, it)| client.replace("web:8000", &it));

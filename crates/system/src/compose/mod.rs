@@ -71,13 +71,19 @@ pub(crate) fn apply(file: &mut File) -> Result<(), Mistake> {
         merge(group, name, service, &services, &key)?;
     }
     let writers = writers(file, &services);
+    let counted = services.iter().map(|(name, it)| (it, file.machines[name.as_str()].count()));
+    let mut mounts = BTreeMap::<_, u16>::new();
+    for (service, count) in counted.chain(client.iter().map(|client| (client, 2))) {
+        service.volumes.iter().for_each(|it| *mounts.entry(&*it.source).or_default() += count);
+    }
+    let is_shared = |source: &str| !source.is_empty() && mounts[source] > 1;
     for (name, service) in &services {
         let group = file.machines.get_mut(name.as_str()).expect("it has been added");
         let is_server = |source: &str| writers.get(source).is_some_and(|it| *it == [name]);
-        group.container = Some(container(service, is_server));
+        group.container = Some(container(service, is_shared, is_server));
     }
     if let Some((workload, client)) = file.workload.as_mut().zip(client.as_ref()) {
-        workload.container = Some(container(client, |_| false));
+        workload.container = Some(container(client, is_shared, |_| false));
     }
     file.composed = summarize(file, &services, client.as_ref(), &writers);
     file.composed.warnings.extend(config.warnings);
@@ -117,7 +123,11 @@ fn merge<T>(
         .after
         .extend(service.needs.keys().filter(|it| all.contains_key(*it)).map(|it| spanned(it)));
     group.job.get_or_insert(all.values().any(|other| other.needs.get(name) == Some(&true)));
-    group.restart.get_or_insert(Restart::Any(service.restarts));
+    group.restart.get_or_insert(match &*service.restart {
+        "" | "no" | "none" => Restart::Any(false),
+        policy if policy.starts_with("on-failure") => Restart::OnFailure,
+        _ => Restart::Any(true),
+    });
     group.stop_grace = group.stop_grace.or(service.stop_grace.map(Time));
     Ok(())
 }
@@ -140,11 +150,15 @@ fn writers<'a>(
 }
 
 /// Returns a service's container. A volume is on its disk if it is the only server that writes it.
-fn container(service: &Service, is_only_writer: impl Fn(&str) -> bool) -> Container {
+fn container(
+    service: &Service,
+    is_shared: impl Fn(&str) -> bool,
+    is_only_writer: impl Fn(&str) -> bool,
+) -> Container {
     let mut published = BTreeSet::new();
     service.volumes.iter().fold(service.container.clone(), |container, volume| {
         container.mount(match (&*volume.source, volume.mount.clone()) {
-            ("", mount) => mount,
+            (source, mount) if !is_shared(source) => mount,
             (source, mount) if is_only_writer(source) && published.insert(source) => {
                 mount.published(source)
             }

@@ -15,9 +15,9 @@ use std::time::Duration;
 const IGNORED: &str = "\
     annotations attach blkio_config cap_add cap_drop cgroup cgroup_parent cpu_count cpu_percent \
     cpu_period cpu_quota cpu_rt_period cpu_rt_runtime cpu_shares cpus cpuset develop dns dns_opt \
-    dns_search domainname expose extra_hosts group_add isolation labels logging mac_address \
+    dns_search domainname extra_hosts group_add isolation labels logging mac_address \
     mem_limit mem_reservation mem_swappiness memswap_limit oom_kill_disable oom_score_adj \
-    pids_limit ports pull_policy security_opt shm_size stdin_open storage_opt sysctls tty ulimits \
+    pids_limit pull_policy security_opt shm_size stdin_open storage_opt sysctls tty ulimits \
     userns_mode deploy.endpoint_mode deploy.labels deploy.mode deploy.placement deploy.resources \
     deploy.rollback_config deploy.update_config build.cache_from build.cache_to build.labels \
     build.platforms build.shm_size build.tags build.ulimits";
@@ -38,7 +38,8 @@ pub(crate) struct Service {
     pub(crate) links: Vec<(String, String)>,
     /// The services that it needs, and whether each must have ended.
     pub(crate) needs: BTreeMap<String, bool>,
-    pub(crate) restarts: bool,
+    /// Its restart policy, which is empty if it has none.
+    pub(crate) restart: String,
     pub(crate) stop_grace: Option<Duration>,
     /// The settings of which a saved case has hashes.
     pub(crate) hashed: BTreeMap<String, String>,
@@ -161,8 +162,16 @@ impl Reader<'_> {
                     self.service.needs.insert(name, is_job);
                 }
             }
-            "restart" => self.service.restarts = typed::<String>(value)? != "no",
-            "deploy.restart_policy" => self.service.restarts = value["condition"] != "none",
+            "restart" => self.service.restart = typed(value)?,
+            "deploy.restart_policy" => {
+                self.service.restart = value["condition"].as_str().unwrap_or("any").into();
+            }
+            "ports" | "expose" => {
+                let is_udp = |port: &Value| port.to_string().contains("udp");
+                if !typed::<Vec<Value>>(value)?.iter().all(is_udp) {
+                    self.set(Container::expose);
+                }
+            }
             "scale" | "deploy.replicas" => self.service.replicas = Some(typed(value)?),
             "deploy" => {
                 fields(value)?

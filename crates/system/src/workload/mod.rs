@@ -29,6 +29,9 @@ pub(crate) const HISTORY: &str = "/dev/tribunal/history.jsonl";
 /// The file to which `fault` writes its arguments.
 pub(crate) const COMMANDS: &str = "/dev/tribunal/faults";
 
+/// How long a test without a workload watches its machines after they have recovered.
+const WATCH_TIME: Duration = Duration::from_secs(30);
+
 /// The state that the commands of one run share.
 struct Run<'a> {
     file: &'a File,
@@ -97,6 +100,10 @@ pub(crate) async fn run(
     driver.report(Event::Recovered);
     if workload.r#final.is_some() || has_template {
         driver.allow_recovery(workload.recovery_time.map(|it| it.0).unwrap_or_default()).await;
+    }
+    if workload.is_idle() && workload.r#final.is_none() {
+        driver.watch_exits(workload.recovery_time.map_or(WATCH_TIME, |it| it.0)).await;
+        machines.recover().await;
     }
     if has_template {
         run.finish_template().await;
@@ -196,7 +203,7 @@ impl Run<'_> {
                 return command;
             }
         };
-        shell::with_variables(command, self.file, env, &self.driver.project())
+        shell::with_variables(command, self.file, env, &self.driver.project(), true)
     }
 
     /// Runs a command of the workload, and judges its exit status.

@@ -83,8 +83,8 @@ fn the_keys_of_services_apply() {
         "'none'\nmachines.proxy.skip = true\nworkload.script = 'sleep 3'",
     );
     let Ran { out, err, .. } = project.run("test").exits(0);
-    assert!(out.contains("no effect: deploy.resources, ports\n"), "{out}");
-    assert!(out.contains("may write: notes") && !err.contains("ports"), "{out}{err}");
+    assert!(out.contains("no effect: deploy.resources\n"), "{out}");
+    assert!(out.contains("may write: notes") && !err.contains("resources"), "{out}{err}");
 }
 
 #[test]
@@ -163,6 +163,57 @@ fn a_volume_is_on_the_disk_of_its_only_writer() {
     project.expect("test", 1, &["status: 7"]);
     project.expect(&format!("export {} out --machine writer", saved_case(&project)), 0, &[]);
     assert!(project.path("out/data/kept").exists());
+}
+
+#[test]
+fn a_mount_inside_a_shared_directory_belongs_to_one_service() {
+    let bind = |source: &str, target| json!({"type": "bind", "source": source, "target": target});
+    let app = |name: &str| {
+        let script = r#"set -x; [ "$(cat /etc/motd) $(cat /data/conf)" = "shared $NAME" ]
+            [ "$(cat /data/own/count)" = 0 ]; echo $NAME >/data/own/count; : >/data/$NAME
+            sleep 0.5; [ "$(cat /data/own/count)" = $NAME ]; cd /data/own/..
+            [ "$(echo *)" = 'a b conf own' ]; checked; exec sleep 1d"#;
+        let inner = json!({"type": "volume", "target": "/data/own"});
+        let (outer, motd) = (bind("src", "/data"), bind("src/conf", "/etc/motd"));
+        let volumes = [inner, outer, motd, bind(name, "/data/conf")];
+        service(script, json!({"volumes": volumes, "environment": {"NAME": name}}))
+    };
+    let document = json!({"services": {"a": app("a"), "b": app("b")}});
+    let keys = "faults = 'none'\npass_env = ['NAME']\nworkload.script = 'sleep 1'";
+    let project = project(document, keys).with("src/conf", "shared").with("a", "a").with("b", "b");
+    let own = Layer::new().file("data/own/count", "0");
+    let image = image(json!({"Entrypoint": ["/start"]}), "eval \"$1\"");
+    image.layer(own).write_archive(project.path("app.tar"));
+    run(project.command("test").env("NAME", "of the shell")).exits(0);
+
+    project.edit("tribunal.toml", "faults", "machines.a.setup = ': >/data/new'\nfaults");
+    run(project.command("test").env("NAME", "")).exits(2).mentions(&["writes to /data,"]);
+}
+
+#[test]
+fn an_empty_volume_gets_the_files_of_any_service() {
+    let mount = |target| json!({"type": "volume", "source": "v", "target": target});
+    let read_only = json!({"type": "volume", "source": "v", "target": "/ro", "read_only": true});
+    let server = "[ -f /srv/count ]; : >/srv/new; [ -f /ro/new ]; checked; exec sleep 1d";
+    let document = json!({"services": {
+        "assets": service("true", json!({"volumes": [mount("/data")]})),
+        "server": service(server, json!({"volumes": [mount("/srv"), read_only]})),
+    }});
+    let keys = "faults = 'none'\nmachines.assets.job = true\nworkload.script = 'sleep 1'";
+    project(document, keys).expect("test", 0, &["HOLDS"]);
+}
+
+#[test]
+fn a_service_that_fails_late_is_found_without_a_workload() {
+    let script = "if [ -e /data/seen ]; then sleep 5; exit 1; fi; : >/data/seen; exec sleep 1d";
+    for (restart, status, words) in
+        [("no", 1, "app exited unexpectedly"), ("always", 1, "app keeps exiting")]
+    {
+        let document = json!({"services": {"app": service(script, json!({"restart": restart}))}});
+        project(document, "faults = 'crash'").expect("test --seeds 6", status, &[words]);
+    }
+    let once = service("true", json!({"restart": "on-failure"}));
+    project(json!({"services": {"app": once}}), "").expect("test", 2, &["job = true"]);
 }
 
 #[test]

@@ -119,6 +119,16 @@ fn each_machine_has_its_own_root() {
 }
 
 #[test]
+fn files_follow_links_and_a_setup_keeps_times() {
+    let start = "[ -f /bin/added ]; [ $(stat -c %Y /etc/motd) = $(cat /time) ]; checked; sleep 1d";
+    let keys = "files = 'files'\nsetup = 'stat -c %Y /etc/motd >/time; chown app /etc/motd'";
+    let project = project(json!({}), start, keys, "checked").with("files/sbin/added", "");
+    let link = Layer::new().symlink("sbin", "bin");
+    image(json!({}), start).layer(link).write_archive(project.path("app.tar"));
+    project.expect("test", 0, &["HOLDS"]);
+}
+
+#[test]
 fn a_stale_pid_file_is_found_and_replays_for_another_user() {
     let project = with_faults(project(json!({}), STALE_PID, "", "sleep 1; checked"), "crash");
     let ran = project.run("test").exits(1);
@@ -137,14 +147,14 @@ fn a_stale_pid_file_is_found_and_replays_for_another_user() {
             crate::common::command(other.path("tribunal"), &Vec::from_iter(replay.split(' ')));
         command.env("TRIBUNAL_CACHE", other.path("cache")).current_dir(&other.0).uid(65534);
     }
-    run(&mut command).exits(1).mentions(&[", as saved"]);
+    run(&mut command).exits(1).prints(&[", as saved"]);
 
     let fixed = STALE_PID.replace("if [", "if [ $$ != 1 ] && [");
     image(json!({}), &fixed).write_archive(project.path("app.tar"));
     project.expect(&replay, 0, &["the image docker-archive:app.tar has changed", "--pinned"]);
     project.expect(&format!("{replay} --pinned"), 65, &["neither in"]);
     image(json!({}), &fixed).write_archive(other.path("app.tar"));
-    run(command.arg("--pinned")).exits(1).mentions(&[", as saved"]);
+    run(command.arg("--pinned")).exits(1).prints(&[", as saved"]);
 }
 
 #[test]
