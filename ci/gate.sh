@@ -23,14 +23,14 @@ check_lint() {
   # The Python programs, against the types of their packages.
   local programs=(examples/{own-programs,deposits,python-workers,maelstrom} tests/{antithesis,speed,syscalls} ci/*.py)
   # The adapters' types need their libraries, so the check `libraries` covers those.
-  local tools=$target/python others=(examples/{recipes,job-queues,locks,findings}) directory
+  local tools=$target/python others=(examples/{recipes,job-queues,locks,findings,orders}) directory
   install_linters
   "$tools/bin/ruff" check --no-cache --config ci/ruff.toml "${programs[@]}" "${others[@]}"
   "$tools/bin/ruff" format --no-cache --config ci/ruff.toml --check "${programs[@]}" "${others[@]}"
   "$tools/bin/mypy" --strict --follow-untyped-imports --cache-dir "$tools/mypy" "${programs[@]}"
   "$tools/bin/ruff" check --no-cache --config ci/ruff.toml tests/{verdicts,outages}
   "$tools/bin/ruff" format --no-cache --config ci/ruff.toml --check tests/{verdicts,outages}
-  for directory in examples/{job-queues/kit,locks/kit,findings} tests/outages; do
+  for directory in examples/{job-queues/kit,locks/kit,findings,orders} tests/outages; do
     "$tools/bin/mypy" --strict --cache-dir "$tools/mypy" "$directory"
   done
 
