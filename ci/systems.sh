@@ -54,6 +54,37 @@ check_tutorial() {
   TUTORIALS_WITH_STACK=1 cargo test --locked --test documents tutorials_print_what_they_show
 }
 
+# Follows docs/tutorials/compose.md. Its public images are stand-ins from tests/images, in a private
+# store. Building them needs root.
+check_compose() {
+  [ "$(id -u)" = 0 ] || skip "building the images needs root"
+  provision apt-get install buildah mmdebstrap podman python3-pip skopeo
+  need buildah micromamba mmdebstrap pip podman skopeo
+  # shellcheck source=/dev/null
+  source ci/programs.sh
+  local compose image
+  compose=$(release docker-compose)/docker-compose # Debian 12 has only version 1
+
+  export BUILDAH_ISOLATION=chroot TRIBUNAL_CACHE=$work/cache
+  export CONTAINERS_STORAGE_CONF=$work/storage.conf CONTAINERS_REGISTRIES_CONF=$work/registries.conf
+  printf '[storage]\ndriver = "overlay"\ngraphroot = "%s"\nrunroot = "%s"\n' "$work"/{store,run} \
+    >"$CONTAINERS_STORAGE_CONF"
+  # A name without a stand-in must fail instead of being pulled.
+  printf '[[registry]]\nprefix = "*.io"\nblocked = true\n' >"$CONTAINERS_REGISTRIES_CONF"
+  tests/images/build.sh "$work/images" pip postgres redis
+  for image in pip=python:3.12-slim postgres=postgres:17 redis=redis:7; do
+    buildah tag "localhost/tribunal-test-${image%=*}" "${image#*=}"
+  done
+
+  # Tribunal prefers docker, which has its own store, so the test gets a PATH without it.
+  mkdir "$work/bin"
+  ln -s /usr/bin/* "$work/bin"
+  rm -f "$work"/bin/docker*
+  ln -s "$compose" "$work/bin"
+  export CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_RUNNER="env PATH=$work/bin:/usr/sbin"
+  TUTORIALS_WITH_IMAGES=1 cargo test --locked --test documents tutorials_print_what_they_show
+}
+
 # Usage: ci/check images [CASES]
 # Builds the images of tests/images, which needs root. Each system there must hold for this many
 # cases, by default 10, and repeat its digest. The Go server must fail once it does not sync.

@@ -34,8 +34,8 @@ jobs:
       matrix:
         check: [engines, mutants, observe, page, platforms, msrv, policy, packages, documents,
           tokio, syscalls, like-linux, power-cut, programs, stack, known-bugs, systems, tutorial,
-          images, recipes, libraries, snapshots, crates, stores, fuzz-canary, search, aimed, power,
-          benchmarks, turmoil, stateright]
+          compose, images, recipes, libraries, snapshots, crates, stores, fuzz-canary, search,
+          aimed, power, benchmarks, turmoil, stateright]
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:

@@ -23,6 +23,11 @@ fn needs_a_stack(text: &str) -> bool {
     text.contains("/pip install ")
 }
 
+/// Returns whether a tutorial needs container images, and the tools that build them.
+fn needs_images(text: &str) -> bool {
+    text.contains("\n$ tribunal init --compose")
+}
+
 /// Runs the commands of a `console` block. `dir` follows the reader's working directory.
 fn run(block: &str, dir: &mut PathBuf) {
     for step in block.strip_prefix("$ ").expect("a prompt").split("\n$ ") {
@@ -38,7 +43,8 @@ fn run(block: &str, dir: &mut PathBuf) {
         let printed = String::from_utf8_lossy(&output.stdout);
         let printed = printed.replace(PROGRAM, "cargo run --release --");
         let report = format!("$ {line}\n{printed}{}", String::from_utf8_lossy(&output.stderr));
-        let fails = ["VIOLATED", "FAILED", "  needs  "].iter().any(|it| shown.contains(it));
+        let fails = ["VIOLATED", "UNKNOWN", "FAILED", "  needs  "];
+        let fails = fails.iter().any(|it| shown.contains(it));
         assert_eq!(output.status.success(), !fails, "{}\n{report}", output.status);
         let agrees = shown.is_empty() || matches(shown.trim_end(), printed.trim_end());
         assert!(agrees, "the page shows\n{shown}\nbut the command prints\n{report}");
@@ -48,12 +54,15 @@ fn run(block: &str, dir: &mut PathBuf) {
     }
 }
 
-/// Replaces a diff's `-` lines with its `+` lines.
+/// Replaces a diff's `-` lines with its `+` lines. A diff without `-` lines appends.
 fn patch(file: &Path, diff: &str) {
     let side = |sign| -> String {
         diff.split_inclusive('\n').filter_map(|line| line.strip_prefix(sign)).collect()
     };
     let (text, old) = (fs::read_to_string(file).expect("the patched file"), side('-'));
+    if old.is_empty() {
+        return fs::write(file, text + &side('+')).expect("a writable file");
+    }
     assert_eq!(text.matches(&old).count(), 1, "the diff does not apply:\n{diff}");
     fs::write(file, text.replace(&old, &side('+'))).expect("a writable file");
 }
@@ -73,7 +82,7 @@ fn follow(text: &str) {
         let file = dir.join(header.split_once(' ').map_or("", |(_, name)| name));
         match language {
             "console" => run(body, &mut dir),
-            _ if language == "python" || file.ends_with("tribunal.toml") => {
+            _ if matches!(language, "python" | "yaml") || file.ends_with("tribunal.toml") => {
                 let text = fs::read_to_string(file).expect("the quoted file");
                 assert!(text.contains(rest), "the file does not have this text:\n{body}");
             }
@@ -85,13 +94,16 @@ fn follow(text: &str) {
 }
 
 /// Tutorials that build a package need the feature `long-tests`, as in `ci/check documents`. Those
-/// that need a stack run instead if `TUTORIALS_WITH_STACK` is set, as in `ci/check tutorial`.
+/// that need a stack run instead if `TUTORIALS_WITH_STACK` is set, as in `ci/check tutorial`, and
+/// those that need images if `TUTORIALS_WITH_IMAGES` is, as in `ci/check compose`.
 #[test]
 #[ignore = "slow"]
 fn tutorials_print_what_they_show() {
     let with_stack = std::env::var_os("TUTORIALS_WITH_STACK").is_some();
+    let with_images = std::env::var_os("TUTORIALS_WITH_IMAGES").is_some();
     let mut pages = documents();
     pages.retain(|(path, text)| is_tutorial(path) && needs_a_stack(text) == with_stack);
+    pages.retain(|(_, text)| needs_images(text) == with_images);
     pages.retain(|(_, text)| cfg!(feature = "long-tests") || !builds_a_package(text));
     assert!(!pages.is_empty());
     for (_, text) in pages {
