@@ -180,6 +180,10 @@ impl SharedRun {
         match *self.nothing {}
     }
 
+    pub(crate) fn set_latency(&self, _: Option<(NodeId, NodeId)>, _: Duration) {
+        match *self.nothing {}
+    }
+
     pub(crate) fn act_on_links(&self, _: NodeId, _: Option<NodeId>, _: LinkAction) {
         match *self.nothing {}
     }

@@ -148,6 +148,18 @@ impl Trial {
         Script { shared: self.shared.clone(), workload, types: PhantomData }
     }
 
+    /// Adds this latency to every packet between machines or clients, in each direction. It is no
+    /// fault, so it outlasts the heal. Raise `call_timeout` to match.
+    pub fn set_latency(&self, latency: Duration) {
+        self.shared.set_latency(None, latency);
+    }
+
+    /// Like [`set_latency`](Self::set_latency), which it overrides, between two machines.
+    pub fn set_link_latency(&self, a: &Machine, b: &Machine, latency: Duration) {
+        self.shared.set_latency(Some((a.id, b.id)), latency);
+        self.shared.set_latency(Some((b.id, a.id)), latency);
+    }
+
     /// Drops all packets between two machines, until [`repair`](Self::repair).
     pub fn partition(&self, a: &Machine, b: &Machine) {
         self.shared.act_on_links(a.id, Some(b.id), LinkAction::Cut);

@@ -70,6 +70,8 @@ impl Kernel {
         let network = &self.config.network;
         let (fastest, slowest) = (nanos(network.fastest), nanos(network.slowest));
         let extra = self.net.extra_latency.get(&(from, to)).copied().unwrap_or(0);
+        let (usual, links) = &self.net.base_latency;
+        let extra = extra.saturating_add(*links.get(&(from, to)).unwrap_or(usual));
         (fastest + rng.below(slowest.saturating_sub(fastest) + 1)).saturating_add(extra)
     }
 

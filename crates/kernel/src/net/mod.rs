@@ -31,6 +31,8 @@ pub(crate) struct Net {
     pub(crate) cut: BTreeSet<(Id, Id)>,
     /// The extra latency of links, in nanoseconds.
     pub(crate) extra_latency: BTreeMap<(Id, Id), u64>,
+    /// The latency that the test adds to every link, and to single ones instead, in nanoseconds.
+    pub(crate) base_latency: (u64, BTreeMap<(Id, Id), u64>),
     /// Whether UDP sockets ignore the size of their receive buffers.
     pub(crate) has_unbounded_udp: bool,
     /// Whether programs find the other machines through the name server, and not in `/etc/hosts`.

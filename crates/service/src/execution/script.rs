@@ -16,7 +16,7 @@ use node::NodeId;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::timeout;
-use world::parts::{Cluster as _, OriginId};
+use world::parts::{Cluster as _, OriginId, nanos};
 use world::{Call, EventKind, FaultKind, Origin};
 
 /// The ids of scripted calls and faults start at a multiple of this, above those of the case.
@@ -124,6 +124,12 @@ impl SharedRun {
             self.boot(node);
             self.state().notify();
         }
+    }
+
+    pub(crate) fn set_latency(&self, link: Option<(NodeId, NodeId)>, latency: Duration) {
+        let state = self.state();
+        let link = link.map(|(from, to)| (state.kernel_id(from), state.kernel_id(to)));
+        control::set_latency(link, nanos(latency));
     }
 
     /// Acts on the links between `node` and `peer`, or else all other nodes.

@@ -66,6 +66,23 @@ async fn a_machine_stays_as_the_script_leaves_it(trial: Trial) {
     assert_eq!(script.history().operations().len(), 5);
 }
 
+#[tribunal::test(seeds = 3, faults = "none", call_timeout = "1m")]
+async fn links_have_the_latency_that_is_set(trial: Trial) {
+    let (front, back) = relay_and_counter(&trial);
+    let script = trial.script(counted);
+    // A call takes one or two round trips on each link.
+    let seconds = async |machine| {
+        let start = Instant::now();
+        script.call(machine, Ask(0)).await.expect("an answer");
+        start.elapsed().as_secs_f64()
+    };
+    trial.set_link_latency(&front, &back, Duration::from_millis(200));
+    assert!(seconds(&back).await < 0.4);
+    assert!((0.4..1.6).contains(&seconds(&front).await));
+    trial.set_latency(Duration::from_millis(200));
+    assert!((0.4..1.2).contains(&seconds(&back).await));
+}
+
 #[tribunal::test(seeds = 5, faults = "none", call_timeout = "500ms")]
 async fn links_can_be_cut_and_held(trial: Trial) {
     let (front, back) = relay_and_counter(&trial);
