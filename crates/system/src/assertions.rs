@@ -61,6 +61,11 @@ impl Assertions {
         !self.complete.borrow().is_empty()
     }
 
+    /// Forgets the calls of `setup_complete` so far.
+    pub(crate) fn forget_setups(&self) {
+        self.complete.take();
+    }
+
     /// Handles all records as they come.
     pub(crate) async fn watch(&self, driver: &Driver) -> ! {
         loop {

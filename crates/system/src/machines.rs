@@ -119,6 +119,7 @@ impl<'a> Machines<'a> {
         {
             all.prepare(unprepared.remove(next)).await;
         }
+        assertions.forget_setups();
         join_all(all.members.iter().map(|member| all.run(member))).await;
         all.flush();
         all

@@ -263,10 +263,15 @@ fn check_machines(file: &File) -> Result<(), Mistake> {
         {
             return mistake(
                 alias,
-                "expected a host name in lower case, such as \"api.example.com\"",
+                format!(
+                    "expected a host name in lower case, such as \"api.example.com\", not {name:?}"
+                ),
             );
         } else if !hosts.insert(name.clone()) {
-            return mistake(alias, format!("two machines are called {name:?}"));
+            return mistake(
+                alias,
+                format!("two machines are called {name:?}: give each its own alias"),
+            );
         }
     }
     let mut waiting: Vec<_> = file.machines.iter().collect();

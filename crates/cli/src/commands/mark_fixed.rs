@@ -30,6 +30,11 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
         if !verdict.holds() {
             print_line(format!("  verdict  {verdict}"))?;
             print_line(format!("  refused  {} does not pass, so it is unchanged", path.display()))?;
+            if original.contains("the image of ") {
+                print_line(
+                    "  note     only `test` builds images, so a fix may not be in them yet",
+                )?;
+            }
             print_line(format!("  replay   {}", repros::command(&["replay"], &path)))?;
             return Ok(if verdict.is_violated() { exit::VIOLATED } else { exit::UNKNOWN });
         }

@@ -31,7 +31,10 @@ impl FileSystem {
                 // No entry has such a name, because it contains a slash.
                 let slot = Slot { directory: container.root, name: volume.path.clone().into() };
                 self.import(&slot, host)?;
-                self.set_entry(&slot, None).ok_or(Errno(libc::ENOENT))?
+                // The directories of saved cases and of build output are hidden.
+                let imported = self.set_entry(&slot, None);
+                imported
+                    .unwrap_or_else(|| self.allocate(Body::directory(None), mount, 0o755, LONG_AGO))
             }
             Contents::Image => {
                 let inode = self.allocate(Body::directory(None), mount, 0o755, LONG_AGO);

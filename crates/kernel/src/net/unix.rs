@@ -1,10 +1,11 @@
-//! Unix domain sockets of all three types. Their names are private to a machine.
+//! Unix domain sockets of all three types. Their names are private to a machine, except that
+//! containers can share one in a volume.
 
 use super::Net;
 use super::options::{DEFAULT_BUFFER, Opt};
 use super::socket::{Ancillary, Common, Read, Received, Shutdown, Socket};
 use crate::errno::{Errno, fail};
-use crate::id::{FileId, Ino, Pid};
+use crate::id::{FileId, Id, Ino, Pid};
 use crate::log::Activity;
 use crate::payload::Payload;
 use crate::readiness::{ANY, ERR, Events, HUP, READABLE, WRBAND, WRITABLE, when};
@@ -29,11 +30,20 @@ pub(crate) enum UnixName {
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum UnixKey {
     Inode(Ino),
+    /// An inode that a container sees.
+    Contained(Ino),
     /// Each socket type has its own abstract namespace.
     Abstract {
         kind: i32,
         name: Vec<u8>,
     },
+}
+
+impl UnixKey {
+    /// Returns its entry in the table of names, for a socket of this machine.
+    fn scoped(&self, machine: Id) -> (Id, Self) {
+        (if matches!(self, Self::Contained(_)) { Id::TEST } else { machine }, self.clone())
+    }
 }
 
 pub(super) struct Unix {
@@ -148,7 +158,7 @@ impl Net {
     /// Finds the socket that is bound to `key`, as a destination for the socket `id`.
     fn find_unix(&self, id: usize, key: &UnixKey) -> Result<usize, Errno> {
         let common = &self.unix[id].common;
-        match self.unix_names.get(&(common.machine, key.clone())) {
+        match self.unix_names.get(&key.scoped(common.machine)) {
             Some(other) if self.unix[*other].common.kind == common.kind => Ok(*other),
             Some(_) => fail(libc::EPROTOTYPE),
             None => fail(libc::ECONNREFUSED),
@@ -182,7 +192,7 @@ impl Kernel {
             let (kind, name) = (socket.common.kind, format!("{id:05x}").into_bytes());
             (UnixName::Abstract(name.clone()), UnixKey::Abstract { kind, name })
         });
-        if *self.net.unix_names.entry((socket.common.machine, key.clone())).or_insert(id) != id {
+        if *self.net.unix_names.entry(key.scoped(socket.common.machine)).or_insert(id) != id {
             return fail(libc::EADDRINUSE);
         }
         (socket.name, socket.key) = (name, Some(key));
@@ -427,7 +437,7 @@ impl Kernel {
         let socket = &mut self.net.unix[id];
         socket.closed = true;
         if let Some(key) = socket.key.take() {
-            self.net.unix_names.remove(&(socket.common.machine, key));
+            self.net.unix_names.remove(&key.scoped(socket.common.machine));
         }
         let pending = std::mem::take(&mut socket.pending);
         let resets = !socket.is_datagram() && (unaccepted || !socket.queue.is_empty());

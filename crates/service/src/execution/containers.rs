@@ -21,7 +21,7 @@ const LISTEN_TIME: Duration = Duration::from_secs(10);
 const STOP_TIME: Duration = Duration::from_secs(60);
 
 /// The signals that can ask a container to stop.
-const SIGNALS: [(&str, i32); 10] = [
+const SIGNALS: [(&str, i32); 11] = [
     ("HUP", libc::SIGHUP),
     ("INT", libc::SIGINT),
     ("QUIT", libc::SIGQUIT),
@@ -32,6 +32,7 @@ const SIGNALS: [(&str, i32); 10] = [
     ("TERM", libc::SIGTERM),
     ("WINCH", libc::SIGWINCH),
     ("PWR", libc::SIGPWR),
+    ("RTMIN+3", 37),
 ];
 
 /// A container of this run.

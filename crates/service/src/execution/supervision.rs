@@ -6,6 +6,7 @@ use super::driver::Driver;
 use super::script::Watcher;
 use crate::container::Container;
 use crate::evidence::Fact;
+use crate::evidence::judge::{Event, Role};
 use crate::scenario::faults::ROLLOUT_PAUSE;
 use crate::trial::Machine;
 use kernel::control;
@@ -42,6 +43,23 @@ impl Driver {
     pub fn supervise_failures(&self, machine: &Machine) {
         self.supervise(machine, None);
         self.0.state().driven.never_succeed.insert(machine.id);
+    }
+
+    /// Reports that a command on a machine has succeeded. Its evidence is what other machines have
+    /// sent there since it began, on new connections.
+    pub fn note_success(&self, role: Role, node: NodeId, began: Duration) {
+        let mut state = self.0.state();
+        state.catch_up();
+        let all = &state.trace.transfers;
+        let (old, new) = all.split_at(all.partition_point(|it| it.at < nanos(began)));
+        let replies = new.iter().filter(|it| it.is_send && it.address.to == node);
+        let mut replies = replies.filter(|it| it.address.from != node);
+        let reply =
+            replies.rfind(|it| old.iter().all(|old| old.message.stream != it.message.stream));
+        if let Some(sent) = reply.map(|it| it.at) {
+            state.collector.report(kernel::now(), Event::Reply { to: role, sent });
+            state.collector.report(kernel::now(), Event::Exit(role));
+        }
     }
 
     /// Lets the machines run for a while. A machine that fails twice meanwhile fails the case.

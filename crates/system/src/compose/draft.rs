@@ -52,6 +52,7 @@ pub fn draft(path: &Path) -> Result<Draft, Error> {
                     service.image.rsplit('/').next().and_then(|it| it.split([':', '@']).next());
                 if repository.is_some_and(|it| DATABASES.contains(&it))
                     && keys["entrypoint"].is_null()
+                    && !service.needs.values().any(|is_job| *is_job)
                 {
                     text += &format!(
                         "{table}prepare = true # runs its first start once for all cases\n"

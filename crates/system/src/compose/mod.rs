@@ -110,6 +110,10 @@ fn merge<T>(
         let too_many = |why| mistake(at, format!("the replicas of {name}: {why}"));
         group.count = Some(Count::new(replicas).or_else(too_many)?);
     }
+    let holders = all.values().filter(|it| it.address.is_some() && it.address == service.address);
+    if holders.count() * usize::from(group.count()) > 1 {
+        return mistake(at, format!("another machine has the `ipv4_address` of {name}"));
+    }
     let links = all.values().flat_map(|it| &it.links).filter(|(_, to)| to == name);
     let aliases = service.aliases.iter().chain(links.map(|(alias, _)| alias));
     let mut aliases: BTreeSet<_> = aliases.map(|alias| alias.to_lowercase()).collect();
@@ -199,6 +203,11 @@ fn summarize(
         let list = Vec::from_iter(ignored).join(", ");
         composed.notes.push(format!("these parts of the Compose file have no effect: {list}"));
     }
+    let needed = services.values().flat_map(|it| it.needs.keys());
+    let missing: BTreeSet<_> = needed.filter(|it| !services.contains_key(*it)).collect();
+    composed
+        .notes
+        .extend(missing.iter().map(|it| format!("{it} is skipped, although others depend on it")));
     let stock = file.machines.iter().filter(|(_, it)| it.is_sheltered() && !it.is_job());
     let stock: Vec<_> = stock.map(|(name, _)| name.get_ref().as_str()).collect();
     if !stock.is_empty() {

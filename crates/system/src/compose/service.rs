@@ -4,7 +4,7 @@ use super::config::Config;
 use image::Build;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use serde_json::Value;
+use serde_json::{Value, json};
 use service::{Container, Mount};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -22,6 +22,9 @@ const IGNORED: &str = "\
     deploy.rollback_config deploy.update_config build.cache_from build.cache_to build.labels \
     build.platforms build.shm_size build.tags build.ulimits";
 
+/// The starts of the names of the one platform that can run.
+const PLATFORMS: [&str; 4] = ["linux/amd64", "linux/x86_64", "amd64", "x86_64"];
+
 /// How long Docker lets a container stop.
 const STOP_GRACE: Duration = Duration::from_secs(10);
 
@@ -34,6 +37,7 @@ pub(crate) struct Service {
     pub(crate) volumes: Vec<Volume>,
     pub(crate) replicas: Option<u16>,
     pub(crate) aliases: BTreeSet<String>,
+    pub(crate) address: Option<Ipv4Addr>,
     /// The names that it uses for other services, each with that service.
     pub(crate) links: Vec<(String, String)>,
     /// The services that it needs, and whether each must have ended.
@@ -64,12 +68,16 @@ struct VolumeEntry {
     read_only: bool,
     #[serde(default)]
     volume: BTreeMap<String, Value>,
+    #[serde(default)]
+    tmpfs: BTreeMap<String, Value>,
 }
 
 #[derive(Deserialize)]
 struct FileEntry {
     source: String,
     target: Option<String>,
+    #[serde(flatten)]
+    options: BTreeMap<String, Value>,
 }
 
 #[derive(Deserialize, Default)]
@@ -97,7 +105,18 @@ pub(crate) fn read(
     name: &str,
     passed: &BTreeMap<String, String>,
 ) -> Result<Service, String> {
-    let keys = &config.document["services"][name];
+    if ["test", "localhost"].contains(&name) {
+        return Err("its name is reserved".into());
+    }
+    let mut keys = config.document["services"][name].clone();
+    // Another service may build its image.
+    let all = config.document["services"].as_object().into_iter().flat_map(|it| it.values());
+    let mut builders = all.filter(|it| it["image"].is_string() && !it["build"].is_null());
+    if let Some(builder) =
+        builders.find(|it| it["image"] == keys["image"] && keys["build"].is_null())
+    {
+        keys["build"] = builder["build"].clone();
+    }
     let project = config.document["name"].as_str().unwrap_or("tribunal");
     let built = keys.get("build").map(|_| format!("{project}-{name}").to_lowercase());
     let image = keys["image"].as_str().map(str::to_owned).or(built);
@@ -109,7 +128,7 @@ pub(crate) fn read(
     };
     let mut reader =
         Reader { config, passed, service: Service { container, image, ..Service::default() } };
-    for (key, value) in fields(keys)? {
+    for (key, value) in fields(&keys)? {
         reader.apply(&key, &value).map_err(|why| format!("`{key}`: {why}"))?;
         if ["command", "entrypoint", "healthcheck", "user"].contains(&&*key) {
             reader.service.hashed.insert(key, value.to_string());
@@ -142,6 +161,7 @@ impl Reader<'_> {
             "image" | "profiles" => {}
             "build" => self.build(value)?,
             "command" => self.set_to::<Vec<String>>(value, Container::command)?,
+            "entrypoint" if *value == json!([""]) => self.set(|it| it.entrypoint([""; 0])),
             "entrypoint" => self.set_to::<Vec<String>>(value, Container::entrypoint)?,
             "user" => self.set_to::<String>(value, Container::user)?,
             "working_dir" => self.set_to::<String>(value, Container::current_dir)?,
@@ -150,7 +170,11 @@ impl Reader<'_> {
             "read_only" => self.set(Container::read_only),
             "environment" => {
                 let all = typed::<BTreeMap<String, Option<String>>>(value)?.into_iter();
-                for (name, value) in all.filter_map(|(name, value)| Some((name, value?))) {
+                for (name, value) in all {
+                    let Some(value) = value else {
+                        self.service.ignored.insert(format!("the unset variable {name}"));
+                        continue;
+                    };
                     self.set(|it| it.env(&name, &value));
                     self.service.hashed.insert(format!("variable {name}"), value);
                 }
@@ -199,15 +223,18 @@ impl Reader<'_> {
             "volumes" => typed::<Vec<_>>(value)?.into_iter().try_for_each(|it| self.volume(it))?,
             "tmpfs" => {
                 for entry in typed::<Vec<String>>(value)? {
-                    let path = entry.split(':').next().unwrap_or_default();
+                    let (path, options) = entry.split_once(':').unwrap_or((&entry, ""));
+                    self.service.ignored.extend(options.get(..1).map(|_| "tmpfs options".into()));
                     self.set(|it| it.mount(Mount::tmpfs(path)));
                 }
             }
             "secrets" | "configs" => {
                 typed::<Vec<_>>(value)?.into_iter().try_for_each(|entry| self.file(key, entry))?;
             }
-            "platform" if typed::<String>(value)?.contains("amd64") || *value == "linux/x86_64" => {
-            }
+            "platform"
+                if PLATFORMS
+                    .iter()
+                    .any(|it| value.as_str().is_some_and(|own| own.starts_with(it))) => {}
             "platform" => return Err("only linux/amd64 can run".into()),
             "privileged" | "devices" | "gpus" => return Err("a simulation has no devices".into()),
             "network_mode" | "pid" | "ipc" | "uts" => {
@@ -264,6 +291,9 @@ impl Reader<'_> {
     }
 
     fn health_check(&mut self, value: &Value) -> Result<(), String> {
+        if fields(value)?.any(|(key, _)| key != "test" && key != "disable") {
+            self.service.ignored.insert("the timing of health checks".into());
+        }
         let test = typed::<Option<Vec<String>>>(&value["test"])?.unwrap_or_default();
         let words = match &test[..] {
             _ if value["disable"] == true => Vec::new(),
@@ -288,19 +318,23 @@ impl Reader<'_> {
         self.service.aliases.extend(networks.iter().flat_map(|it| it.aliases.clone()));
         match networks.iter().filter_map(|it| it.ipv4_address).collect::<Vec<_>>()[..] {
             [] => {}
-            [address] if address.octets()[..2] != [10, 1] => self.set(|it| it.address(address)),
+            [address] if address.octets()[..2] != [10, 1] && !address.is_loopback() => {
+                self.service.address = Some(address);
+                self.set(|it| it.address(address));
+            }
             _ => return Err("a machine can have one fixed address, outside 10.1.0.0/16".into()),
         }
         Ok(())
     }
 
     fn volume(&mut self, entry: VolumeEntry) -> Result<(), String> {
-        let VolumeEntry { r#type, source, target, read_only, volume } = entry;
+        let VolumeEntry { r#type, source, target, read_only, volume, tmpfs } = entry;
         let source = source.unwrap_or_default();
         let host = self.config.directory.join(&source);
         let is_below = |paths: &[&str]| paths.iter().any(|it| host.starts_with(it));
-        let options = &self.config.document["volumes"][&source]["driver_opts"];
+        let definition = &self.config.document["volumes"][&source];
         let (mount, source) = match &*r#type {
+            "bind" if source == "/dev/null" => (Mount::file(target, ""), String::new()),
             "bind" if source.ends_with(".sock") => {
                 return Err(format!(
                     "no daemon of the host, such as that of {source}, can be reached"
@@ -319,16 +353,23 @@ impl Reader<'_> {
             "bind" if host.exists() => (Mount::bind(&host, target), host.display().to_string()),
             // Docker creates a missing directory.
             "bind" => (Mount::volume(target), host.display().to_string()),
-            "tmpfs" => (Mount::tmpfs(target), String::new()),
+            "tmpfs" => {
+                self.service.ignored.extend(tmpfs.keys().map(|_| "tmpfs options".into()));
+                (Mount::tmpfs(target), String::new())
+            }
             "volume" if volume.contains_key("subpath") => {
                 return Err("`subpath` is not supported".into());
             }
             "volume" => {
-                let unused = volume.keys().map(|key| format!("volume.{key}"));
-                self.service
-                    .ignored
-                    .extend(unused.chain(options.is_object().then(|| "driver_opts".into())));
-                (Mount::volume(target), source)
+                let keys =
+                    ["driver_opts", "external"].into_iter().filter(|it| !definition[it].is_null());
+                let unused = keys.chain(volume.keys().map(String::as_str));
+                self.service.ignored.extend(unused.map(|key| format!("volume.{key}")));
+                // Two keys may have one name, which otherwise depends on the checkout's directory.
+                let mut all = self.config.document["volumes"].as_object().into_iter().flatten();
+                let first =
+                    all.find(|(_, it)| it["name"].is_string() && it["name"] == definition["name"]);
+                (Mount::volume(target), first.map_or(source, |(key, _)| key.clone()))
             }
             other => return Err(format!("a mount of the type {other:?} is not supported")),
         };
@@ -338,7 +379,9 @@ impl Reader<'_> {
     }
 
     /// Mounts an entry of `secrets` or `configs`, as `kind` says.
-    fn file(&mut self, kind: &str, FileEntry { source, target }: FileEntry) -> Result<(), String> {
+    fn file(&mut self, kind: &str, entry: FileEntry) -> Result<(), String> {
+        let FileEntry { source, target, options } = entry;
+        self.service.ignored.extend(options.keys().map(|key| format!("{kind}.{key}")));
         let (definition, is_secret) = (&self.config.document[kind][&source], kind == "secrets");
         let text = |key: &str| definition[key].as_str();
         let bytes = match (text("file"), text("environment"), text("content")) {
@@ -358,7 +401,12 @@ impl Reader<'_> {
             true => self.service.secrets.insert(source, value),
             false => self.service.hashed.insert(format!("config {source}"), value),
         };
-        self.set(|it| it.mount(Mount::file(path.to_string_lossy(), bytes)));
+        // A config's file keeps its mode, because it may be a script.
+        let mount = match text("file").filter(|_| !is_secret) {
+            Some(file) => Mount::bind(self.config.directory.join(file), path.to_string_lossy()),
+            None => Mount::file(path.to_string_lossy(), bytes),
+        };
+        self.set(|it| it.mount(mount.read_only()));
         Ok(())
     }
 }

@@ -136,6 +136,7 @@ impl Run<'_> {
         let client = client.or((!self.workload.has_clients()).then_some("true"));
         let all = join_all(busy.map(async |(id, quota)| match self.workload.template {
             Some(_) => self.drive_template(id, *quota).await,
+            None if self.workload.is_idle() => self.idle(id, *quota).await,
             None => self.exec(Role::Client(id), client, *quota).await,
         }));
         let all = join3(all, self.script(), self.driver.end_start());
@@ -157,6 +158,16 @@ impl Run<'_> {
         {
             self.driver.refuse(why).await
         }
+    }
+
+    /// Stands for the client of a test without a workload. It needs no program of the host.
+    async fn idle(&self, client: u16, quota: u16) {
+        self.driver.bound().await;
+        let turns = Turns::new(self, Role::Client(client), quota);
+        turns.start(true).await;
+        let operation = self.driver.begin(Some(client), turns.take(true).await, "wait".into());
+        self.driver.end(operation, Ok(String::new()));
+        turns.skip_unused().await;
     }
 
     async fn script(&self) {

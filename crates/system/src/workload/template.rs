@@ -7,9 +7,11 @@ use explorer::output::{describe_output, error_line, gist};
 use explorer::{Anomaly, Verdict};
 use node::mix;
 use service::Failure;
-use service::driver::{Role, Turn};
+use service::driver::{Fact, Role, Turn};
 use std::cell::Cell;
+use std::fs::DirEntry;
 use std::io::Read as _;
+use std::os::unix::fs::MetadataExt as _;
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::Path;
 use std::process::Command;
@@ -41,8 +43,9 @@ const PREFIXES: [(&str, Phase); 7] = [
 /// Returns the names of a template's commands on a machine, in order.
 pub(crate) fn commands_of(member: &Member<'_>, template: &str) -> Vec<String> {
     let entries = std::fs::read_dir(member.machine.folder().join(DIRECTORY).join(template));
-    let names =
-        entries.into_iter().flatten().filter_map(|it| it.ok()?.file_name().into_string().ok());
+    let is_executable = |it: &DirEntry| it.metadata().is_ok_and(|it| it.mode() & 0o111 != 0);
+    let entries = entries.into_iter().flatten().flatten().filter(is_executable);
+    let names = entries.filter_map(|it| it.file_name().into_string().ok());
     let mut names: Vec<_> = names.filter(|name| phase(name).is_some()).collect();
     names.sort();
     names
@@ -50,6 +53,11 @@ pub(crate) fn commands_of(member: &Member<'_>, template: &str) -> Vec<String> {
 
 fn phase(command: &str) -> Option<Phase> {
     PREFIXES.iter().find(|(prefix, _)| command.starts_with(prefix)).map(|(_, phase)| *phase)
+}
+
+/// Returns the name of the assertion that a command succeeds in some case.
+fn success_of(command: &str) -> String {
+    format!("{command} runs")
 }
 
 /// The state of a template in one run.
@@ -128,6 +136,9 @@ impl Run<'_> {
     /// Runs one `eventually_` or `finally_` command.
     pub(super) async fn finish_template(&self) {
         self.driver.take_role(Role::Final);
+        for (_, name) in self.steps(&[Phase::Last]) {
+            self.driver.add_fact(Fact::Required(success_of(name)));
+        }
         if let Some(step) =
             self.choose(&[Phase::Last], mix(self.driver.seed().unwrap_or(0), u64::MAX - 1))
         {
@@ -140,15 +151,26 @@ impl Run<'_> {
         let template = self.workload.template.as_ref().map_or("", |it| it.get_ref());
         let path = Path::new("/").join(DIRECTORY).join(template).join(name);
         let (driver, incarnation) = (self.driver, self.driver.incarnation(member.id));
-        let operation = driver.begin(client, turn, name.to_owned());
+        let (operation, began) = (driver.begin(client, turn, name.to_owned()), driver.now());
+        let is_last = phase(name) == Some(Phase::Last);
         let output =
             driver.exec_on(member.id, &self.machines.contained(member, Command::new(path))).await;
         let was_crashed = !driver.is_up(member.id) || driver.incarnation(member.id) != incarnation;
         let output = match output {
             Some(output) if output.status.success() => {
+                if let Some(role) = client.map(Role::Client).or(is_last.then_some(Role::Final)) {
+                    driver.note_success(role, member.id, began);
+                }
+                if is_last {
+                    driver.mark(success_of(name));
+                }
                 return driver.end(operation, Ok(output.status.to_string()));
             }
             Some(output) if !(was_crashed && output.status.signal().is_some()) => output,
+            _ if is_last => {
+                let why = format!("{name} did not end, because its machine exited after the heal");
+                return driver.refuse(why).await;
+            }
             _ => {
                 return driver.end(operation, Err(Failure::Info("its machine has crashed".into())));
             }

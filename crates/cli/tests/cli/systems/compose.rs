@@ -83,7 +83,10 @@ fn the_keys_of_services_apply() {
         "'none'\nmachines.proxy.skip = true\nworkload.script = 'sleep 3'",
     );
     let Ran { out, err, .. } = project.run("test").exits(0);
-    assert!(out.contains("no effect: deploy.resources\n"), "{out}");
+    assert!(
+        out.contains("no effect: deploy.resources, the unset variable UNSET, tmpfs options\n"),
+        "{out}"
+    );
     assert!(out.contains("may write: notes") && !err.contains("resources"), "{out}{err}");
 }
 
@@ -122,7 +125,7 @@ fn a_stock_service_gets_only_the_faults_that_it_survives() {
         while sleep 0.1; do echo 1 >/data/next; mv /data/next /data/count.new; done";
     let project = project(
         json!({"services": {"db": service(script, json!({}))}}),
-        "faults = 'crash,power_loss'\nfault_period = '2s'",
+        "faults = 'crash,power_loss'\nfault_period = '2s'\nworkload.recovery_time = '1s'",
     );
     project.expect("test --seeds 20", 0, &["only recovery in", "no power loss", "`faults`: db"]);
     project.edit(
@@ -272,6 +275,9 @@ fn mistakes_with_compose_are_explained() {
         (json!({"volumes": ["./a:/a"]}), "", "not in the form"),
         (json!({"platform": "linux/arm64"}), "", "only linux/amd64"),
         (json!({"build": {"ssh": ["default"]}}), "", "build the image yourself"),
+        (json!({"platform": "windows/amd64"}), "", "only linux/amd64"),
+        (json!({"healthcheck": "true"}), "", "not in the form"),
+        (json!({"scale": 2, "networks": {"a": {"ipv4_address": "10.9.0.2"}}}), "", "another"),
         (json!({"scale": 1000}), "", "the replicas of app"),
         (json!({}), "machines.apq.prepare = true", "no such service: expected one of app"),
         (json!({}), "workload.image.service = 'x'", "no such service"),
@@ -340,6 +346,36 @@ fn a_template_runs_in_its_phases_and_shrinks() {
     );
     project.edit("tribunal.toml", "'main'", "'other'");
     project.expect("test", 2, &["no machine has a driver in /opt/antithesis/test/v1/other"]);
+}
+
+#[test]
+fn containers_share_a_socket_in_a_volume_and_a_template_checks_by_exit_status() {
+    const PERL: &str = r#"socket S, 1, 1, 0; $name = pack "S Z108", 1, "/data/socket";"#;
+    const TCP: &str = r#"socket T, 2, 1, 0; $port = pack "S n a4 x8", 2, 80,"#;
+    let perl = |code: String| format!("perl -e '{code}'");
+    let volumes = json!({"volumes": [{"type": "volume", "source": "v", "target": "/data"}]});
+    let server = perl(format!(
+        r#"{PERL} bind S, $name; listen S, 1; accept C, S or die;
+        {TCP} "\0\0\0\0"; bind T, $port; listen T, 5; syswrite C, 1 while accept C, T"#
+    ));
+    let start = perl(format!("{PERL} sleep 1; connect S, $name or die"))
+        + r#"
+        echo '{"antithesis_setup":{"status":"complete"}}' >$ANTITHESIS_OUTPUT_DIR/sdk.jsonl
+        exec sleep 1d"#;
+    let read = perl(format!(
+        r#"{TCP} scalar gethostbyname "db"; connect T, $port; sysread T, $_, 1; exit($_ != 1)"#
+    ));
+    let services =
+        json!({"db": service(&server, volumes.clone()), "app": service(&start, volumes)});
+    let project =
+        project(json!({"services": services}), "faults = 'none'\nworkload.template = 't'");
+    let base = image(json!({"Entrypoint": ["/start"]}), "eval \"$1\"");
+    let base = base.layer(Layer::new().program("bin/perl", "/usr/bin/perl"));
+    let script = format!("#!/bin/sh\n[ $HOSTNAME = db ] || {read}");
+    let template = Layer::new().executable("opt/antithesis/test/v1/t/parallel_driver_read", script);
+    let template = template.file("opt/antithesis/test/v1/t/parallel_driver_read.md", "");
+    base.layer(template).write_archive(project.path("app.tar"));
+    project.expect("test", 0, &["HOLDS"]);
 }
 
 /// The SDKs report to this library if they can open it, but a program may need it to start.

@@ -147,14 +147,15 @@ fn a_stale_pid_file_is_found_and_replays_for_another_user() {
             crate::common::command(other.path("tribunal"), &Vec::from_iter(replay.split(' ')));
         command.env("TRIBUNAL_CACHE", other.path("cache")).current_dir(&other.0).uid(65534);
     }
-    run(&mut command).exits(1).prints(&[", as saved"]);
+    let out = run(&mut command).exits(1).out;
+    assert!(out.contains(", as saved"), "{out}");
 
     let fixed = STALE_PID.replace("if [", "if [ $$ != 1 ] && [");
     image(json!({}), &fixed).write_archive(project.path("app.tar"));
     project.expect(&replay, 0, &["the image docker-archive:app.tar has changed", "--pinned"]);
     project.expect(&format!("{replay} --pinned"), 65, &["neither in"]);
     image(json!({}), &fixed).write_archive(other.path("app.tar"));
-    run(command.arg("--pinned")).exits(1).prints(&[", as saved"]);
+    assert!(run(command.arg("--pinned")).exits(1).out.contains(", as saved"));
 }
 
 #[test]

@@ -89,7 +89,11 @@ fn resolve_name(
                     call.kernel.find_socket_name(call.here, path)?
                 }
             };
-            Address::Unix(UnixName::Path(path.to_vec()), Some(UnixKey::Inode(inode)))
+            let key = call
+                .kernel
+                .container()
+                .map_or(UnixKey::Inode(inode), |_| UnixKey::Contained(inode));
+            Address::Unix(UnixName::Path(path.to_vec()), Some(key))
         }
     })
 }
