@@ -1,14 +1,14 @@
 //! The entry points for `cargo fuzz`: run a fuzzer's input as a case, and save a failure as a
 //! repro.
 
-use explorer::{AnyScenario, CaseOptions, Replayed, Repro, Scenario, Verdict, repro, story};
+mod evidence;
+
+use checkers::Anomaly;
+use explorer::{AnyScenario, CaseOptions, Replayed, Repro, Scenario, repro, story};
 use std::borrow::Cow;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::{LazyLock, Mutex, PoisonError};
-
-/// A target fails if this many of its first inputs all have an unknown verdict.
-const MAX_UNDECIDED: u32 = 1000;
+use std::sync::LazyLock;
 
 /// The settings of [`fuzz_with`].
 #[derive(Clone, Debug, Default)]
@@ -42,8 +42,9 @@ pub struct FuzzOptions {
 ///
 /// # Panics
 /// If the case fails, which is how a target reports a find. The message has the story of the shrunk
-/// case, its file, and the command that replays it. An unknown verdict is not a find, unless the
-/// first thousand inputs all have one.
+/// case, its file, and the command that replays it. Also if the target checks nothing: of each
+/// 20,000 inputs of a scenario, one must pass after a successful operation and an effective fault,
+/// and the first 500,000 must reach the scenario's marks.
 #[doc(alias("libfuzzer", "cargo-fuzz"))]
 #[track_caller]
 pub fn fuzz<S: Scenario>(scenario: &S, bytes: &[u8]) {
@@ -101,11 +102,12 @@ fn replay_argument(scenarios: &[&dyn AnyScenario], path: &Path, text: &str) -> R
 fn run(scenario: &dyn AnyScenario, bytes: &[u8], options: &FuzzOptions) -> Result<(), String> {
     let narrow = &options.narrow;
     let outcome = scenario.fuzz(bytes, narrow);
-    check_decided(scenario, &outcome.verdict)?;
-    let Some(anomaly) = outcome.verdict.anomaly() else { return Ok(()) };
-    if options.except.iter().any(|known| explorer::signature::matches(anomaly, known)) {
-        return Ok(());
-    }
+    let is_new = |anomaly: &&Anomaly| {
+        !options.except.iter().any(|known| explorer::signature::matches(anomaly, known))
+    };
+    let Some(anomaly) = outcome.verdict.anomaly().filter(is_new) else {
+        return evidence::add(scenario, narrow, &outcome);
+    };
     let name = scenario.name();
     let headline = format!("{name}   VIOLATED   {anomaly}");
     let unsaved = |why: String| format!("{headline}\n  unsaved  {why}");
@@ -180,26 +182,6 @@ fn run(scenario: &dyn AnyScenario, bytes: &[u8], options: &FuzzOptions) -> Resul
         lines.push(exhibit.repro);
     }
     Err(lines.join("\n"))
-}
-
-/// Fails if none of the target's first inputs had a verdict. The fuzzer would run for hours, and
-/// exit with 0 without having checked anything.
-fn check_decided(scenario: &dyn AnyScenario, verdict: &Verdict) -> Result<(), String> {
-    /// The number of inputs so far, or `None` once one had a verdict.
-    static UNDECIDED: Mutex<Option<u32>> = Mutex::new(Some(0));
-    let mut undecided = UNDECIDED.lock().unwrap_or_else(PoisonError::into_inner);
-    let Verdict::Unknown(why) = verdict else {
-        *undecided = None;
-        return Ok(());
-    };
-    *undecided = undecided.map(|count| count + 1);
-    match *undecided {
-        Some(MAX_UNDECIDED) => Err(format!(
-            "{}   UNKNOWN   none of the first {MAX_UNDECIDED} inputs had a verdict: {why}",
-            scenario.name()
-        )),
-        _ => Ok(()),
-    }
 }
 
 /// Returns whether `text` is a repro for the heap engine that fails with `signature`.

@@ -10,6 +10,9 @@ pub use bank::*;
 #[path = "../common/mod.rs"]
 mod common;
 mod fuzz;
+#[path = "../../src/fuzz/evidence.rs"]
+#[expect(dead_code, reason = "only its tests run here, because the library has none")]
+mod fuzz_evidence;
 mod known;
 #[path = "../../../../examples/own-protocol/tests/trial.rs"]
 mod own_protocol;
