@@ -1,4 +1,4 @@
-//! Two macros. `#[tribunal::test]` expands to an ordinary `#[test]` that passes the function and
+//! The macros. `#[tribunal::test]` expands to an ordinary `#[test]` that passes the function and
 //! its package's details to `tribunal::service::test_with` or `tribunal::store::test`.
 //! `#[derive(Deserialize)]` is a derive for the protocols that compiles fast.
 
@@ -59,6 +59,23 @@ pub fn test(arguments: TokenStream, item: TokenStream) -> TokenStream {
     let test =
         if is_sweep { expand_sweep(has_options, &function) } else { expand(&asked, &function) };
     test.unwrap_or_else(|error| error.to_compile_error()).into()
+}
+
+/// Derives what a protocol's configurations, operations, messages and records need: `Clone`,
+/// `PartialEq`, `Eq`, `Hash`, `Debug`, and serde's `Serialize` and `Deserialize`.
+///
+/// Further derives and `#[serde]` attributes go below it.
+#[proc_macro_attribute]
+pub fn message(arguments: TokenStream, item: TokenStream) -> TokenStream {
+    parse_macro_input!(arguments as syn::parse::Nothing);
+    let item = proc_macro2::TokenStream::from(item);
+    let derived = quote! {
+        #[derive(Clone, PartialEq, Eq, Hash, Debug)]
+        #[derive(::tribunal::serde::Serialize, ::tribunal::serde::Deserialize)]
+        #[serde(crate = "::tribunal::serde")]
+        #item
+    };
+    derived.into()
 }
 
 /// Derives `Deserialize` like serde's own macro, but compiles much faster, because the shared code
