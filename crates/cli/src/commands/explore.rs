@@ -8,7 +8,7 @@ use crate::report::html::Pages;
 use crate::report::results::Results;
 use crate::report::shards::{self, ShardResults};
 use crate::report::text::{self, Table, is_expected};
-use crate::report::{json, summary::Summary};
+use crate::report::{json, junit, summary::Summary};
 use crate::resolve::scenarios::{Registry, find};
 use crate::resolve::{engines, repros};
 use crate::terminal::print::{note, print_line};
@@ -103,8 +103,15 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     if let Err(why) = explorer::logs::filter() {
         note!("{why}");
     }
-    let mut outputs = Outputs { results: &mut results, pages: pages.as_mut() };
+    let mut outputs = Outputs { results: &mut results, pages: pages.as_mut(), cases: Vec::new() };
     let code = run_campaigns(&chosen, arguments, engine.as_ref(), &stop, &mut outputs);
+    // The scenarios that an error or an interruption has cut off must not look as if they passed.
+    for scenario in &chosen[outputs.cases.len()..] {
+        let why = code.as_ref().err().map_or("interrupted".into(), |it| it.message.clone());
+        outputs.cases.push(junit::Case::of_test(&scenario.name(), Err(why), Default::default()));
+    }
+    let written = junit::write(arguments.output.junit.as_deref(), &outputs.cases);
+    written.unwrap_or_else(|error| results.defer_error(error));
     repros::warn_about_unclaimed(registry);
     // If standard output failed, the results are incomplete and must not replace the old file.
     let stdout_failed = matches!(&code, Err(failure) if failure.code == exit::FILE);
@@ -125,10 +132,11 @@ fn default_seeds(chosen: &[&dyn AnyScenario]) -> u64 {
     DEFAULT_SEEDS.min(ALL_SEEDS / holding.count().max(1) as u64)
 }
 
-/// The JSON lines and HTML pages that campaigns write.
+/// The JSON lines, HTML pages and JUnit cases that campaigns write.
 struct Outputs<'a> {
     results: &'a mut Results,
     pages: Option<&'a mut Pages>,
+    cases: Vec<junit::Case>,
 }
 
 /// Drops the scenarios that assume bounded message delays, which only the heap engine guarantees.
@@ -241,6 +249,12 @@ fn run_campaigns(
         if let Some((None, story)) = rerun.as_ref().filter(|_| named && !json) {
             print_line(format!("\n{}", story.join("\n")))?;
         }
+        outputs.cases.push(junit::Case {
+            name: scenario.name(),
+            problem: (exit_code(&report, named) != exit::HOLDS).then(|| report.verdict()),
+            output: text::details(&report, arguments.seeds),
+            time: report.elapsed,
+        });
         let case = rerun.and_then(|(case, _)| case).filter(|_| !arguments.shrink);
         let found = Found { report: &report, budget: &budget, drafts: &drafts, case };
         let saved = report_failures(*scenario, found, arguments, stop, outputs)?;
@@ -417,6 +431,9 @@ fn report_failures(
             }
         };
         outputs.results.write_line(&json::failure_json(&case, saved.as_deref().ok(), None))?;
+        if let Some(last) = outputs.cases.last_mut().filter(|_| !is_minor) {
+            last.output += &format!("\n\n{}", text::failure(&case, saved.as_deref().ok(), None));
+        }
         // A page that cannot be written is reported at the end, and does not stop the run.
         if let Some(pages) = &mut outputs.pages
             && !is_minor

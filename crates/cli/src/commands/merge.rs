@@ -18,9 +18,6 @@ pub(crate) struct Arguments {
     /// The file of every shard, from `explore` or `test` with `--shard I/N --out FILE`
     #[arg(required = true)]
     files: Vec<PathBuf>,
-    /// Write the result of a `tribunal test` as JUnit XML too
-    #[arg(long, value_name = "FILE")]
-    junit: Option<PathBuf>,
     #[command(flatten)]
     output: explore::Output,
 }
@@ -36,9 +33,7 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     }
     let lines = test::shards::read(&arguments.files)?;
     if !lines.is_empty() {
-        return test::merge(lines, &arguments.output, arguments.junit.clone());
-    } else if arguments.junit.is_some() {
-        return Err(Failure::usage("--junit needs the shards of `tribunal test`"));
+        return test::merge(lines, &arguments.output);
     }
     arguments.files.iter().try_for_each(|file| results.read(file))?;
     explore::merge(registry, results, arguments.output.clone())

@@ -86,11 +86,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<u8, Failure> {
 }
 
 /// Reports the test whose shards have these results.
-pub(super) fn merge(
-    lines: Vec<shards::Line>,
-    output: &Output,
-    junit: Option<PathBuf>,
-) -> Result<u8, Failure> {
+pub(super) fn merge(lines: Vec<shards::Line>, output: &Output) -> Result<u8, Failure> {
     let command = Arguments::augment_args(clap::Command::new("test").no_binary_name(true));
     let asked = command.try_get_matches_from(&lines[0].arguments);
     let asked = asked.and_then(|matches| Arguments::from_arg_matches(&matches));
@@ -100,11 +96,9 @@ pub(super) fn merge(
         return Err(Failure::usage("--report: only the search of a protocol has such a report"));
     } else if asked.file.is_file() && shards::fingerprint(&asked.file) != lines[0].fingerprint {
         let file = asked.file.display();
-        return Err(Failure::bad_input(format!(
-            "{file}, or Tribunal, has changed since the shards ran"
-        )));
+        return Err(Failure::bad_input(format!("{file} has changed since the shards ran")));
     }
-    let Output { json, out, repros, no_shrink, .. } = output.clone();
+    let Output { json, out, repros, no_shrink, junit, .. } = output.clone();
     let results = lines.into_iter().map(|line| line.result).collect();
     Arguments { json, out, repros, no_shrink, junit, ..asked }.run(Part::Merge(results))
 }
@@ -115,12 +109,9 @@ impl Arguments {
         let Self { file, json, out, .. } = self;
         let file = if file.is_dir() { &file.join(systems::FILE) } else { file };
         let started = Instant::now();
-        let write_junit = |result: Result<&Searched, String>| match &self.junit {
-            Some(path) => {
-                let xml = junit::xml(&file.to_string_lossy(), result, started.elapsed());
-                page::write(path, &xml).map_err(|error| Failure::file(error.to_string()))
-            }
-            None => Ok(()),
+        let write_junit = |result: Result<&Searched, String>| {
+            let case = junit::Case::of_test(&file.to_string_lossy(), result, started.elapsed());
+            junit::write(self.junit.as_deref(), &[case])
         };
         let test = systems::open(file).inspect_err(|it| _ = write_junit(Err(it.message.clone())));
         let (mut test, search) = (test?, Search { part, ..self.search(file)? });

@@ -1,39 +1,66 @@
-//! A test's result as JUnit XML, which most CI systems display.
+//! Results as JUnit XML, which most CI systems display.
 
+use crate::exit::Failure;
 use explorer::Verdict;
+use std::path::Path;
 use std::time::Duration;
 use worker::test_program::Searched;
 
-/// Formats a suite with one test. An unknown verdict is an error, and a violation a failure.
-pub(crate) fn xml(name: &str, result: Result<&Searched, String>, time: Duration) -> String {
-    let (problem, output) = match result {
-        Ok(it) if it.passes => (None, escape(&it.text)),
-        Ok(Searched { verdict: Verdict::Violated(anomaly), text, .. }) => {
-            (Some(("failure", anomaly.signature())), escape(text))
-        }
-        Ok(it) => (Some(("error", it.verdict.to_string())), escape(&it.text)),
-        Err(why) => (Some(("error", why.clone())), escape(&why)),
-    };
-    let count = |tag| u8::from(problem.as_ref().is_some_and(|it| it.0 == tag));
-    let (name, failures, errors) = (escape(name), count("failure"), count("error"));
-    let time = time.as_secs_f64();
-    let body = match problem {
-        Some((tag, message)) => {
+/// The result of one test or scenario.
+pub(crate) struct Case {
+    pub(crate) name: String,
+    /// Its verdict, unless it has passed.
+    pub(crate) problem: Option<Verdict>,
+    pub(crate) output: String,
+    pub(crate) time: Duration,
+}
+
+impl Case {
+    pub(crate) fn of_test(name: &str, result: Result<&Searched, String>, time: Duration) -> Self {
+        let (problem, output) = match result {
+            Ok(it) => ((!it.passes).then(|| it.verdict.clone()), it.text.clone()),
+            Err(why) => (Some(Verdict::Unknown(why.clone())), why),
+        };
+        Self { name: name.to_owned(), problem, output, time }
+    }
+
+    /// Formats it. A violation is a failure, and any other problem an error.
+    fn xml(&self) -> String {
+        let (name, output, time) =
+            (escape(&self.name), escape(&self.output), self.time.as_secs_f64());
+        let problem = |tag: &str, kind: &str, message: String| {
             let message = escape(message.lines().next().unwrap_or_default());
-            let kind = if tag == "failure" { "violated" } else { "unknown" };
             format!(r#"<{tag} type="{kind}" message="{message}">{output}</{tag}>"#)
-        }
-        None => format!("<system-out>{output}</system-out>"),
-    };
-    format!(
+        };
+        let body = match &self.problem {
+            Some(Verdict::Violated(anomaly)) => problem("failure", "violated", anomaly.signature()),
+            Some(other) => problem("error", "unknown", other.to_string()),
+            None => format!("<system-out>{output}</system-out>"),
+        };
+        let attributes = format!(r#"classname="tribunal" name="{name}" time="{time:.3}""#);
+        format!("    <testcase {attributes}>{body}</testcase>")
+    }
+}
+
+/// Writes a suite, if a file is given.
+pub(crate) fn write(path: Option<&Path>, cases: &[Case]) -> Result<(), Failure> {
+    let Some(path) = path else { return Ok(()) };
+    let problems = cases.iter().filter_map(|case| case.problem.as_ref());
+    let failures = problems.clone().filter(|verdict| verdict.is_violated()).count();
+    let (tests, errors) = (cases.len(), problems.count() - failures);
+    let counts = format!(r#"tests="{tests}" failures="{failures}" errors="{errors}""#);
+    let time = cases.iter().map(|case| case.time).sum::<Duration>().as_secs_f64();
+    let cases = cases.iter().map(Case::xml).collect::<Vec<_>>().join("\n");
+    let xml = format!(
         r#"<?xml version="1.0" encoding="UTF-8"?>
 <testsuites>
-  <testsuite name="tribunal" tests="1" failures="{failures}" errors="{errors}" time="{time:.3}">
-    <testcase classname="tribunal" name="{name}" time="{time:.3}">{body}</testcase>
+  <testsuite name="tribunal" {counts} time="{time:.3}">
+{cases}
   </testsuite>
 </testsuites>
 "#
-    )
+    );
+    page::write(path, &xml).map_err(|error| Failure::file(error.to_string()))
 }
 
 /// XML has no way to write most control characters, so they become visible escapes.

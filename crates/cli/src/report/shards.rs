@@ -41,6 +41,8 @@ const MAX_LISTED: usize = 8;
 /// The shard results that `merge` has read.
 #[derive(Debug, Default)]
 pub(crate) struct ShardResults {
+    /// The version of Tribunal that has written them.
+    release: String,
     arguments: Vec<String>,
     by_scenario: BTreeMap<String, Vec<Share>>,
 }
@@ -57,6 +59,11 @@ pub(crate) fn line(arguments: &[String], scenario: &str, share: Share) -> Value 
         share,
     };
     serde_json::to_value(line).unwrap_or_default()
+}
+
+/// Returns the error for a shard of another release than the others.
+pub(crate) fn mixture(own: &str, others: &str) -> String {
+    format!("written by Tribunal {own:?}, but the other shards by {others:?}")
 }
 
 impl ShardResults {
@@ -78,17 +85,15 @@ impl ShardResults {
             if line["kind"] != KIND {
                 continue;
             }
-            let (version, ours) = (&line["tribunal"], env!("CARGO_PKG_VERSION"));
-            if version != ours {
-                return Err(bad(format!("written by Tribunal {version}, and this is {ours}")));
-            }
             let line: Line = serde_json::from_value(line)
                 .map_err(|error| bad(format!("not a shard's result: {error}")))?;
             if line.checksum != checksum(&line.share) {
                 return Err(bad(format!("changed since the shard wrote it; {RERUN_HINT}")));
             }
             if self.by_scenario.is_empty() {
-                self.arguments = line.arguments;
+                (self.release, self.arguments) = (line.tribunal, line.arguments);
+            } else if self.release != line.tribunal {
+                return Err(bad(mixture(&line.tribunal, &self.release)));
             } else if self.arguments != line.arguments {
                 let (one, other) = (command(&self.arguments), command(&line.arguments));
                 return Err(bad(format!("this shard ran `{other}`, but the others ran `{one}`")));

@@ -65,7 +65,7 @@ pub(crate) struct Arguments {
     pub(super) except: Vec<String>,
     /// Run part I of N, such as 2/7, to divide a search among machines; `merge` combines their
     /// --out files
-    #[arg(long, value_name = "I/N", conflicts_with_all = ["budget", "seed", "report"])]
+    #[arg(long, value_name = "I/N", conflicts_with_all = ["budget", "seed", "report", "junit"])]
     pub(super) shard: Option<Shard>,
     /// The shards' results. If set, `merge` is running, and no case is run.
     #[arg(skip)]
@@ -86,6 +86,9 @@ pub(crate) struct Output {
     /// Write the JSON lines to a file too
     #[arg(long, value_name = "FILE")]
     pub(crate) out: Option<PathBuf>,
+    /// Write the results as JUnit XML too
+    #[arg(long, value_name = "FILE")]
+    pub(crate) junit: Option<PathBuf>,
     /// Write an HTML report into this directory, with a page for each failure
     #[arg(long, value_name = "DIR")]
     pub(crate) report: Option<PathBuf>,

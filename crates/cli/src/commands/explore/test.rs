@@ -4,7 +4,7 @@ use super::{Arguments, worse};
 use crate::commands::values::fault_list;
 use crate::exit::{self, Failure};
 use crate::report::results::Results;
-use crate::report::searched;
+use crate::report::{junit, searched};
 use crate::resolve::scenarios::{Registry, find};
 use crate::resolve::{repros, tests};
 use crate::terminal::{paste, progress};
@@ -12,6 +12,7 @@ use explorer::subject::Error;
 use explorer::unclaimed;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
+use std::time::Instant;
 use worker::test_program::{Search, TestProgram};
 
 /// Returns the current package, if every name is not a scenario and could be one of its tests.
@@ -41,6 +42,7 @@ pub(super) fn with_hint(unknown: Failure, name: &str) -> Failure {
     Failure::usage(format!("{}. If you mean a #[tribunal::test], {hint}", unknown.message))
 }
 
+#[expect(clippy::disallowed_methods, reason = "JUnit's format requires the elapsed time")]
 pub(super) fn run(package: &Path, arguments: &Arguments) -> Result<u8, Failure> {
     let search = settings(arguments)?;
     let find = |name: &String| {
@@ -50,7 +52,9 @@ pub(super) fn run(package: &Path, arguments: &Arguments) -> Result<u8, Failure> 
     let tests: Vec<_> = arguments.scenarios.iter().map(find).collect::<Result<_, _>>()?;
     let mut results = Results::open(arguments.output.json, arguments.output.out.as_deref())?;
     let (stop, mut code) = (progress::stop_on_interrupt()?, exit::HOLDS);
+    let mut cases = Vec::new();
     for (index, test) in tests.iter().enumerate() {
+        let started = Instant::now();
         let rerun = arguments
             .faults
             .map(|it| paste::line(&["explore", &test.name, "--faults", &fault_list(it)]));
@@ -60,6 +64,10 @@ pub(super) fn run(package: &Path, arguments: &Arguments) -> Result<u8, Failure> 
             true => Err(Error::Interrupted),
             false => test.search(Search { rerun, ..search.clone() }, &stop),
         };
+        let result = searched.as_ref().map_err(Error::to_string);
+        cases.push(junit::Case::of_test(&test.name, result, started.elapsed()));
+        let written = junit::write(arguments.output.junit.as_deref(), &cases);
+        written.unwrap_or_else(|error| results.defer_error(error));
         if let Err(Error::Interrupted) = searched {
             results.report_not_run(arguments.scenarios[index..].to_vec())?;
             code = worse(code, exit::UNKNOWN);

@@ -18,7 +18,10 @@ pub(crate) struct Line {
     /// The arguments of `test` that affect the result.
     #[serde(rename = "asked")]
     pub(super) arguments: Vec<String>,
-    /// A hash of this release and of the system's file.
+    /// The version of Tribunal that has written it.
+    #[serde(default = "first_release")]
+    tribunal: String,
+    /// A hash of the system's file.
     pub(super) fingerprint: String,
     shard: Shard,
     is_interrupted: bool,
@@ -26,10 +29,15 @@ pub(crate) struct Line {
     checksum: String,
 }
 
+fn first_release() -> String {
+    "0.1.0".to_owned()
+}
+
 /// Returns the fingerprint of a system's file.
 pub(super) fn fingerprint(file: &Path) -> String {
     let text = std::fs::read(file).unwrap_or_default();
-    repro::id(&[env!("CARGO_PKG_VERSION"), &String::from_utf8_lossy(&text)].concat())
+    // The prefix is part of the format.
+    repro::id(&(first_release() + &String::from_utf8_lossy(&text)))
 }
 
 pub(super) fn line(
@@ -43,6 +51,7 @@ pub(super) fn line(
     let line = Line {
         version: JSON_VERSION,
         kind,
+        tribunal: env!("CARGO_PKG_VERSION").to_owned(),
         arguments,
         fingerprint,
         shard,
@@ -73,8 +82,10 @@ pub(crate) fn read(files: &[PathBuf]) -> Result<Vec<Line>, Failure> {
         let key = |it: &Line| (it.arguments.clone(), it.fingerprint.clone(), it.shard.of());
         if line.checksum != repro::id(&line.result) {
             return Err(bad("changed since the shard wrote it"));
+        } else if let Some(first) = lines.first().filter(|it| it.tribunal != line.tribunal) {
+            return Err(bad(&crate::report::shards::mixture(&line.tribunal, &first.tribunal)));
         } else if lines.first().is_some_and(|first| key(first) != key(&line)) {
-            return Err(bad("this shard ran with another file, release or command line"));
+            return Err(bad("this shard ran with another file or command line"));
         }
         lines.push(line);
     }

@@ -38,6 +38,30 @@ fn only_the_merge_judges_the_evidence() {
 }
 
 #[test]
+fn the_shards_of_another_release_merge_unless_they_are_mixed() {
+    let project = Project::of_client("checked", "");
+    let own = concat!(r#""tribunal":""#, env!("CARGO_PKG_VERSION"), "\",");
+    for shard in [1, 2] {
+        project.expect(&format!("test --shard {shard}/2 --out {shard}.jsonl"), 0, &[]);
+    }
+    project.edit("2.jsonl", own, r#""tribunal":"0.0.1","#);
+    project.expect("merge 1.jsonl 2.jsonl", 65, &["\"0.0.1\", but the other shards"]);
+    project.edit("1.jsonl", own, r#""tribunal":"0.0.1","#);
+    project.expect("merge 1.jsonl 2.jsonl", 0, &["HOLDS"]);
+}
+
+#[test]
+fn explore_writes_a_junit_case_for_each_scenario() {
+    let project = Project::empty();
+    let line = "explore naive::lock_redis register --seeds 1500 --no-shrink --junit junit.xml";
+    project.expect(line, 1, &[]);
+    let xml = fs::read_to_string(project.path("junit.xml")).expect("a report");
+    for words in [r#"tests="2" failures="1" errors="0""#, r#"name="register""#, "  saved  "] {
+        assert!(xml.contains(words), "{xml}");
+    }
+}
+
+#[test]
 fn junit_xml_has_the_verdict_and_the_escaped_report() {
     for (script, code, words) in [
         ("checked", 0, r#"failures="0" errors="0""#),
