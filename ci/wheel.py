@@ -25,10 +25,11 @@ def build(binary: bytes, directory: Path) -> Path:
     package = dict(re.findall(r'(?m)^(version|license) = "(.*)"', manifest))
     # pip refuses the wheel where glibc is older than the newest symbol that the binary needs.
     glibc = max(int(minor) for minor in re.findall(rb"\0GLIBC_2\.(\d+)", binary))
-    name, tag = f"tribunal-{package['version']}", f"py3-none-manylinux_2_{glibc}_x86_64"
+    # On PyPI, `tribunal` is another project.
+    name, tag = f"tribunal_dst-{package['version']}", f"py3-none-manylinux_2_{glibc}_x86_64"
     info = f"{name}.dist-info"
     metadata = (
-        f"Metadata-Version: 2.4\nName: tribunal\nVersion: {package['version']}\n"
+        f"Metadata-Version: 2.4\nName: tribunal-dst\nVersion: {package['version']}\n"
         f"Summary: Deterministic simulation testing\nLicense-Expression: {package['license']}\n"
     )
     files = {

@@ -4,6 +4,7 @@ on:
   pull_request:
   push:
     branches: [main]
+  workflow_call:
 
 permissions: {}
 
@@ -27,9 +28,9 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - name: Install the toolchain
-        run: |
-          rustup toolchain install "$TOOLCHAIN" --profile minimal --component clippy,rustfmt
-          rustup default "$TOOLCHAIN"
+      # The saved cases need Debian 12's Python and servers. Docker's filter forbids turning off ASLR.
       - name: Run the gate
-        run: .ci/run
+        run: |
+          docker run --rm --init --security-opt seccomp=unconfined --env CI --env CARGO_TERM_COLOR \
+            --volume "$PWD:/checkout" --workdir /checkout "rust:$TOOLCHAIN-bookworm" sh -c \
+            'git config --global safe.directory /checkout && .ci/run'

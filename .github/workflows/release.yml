@@ -13,8 +13,14 @@ env:
   TOOLCHAIN: 1.95.0
 
 jobs:
+  gate:
+    uses: ./.github/workflows/ci.yml
+    permissions:
+      contents: read # for the checkout
+
   binary:
     name: binary
+    needs: gate
     # The binary needs at least the glibc that it was built with.
     runs-on: ubuntu-22.04
     timeout-minutes: 60
@@ -24,6 +30,11 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
+      # pip does not upgrade to a wheel of the same version.
+      - name: Compare the tag with the version
+        run: |
+          grep --fixed-strings --line-regexp "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml ||
+            { echo "Set the version in Cargo.toml to that of $GITHUB_REF_NAME." && exit 1; }
       - name: Install the toolchain
         run: |
           rustup toolchain install "$TOOLCHAIN" --profile minimal
