@@ -200,7 +200,6 @@ check_benchmarks() {
   step cargo bench -p check --bench scaling
   step cargo bench -p check --bench scaling -- violated 10000
   step cargo bench -p benches --bench peers
-  step cargo bench -p benches --bench loopback
 }
 
 # Prints the CPU seconds of a test, and leaves its output in the file `output`.

@@ -117,6 +117,7 @@ check_documents() {
   DIFFERENTIAL_HISTORIES=10000 step cargo test --release -p checkers --features long-tests --test differential
   finds cargo run -p check -- crates/check/tests/histories/overwritten.edn --model cas-register
   step cargo run -p observe --features trial --example own_server -- --time 10s || [ $? = 1 ]
+  step cargo run --release -p tour
   step cargo test -p cli -- --include-ignored systems::faults
   step cargo test -p clocks -- --include-ignored
   step cargo test --test simulation -- --include-ignored observed
@@ -216,8 +217,8 @@ check_stage() {
   cd "$folder"
 
   # Nobody depends on these.
-  rm -rf crates/benches
-  sed -i '/"crates\/benches",/d' Cargo.toml
+  rm -rf crates/{benches,tour}
+  sed -i -E '/"crates\/(benches|tour)",|^tour\./d' Cargo.toml
   sed -i 's/^publish.workspace = true$/publish = false/' tests/Cargo.toml
   sed -i 's/^publish = false$/publish = true/' Cargo.toml
   version=$(sed -n 's/^version = "\(.*\)"$/\1/p' Cargo.toml | head -1)

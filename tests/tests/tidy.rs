@@ -18,7 +18,7 @@ const ROWS: [&[&str]; 12] = [
     &["registry", "runner"],
     &["engine-madsim", "service", "store"],
     &["system"],
-    &["benches", "cli"],
+    &["benches", "cli", "tour"],
     &["tribunal"],
 ];
 
@@ -35,7 +35,7 @@ const ONLY: [(&str, &[&str]); 5] = [
 /// The code under test, in `crates/catalog`. No harness library may depend on it.
 const CATALOG: [&str; 5] = ["correct", "mutants", "protocols", "registry", "scenarios"];
 /// Packages that may use the catalog freely.
-const CATALOG_USERS: [&str; 4] = ["benches", "fuzz", "tests", "typecheck"];
+const CATALOG_USERS: [&str; 5] = ["benches", "fuzz", "tests", "tour", "typecheck"];
 /// Packages whose binary runs the catalog. The dependency must be optional or for one `cfg`, so
 /// that their library does not have it. One trial of `observe` runs the 2PC coordinator.
 const CATALOG_BINARIES: [&str; 3] = ["cli", "engine-madsim", "observe"];
@@ -46,7 +46,7 @@ const PEERS_NAMED_BY: [&str; 3] = ["benches", "explorer", "shell"];
 
 /// The crates that may print: the command lines, the benchmarks, and the library that reports
 /// results in a user's test.
-const PRINTERS: [&str; 6] = ["check", "cli", "benches", "observe", "runner", "tribunal"];
+const PRINTERS: [&str; 7] = ["check", "cli", "benches", "observe", "runner", "tour", "tribunal"];
 
 /// Packages that stand for users' code. They are kept as their authors wrote them, because an edit
 /// could hide the incompatibility or the bug that they exist to show.
