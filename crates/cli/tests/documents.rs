@@ -54,7 +54,8 @@ fn cargo_run_starts_tribunal() {
 /// Every document, with its text. CHANGELOG.md is left out: it describes earlier versions too.
 fn documents() -> Vec<(PathBuf, String)> {
     let root = root();
-    let pages = ["README.md", "CONTRIBUTING.md", "ARCHITECTURE.md"].map(|name| root.join(name));
+    let pages = ["README.md", "CONTRIBUTING.md", "ARCHITECTURE.md", "examples/README.md"];
+    let pages = pages.map(|name| root.join(name));
     let mut docs = Vec::new();
     names::walk(&root.join("docs"), &mut docs);
     docs.sort();
