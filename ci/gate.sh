@@ -21,16 +21,18 @@ check_lint() {
   shellcheck --severity error --shell bash tests/verdicts/*/*.sh tests/outages/*.sh
 
   # The Python programs, against the types of their packages.
-  local programs=(examples/{own-programs,deposits,python-workers,maelstrom} tests/{antithesis,speed,syscalls} ci/*.py)
+  local programs=(examples/{own-programs,deposits,python-workers,maelstrom} tests/{antithesis,etcd,syscalls} ci/*.py)
   # The adapters' types need their libraries, so the check `libraries` covers those.
   local tools=$target/python others=(examples/{recipes,job-queues,locks,findings,orders}) directory
+  others+=(tests/images crates/system/src/compose)
   install_linters
   "$tools/bin/ruff" check --no-cache --config ci/ruff.toml "${programs[@]}" "${others[@]}"
   "$tools/bin/ruff" format --no-cache --config ci/ruff.toml --check "${programs[@]}" "${others[@]}"
   "$tools/bin/mypy" --strict --follow-untyped-imports --cache-dir "$tools/mypy" "${programs[@]}"
   "$tools/bin/ruff" check --no-cache --config ci/ruff.toml tests/{verdicts,outages}
   "$tools/bin/ruff" format --no-cache --config ci/ruff.toml --check tests/{verdicts,outages}
-  for directory in examples/{job-queues/kit,locks/kit,findings,orders} tests/outages; do
+  for directory in examples/{job-queues/kit,locks/kit,findings,orders} tests/outages \
+    tests/images/{systems,python} crates/system/src/compose; do
     "$tools/bin/mypy" --strict --cache-dir "$tools/mypy" "$directory"
   done
 

@@ -264,10 +264,10 @@ pair() {
 # Builds the README's service test in a new package, with the README's manifest.
 readme_test() {
   local package=../readme-${PWD##*/}
-  block() { sed -n "/^\`\`\`$1/,/^\`\`\`\$/{/^\`\`\`\$/q;/^\`/!p}" README.md; }
+  block() { sed -n "/^$1/,/^\`\`\`\$/{/^\`\`\`\$/q;/^\`/!p}" README.md; }
   cargo new --lib --vcs none "$package" && mkdir "$package/tests" && cp Cargo.lock "$package"
-  block toml | sed "s|\.\./tribunal/|$PWD/|" >>"$package/Cargo.toml"
-  block rust >"$package/tests/readme.rs"
+  block '\[dev-dependencies' | sed "s|\.\./tribunal/|$PWD/|" >>"$package/Cargo.toml"
+  block '...rust$' >"$package/tests/readme.rs"
   (cd "$package" && cargo test --no-run)
 }
 

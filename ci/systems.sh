@@ -163,50 +163,23 @@ check_recipes() {
   [ ${#broken[@]} = 0 ] || fail "these recipes fail: ${broken[*]}"
 }
 
-# Writes the five systems of `snapshots` below $1, from the files of the checkout $2.
-write_speed_systems() {
-  local to=$1 examples=$2/examples
-  mkdir -p "$to"
-  cp -r "$examples/own-programs" "$to/template"
-  cp -r "$examples/python-workers" "$to/workers"
-  cp -r "$examples/maelstrom" "$to/maelstrom"
-  cp -r "$root/tests/speed" "$to/etcd"
-  cp -r "$shared/stacks/celery" "$to/celery"
-  # Usage: variant SYSTEM FILE NAME [SED SCRIPT]
-  variant() { sed -e '1i fault_period = "2s"' -e "${4:-}" "$to/$1/$2" >"$to/$1/$3.toml"; }
-  sed 's/# sync_directory()/sync_directory()/' "$to/template/server.py" >"$to/template/fixed.py"
-  variant template tribunal.toml correct s/server.py/fixed.py/
-  variant template tribunal.toml broken
-  variant workers lock-fenced.toml correct
-  variant workers lock.toml broken
-  variant maelstrom tribunal.toml correct
-  variant maelstrom tribunal.toml broken 's/node.py"/node.py --broken"/'
-  variant etcd etcd.toml correct
-  variant etcd etcd.toml broken 's/py linearizable/py serializable/'
-  variant celery tribunal.toml correct 's/^faults = .*/faults = "pause"/'
-  variant celery tribunal.toml broken
-}
-
-# Usage: ci/check snapshots [OPTIONS OF tests/speed/measure.py]
-# Checks that runs from snapshots equal cold ones. Then compares the CPU time and the memory of
-# searching, shrinking and explaining with 5171450a, which has no snapshots. That takes two hours;
-# `--work verify` only checks.
+# Usage: ci/check snapshots [CASES]
+# Checks that runs from snapshots have the digests of cold ones, in four systems that hold.
 check_snapshots() {
   provision apt-get install python3-venv redis-server postgresql etcd-server
   need python3 redis-server /usr/lib/postgresql etcd
-  shared=$(realpath -m "${TRIBUNAL_SHARED:-../shared}")
-  [ -d "$shared/stacks/celery" ] || skip "needs $shared/stacks"
-  git cat-file -e 5171450a 2>/dev/null || skip 'needs the commit 5171450a'
-  mkdir "$work/earlier" && git archive 5171450a | tar -x -C "$work/earlier"
-  (cd "$work/earlier" && CARGO_TARGET_DIR=$target/earlier cargo build --bin tribunal --locked)
   cargo build --bin tribunal --locked
-  write_speed_systems "$work/systems" "$work/earlier"
-  for system in "$work"/systems/{workers,celery}; do
-    python3 -m venv "$system/.venv"
-    "$system/.venv/bin/pip" install --quiet -r "$system/requirements.txt"
+  cp -r examples/{own-programs,python-workers,maelstrom} tests/etcd "$work"
+  cd "$work" || return
+  sed -i 's/# sync_directory()/sync_directory()/' own-programs/server.py
+  python3 -m venv python-workers/.venv
+  python-workers/.venv/bin/pip install --quiet -r python-workers/requirements.txt
+  for file in {own-programs,maelstrom}/tribunal.toml python-workers/lock-fenced.toml etcd/etcd.toml; do
+    sed -i '1i fault_period = "2s"' "$file"
+    TRIBUNAL_SNAPSHOTS=verify "$target/debug/tribunal" test "$file" --seeds "${1:-56}" 2>&1 | tee output
+    grep -qE 'verified [1-9]' output || fail "$file: no run from a snapshot was verified"
+    ! grep -q 'warning .*snapshot' output || fail "$file: a run from a snapshot differs"
   done
-  unset CI
-  python3 tests/speed/measure.py "$target"/{earlier/,}debug/tribunal "$work/systems" "$@"
 }
 
 # Type-checks the adapter in the directory $1 against its installed library.

@@ -40,27 +40,29 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-          # These build an earlier commit, so they need the whole history.
-          fetch-depth: ${{ (matrix.check == 'aimed' || matrix.check == 'snapshots') && '0' || '1' }}
+          # That check builds an earlier commit, so it needs the whole history.
+          fetch-depth: ${{ matrix.check == 'aimed' && '0' || '1' }}
       - name: Install the toolchain
         run: |
           rustup toolchain install "$TOOLCHAIN" --profile minimal --component clippy,rustfmt
           rustup default "$TOOLCHAIN"
       - name: Install micromamba
-        if: contains(fromJSON('["known-bugs", "recipes", "libraries"]'), matrix.check)
+        if: contains(fromJSON('["known-bugs", "recipes", "libraries", "compose"]'), matrix.check)
         run: |
           conda create --yes --prefix "$HOME/mamba" --override-channels -c conda-forge micromamba
           echo "$HOME/mamba/bin" >>"$GITHUB_PATH"
-      # Its saved cases need Debian 12's Python and servers. Docker's filter forbids turning off ASLR.
+      # These need Debian 12's packages, and two of them build images, which needs privileges.
       - name: Run the check on Debian
-        if: matrix.check == 'libraries'
+        if: contains(fromJSON('["libraries", "images", "compose"]'), matrix.check)
+        env:
+          CHECK: ${{ matrix.check }}
         run: |
-          docker run --rm --security-opt seccomp=unconfined --volume "$PWD:/checkout" \
+          docker run --rm --privileged --env CHECK --volume "$PWD:/checkout" --volume /tmp \
             --volume "$HOME/mamba:/mamba" --workdir /checkout "rust:$TOOLCHAIN-bookworm" sh -c \
             'git config --global safe.directory /checkout && rustup component add clippy &&
-             PATH=$PATH:/mamba/bin ci/check --install libraries'
+             PATH=$PATH:/mamba/bin ci/check --install "$CHECK"'
       - name: Run the check
-        if: matrix.check != 'libraries'
+        if: ${{ !contains(fromJSON('["libraries", "images", "compose"]'), matrix.check) }}
         env:
           CHECK: ${{ matrix.check }}
           AS_ROOT: ${{ matrix.check == 'power-cut' && 'sudo' || '' }}

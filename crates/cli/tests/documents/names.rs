@@ -90,7 +90,7 @@ pub(crate) fn walk(dir: &Path, all: &mut Vec<String>) {
 fn is_missing(span: &str, all: &[String]) -> bool {
     let is_path = (span.contains('/') || ENDINGS.iter().any(|ending| span.ends_with(ending)))
         && !span.contains(' ')
-        && !span.starts_with('/');
+        && !span.starts_with(['/', '"']);
     if !is_path || ELSEWHERE.iter().any(|start| span.starts_with(start)) {
         return false;
     }

@@ -352,7 +352,10 @@ impl Reader<'_> {
             }
             "bind" if host.exists() => (Mount::bind(&host, target), host.display().to_string()),
             // Docker creates a missing directory.
-            "bind" => (Mount::volume(target), host.display().to_string()),
+            "bind" => {
+                self.service.ignored.insert(format!("the missing source of {target}"));
+                (Mount::volume(target), host.display().to_string())
+            }
             "tmpfs" => {
                 self.service.ignored.extend(tmpfs.keys().map(|_| "tmpfs options".into()));
                 (Mount::tmpfs(target), String::new())
