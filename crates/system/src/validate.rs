@@ -254,7 +254,9 @@ fn check_machines(file: &File) -> Result<(), Mistake> {
             check_script(script, index == 0 && is_empty)?;
         }
     }
-    for alias in file.machines.values().flat_map(|group| &group.aliases) {
+    let mut pools = BTreeSet::new();
+    let groups = file.machines.values();
+    for (group, alias) in groups.flat_map(|group| group.aliases.iter().map(move |it| (group, it))) {
         let name = alias.get_ref();
         let is_allowed =
             |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || "-_.".contains(c);
@@ -267,7 +269,10 @@ fn check_machines(file: &File) -> Result<(), Mistake> {
                     "expected a host name in lower case, such as \"api.example.com\", not {name:?}"
                 ),
             );
-        } else if !hosts.insert(name.clone()) {
+        }
+        // Services may share an alias, as replicas share their name.
+        let is_pooled = group.is_service && !pools.insert(name);
+        if !hosts.insert(name.clone()) && !is_pooled {
             return mistake(
                 alias,
                 format!("two machines are called {name:?}: give each its own alias"),

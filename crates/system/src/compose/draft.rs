@@ -43,10 +43,17 @@ pub fn draft(path: &Path) -> Result<Draft, Error> {
         "# `tribunal test` runs these services on a simulated network, disk and clock.\n\
          compose = {compose}\nfaults = \"crash,power_loss,partition\"\nseeds = 20\n"
     );
+    let secrets = config.document["secrets"].as_object().into_iter().flatten();
+    let variables = secrets.filter_map(|(_, secret)| secret["environment"].as_str());
+    let passed: BTreeMap<_, _> = variables.map(|name| (name.to_owned(), String::new())).collect();
+    if !passed.is_empty() {
+        text +=
+            &format!("pass_env = {}\n", toml::Value::from(Vec::from_iter(passed.keys().cloned())));
+    }
     let (mut services, mut skipped, mut server) = (Vec::new(), Vec::new(), None);
     for (name, keys) in config.document["services"].as_object().into_iter().flatten() {
         let table = format!("\n[machines.{}]\n", table_name(name));
-        match service::read(&config, name, &BTreeMap::new()) {
+        match service::read(&config, name, &passed) {
             Ok(service) => {
                 let repository =
                     service.image.rsplit('/').next().and_then(|it| it.split([':', '@']).next());

@@ -63,6 +63,9 @@ pub(crate) fn apply(file: &mut File) -> Result<(), Mistake> {
     for name in names.into_iter().filter(|name| !is_skipped(name)) {
         services.extend(Some((name.clone(), read(name)?)).filter(|(_, it)| it.replicas != Some(0)));
     }
+    if services.is_empty() {
+        return mistake(&key, "no service is left to run");
+    }
     let client = of_workload.map(|name| read(name.get_ref())).transpose()?;
 
     file.machines.retain(|_, group| !group.is_skipped());

@@ -172,7 +172,7 @@ impl Reader<'_> {
                 let all = typed::<BTreeMap<String, Option<String>>>(value)?.into_iter();
                 for (name, value) in all {
                     let Some(value) = value else {
-                        self.service.ignored.insert(format!("the unset variable {name}"));
+                        self.service.ignored.insert("variables without a value".into());
                         continue;
                     };
                     self.set(|it| it.env(&name, &value));
@@ -211,7 +211,7 @@ impl Reader<'_> {
             }
             "container_name" => _ = self.service.aliases.insert(typed(value)?),
             "hostname" => {
-                self.service.aliases.insert(typed(value)?);
+                self.service.aliases.extend(Some(typed(value)?).filter(|it| it != "localhost"));
                 self.set_to::<String>(value, Container::hostname)?;
             }
             "links" => {

@@ -62,6 +62,7 @@ fn the_keys_of_services_apply() {
             })),
             "client": service("sleep 1; echo once >>/notes/migrated", json!({
                 "depends_on": {"db": {"condition": "service_healthy"}}, "volumes": volume,
+                "hostname": "localhost", "networks": {"default": {"aliases": ["database"]}},
             })),
             "web": service(web, json!({
                 "depends_on": {"client": {"condition": "service_completed_successfully"}},
@@ -84,7 +85,7 @@ fn the_keys_of_services_apply() {
     );
     let Ran { out, err, .. } = project.run("test").exits(0);
     assert!(
-        out.contains("no effect: deploy.resources, the unset variable UNSET, tmpfs options\n"),
+        out.contains("no effect: deploy.resources, tmpfs options, variables without a value\n"),
         "{out}"
     );
     assert!(out.contains("may write: notes") && !err.contains("resources"), "{out}{err}");

@@ -85,9 +85,11 @@ fn users_change_as_on_linux() {
         });
         // Every thread follows a change.
         in_child(seen, |seen| {
-            let other = std::thread::spawn(|| (std::thread::sleep(TICK * 10), c!(getuid())).1);
-            become_user(70, &[]);
-            see!(seen, other.join().unwrap());
+            std::thread::scope(|scope| {
+                let other = scope.spawn(|| (std::thread::sleep(TICK * 10), c!(getuid())).1);
+                become_user(70, &[]);
+                see!(seen, other.join().unwrap());
+            });
         });
         in_child(seen, |seen| {
             become_user(80, &[]);
