@@ -59,6 +59,14 @@ fn kernel_is_layered() {
 }
 
 #[test]
+fn service_is_layered() {
+    let base = ["kinds", "options", "sequence", "container", "workload", "connections"];
+    let cases = ["evidence", "scenario", "protocol", "job", "execution nowhere"];
+    let api = ["trial", "script", "commands", "driver", "engine", "report", "subject"];
+    assert_layered("service", &[&base[..], &cases, &api].concat(), &[]);
+}
+
+#[test]
 fn world_is_layered() {
     assert_layered("world", &["fault", "case", "trace", "model", "cluster_view", "heap"], &[]);
 }

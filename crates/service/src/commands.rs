@@ -1,6 +1,7 @@
 //! The API for real servers: preparing their disks, waiting until they are ready, and running
 //! commands beside them.
 
+use crate::container::Container;
 use crate::execution;
 use crate::trial::{Client, Machine};
 use std::borrow::Borrow;
@@ -59,5 +60,44 @@ impl Client {
     /// If this is called outside a trial.
     pub async fn exec(&self, command: impl Borrow<Command>) -> io::Result<Output> {
         execution::exec_here(command.borrow()).await
+    }
+}
+
+/// These need the feature `images`, which is on by default.
+impl Machine {
+    /// Gives the machine an image's files as its root. Call this before the machine runs anything.
+    ///
+    /// Its programs and commands then run in the container, with the image's user, directory and
+    /// variables. [`folder`](Self::folder) is that root as the test sees it. An image that cannot
+    /// be loaded fails the test.
+    pub fn use_container(&self, container: &Container) {
+        self.shared.use_container(self.id, container);
+    }
+
+    /// Runs the container's entrypoint and command, as [`run`](Self::run) does.
+    ///
+    /// # Panics
+    /// If the machine has no container.
+    pub fn run_entrypoint(&self) {
+        self.shared.run_entrypoint(self.id);
+    }
+
+    /// Runs the container's first start once for all cases, as [`setup`](Self::setup) does. It is
+    /// stopped as soon as it is healthy.
+    ///
+    /// # Panics
+    /// If the machine has no container.
+    pub async fn prepare(&self) {
+        self.shared.prepare_entrypoint(self.id).await;
+    }
+
+    /// Waits until the container listens, if its image exposes a port, and until its health check
+    /// succeeds, if it has one. The first wait for a port gives up after ten seconds, because
+    /// workers often share a server's image.
+    ///
+    /// # Panics
+    /// If the machine has no container.
+    pub async fn wait_until_healthy(&self) {
+        self.shared.await_health(self.id).await;
     }
 }

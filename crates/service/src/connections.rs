@@ -1,6 +1,6 @@
 //! Clients that keep their connections between operations.
 
-use crate::trial::{Client, Failure, Task};
+use crate::workload::{Client, Failure, Task};
 use std::any::Any;
 use std::cell::RefCell;
 use std::net::SocketAddr;

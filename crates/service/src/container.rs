@@ -1,6 +1,5 @@
 //! The API for machines that are container images.
 
-use crate::trial::Machine;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 
@@ -94,7 +93,7 @@ impl Container {
         Self { stop_signal: Some(signal.into()), ..self }
     }
 
-    /// Sets the name that it knows itself by. Others need [`Machine::add_alias`] to use it.
+    /// Sets the name that it knows itself by. Others need [`Machine::add_alias`](crate::Machine::add_alias) to use it.
     pub fn hostname(self, name: impl Into<String>) -> Self {
         Self { hostname: Some(name.into()), ..self }
     }
@@ -174,44 +173,5 @@ impl Mount {
     /// Keeps the files on this machine's disk, and lets the shared mounts of this name use them.
     pub fn published(self, name: impl Into<String>) -> Self {
         Self { shared: Some((name.into(), true)), ..self }
-    }
-}
-
-/// These need the feature `images`, which is on by default.
-impl Machine {
-    /// Gives the machine an image's files as its root. Call this before the machine runs anything.
-    ///
-    /// Its programs and commands then run in the container, with the image's user, directory and
-    /// variables. [`folder`](Self::folder) is that root as the test sees it. An image that cannot
-    /// be loaded fails the test.
-    pub fn use_container(&self, container: &Container) {
-        self.shared.use_container(self.id, container);
-    }
-
-    /// Runs the container's entrypoint and command, as [`run`](Self::run) does.
-    ///
-    /// # Panics
-    /// If the machine has no container.
-    pub fn run_entrypoint(&self) {
-        self.shared.run_entrypoint(self.id);
-    }
-
-    /// Runs the container's first start once for all cases, as [`setup`](Self::setup) does. It is
-    /// stopped as soon as it is healthy.
-    ///
-    /// # Panics
-    /// If the machine has no container.
-    pub async fn prepare(&self) {
-        self.shared.prepare_entrypoint(self.id).await;
-    }
-
-    /// Waits until the container listens, if its image exposes a port, and until its health check
-    /// succeeds, if it has one. The first wait for a port gives up after ten seconds, because
-    /// workers often share a server's image.
-    ///
-    /// # Panics
-    /// If the machine has no container.
-    pub async fn wait_until_healthy(&self) {
-        self.shared.await_health(self.id).await;
     }
 }

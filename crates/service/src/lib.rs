@@ -18,6 +18,8 @@
 mod commands;
 mod connections;
 mod container;
+#[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64", not(madsim)))]
+pub mod driver;
 mod engine;
 mod evidence;
 #[cfg(not(all(
@@ -30,14 +32,17 @@ mod evidence;
 mod execution;
 #[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64", not(madsim)))]
 mod execution;
+mod job;
+mod kinds;
 mod options;
+mod protocol;
 mod report;
-mod request;
 pub mod scenario;
 mod script;
 mod sequence;
 mod subject;
 pub mod trial;
+mod workload;
 
 /// The type-erased form in which cases store a test's operations.
 pub mod data {
@@ -47,70 +52,15 @@ pub mod data {
 pub use connections::keep_connection;
 pub use container::{Container, Mount};
 pub use engine::{Limits, Service, answer, campaign, run_in_process};
-#[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64", not(madsim)))]
-pub use execution::driver;
 pub use execution::exit;
+pub use kinds::{ALL_KINDS, KINDS, NAME, NAME_FAULTS, NOT_EXERCISED, kinds};
 pub use options::{ClientKind, Options, configure};
-pub use request::Request;
 pub use script::Script;
 pub use sequence::sequence;
 pub use subject::Trials;
 pub use trial::{Body, Client, Ending, Failure, Judgement, Machine, Trial};
+pub use workload::Request;
 pub use world::parts::DiskModel;
-
-use world::parts::{AnyKind, SERVICE_DEFAULT, ServiceKind, parse_kinds};
-use world::{FaultKind, Faults};
-
-/// The engine's name in repros.
-pub const NAME: &str = "service";
-
-/// The fault kinds that can be injected into a service.
-pub const KINDS: Faults = Faults::of(&[
-    FaultKind::Delay,
-    FaultKind::Loss,
-    FaultKind::Cut,
-    FaultKind::SlowLink,
-    FaultKind::Crash,
-    FaultKind::Restart,
-    FaultKind::CrashLoop,
-    FaultKind::Pause,
-    FaultKind::PowerLoss,
-    FaultKind::FailedSync,
-    FaultKind::FullDisk,
-    FaultKind::SlowSync,
-    FaultKind::WallOffset,
-    FaultKind::WallDrift,
-    FaultKind::WallJump,
-    FaultKind::Rate,
-    FaultKind::Retry,
-    FaultKind::DuplicateRequest,
-    FaultKind::ClientCrash,
-    FaultKind::Reboot,
-]);
-
-/// Those, and the kinds that only services have.
-pub const ALL_KINDS: Faults = KINDS.and(Faults::SERVICE);
-
-/// The fault kinds with which programs resolve names through DNS.
-pub const NAME_FAULTS: Faults = Faults::of_service(&[ServiceKind::Dns, ServiceKind::NewAddress]);
-
-/// The fault kinds with which the scheduler makes a node unavailable.
-const AIMED_KINDS: Faults = Faults::of(&[
-    FaultKind::Cut,
-    FaultKind::Crash,
-    FaultKind::Restart,
-    FaultKind::Pause,
-    FaultKind::PowerLoss,
-    FaultKind::Reboot,
-]);
-
-/// The things that a service's trial never tests, as text for its report.
-pub const NOT_EXERCISED: [&str; 4] = [
-    "two threads at once: they switch at system calls, so races between instructions are missed",
-    "directory operations that reach the disk in any order: for those, set `posix = true`",
-    "a process's own statics: closures share them, also across a crash; `machine.run` does not",
-    "data corruption: disks and connections deliver what was written",
-];
 
 /// Checks that trials can run on this platform.
 ///
@@ -120,45 +70,5 @@ pub fn supported() -> Result<(), String> {
     match cfg!(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64")) {
         true => Ok(()),
         false => Err("service trials need 64-bit Linux with glibc: use a container".to_owned()),
-    }
-}
-
-/// Parses a list such as `default,reset`. An empty list means `default`, and `none` no faults.
-///
-/// # Errors
-/// If a kind is unknown or not available for services. The message lists the available ones.
-pub fn kinds(list: &str) -> Result<Faults, String> {
-    let there = ALL_KINDS.list(", ");
-    let kinds = parse_kinds(list, SERVICE_DEFAULT)
-        .map_err(|name| format!("no fault kind {name:?}: services support {there}"))?;
-    if let Some(name) = kinds.without(ALL_KINDS).all().next().map(AnyKind::name) {
-        return Err(format!(
-            "fault kind {name:?} is not available for a service: choose from {there}"
-        ));
-    }
-    Ok(if kinds.is_empty() && list.trim() != "none" { SERVICE_DEFAULT } else { kinds })
-}
-
-/// Picks one of `all`, which must not be empty.
-fn pick<T: Copy>(rng: &mut node::Rng, all: &[T]) -> T {
-    all[rng.below(all.len() as u64) as usize]
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn kinds_are_named_or_refused() {
-        let two = Faults::of(&[FaultKind::Crash, FaultKind::Pause]);
-        assert_eq!(kinds("crash, pause"), Ok(two));
-        assert_eq!(kinds("none"), Ok(Faults::NONE));
-        assert_eq!(kinds(""), kinds("default"));
-        assert_eq!(kinds("default,retry,duplicate_request,reboot"), Ok(KINDS));
-        assert_eq!(kinds("dns,reset").map(|it| it.list(",")).as_deref(), Ok("reset,dns"));
-        let refused = kinds("crash,bit_rot").expect_err("no disk rots");
-        assert!(refused.contains("\"bit_rot\" is not available"), "{refused}");
-        assert!(refused.ends_with("upgrade, clock_step"), "{refused}");
-        assert!(kinds("crsh").expect_err("no such kind").contains("no fault kind \"crsh\""));
     }
 }

@@ -2,24 +2,31 @@
 
 use crate::connections::close_idle;
 use crate::container::Container;
-use crate::data::Data;
-use crate::engine::protocol::ImageName;
-use crate::engine::{Job, Ran, Server, Shown};
+use crate::job::{Job, Server};
 use crate::options::{ClientKind, Options};
+use crate::protocol::ImageName;
+use crate::protocol::{Ran, Shown};
 use crate::scenario::Service;
 use crate::scenario::config::Choices;
 use crate::scenario::event::EventData;
 use crate::scenario::faults::Effect;
 use crate::scenario::timing::recovery_time;
-use crate::script::{LinkAction, MachineAction};
-use crate::trial::{Answered, Body, Life, Lines, Trial, Workload};
+use crate::workload::{Answered, Life, Lines, Workload};
+use crate::workload::{LinkAction, MachineAction};
+use checkers::Verdict;
+use explorer::Data;
 use explorer::Outcome;
 use node::NodeId;
 use std::net::SocketAddr;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
+use std::pin::Pin;
 use std::process::{Command, ExitStatus, Output};
 use std::time::Duration;
+
+/// A test's body, which takes its run.
+pub(crate) type Body<'a> =
+    &'a (dyn Fn(SharedRun) -> Pin<Box<dyn Future<Output = Verdict> + 'a>> + Sync);
 
 const WHY: &str = "trials of services need Linux with glibc: use a container";
 
@@ -85,11 +92,10 @@ pub(crate) fn declare(
     Err(WHY.to_owned())
 }
 
-pub(crate) fn run(body: Body<'_>, job: Job, shown: Shown, _: Option<&Server>) -> Ran {
+pub(crate) fn run(_: Body<'_>, job: Job, shown: Shown, _: Option<&Server>) -> Ran {
     let _never = (job.case, job.course, job.detail, job.deadline, job.snapshots);
     let _never = (job.options, ClientKind::can_be_partitioned);
     let _never = (Server::next_job, crate::scenario::starts::prefix);
-    let _never = |shared: SharedRun| body(Trial::on(shared));
     let _never = (EventData::Buggify, Choices::fires, recovery_time, close_idle, shown.echo);
     Outcome::unknown(WHY.to_owned()).into()
 }

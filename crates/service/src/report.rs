@@ -1,23 +1,21 @@
 //! The parts of a trial's report that only services have.
 
 use crate::evidence::rules::{Campaign, NETWORK_FAULTS, NO_TRAFFIC};
+use crate::evidence::strays::stray_warning;
 use crate::evidence::{Check, Count, Fact, Hit};
-use crate::{ALL_KINDS, ClientKind, DiskModel, NOT_EXERCISED, execution};
+use crate::execution;
+use crate::kinds::{ALL_KINDS, LATENCY, NOT_EXERCISED};
+use crate::options::ClientKind;
 use explorer::story::plural;
 use explorer::{Counterexample, Report};
 use serde_json::{Value, json};
 use world::EventKind;
+use world::parts::DiskModel;
 use world::parts::Tag;
-
-/// The metric of the time from a request to its reply.
-pub const LATENCY: &str = "latency";
 
 /// The note on a failure whose clients learn only the number of their operations.
 pub(crate) const COUNTED_CALLS: &str = "  note     shrinking and `why` could remove only each \
     client's last operations. To remove any, read $TRIBUNAL_PLAN instead of $TRIBUNAL_OPERATIONS";
-
-/// The maximum number of paths in a warning.
-const MAX_PATHS: usize = 5;
 
 /// Adds advice to the reason why no operation succeeded, if the clients could not connect. Their
 /// errors are the user's own text, so there is no error code to test.
@@ -26,31 +24,6 @@ pub(crate) fn advise(report: &mut Report) {
         *reason += ". A server must listen on its machine's address and port, not on 127.0.0.1. \
                     If it is slow to start, set `startup_time`";
     }
-}
-
-/// Returns a warning that lists the paths that nodes changed outside their disks, if there are any.
-/// A system's machines are meant to leave notes in `/tmp`, so that counts only `with_notes`.
-pub(crate) fn stray_warning<'a>(
-    facts: impl IntoIterator<Item = &'a Fact>,
-    client_kind: ClientKind,
-    with_notes: bool,
-) -> Option<String> {
-    let is_system = client_kind.is_system();
-    let mut paths = facts.into_iter().filter_map(|fact| match fact {
-        Fact::StrayWrite(path) if with_notes || !is_system || !path.starts_with("/tmp/") => {
-            Some(format!("{path:?}"))
-        }
-        _ => None,
-    });
-    let shown: Vec<String> = paths.by_ref().take(MAX_PATHS).collect();
-    let more = if paths.next().is_some() { ", …" } else { "" };
-    let disk = if is_system { "their own disk, `$HOME`" } else { "`machine.folder()`" };
-    (!shown.is_empty()).then(|| {
-        format!(
-            "outside {disk}, where no fault strikes and all machines share the files: {}{more}",
-            shown.join(", ")
-        )
-    })
 }
 
 impl Campaign<'_> {

@@ -2,9 +2,11 @@
 
 use crate::evidence::Fact;
 use crate::execution::{self, SharedRun};
-use crate::request::Request;
 use crate::scenario::faults::Effect;
-use crate::trial::{Answered, Client, Failure, Machine, Trial, Workload, to_data, typed};
+use crate::trial::{Machine, Trial, typed};
+use crate::workload::{
+    Answered, Client, Failure, LinkAction, MachineAction, Request, Workload, to_data,
+};
 use history::History;
 use proptest::strategy::Strategy;
 use serde::Serialize;
@@ -17,25 +19,6 @@ use world::parts::{Breakage, LookupFault, Phase};
 /// How often [`Script::call_each`] tries one machine, and the time between two tries.
 const TRIES: u32 = 20;
 const RETRY_DELAY: Duration = Duration::from_millis(500);
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum MachineAction {
-    Crash,
-    Restart,
-    CutPower,
-    Pause,
-    Resume,
-    Wipe,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum LinkAction {
-    Cut,
-    CutOneWay,
-    Repair,
-    Hold,
-    Release,
-}
 
 /// A client that the test's body directs, and the history of all calls. [`Trial::script`] creates
 /// it.

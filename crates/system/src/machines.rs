@@ -190,10 +190,11 @@ impl<'a> Machines<'a> {
         }
         match &group.restart {
             None | Some(Restart::Any(false)) => {}
-            Some(Restart::Any(true)) => self.driver.supervise(machine, None),
-            Some(Restart::OnFailure) => self.driver.supervise_failures(machine),
+            Some(Restart::Any(true)) => self.driver.supervise(member.id, None),
+            Some(Restart::OnFailure) => self.driver.supervise_failures(member.id),
             Some(Restart::Statuses(all)) => {
-                self.driver.supervise(machine, Some(all.iter().copied().map(i32::from).collect()));
+                self.driver
+                    .supervise(member.id, Some(all.iter().copied().map(i32::from).collect()));
             }
         }
         if let Some(grace) = group.stop_grace {
@@ -325,7 +326,7 @@ impl Member<'_> {
             }
             None => return,
         };
-        driver.limit_faults(&self.machine, kinds);
+        driver.limit_faults(self.id, kinds);
     }
 
     fn needs(&self, other: &Self) -> bool {

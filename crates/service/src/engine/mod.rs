@@ -2,28 +2,28 @@
 //! a new process, forked from a fork server that runs the same test binary.
 
 mod processes;
-pub(crate) mod protocol;
 mod recovery;
 mod server;
 
-pub(crate) use protocol::{Attempt, Course, Detail, Ran, Shown};
 pub use server::answer;
-pub(crate) use server::{Job, Server};
 
 use crate::evidence::Evidence;
+use crate::execution;
+use crate::job::{CUT_SHORT, Job, REPORT_TIME};
+use crate::kinds::{AIMED_KINDS, ALL_KINDS, NAME};
+use crate::options::{self, Options};
+use crate::protocol::{Attempt, Course, Detail, Opening, Ran, Request, Shown};
 use crate::scenario::anchors;
 use crate::scenario::event::RunData;
 use crate::scenario::faults::are_alone;
 use crate::scenario::timing::races_idle_timers;
 use crate::scenario::{AnyService, ServiceCase};
-use crate::trial::Body;
-use crate::{AIMED_KINDS, ALL_KINDS, NAME, Options, execution, options};
+use crate::trial::{Body, Trial};
 use checkers::Verdict;
 use explorer::engine::{Brief, Counted, Disk, Judged, Purpose, Scheduled, Traced};
 use explorer::subject::Error;
 use explorer::{AnyScenario, Engine, Outcome, Record};
 use processes::{Mode, Pools, Processes, ask};
-use protocol::{Opening, Request};
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::hash::{Hash as _, Hasher as _};
@@ -40,12 +40,8 @@ use world::{Digest, Faults, Place};
 
 pub use crate::scenario::Service;
 
-/// How long a case's process may take after its deadline, to collect stacks or source lines.
-const REPORT_TIME: Duration = Duration::from_secs(60);
 /// How long a debugger's process waits for the disks to be prepared.
 const SETUP_TIME: Duration = Duration::from_secs(3600);
-/// The maximum time limit of a case, as a multiple of the deadline.
-const MAX_DEADLINES: u32 = 10;
 /// The dynamic linker's index, which changes whenever any library is installed.
 const LINKER_CACHE: &str = "/etc/ld.so.cache";
 
@@ -53,8 +49,6 @@ const LINKER_CACHE: &str = "/etc/ld.so.cache";
 const MIN_SCHEDULED_CALLS: u16 = 4;
 /// The most decisions of the scheduler to recover after a case's process has died.
 const MAX_DECISIONS: u32 = 1000;
-/// The reason why a run that [`Course::Scheduled`] limits has no verdict.
-pub(crate) const CUT_SHORT: &str = "the run was cut short";
 
 /// The settings for a case's process.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -126,8 +120,13 @@ fn declare(
     options: Options,
     limits: &Limits,
 ) -> Result<Service, String> {
-    let service =
-        execution::declare(name, body, options, Some(limits.deadline), limits.strace.as_deref())?;
+    let service = execution::declare(
+        name,
+        &|shared| body(Trial::on(shared)),
+        options,
+        Some(limits.deadline),
+        limits.strace.as_deref(),
+    )?;
     let Some(traced) = limits.strace.as_deref() else { return Ok(service) };
     let groups = service.groups.iter().map(|group| &*group.name);
     let names: Vec<_> = groups.chain(["client"]).collect();
@@ -163,7 +162,7 @@ pub fn run_in_process(name: &str, body: Body<'_>, path: &Path) -> Result<Verdict
     let (options, course, detail) = (options::current(), Course::Planned, Detail::Outcome);
     let (case, attempt) = (saved.case, Attempt::First);
     let job = Job { case, options, course, attempt, detail, deadline: None, snapshots: None };
-    Ok(execution::run(body, job, shown, None).outcome.verdict)
+    Ok(execution::run(&|shared| body(Trial::on(shared)), job, shown, None).outcome.verdict)
 }
 
 impl Ran {

@@ -1,9 +1,10 @@
 //! Sends runs to fork servers. It decides which may use snapshots, and remembers recent results.
 
-use super::protocol::{Attempt, Course, Detail, Ran, Reply, Request, Shown, Snapshots};
-use super::{Limits, MAX_DEADLINES, REPORT_TIME};
+use super::Limits;
 use crate::evidence::{Answers, Fact, Ledger};
+use crate::job::{MAX_DEADLINES, REPORT_TIME};
 use crate::options::Options;
+use crate::protocol::{Attempt, Course, Detail, Ran, Reply, Request, Shown, Snapshots};
 use crate::scenario::{ServiceCase, starts};
 use checkers::{Anomaly, Verdict};
 use explorer::Outcome;

@@ -5,8 +5,8 @@
 //! gives the machines the case's extra wait before the final command, and decides the verdict.
 
 use super::processes::{Processes, hash};
-use super::protocol::{Attempt, Course, Detail, Ran, Request, Shown};
 use crate::evidence::{Answers, Fact};
+use crate::protocol::{Attempt, Course, Detail, Ran, Request, Shown};
 use crate::scenario::ServiceCase;
 use crate::scenario::config::{CaseSettings, Config};
 use checkers::{Anomaly, Verdict};

@@ -6,6 +6,7 @@
 
 pub(crate) mod judge;
 pub(crate) mod rules;
+pub(crate) mod strays;
 
 use checkers::Verdict;
 use explorer::engine::Counted;

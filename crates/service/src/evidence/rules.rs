@@ -4,8 +4,8 @@
 //! verdicts.
 
 use super::{Check, Count, Fact, Hit, Totals};
+use crate::evidence::strays::stray_warning;
 use crate::options::{ClientKind, Options};
-use crate::report::stray_warning;
 use explorer::Report;
 use world::parts::ServiceKind;
 use world::{FaultKind, Faults, Seed};

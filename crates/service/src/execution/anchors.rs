@@ -2,9 +2,9 @@
 
 use super::agenda::Due;
 use super::state::State;
-use crate::data::Data;
 use crate::scenario::anchors::{self, Anchor, Effect, Insight, LONGEST_WAIT};
 use checkers::Verdict;
+use explorer::Data;
 use kernel::{Cue, Response, control};
 use std::collections::BTreeSet;
 use world::parts::{Act, nanos};

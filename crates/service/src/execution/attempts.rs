@@ -1,9 +1,9 @@
 //! The attempts at one operation: the first, and those that `retry` and `duplicate_request` add.
 
 use super::state::SharedRun;
-use crate::data::Data;
-use crate::request::Request;
-use crate::trial::{Answered, Client, Failure, Task, Workload};
+use crate::workload::Request;
+use crate::workload::{Answered, Client, Failure, Task, Workload};
+use explorer::Data;
 use node::{NodeId, Rng, mix};
 use std::future::poll_fn;
 use std::pin::pin;

@@ -10,8 +10,9 @@
 use super::agenda::{CALL_RANKS, Due, FAULT_RANKS};
 use super::scheduler::Draft;
 use super::state::{SharedRun, State};
-use crate::engine::protocol::Snapshots;
-use crate::engine::{Attempt, Course, Job};
+use crate::job::Job;
+use crate::protocol::Snapshots;
+use crate::protocol::{Attempt, Course};
 use crate::scenario::anchors::{self, Anchor};
 use crate::scenario::config::CaseSettings;
 use crate::scenario::timing::recovery_time;

@@ -1,19 +1,19 @@
-//! The controls that a trial from a `tribunal.toml` needs besides [`Trial`]. With them, the body
+//! The controls that a trial from a `tribunal.toml` needs besides `Trial`. With them, the body
 //! runs programs as its clients, and tells the run what they report.
 
 pub use super::images::{Image, find_image, load_image};
 pub use super::proxy::{CallFault, Sent};
 pub use crate::evidence::Fact;
 pub use crate::evidence::judge::{Actor, Event, Parts, Role};
-pub use crate::report::LATENCY;
+pub use crate::kinds::LATENCY;
 pub use kernel::{DEFAULT_PATH, check_error_name, set_project_root};
 
 use super::containers::Contained;
 use super::state::SharedRun;
-use crate::data::Data;
-use crate::sequence;
-use crate::trial::{Failure, Machine, Trial, Workload};
+use crate::sequence::sequence;
+use crate::workload::{Failure, Workload};
 use checkers::{Anomaly, Verdict};
+use explorer::Data;
 use explorer::Sample;
 use explorer::output::one_line;
 use kernel::{Program, control};
@@ -141,14 +141,14 @@ fn generated(clients: u16) -> Workload {
 
 impl Driver {
     /// Takes control of a run, and creates the files below `/dev` through which programs report.
-    pub fn new(trial: &Trial, files: &[&'static str]) -> Self {
+    pub(crate) fn of(shared: &SharedRun, files: &[&'static str]) -> Self {
         files.iter().copied().for_each(control::add_report_file);
-        if trial.shared.options().client_kind.is_program() {
-            trial.shared.declare_script(workload());
-            trial.shared.state().driven.setup_end = Some(u64::MAX);
+        if shared.options().client_kind.is_program() {
+            shared.declare_script(workload());
+            shared.state().driven.setup_end = Some(u64::MAX);
             control::add_feed(PLAN);
         }
-        Self(trial.shared.clone())
+        Self(shared.clone())
     }
 
     /// Returns the case's seed, or `None` in the first run, which has no case.
@@ -381,15 +381,10 @@ impl Driver {
     }
 
     /// Runs a command to its end beside a machine's closure, with this standard input and output.
-    pub async fn exec_piped(
-        &self,
-        on: &Machine,
-        command: &Command,
-        streams: [OwnedFd; 2],
-    ) -> Output {
+    pub async fn exec_piped(&self, on: NodeId, command: &Command, streams: [OwnedFd; 2]) -> Output {
         let [stdin, stdout] = streams.each_ref().map(OwnedFd::as_raw_fd);
-        let program = Program::new(command, &on.folder()).with_streams(stdin, stdout);
-        let machine = self.0.state().kernel_id(on.id);
+        let program = Program::new(command, &self.0.folder(on)).with_streams(stdin, stdout);
+        let machine = self.0.state().kernel_id(on);
         self.0.run_job(machine, &program, false).await
     }
 
@@ -460,7 +455,7 @@ impl Driver {
         control::gate(self.machine(Some(client)), is_closed);
     }
 
-    /// Like [`Trial::heal`], for a test that checks nothing afterwards but exits. After a shared
+    /// Like `Trial::heal`, for a test that checks nothing afterwards but exits. After a shared
     /// start, it does not wait for delayed retries.
     pub async fn heal_briefly(&self) {
         let has_loaded = self.0.state().has_loaded();

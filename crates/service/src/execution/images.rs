@@ -5,7 +5,7 @@
 //! they fork.
 
 use crate::container::Container;
-use crate::engine::protocol::ImageName;
+use crate::protocol::ImageName;
 use kernel::{ImageNode, Ownership};
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -3,7 +3,7 @@
 use super::state::State;
 use super::trace::RunEvent;
 use crate::evidence::Fact;
-use crate::report::stray_warning;
+use crate::evidence::strays::stray_warning;
 use checkers::Verdict;
 use kernel::control;
 use world::TraceEvent;

@@ -9,7 +9,7 @@ use super::script::Scripted;
 use super::state::{SharedRun, State, ip};
 use crate::evidence::Fact;
 use crate::scenario::role;
-use crate::trial::Life;
+use crate::workload::Life;
 use kernel::{Loss, Program, control};
 use node::NodeId;
 use std::collections::BTreeMap;

@@ -43,7 +43,7 @@ mod causes;
 mod clients;
 mod containers;
 mod disks;
-pub mod driver;
+pub(crate) mod driver;
 mod evidence;
 mod exits;
 mod hangups;
@@ -80,8 +80,14 @@ pub(crate) use setup::{disk_hashes, export_disks, import_disks, map_disks, store
 pub(crate) use state::SharedRun;
 pub(crate) use tokio::time::sleep;
 
+use checkers::Verdict;
 use std::future::Future;
+use std::pin::Pin;
 use tokio::runtime::Builder;
+
+/// A test's body, which takes its run.
+pub(crate) type Body<'a> =
+    &'a (dyn Fn(SharedRun) -> Pin<Box<dyn Future<Output = Verdict> + 'a>> + Sync);
 
 /// Runs the main future of a node, a client or the body on a new runtime. Returns `None` if it
 /// panics.

@@ -1,17 +1,18 @@
 //! One run, from the first event to the verdict.
 
+use super::Body;
 use super::adversary::drive;
 use super::binding::{Order, SharedOrder};
 use super::block_on;
 use super::secrets::{SECRETS, Secrets};
 use super::state::{SharedRun, State};
 use super::{images, logs, panics, probes, setup, snapshots};
-use crate::engine::{Detail, Job, Ran, Server, Shown};
 use crate::evidence::Fact;
+use crate::job::{Job, Server};
 use crate::options::Options;
+use crate::protocol::{Detail, Ran, Shown};
 use crate::scenario::anchors::Insight;
 use crate::scenario::{FirstRun, Service, starts};
-use crate::trial::{Body, Trial};
 use checkers::{Anomaly, Verdict};
 use explorer::{Expected, Outcome, Record};
 use kernel::{Config, control};
@@ -318,7 +319,7 @@ fn play(shared: &SharedRun, body: Body<'_>, enough: fn(&SharedRun) -> bool) -> V
         }
     });
     let main = async {
-        let mut body = pin!(async { body(Trial::on(shared.clone())).await });
+        let mut body = pin!(async { body(shared.clone()).await });
         poll_fn(|cx| {
             if let Poll::Ready(verdict) = body.as_mut().poll(cx) {
                 return Poll::Ready(verdict);

@@ -4,9 +4,9 @@
 //! then a value may have been escaped, split into lines or packets, or cut off. So this looks for
 //! pieces of it, and compares texts without their escapes and whitespace.
 
-use crate::engine::Ran;
 use crate::evidence::Fact;
 use crate::options::{self, Options};
+use crate::protocol::Ran;
 use checkers::{Anomaly, Verdict};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;

@@ -6,8 +6,8 @@
 
 use super::binding::{Order, SharedOrder};
 use super::state::SharedRun;
-use crate::engine::Server;
-use crate::engine::protocol::{Reply, Snapshots};
+use crate::job::Server;
+use crate::protocol::{Reply, Snapshots};
 use kernel::{Forked, Paused};
 
 /// Handles an offer of a snapshot. If it takes one, this returns once in each fork.

@@ -8,7 +8,6 @@ use crate::container::Container;
 use crate::evidence::Fact;
 use crate::evidence::judge::{Event, Role};
 use crate::scenario::faults::ROLLOUT_PAUSE;
-use crate::trial::Machine;
 use kernel::control;
 use node::NodeId;
 use std::path::PathBuf;
@@ -23,11 +22,6 @@ impl Driver {
         self.0.state().machines.get(node.index()).map_or(0, |it| it.incarnation)
     }
 
-    /// Returns a machine's id.
-    pub fn id(&self, machine: &Machine) -> NodeId {
-        machine.id
-    }
-
     /// Returns whether a machine's program has failed soon after its start, and has not worked
     /// since.
     pub fn keeps_exiting(&self, node: NodeId) -> bool {
@@ -35,14 +29,14 @@ impl Driver {
     }
 
     /// Restarts a machine's program when it exits: with any status, or with one of these.
-    pub fn supervise(&self, machine: &Machine, statuses: Option<Vec<i32>>) {
-        self.0.state().driven.supervised.insert(machine.id, statuses);
+    pub fn supervise(&self, node: NodeId, statuses: Option<Vec<i32>>) {
+        self.0.state().driven.supervised.insert(node, statuses);
     }
 
     /// Restarts a machine's program whenever it fails. An exit with status 0 is unexpected.
-    pub fn supervise_failures(&self, machine: &Machine) {
-        self.supervise(machine, None);
-        self.0.state().driven.never_succeed.insert(machine.id);
+    pub fn supervise_failures(&self, node: NodeId) {
+        self.supervise(node, None);
+        self.0.state().driven.never_succeed.insert(node);
     }
 
     /// Reports that a command on a machine has succeeded. Its evidence is what other machines have
@@ -69,8 +63,8 @@ impl Driver {
     }
 
     /// Limits the generated faults on a machine's group.
-    pub fn limit_faults(&self, machine: &Machine, kinds: Faults) {
-        self.0.limit_faults(machine.id, kinds);
+    pub fn limit_faults(&self, node: NodeId, kinds: Faults) {
+        self.0.limit_faults(node, kinds);
     }
 
     /// Returns whether a scripted fault keeps a machine down.

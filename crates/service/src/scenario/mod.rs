@@ -15,11 +15,13 @@ pub(crate) mod timing;
 pub use config::{Config, Name};
 pub use spared::machine_kinds;
 
-use crate::data::Data;
 use crate::evidence::{Fact, Ledger};
-use crate::trial::Workload;
-use crate::{KINDS, Options, sequence};
+use crate::kinds::KINDS;
+use crate::options::Options;
+use crate::sequence;
+use crate::workload::Workload;
 use checkers::{Anomaly, Verdict};
+use explorer::Data;
 use explorer::engine::Traced;
 use explorer::scenario::{Candidates, Pass};
 use explorer::{Expected, Run, Scenario, Shape};
@@ -279,7 +281,7 @@ impl Scenario for AnyService {
     type Node = Served;
 
     fn name(&self) -> String {
-        crate::NAME.to_owned()
+        crate::kinds::NAME.to_owned()
     }
 
     fn op(&self) -> impl Strategy<Value = Data> {

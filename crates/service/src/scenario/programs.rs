@@ -77,7 +77,7 @@ fn add_late_faults(case: &mut ServiceCase, kinds: Vec<Kind>, service: &Service, 
     let (from, old_heal) = (service.setup + service.calm_length, case.heal_at);
     for mut kind in kinds {
         // Work that the clients have caused is most likely to come soon after them.
-        let reach = period / crate::pick(rng, &[1, 1, 1, 1, 10, 100]);
+        let reach = period / crate::kinds::pick(rng, &[1, 1, 1, 1, 10, 100]);
         let at = from + moment(rng, reach);
         let end = at + length(&mut kind).map_or(Duration::from_millis(1), |lasts| *lasts);
         case.heal_at = case.heal_at.max(end.min(from + period));

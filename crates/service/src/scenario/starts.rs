@@ -159,8 +159,8 @@ pub(crate) fn divergence(one: &ServiceCase, other: &ServiceCase) -> Duration {
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
-    use crate::data::Data;
     use crate::scenario::Name;
+    use explorer::Data;
     use node::NodeId;
     use world::Call;
 

@@ -5,7 +5,7 @@
 //! all their times or by lengthening one fault.
 
 use super::{Service, ServiceCase, starts};
-use crate::pick;
+use crate::kinds::pick;
 use node::{Rng, mix};
 use std::time::Duration;
 use world::{Fault, Kind, Origin, Place};

@@ -95,7 +95,7 @@ impl Relay {
             let (replies, replied) = unbounded_channel();
             tokio::select! {
                 biased;
-                ended = driver.exec_piped(&machine, &self.command, streams) => Ok(ended),
+                ended = driver.exec_piped(id, &self.command, streams) => Ok(ended),
                 Err(error) = self.feed(id, &socket, input, replied) => Err(error),
                 Err(error) = self.drain(id, &socket, output, replies) => Err::<_, io::Error>(error),
             }

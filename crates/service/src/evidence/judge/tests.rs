@@ -1,7 +1,7 @@
 //! A table of cases for the judge, and properties of all cases.
 
 use super::*;
-use crate::pick;
+use crate::kinds::pick;
 use node::Rng;
 
 const CLIENT: Role = Role::Client(0);

@@ -1,12 +1,12 @@
 //! The case that the scheduler starts from, and the case that its decisions amount to.
 
 use super::{KEY, MILLISECOND, odds};
-use crate::data::Data;
 use crate::execution::adversary::Adversary;
 use crate::execution::state::State;
 use crate::options::{ClientKind, Options};
 use crate::scenario::ServiceCase;
 use crate::scenario::starts::is_wrong_clock;
+use explorer::Data;
 use explorer::engine::{Brief, Scheduled};
 use node::{NodeId, Rng, mix};
 use std::collections::BTreeSet;

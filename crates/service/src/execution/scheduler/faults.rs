@@ -2,9 +2,9 @@
 
 use super::calls::AddedCall;
 use super::{MILLISECOND, Scheduler, odds};
-use crate::AIMED_KINDS;
 use crate::execution::agenda::Due;
 use crate::execution::state::State;
+use crate::kinds::AIMED_KINDS;
 use crate::scenario::timing::length;
 use kernel::control;
 use node::NodeId;

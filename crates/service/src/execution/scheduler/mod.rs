@@ -32,7 +32,7 @@ pub(super) use draft::{Decisions, Draft};
 
 use super::agenda::Due;
 use super::state::{SharedRun, State};
-use crate::engine::CUT_SHORT;
+use crate::job::CUT_SHORT;
 use crate::scenario::timing::races_idle_timers;
 use checkers::Verdict;
 use faults::Outage;
@@ -146,7 +146,7 @@ impl Scheduler {
     }
 
     fn pick<T: Copy>(&mut self, all: &[T]) -> Option<T> {
-        (!all.is_empty()).then(|| crate::pick(&mut self.rng, all))
+        (!all.is_empty()).then(|| crate::kinds::pick(&mut self.rng, all))
     }
 
     /// Returns the time for the next decision. No two have the same, so their order is fixed.

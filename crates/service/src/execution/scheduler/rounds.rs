@@ -4,7 +4,7 @@ use super::calls::Role;
 use super::faults::swap;
 use super::style::{Aim, Target};
 use super::{MILLISECOND, Scheduler, idle, odds};
-use crate::pick;
+use crate::kinds::pick;
 use kernel::control;
 use node::NodeId;
 use std::time::Duration;

@@ -2,7 +2,7 @@
 //! which node leads, and at which system calls a fault can hit.
 
 use crate::execution::trace::Trace;
-use crate::pick;
+use crate::kinds::pick;
 use crate::scenario::event::EventData;
 use node::{NodeId, Rng};
 use std::collections::BTreeMap;

@@ -6,7 +6,7 @@
 use self::Aim::{AfterReply, Before, InFlight, Syscall};
 use self::Target::{Any, Leader, Same};
 use super::odds::Percent;
-use crate::{AIMED_KINDS, pick};
+use crate::kinds::{AIMED_KINDS, pick};
 use node::Rng;
 use world::FaultKind::{Crash, Cut, Pause, PowerLoss, Reboot, Restart};
 use world::{FaultKind, Faults};

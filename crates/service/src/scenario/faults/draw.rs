@@ -1,10 +1,10 @@
 //! Adds the faults that only services have to generated cases.
 
 use super::{Effect, ROLLOUT_PAUSE, ServiceFault};
+use crate::kinds::{NAME_FAULTS, pick};
 use crate::options::ClientKind;
 use crate::scenario::timing::{self, moment};
 use crate::scenario::{Group, Service, ServiceCase};
-use crate::{NAME_FAULTS, pick};
 use node::{Rng, mix};
 use std::time::Duration;
 use world::parts::{Breakage, LookupFault, Phase, ServiceKind};
