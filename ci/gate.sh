@@ -39,7 +39,7 @@ check_lint() {
   # The page's TypeScript: types, lints, and whether the committed bundle matches its source.
   (cd crates/page/web && npm run --silent check)
   crates/page/web/node_modules/.bin/eslint --config crates/page/web/eslint.config.js \
-    --rule 'no-undef: off' --max-warnings 0 examples/{job-queues,locks}/*/*.mjs
+    --rule 'no-undef: off' --max-warnings 0 examples/{job-queues,locks}/*/*.mjs tests/images/node/*.mjs
 
   # The fuzz targets are a workspace of their own, with their own lock file.
   cargo metadata --manifest-path fuzz/Cargo.toml --locked --format-version 1 >/dev/null

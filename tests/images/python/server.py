@@ -16,7 +16,7 @@ class Handler(BaseHTTPRequestHandler):
             value = store.get(self.path)
         except redis.RedisError:
             return self.reply(503)
-        return self.reply(404) if value is None else self.reply(200, value)
+        return self.reply(200, value) if isinstance(value, bytes) else self.reply(404)
 
     def do_PUT(self) -> None:
         value = self.rfile.read(int(self.headers.get("Content-Length", 0)))

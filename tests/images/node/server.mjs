@@ -1,6 +1,6 @@
 // A key-value server over HTTP, which syncs each write to /data: GET /KEY and PUT /KEY.
-const fs = require("node:fs");
-const http = require("node:http");
+import fs from "node:fs";
+import http from "node:http";
 
 function put(file, value) {
   fs.writeFileSync("/data/.new", value, { flush: true });
