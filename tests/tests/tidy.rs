@@ -112,7 +112,10 @@ fn leftovers(file: &File) -> Vec<String> {
 
 fn printing(file: &File) -> Vec<String> {
     let place: Vec<&str> = file.path.splitn(4, '/').collect();
-    if !matches!(place[..], ["crates", name, "src", _] if !PRINTERS.contains(&name)) {
+    // Loading an image can take minutes, in a process that has no other way to show progress.
+    if file.path == "crates/service/src/execution/images.rs"
+        || !matches!(place[..], ["crates", name, "src", _] if !PRINTERS.contains(&name))
+    {
         return Vec::new();
     }
     let lines = (1..).zip(file.text.lines().map(str::trim_start));

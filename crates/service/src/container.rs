@@ -93,7 +93,7 @@ impl Container {
         Self { stop_signal: Some(signal.into()), ..self }
     }
 
-    /// Sets the name that it knows itself by. Others need [`Machine::add_alias`](crate::Machine::add_alias) to use it.
+    /// Sets the name that it knows itself by. Others need `Machine::add_alias` to use it.
     pub fn hostname(self, name: impl Into<String>) -> Self {
         Self { hostname: Some(name.into()), ..self }
     }
