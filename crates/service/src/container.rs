@@ -6,7 +6,7 @@ use std::path::PathBuf;
 /// A container image, and the settings that override its own, as the flags of `docker run` do.
 ///
 /// ```no_run
-/// # use tribunal::service::{Container, Trial};
+/// # use service::{Container, Trial};
 /// # async fn body(trial: Trial) {
 /// let db = trial.node("db");
 /// db.use_container(&Container::new("postgres:17").env("POSTGRES_PASSWORD", "secret"));

@@ -15,6 +15,11 @@
 //! The body uses the API in [`trial`]. There, operations have the test's own type; cases store them
 //! in a type-erased form.
 
+#![cfg_attr(
+    not(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64", not(madsim))),
+    expect(dead_code, reason = "no case can run on this platform")
+)]
+
 mod commands;
 mod connections;
 mod container;

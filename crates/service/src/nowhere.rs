@@ -1,16 +1,12 @@
 //! Stubs for systems other than Linux with the GNU C library. Trials compile there, but cannot run.
 
-use crate::connections::close_idle;
 use crate::container::Container;
 use crate::job::{Job, Server};
-use crate::options::{ClientKind, Options};
+use crate::options::Options;
 use crate::protocol::ImageName;
 use crate::protocol::{Ran, Shown};
 use crate::scenario::Service;
-use crate::scenario::config::Choices;
-use crate::scenario::event::EventData;
 use crate::scenario::faults::Effect;
-use crate::scenario::timing::recovery_time;
 use crate::workload::{Answered, Life, Lines, Workload};
 use crate::workload::{LinkAction, MachineAction};
 use checkers::Verdict;
@@ -92,11 +88,7 @@ pub(crate) fn declare(
     Err(WHY.to_owned())
 }
 
-pub(crate) fn run(_: Body<'_>, job: Job, shown: Shown, _: Option<&Server>) -> Ran {
-    let _never = (job.case, job.course, job.detail, job.deadline, job.snapshots);
-    let _never = (job.options, ClientKind::can_be_partitioned);
-    let _never = (Server::next_job, crate::scenario::starts::prefix);
-    let _never = (EventData::Buggify, Choices::fires, recovery_time, close_idle, shown.echo);
+pub(crate) fn run(_: Body<'_>, _: Job, _: Shown, _: Option<&Server>) -> Ran {
     Outcome::unknown(WHY.to_owned()).into()
 }
 

@@ -64,7 +64,10 @@ pub struct Parts {
 
 /// Something that has happened in a case. Times are in nanoseconds.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[expect(missing_docs, reason = "each variant's text describes its fields")]
+#[cfg_attr(
+    all(target_os = "linux", target_env = "gnu", target_pointer_width = "64", not(madsim)),
+    expect(missing_docs, reason = "each variant's text describes its fields")
+)]
 pub enum Event {
     /// A system's machines are ready, its setup is over, and its workload starts.
     Start(Parts),

@@ -88,7 +88,7 @@ impl Driver {
         self.0.await_line(node, text, Watcher::Script, limit).await;
     }
 
-    /// Waits for a machine, with the time limit of [`Machine::wait_for_port`]. `lack` says what it
+    /// Waits for a machine, with the time limit of `Machine::wait_for_port`. `lack` says what it
     /// has not done by then.
     pub async fn await_ready(&self, node: NodeId, ready: impl Future, lack: &str) {
         self.0.await_ready(node, ready, || lack.to_owned()).await;
@@ -157,7 +157,7 @@ impl Driver {
         output
     }
 
-    /// Like [`Machine::exec`], without a line in the story. Returns `None` if the machine is down.
+    /// Like `Machine::exec`, without a line in the story. Returns `None` if the machine is down.
     pub async fn exec_on(&self, node: NodeId, command: &Command) -> Option<Output> {
         self.0.exec_on(node, command, false).await.ok()
     }
@@ -172,12 +172,12 @@ impl Driver {
         self.0.state().driven.reads_plan = true;
     }
 
-    /// Like [`Machine::prepare`], with another command and another test of readiness.
+    /// Like `Machine::prepare`, with another command and another test of readiness.
     pub async fn prepare(&self, node: NodeId, command: &Command, ready: impl Future) {
         self.0.prepare(node, command, ready).await;
     }
 
-    /// Like [`Machine::wait_until_healthy`]. Returns whether there was anything to wait for.
+    /// Like `Machine::wait_until_healthy`. Returns whether there was anything to wait for.
     pub async fn await_health(&self, node: NodeId) -> bool {
         self.0.await_health(node).await
     }
