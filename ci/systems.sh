@@ -51,7 +51,7 @@ check_systems() {
 check_tutorial() {
   provision apt-get install python3-venv postgresql
   need python3 /usr/lib/postgresql
-  TUTORIALS_WITH_STACK=1 cargo test --locked --test documents tutorials_print_what_they_show
+  TUTORIALS_WITH_STACK=1 cargo test --locked --test documents -- --ignored tutorials_print
 }
 
 # Follows docs/tutorials/compose.md. Its public images are stand-ins from tests/images, in a private
@@ -82,7 +82,7 @@ check_compose() {
   rm -f "$work"/bin/docker*
   ln -s "$compose" "$work/bin"
   export CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_RUNNER="env PATH=$work/bin:/usr/sbin"
-  TUTORIALS_WITH_IMAGES=1 cargo test --locked --test documents tutorials_print_what_they_show
+  TUTORIALS_WITH_IMAGES=1 cargo test --locked --test documents -- --ignored tutorials_print
 }
 
 # Usage: ci/check images [CASES]

@@ -128,7 +128,7 @@ check_documents() {
   step cargo doc -p tribunal --no-deps --open
 
   # The tutorials, with their output.
-  step cargo test -p cli --features long-tests --test documents tutorials
+  step cargo test -p cli --features long-tests --test documents -- --ignored tutorials
 
   # Shards in parallel: the command from docs/guides/ci.md, with fewer cases.
   mkdir "$work/bin"

@@ -45,6 +45,7 @@ pub(crate) struct Replayed {
     /// The neighbor that fails in its place, as an open repro.
     pub(crate) neighbor: Option<String>,
     /// How it has drifted, if it is fixed and passes.
+    #[cfg_attr(not(feature = "processes"), expect(dead_code, reason = "no protocol has anchors"))]
     pub(crate) drift: Option<String>,
 }
 
