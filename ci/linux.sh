@@ -86,7 +86,7 @@ check_like_linux() {
     finds_trust_in_thread_order::real finds_check_then_act::real finds_trust_in_task_order::real
   )
   cargo test --workspace --exclude benches --exclude typecheck --test linux
-  enter_copy tests/like-linux
+  enter_copy tests/like-linux/crates
   CARGO_PROFILE_DEV_DEBUG=false cargo test -- --include-ignored "${aside[@]/#/--skip=}"
 }
 

@@ -50,8 +50,7 @@ const PRINTERS: [&str; 7] = ["check", "cli", "benches", "observe", "runner", "to
 
 /// Packages that stand for users' code. They are kept as their authors wrote them, because an edit
 /// could hide the incompatibility or the bug that they exist to show.
-const FROZEN: [&str; 4] =
-    ["tests/like-linux/", "tests/like-linux-2/", "tests/search/caspaxos/", "tests/surface/"];
+const FROZEN: [&str; 3] = ["tests/like-linux/", "tests/search/caspaxos/", "tests/surface/"];
 
 const COLUMNS: usize = 100;
 const LINES: usize = 600;
