@@ -93,8 +93,8 @@ campaigns() {
   done
 }
 
-# Runs one fuzz target. AddressSanitizer is off: the targets run no unsafe code of ours, and it makes
-# them three times as slow. libFuzzer's exit code is the same for a finding and a failed start, so
+# Runs one fuzz target. AddressSanitizer is off: the targets run almost no unsafe code of ours, and it
+# makes them three times as slow. libFuzzer's exit code is the same for a finding and a failed start, so
 # its artifacts are used to tell them apart.
 fuzz() {
   local target=$1 seconds=$2 log=$out/fuzz/$1.log code input finds
@@ -201,7 +201,7 @@ check_seeds() {
   began=$(date -u +%Y-%m-%dT%H:%M:%SZ)
   if build build.log cargo build --profile campaign --bin tribunal --features cli/real --locked; then
     search=$((minutes * 60)) each=0
-    targets=(case case_toml checker_vs_brute_force codec history_edn history_jsonl history_log image_archive)
+    mapfile -t targets < <(basename --suffix .rs fuzz/fuzz_targets/*.rs)
     if fuzz_ready; then
       each=$((search / (3 * ${#targets[@]}))) # a third of the night, shared by the targets
       search=$((search - ${#targets[@]} * each))
@@ -235,11 +235,11 @@ check_fuzz_canary() {
   need cargo-fuzz
   mkdir "$work/corpus"
 
-  cargo +nightly fuzz build --sanitizer none --features broken case || exit 70
+  cargo +nightly fuzz build --sanitizer none --no-default-features --features broken case || exit 70
   began=$SECONDS
   export FUZZ_REPROS=$work/repros
-  if cargo +nightly fuzz run --sanitizer none --features broken case "$work/corpus" \
-    fuzz/corpus/case -- -max_total_time="$seconds" -artifact_prefix="$work/" >"$work/log" 2>&1; then
+  if cargo +nightly fuzz run --sanitizer none --no-default-features --features broken case \
+    "$work/corpus" fuzz/corpus/case -- -max_total_time="$seconds" -artifact_prefix="$work/" >"$work/log" 2>&1; then
     tail -5 "$work/log"
     fail "the planted bug was not found in $seconds s"
   fi

@@ -1,10 +1,12 @@
 //! Reads ELF executables, and maps them as Linux does.
 
+use crate::disk::Write;
 use crate::errno::{SysResult, fail, unsupported};
 use crate::file::File;
 use crate::memory::{Addr, AddressSpace as _, Mapping, Memory as _, Plain, plain};
-use crate::space::{PAGE, Remote};
+use crate::space::{EXECUTABLE, PAGE, Remote};
 use libc::{PF_R, PF_W, PF_X, PROT_EXEC, PROT_READ, PROT_WRITE, PT_INTERP, PT_LOAD};
+use std::ops::Range;
 use std::os::fd::{AsFd as _, OwnedFd};
 
 plain! {
@@ -38,6 +40,31 @@ pub(crate) struct Loaded {
     pub(crate) entry: usize,
     /// The address of the program headers, their size and their number.
     pub(crate) headers: [usize; 3],
+}
+
+/// One step in loading an executable. Later steps replace the memory of earlier ones.
+#[derive(Debug)]
+pub enum LoadStep {
+    /// Maps memory.
+    Map {
+        /// The addresses.
+        range: Range<usize>,
+        /// The `PROT_*` bits.
+        protection: i32,
+        /// The position in the file. Without one, the memory is filled with zeros.
+        offset: Option<usize>,
+    },
+    /// Zeroes the rest of a page that was mapped from the file.
+    Clear(Range<usize>),
+}
+
+/// Returns the steps that load an executable and its entry point, or `None` if it is refused. This
+/// is the entry point of the fuzz target `elf`.
+pub fn plan_executable(bytes: &[u8]) -> Option<(Vec<LoadStep>, usize)> {
+    let mut file = File::default();
+    file.apply(&Write::Data { offset: 0, bytes: bytes.to_vec() });
+    let (steps, loaded) = Elf::parse(&mut file).ok()?.plan(EXECUTABLE);
+    Some((steps, loaded.entry))
 }
 
 fn read_exact(file: &File, offset: usize, len: usize) -> SysResult<Vec<u8>> {
@@ -78,7 +105,27 @@ impl Elf {
 
     /// Maps the segments. `base` is used only if they are position-independent.
     pub(crate) fn load(&self, memory: &Remote, base: usize) -> SysResult<Loaded> {
+        let (steps, loaded) = self.plan(base);
+        for step in steps {
+            match step {
+                LoadStep::Map { range, protection, offset: Some(offset) } => {
+                    let file = Some((self.file.as_fd(), offset as u64));
+                    let (address, len) = (Addr(range.start), range.len());
+                    let flags = libc::MAP_PRIVATE | libc::MAP_FIXED;
+                    memory.map(Mapping { address, len, protection, flags, file })?;
+                }
+                LoadStep::Map { range, protection, offset: None } => {
+                    memory.map_zeros(range, protection)?;
+                }
+                LoadStep::Clear(range) => memory.write(Addr(range.start), &vec![0; range.len()])?,
+            }
+        }
+        Ok(loaded)
+    }
+
+    fn plan(&self, base: usize) -> (Vec<LoadStep>, Loaded) {
         let base = if self.header.kind == libc::ET_DYN { base } else { 0 };
+        let mut steps = Vec::new();
         for segment in &self.segments {
             let rights = [(PF_R, PROT_READ), (PF_W, PROT_WRITE), (PF_X, PROT_EXEC)];
             let protection = rights.iter().filter(|it| segment.flags & it.0 != 0).map(|it| it.1);
@@ -87,23 +134,21 @@ impl Elf {
             let (file_end, end) = (start + segment.file_len, start + segment.len);
             let mut mapped = start - skew;
             if segment.file_len > 0 {
-                let file = Some((self.file.as_fd(), (segment.offset - skew) as u64));
-                let (address, len) = (Addr(mapped), file_end - mapped);
-                let flags = libc::MAP_PRIVATE | libc::MAP_FIXED;
-                memory.map(Mapping { address, len, protection, flags, file })?;
+                let offset = Some(segment.offset - skew);
+                steps.push(LoadStep::Map { range: mapped..file_end, protection, offset });
                 mapped = file_end.next_multiple_of(PAGE);
             }
             if end > file_end && mapped > file_end && protection & PROT_WRITE != 0 {
-                memory.write(Addr(file_end), &vec![0; mapped - file_end])?;
+                steps.push(LoadStep::Clear(file_end..mapped));
             }
             if end > mapped {
-                memory.map_zeros(mapped..end, protection)?;
+                steps.push(LoadStep::Map { range: mapped..end, protection, offset: None });
             }
         }
         let Header { entry, segments_at, segments, .. } = self.header;
         let first = self.segments[0];
         let headers = (base + first.address + segments_at).wrapping_sub(first.offset);
         let headers = [headers, Segment::SIZE, segments.into()];
-        Ok(Loaded { base, entry: base.wrapping_add(entry), headers })
+        (steps, Loaded { base, entry: base.wrapping_add(entry), headers })
     }
 }

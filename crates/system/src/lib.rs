@@ -31,3 +31,4 @@ mod workload;
 
 pub use compose::draft::{Draft, draft};
 pub use test::play_role;
+pub use validate::lint;

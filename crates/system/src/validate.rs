@@ -33,6 +33,27 @@ pub(crate) fn read(name: &str) -> Result<File, Error> {
     if [".yml", ".yaml"].iter().any(|extension| name.ends_with(extension)) {
         return Err(Error::Invalid(format!("{name}: {COMPOSE}")));
     }
+    parse(name, bytes, compose::apply)
+}
+
+/// Returns the warnings about a `tribunal.toml`, but starts no program to read its Compose file.
+/// This is the entry point of the fuzz target `tribunal_toml`.
+///
+/// # Errors
+/// If the file has a mistake.
+pub fn lint(bytes: &[u8]) -> Result<Vec<String>, Error> {
+    let compose = |file: &mut File| match &file.compose {
+        Some(key) => mistake(key, "the Compose file was not read"),
+        None => compose::apply(file),
+    };
+    parse("tribunal.toml", bytes.to_vec(), compose).map(|file| warnings(&file))
+}
+
+fn parse(
+    name: &str,
+    bytes: Vec<u8>,
+    compose: fn(&mut File) -> Result<(), Mistake>,
+) -> Result<File, Error> {
     // A carriage return would become part of a multi-line command.
     let text = history::text::decode(bytes).replace("\r\n", "\n");
     let text = text.trim_start_matches('\u{feff}');
@@ -42,7 +63,7 @@ pub(crate) fn read(name: &str) -> Result<File, Error> {
     });
     let checked = parsed.and_then(|mut file| {
         pass_variables(&mut file)?;
-        compose::apply(&mut file)?;
+        compose(&mut file)?;
         containers::describe(&mut file)?;
         if file.workload.is_none() && file.maelstrom.is_none() && file.compose.is_some() {
             file.workload = Some(Workload::default());

@@ -1,0 +1,41 @@
+//! Fuzzes the loader of executables, which reads any file that a simulated program runs.
+//!
+//! ```console
+//! $ cargo +nightly fuzz run --no-default-features --features systems elf -- -max_total_time=60
+//! ```
+//!
+//! Nothing may panic. An accepted file must map only its own bytes, stay clear of the addresses
+//! that the kernel assigns, and write only to memory that it has mapped as writable.
+
+#![no_main]
+
+use kernel::LoadStep;
+use libfuzzer_sys::fuzz_target;
+use std::ops::Range;
+
+const PAGE: usize = 4096;
+const PROT_WRITE: i32 = 2;
+/// Where fixed and position-independent executables may be.
+const AREAS: [Range<usize>; 2] = [0..1 << 38, 0x5555_0000_0000..0x5600_0000_0000];
+
+fuzz_target!(|bytes: &[u8]| {
+    let Some((steps, _entry)) = kernel::plan_executable(bytes) else { return };
+    let mut writable = 0..0;
+    for step in &steps {
+        match step {
+            LoadStep::Map { range, protection, offset } => {
+                assert!(!range.is_empty() && range.start % PAGE == 0, "{step:x?}");
+                let is_inside = |it: &Range<usize>| it.start <= range.start && range.end <= it.end;
+                assert!(AREAS.iter().any(is_inside), "{step:x?}");
+                if let Some(offset) = offset {
+                    assert!(offset % PAGE == 0 && offset + range.len() <= bytes.len(), "{step:x?}");
+                }
+                let end = range.end.next_multiple_of(PAGE);
+                writable = if protection & PROT_WRITE == 0 { 0..0 } else { range.start..end };
+            }
+            LoadStep::Clear(range) => {
+                assert!(writable.contains(&range.start) && range.end <= writable.end, "{step:x?}");
+            }
+        }
+    }
+});

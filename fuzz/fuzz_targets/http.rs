@@ -1,0 +1,37 @@
+//! Fuzzes the splitter that finds the HTTP requests which `duplicate` repeats.
+//!
+//! ```console
+//! $ cargo +nightly fuzz run --no-default-features http -- -max_total_time=60
+//! ```
+//!
+//! The first byte is the size of the pieces in which the rest arrives. Nothing may panic, the
+//! requests must not depend on that size, and each must be one whole request when sent again.
+
+#![no_main]
+
+#[path = "../../crates/system/src/workload/http.rs"]
+mod http;
+
+use http::Connection;
+use libfuzzer_sys::fuzz_target;
+
+/// Returns the requests of a connection, or the protocol that it was refused for.
+fn split(bytes: &[u8], size: usize) -> Result<Vec<Vec<u8>>, &'static str> {
+    let (mut connection, mut requests) = (Connection::default(), Vec::new());
+    for piece in bytes.chunks(size) {
+        for request in connection.add(piece)? {
+            _ = (request.path(), request.has_header("idempotency-key"));
+            requests.push(request.bytes);
+        }
+    }
+    Ok(requests)
+}
+
+fuzz_target!(|bytes: &[u8]| {
+    let Some((size, stream)) = bytes.split_first() else { return };
+    let whole = split(stream, usize::MAX);
+    assert_eq!(split(stream, usize::from(*size) + 1), whole);
+    for request in whole.into_iter().flatten() {
+        assert_eq!(split(&request, usize::MAX), Ok(vec![request]));
+    }
+});
