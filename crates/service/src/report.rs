@@ -105,7 +105,7 @@ impl Campaign<'_> {
             lines.push(format!("  unchecked  {kind:?} succeeded in 0 of {attempts} attempts"));
         }
         for (fact, count) in &totals.facts {
-            if let Fact::Assumed(what) | Fact::Unsimulated(what) = fact {
+            if let Some(what) = fact.assumption() {
                 let scope = match count.cases {
                     0 => "the setup".to_owned(),
                     cases => plural(cases as usize, "case"),
@@ -128,10 +128,7 @@ impl Campaign<'_> {
         let operations = totals.operations.iter().map(|(kind, (attempts, successes, _))| {
             (kind, json!({ "attempts": attempts, "successes": successes }))
         });
-        let assumed = totals.facts.keys().filter_map(|fact| match fact {
-            Fact::Assumed(what) | Fact::Unsimulated(what) => Some(&**what),
-            _ => None,
-        });
+        let assumed = totals.facts.keys().filter_map(Fact::assumption);
         json!({
             "checked": Value::from_iter(self.checks()),
             "unchecked": totals.unchecked(&None).map_or(0, |(it, _)| it.cases),
@@ -202,7 +199,7 @@ impl Campaign<'_> {
     fn unused_assumptions(&self) -> Vec<&str> {
         let Self { report, totals, options, .. } = self;
         let used = totals.facts.keys().filter_map(|fact| match fact {
-            Fact::Unsimulated(text) => Some(text.split_once(" is not simulated, ")?.0),
+            Fact::Unsimulated(call, _) => Some(call.as_str()),
             _ => None,
         });
         let used: Vec<&str> = used.collect();

@@ -38,7 +38,7 @@ impl<'a> Trials<'a> {
     fn totals(&self) -> Totals {
         let mut totals = self.service.ledger.totals();
         let facts = self.service.first_run.facts.iter();
-        for fact in facts.filter(|fact| matches!(fact, Fact::Required(_) | Fact::Unsimulated(_))) {
+        for fact in facts.filter(|fact| matches!(fact, Fact::Required(_) | Fact::Unsimulated(..))) {
             totals.facts.entry(fact.clone()).or_insert(Count { cases: 0, seed: Seed(0) });
         }
         totals

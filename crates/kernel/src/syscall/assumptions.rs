@@ -22,7 +22,7 @@ impl Call<'_> {
         let Some(&(_, error)) = find(what).or(find(&name)) else { return result };
         let Some(errno) = error_number(error) else { return result };
         let what = if what.is_empty() { &name } else { what };
-        self.kernel.assumptions.insert(format!("{what} is not simulated, and fails with {error}"));
+        self.kernel.assumptions.insert((what.clone(), error));
         fail(errno)
     }
 }

@@ -5,7 +5,7 @@
 //! gives the machines the case's extra wait before the final command, and decides the verdict.
 
 use super::processes::{Processes, hash};
-use crate::evidence::{Answers, Fact};
+use crate::evidence::{Answers, Fact, FinalOperation};
 use crate::protocol::{Attempt, Course, Detail, Ran, Request, Shown};
 use crate::scenario::ServiceCase;
 use crate::scenario::config::{CaseSettings, Config};
@@ -27,11 +27,11 @@ impl Processes {
             return first;
         };
         let control = self.control(request, case);
-        if !self.missing(&first).any(|name| is_answerable(name, &control)) {
+        if !self.missing(&first).any(|it| is_answerable(it, &control)) {
             return first;
         }
         let mut patient = self.run_once(Request { attempt: Attempt::Patient, ..request.clone() });
-        let missing = self.missing(&patient).find(|name| is_answerable(name, &control)).cloned();
+        let missing = self.missing(&patient).find(|it| is_answerable(it, &control)).cloned();
         match (&patient.outcome.verdict, missing) {
             (Verdict::Unknown(why), _) => {
                 let why = format!(
@@ -39,13 +39,13 @@ impl Processes {
                 );
                 patient.outcome.verdict = Verdict::Unknown(why);
             }
-            (Verdict::Holds, Some(name)) => {
+            (Verdict::Holds, Some(operation)) => {
                 let message = format!(
-                    "final gets no answer to {name}, even {wait:?} after the machines are ready \
-                     again. Without faults it gets one. If the system need not recover, set \
+                    "final gets no answer to {operation}, even {wait:?} after the machines are \
+                     ready again. Without faults it gets one. If the system need not recover, set \
                      `allow_unchecked = [{NAME:?}]`"
                 );
-                let place = function(&name).to_owned().into();
+                let place = operation.function.into();
                 let anomaly = Anomaly { place, ..Anomaly::new("progress", "no recovery", message) };
                 patient.outcome.verdict = Verdict::Violated(anomaly);
             }
@@ -64,9 +64,9 @@ impl Processes {
     }
 
     /// Iterates over the unanswered operations of a run that the test does not allow to fail.
-    fn missing<'a>(&self, ran: &'a Ran) -> impl Iterator<Item = &'a String> {
+    fn missing<'a>(&self, ran: &'a Ran) -> impl Iterator<Item = &'a FinalOperation> {
         let allowed = self.options.allow_unchecked;
-        ran.evidence.unanswered().filter(move |name| !allowed.contains(&function(name)))
+        ran.evidence.unanswered().filter(move |it| !allowed.contains(&&*it.function))
     }
 
     /// Returns the operations of the final command in a case without its faults.
@@ -90,15 +90,12 @@ impl Processes {
 
 /// Returns whether the control run shows that an operation can get an answer. If it lacks the key,
 /// which may be a timestamp, the others of that function decide.
-fn is_answerable(name: &str, control: &Answers) -> bool {
-    let mut alike =
-        control.iter().filter(|(other, _)| function(other) == function(name)).peekable();
-    control.get(name).copied().unwrap_or_else(|| alike.peek().is_some() && alike.all(|(_, is)| *is))
-}
-
-/// Returns the function of an operation, without its key.
-fn function(name: &str) -> &str {
-    name.split_once(" of ").map_or(name, |(function, _)| function)
+fn is_answerable(operation: &FinalOperation, control: &Answers) -> bool {
+    let mut alike = control.iter().filter(|(it, _)| it.function == operation.function).peekable();
+    match control.iter().find(|(it, _)| it == operation) {
+        Some((_, is_answered)) => *is_answered,
+        None => alike.peek().is_some() && alike.all(|(_, is_answered)| *is_answered),
+    }
 }
 
 /// Returns a request's case, with the calls that the scheduler has chosen.

@@ -3,7 +3,7 @@
 //! The run and the body only report [`Event`]s. Every rule about a single case is in [`judge`], and
 //! every rule about a whole campaign in [`rules`](super::rules).
 
-use super::{Check, Checker, Checks, Evidence, Fact, Hit};
+use super::{Check, Checker, Checks, Evidence, Fact, FinalOperation, Hit};
 use node::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 use world::parts::{AnyKind, ServiceKind};
@@ -87,8 +87,8 @@ pub enum Event {
     Attempt { by: Role, kind: Option<String> },
     /// An operation succeeds.
     Success { by: Role, kind: String },
-    /// An operation of the final command ends. `name` has its function and its key.
-    FinalOperation { name: String, is_answered: bool },
+    /// An operation of the final command ends.
+    FinalOperation { operation: FinalOperation, is_answered: bool },
     /// The checker has judged a result that could have been wrong, of an operation at these times.
     Judged { start: u64, end: u64 },
     /// An `always` assertion is evaluated, in this incarnation of its machine.
@@ -188,8 +188,12 @@ impl<'a> Judge<'a> {
             Event::Success { by, kind } => {
                 self.operations.entry((kind, by.is_client())).or_default().1 += 1;
             }
-            Event::FinalOperation { name, is_answered } => {
-                *self.evidence.answers.entry(name.clone()).or_default() |= is_answered;
+            Event::FinalOperation { operation, is_answered } => {
+                let answers = &mut self.evidence.answers;
+                match answers.binary_search_by(|(other, _)| other.cmp(operation)) {
+                    Ok(index) => answers[index].1 |= is_answered,
+                    Err(index) => answers.insert(index, (operation.clone(), *is_answered)),
+                }
             }
             Event::Judged { start, end } => self.check(Check::History, *start, *end),
             Event::Assertion { by: Actor::Machine(node), id, incarnation } => {
@@ -297,7 +301,8 @@ impl<'a> Judge<'a> {
         // A final command without a history is one operation.
         if self.evidence.answers.is_empty() && self.senders.contains(&Role::Final) {
             let is_answered = self.receivers.contains(&Role::Final) && !self.has_given_up;
-            self.evidence.answers.insert("a request".to_owned(), is_answered);
+            let request = FinalOperation { function: "a request".to_owned(), key: None };
+            self.evidence.answers.push((request, is_answered));
         }
         // The clients' counts come last, so that no other command's successes stand for theirs.
         let operations = self.operations.iter().map(|((kind, _), it)| ((*kind).to_owned(), *it));

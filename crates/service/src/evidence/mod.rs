@@ -12,6 +12,7 @@ use checkers::Verdict;
 use explorer::engine::Counted;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use world::Seed;
@@ -32,17 +33,34 @@ pub(crate) struct Evidence {
     /// When the last fault was injected.
     #[serde(default)]
     pub(crate) last_fault: u64,
-    #[serde(default)]
     pub(crate) answers: Answers,
 }
 
-/// The operations of a system's final command, and whether each has got an answer.
-pub(crate) type Answers = BTreeMap<String, bool>;
+/// An operation of a system's final command.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub struct FinalOperation {
+    /// Its `f` in the history.
+    pub function: String,
+    /// Its key, as messages show it.
+    pub key: Option<String>,
+}
+
+impl fmt::Display for FinalOperation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.key {
+            Some(key) => write!(f, "{} of {key}", self.function),
+            None => f.write_str(&self.function),
+        }
+    }
+}
+
+/// The operations of a final command, and whether each has got an answer.
+pub(crate) type Answers = Vec<(FinalOperation, bool)>;
 
 impl Evidence {
     /// Iterates over the operations of the final command that got no answer.
-    pub(crate) fn unanswered(&self) -> impl Iterator<Item = &String> {
-        self.answers.iter().filter(|(_, is_answered)| !**is_answered).map(|(name, _)| name)
+    pub(crate) fn unanswered(&self) -> impl Iterator<Item = &FinalOperation> {
+        self.answers.iter().filter(|(_, is_answered)| !is_answered).map(|(it, _)| it)
     }
 }
 
@@ -87,8 +105,8 @@ pub enum Fact {
     Unchecked(String),
     /// The checker made this assumption.
     Assumed(String),
-    /// A call that is not simulated failed as this text says.
-    Unsimulated(String),
+    /// This call is not simulated, and failed with this error.
+    Unsimulated(String, String),
     /// The final command got its answers only after an extra wait.
     SlowRecovery,
     /// This machine's program kept failing and restarting after the heal.
@@ -153,15 +171,33 @@ impl Fact {
         }
     }
 
+    /// Describes the assumption, if it is one.
+    pub(crate) fn assumption(&self) -> Option<String> {
+        match self {
+            Self::Assumed(text) => Some(text.clone()),
+            Self::Unsimulated(call, error) => {
+                Some(format!("{call} is not simulated, and fails with {error}"))
+            }
+            _ => None,
+        }
+    }
+
     /// Returns its text, if it has one.
     pub(crate) fn text_mut(&mut self) -> Option<&mut String> {
         use Fact::*;
         match self {
-            Unchecked(text) | Assumed(text) | Unsimulated(text) | Unjudged(text)
-            | Required(text) | Buggify(text) | Fallback(text) | StrayWrite(text)
-            | Unreachable(text) | KeepsExiting(text) | Duplicated(text) | Warning(text) => {
-                Some(text)
-            }
+            Unchecked(text)
+            | Assumed(text)
+            | Unsimulated(text, _)
+            | Unjudged(text)
+            | Required(text)
+            | Buggify(text)
+            | Fallback(text)
+            | StrayWrite(text)
+            | Unreachable(text)
+            | KeepsExiting(text)
+            | Duplicated(text)
+            | Warning(text) => Some(text),
             SlowRecovery | UnjudgedHistory | Effect | ScriptedFault | Unanswered | IoError
             | DiskWrite | Traffic | Program | Closure | Ignored | Undecided | Drawn(_) | Hit(_)
             | Available => None,

@@ -3,8 +3,8 @@
 
 pub use super::images::{Image, find_image, load_image};
 pub use super::proxy::{CallFault, Sent};
-pub use crate::evidence::Fact;
 pub use crate::evidence::judge::{Actor, Event, Parts, Role};
+pub use crate::evidence::{Fact, FinalOperation};
 pub use crate::kinds::LATENCY;
 pub use kernel::{DEFAULT_PATH, check_error_name, set_project_root};
 

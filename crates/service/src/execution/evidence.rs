@@ -159,7 +159,7 @@ impl State {
 
     /// Records the errors that calls which are not simulated have returned.
     pub(super) fn add_assumptions(&mut self) {
-        self.collector.facts.extend(control::assumptions().into_iter().map(Fact::Unsimulated));
+        self.collector.facts.extend(assumptions());
     }
 
     /// Returns the evidence of a run that has ended.
@@ -201,4 +201,9 @@ impl State {
         events.sort_by_key(|(at, _)| *at);
         events
     }
+}
+
+/// Returns the errors that calls which are not simulated have returned so far.
+pub(super) fn assumptions() -> impl Iterator<Item = Fact> {
+    control::assumptions().into_iter().map(|(call, error)| Fact::Unsimulated(call, error.into()))
 }

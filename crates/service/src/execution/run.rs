@@ -268,7 +268,7 @@ fn conclude(state: &mut State, verdict: Verdict, stacks: bool) -> Outcome {
     let verdict = state.wrong.take().unwrap_or(verdict);
     let mut verdict = state.discount_statics(verdict);
     if let Verdict::Violated(anomaly) = &mut verdict {
-        for assumption in control::assumptions() {
+        for assumption in super::evidence::assumptions().filter_map(|it| it.assumption()) {
             anomaly.message += &format!("\n  assumed  {assumption}");
         }
     }

@@ -4,7 +4,7 @@
 //! then a value may have been escaped, split into lines or packets, or cut off. So this looks for
 //! pieces of it, and compares texts without their escapes and whitespace.
 
-use crate::evidence::Fact;
+use crate::evidence::{Fact, FinalOperation};
 use crate::options::{self, Options};
 use crate::protocol::Ran;
 use checkers::{Anomaly, Verdict};
@@ -187,7 +187,9 @@ impl Secrets {
         outcome.marks.iter_mut().for_each(|(mark, _)| self.mask(mark.to_mut()));
         self.mask_facts(&mut evidence.facts);
         self.mask_keys(&mut evidence.operations);
-        self.mask_keys(&mut evidence.answers);
+        for (FinalOperation { function, key }, _) in &mut evidence.answers {
+            key.iter_mut().chain([function]).for_each(|text| self.mask(text));
+        }
         self.mask_keys(inputs);
         for event in &mut record.events {
             let original = event.text.clone();

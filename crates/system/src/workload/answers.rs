@@ -2,8 +2,10 @@
 
 use crate::history::Entry;
 use crate::json;
+use explorer::output::one_line;
 use history::recorded::{Format, read};
 use serde_json::Value;
+use service::driver::FinalOperation;
 
 /// The functions that a healthy system may refuse.
 const CONDITIONAL: &str =
@@ -65,13 +67,12 @@ fn mentions(fields: &Value, list: &str) -> bool {
     words(&fields["error"]).iter().any(|word| list.split(' ').any(|it| matches(word, it)))
 }
 
-/// Returns the name of an operation, by its function and its key.
-pub(super) fn name(fields: &Value) -> String {
-    let (text, f) = (json::text(fields), json::word(&fields["f"]).to_lowercase());
-    match read(Format::Json, &text).next().and_then(|line| line.ok()?.key) {
-        Some(key) => format!("{f} of {key}"),
-        None => f,
-    }
+/// Returns the function and the key of an entry.
+pub(super) fn operation(fields: &Value) -> FinalOperation {
+    let text = json::text(fields);
+    let key = read(Format::Json, &text).next().and_then(|line| line.ok()?.key);
+    let function = one_line(&json::word(&fields["f"]).to_lowercase());
+    FinalOperation { function, key: key.map(|key| one_line(&key.to_string())) }
 }
 
 /// Returns whether a machine's reply that the client has recorded as `fail` is an answer.

@@ -208,8 +208,8 @@ impl<'a> Client<'a> {
     /// Reports the end of the operation with this invocation, if it is the final command's.
     fn report_final(&self, fields: &Value, is_answered: bool) {
         if self.role == Role::Final {
-            let name = one_line(&answers::name(fields));
-            self.run.driver.report(Event::FinalOperation { name, is_answered });
+            let operation = answers::operation(fields);
+            self.run.driver.report(Event::FinalOperation { operation, is_answered });
         }
     }
 

@@ -107,10 +107,11 @@ fn other_commands_neither_add_to_the_clients_successes_nor_cancel_them() {
 
 #[test]
 fn one_answer_is_enough_for_an_operation_of_final() {
-    let ends = [("read of 1", false), ("read of 1", true), ("read of 2", false)];
+    let read = |key: &str| FinalOperation { function: "read".into(), key: Some(key.into()) };
+    let ends = [("1", false), ("1", true), ("2", false)];
     let ends =
-        ends.map(|(name, is_answered)| Event::FinalOperation { name: name.into(), is_answered });
-    assert_eq!(judge_all(&ends).unanswered().collect::<Vec<_>>(), ["read of 2"]);
+        ends.map(|(key, is_answered)| Event::FinalOperation { operation: read(key), is_answered });
+    assert_eq!(judge_all(&ends).unanswered().collect::<Vec<_>>(), [&read("2")]);
     assert_eq!(judge_all(&[Event::Request(Role::Final)]).unanswered().count(), 1);
 }
 
