@@ -6,7 +6,7 @@
 
 use crate::id::ThreadId;
 use crate::memory::plain;
-use std::collections::BTreeMap;
+use node::Map;
 
 plain! {
     /// The kernel's `struct sigaction`.
@@ -30,9 +30,9 @@ pub(crate) const FIRST_REAL_TIME: i32 = 32;
 
 #[derive(Default)]
 pub(crate) struct Signals {
-    actions: BTreeMap<i32, Action>,
+    actions: Map<i32, Action>,
     /// The blocked signals of each thread, as bits.
-    pub(crate) masks: BTreeMap<ThreadId, u64>,
+    pub(crate) masks: Map<ThreadId, u64>,
     /// The pending signals of closures, each with its thread and its `si_code`.
     pub(crate) pending: Vec<(ThreadId, i32, i32)>,
 }

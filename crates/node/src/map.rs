@@ -193,6 +193,14 @@ pub struct Entry<'m, K, V> {
 }
 
 impl<'m, K, V> Entry<'m, K, V> {
+    /// Calls `change` on the key's value, if it has one.
+    pub fn and_modify(self, change: impl FnOnce(&mut V)) -> Self {
+        if let Ok(at) = self.place {
+            change(&mut self.map[at].1);
+        }
+        self
+    }
+
     /// Inserts `value` if the key has none, and returns the key's value.
     pub fn or_insert(self, value: V) -> &'m mut V {
         self.or_insert_with(|| value)

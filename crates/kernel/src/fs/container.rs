@@ -11,7 +11,8 @@ use crate::errno::{Errno, fail};
 use crate::id::{ContainerId, Id, Ino, PidNamespace, Slot};
 use crate::net::dns;
 use crate::state::Kernel;
-use std::collections::{BTreeMap, BTreeSet};
+use node::{Map, Set};
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 /// The files that the runtime writes at each start.
@@ -111,7 +112,7 @@ pub(crate) struct Containers {
     pub(super) all: Vec<Mounted>,
     /// The number of volume ids so far.
     volumes: u32,
-    pub(super) shared: BTreeMap<String, Ino>,
+    pub(super) shared: Map<String, Ino>,
     /// The regular files that each volume has imported from its image, for their hard links.
     pub(super) files: BTreeMap<(VolumeId, usize), Ino>,
 }
@@ -131,7 +132,7 @@ pub(crate) struct Mounted {
     pub(super) inner: BTreeMap<Slot, Ino>,
     /// The inode at each path that is a mount point.
     pub(super) mounts: Vec<(String, Ino)>,
-    pub(super) read_only: BTreeSet<VolumeId>,
+    pub(super) read_only: Set<VolumeId>,
 }
 
 impl Containers {

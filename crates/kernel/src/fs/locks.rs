@@ -1,7 +1,7 @@
 //! Advisory file locks: `flock`, POSIX record locks and open file description locks.
 
 use crate::id::{FileId, Ino, Pid, ThreadId};
-use std::collections::BTreeMap;
+use node::Map;
 
 /// The owner of a lock.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -38,7 +38,7 @@ pub(crate) struct Locks {
     /// The locks that are held. Those of one owner never overlap.
     held: Vec<Lock>,
     /// The lock for which each thread has last waited.
-    pub(crate) wanted: BTreeMap<ThreadId, Lock>,
+    pub(crate) wanted: Map<ThreadId, Lock>,
 }
 
 impl Locks {

@@ -58,14 +58,14 @@ pub(crate) struct FileSystem {
     seed: u64,
     inodes: Vec<Inode>,
     /// The last inode number of each mount.
-    numbers: BTreeMap<Mount, u64>,
+    numbers: node::Map<Mount, u64>,
     /// The number of hard links that have been made.
     links_made: u64,
-    disks: BTreeMap<Id, Disk>,
+    disks: node::Map<Id, Disk>,
     /// The number of changes that the disks have logged.
     pub(crate) changes: u64,
     pub(crate) containers: container::Containers,
-    settings: BTreeMap<Pid, Settings>,
+    settings: node::Map<Pid, Settings>,
     /// The host files that programs have opened, keyed by their simulated paths.
     pub(crate) inputs: BTreeMap<String, PathBuf>,
     host: crate::os::files::Environment,
@@ -122,12 +122,12 @@ impl FileSystem {
         let mut fs = Self {
             seed,
             inodes: Vec::new(),
-            numbers: BTreeMap::new(),
+            numbers: node::Map::new(),
             links_made: 0,
-            disks: BTreeMap::new(),
+            disks: node::Map::new(),
             changes: 0,
             containers: container::Containers::default(),
-            settings: BTreeMap::new(),
+            settings: node::Map::new(),
             inputs: BTreeMap::new(),
             host: crate::os::files::Environment::current(),
             mount_points: ROOT,

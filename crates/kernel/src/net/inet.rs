@@ -8,6 +8,7 @@ use super::socket::Common;
 use crate::errno::{Errno, fail};
 use crate::id::Id;
 use crate::state::Kernel;
+use node::Map;
 use node::mix;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -87,7 +88,7 @@ pub(super) struct Ports {
     holders: BTreeMap<(Id, u16, u64), usize>,
     tickets: u64,
     /// The last ephemeral port of each machine.
-    last: BTreeMap<Id, u16>,
+    last: Map<Id, u16>,
 }
 
 impl Ports {

@@ -23,32 +23,33 @@ use crate::id::Id;
 use crate::state::{self, Kernel, TimerId};
 use inet::Ports;
 use link::{LinkKey, Packet};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use node::{Map, Set};
+use std::collections::VecDeque;
 
 #[derive(Default)]
 pub(crate) struct Net {
     /// The links, from one machine to another, that drop every packet.
-    pub(crate) cut: BTreeSet<(Id, Id)>,
+    pub(crate) cut: Set<(Id, Id)>,
     /// The extra latency of links, in nanoseconds.
-    pub(crate) extra_latency: BTreeMap<(Id, Id), u64>,
+    pub(crate) extra_latency: Map<(Id, Id), u64>,
     /// The latency that the test adds to every link, and to single ones instead, in nanoseconds.
-    pub(crate) base_latency: (u64, BTreeMap<(Id, Id), u64>),
+    pub(crate) base_latency: (u64, Map<(Id, Id), u64>),
     /// Whether UDP sockets ignore the size of their receive buffers.
     pub(crate) has_unbounded_udp: bool,
     /// Whether programs find the other machines through the name server, and not in `/etc/hosts`.
     pub(crate) has_name_server: bool,
     /// The position of the address that came first in the last reply for each name.
-    rotations: BTreeMap<String, usize>,
+    rotations: Map<String, usize>,
     pub(crate) name_faults: Vec<dns::NameFault>,
     pub(crate) closings: Vec<Closing>,
     /// The links that hold their packets back, with those packets.
-    held: BTreeMap<(Id, Id), Vec<Packet>>,
+    held: Map<(Id, Id), Vec<Packet>>,
     /// The number of packets on each link, without bare acknowledgements.
-    pub(crate) packets: BTreeMap<(Id, Id), u32>,
+    pub(crate) packets: Map<(Id, Id), u32>,
     /// The first machine and port to refuse a peer because it listens on another address.
     pub(crate) unreachable_listener: Option<(Id, u16)>,
     /// For some machines, the source of the random choices for all packets to and from them.
-    keys: BTreeMap<Id, LinkKey>,
+    keys: Map<Id, LinkKey>,
     /// Whether the random delay, loss and duplication of packets have ended.
     is_healed: bool,
     /// The arrivals and retransmissions that were pending when those faults ended.
@@ -62,9 +63,9 @@ pub(crate) struct Net {
     netlink: Vec<netlink::Netlink>,
     tcp_ports: Ports,
     udp_ports: Ports,
-    netlink_ports: BTreeSet<(Id, u32)>,
+    netlink_ports: Set<(Id, u32)>,
     connections: tcp::Connections,
-    unix_names: BTreeMap<(Id, UnixKey), usize>,
+    unix_names: Map<(Id, UnixKey), usize>,
 }
 
 /// What happens when one of the network's timers fires.

@@ -3,7 +3,7 @@
 use super::Program;
 use crate::id::{Id, Pid};
 use crate::state::Kernel;
-use std::collections::BTreeMap;
+use node::Map;
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::{ExitStatus, Output};
 
@@ -21,7 +21,7 @@ pub struct Job {
 #[derive(Default)]
 pub(crate) struct Jobs {
     /// The jobs whose result has not been taken.
-    open: BTreeMap<Job, Open>,
+    open: Map<Job, Open>,
 }
 
 #[derive(Default)]

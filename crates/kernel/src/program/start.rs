@@ -9,7 +9,7 @@ use crate::errno::{Errno, Stop, SysResult, fail};
 use crate::id::{ContainerId, INIT, Id, Pid};
 use crate::os::child::programs_are_supported;
 use crate::state::Kernel;
-use std::collections::BTreeMap;
+use node::Map;
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
@@ -23,7 +23,7 @@ pub const DEFAULT_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bi
 pub struct Program {
     /// The program's name or path, and then its arguments.
     arguments: Vec<OsString>,
-    environment: BTreeMap<OsString, OsString>,
+    environment: Map<OsString, OsString>,
     directory: PathBuf,
     /// The descriptors of a closure that become its first standard streams.
     streams: Vec<i32>,
@@ -39,7 +39,7 @@ impl Program {
     /// directory is resolved against `home`.
     pub fn new(command: &Command, home: &Path) -> Self {
         let defaults = [("PATH".into(), DEFAULT_PATH.into()), ("HOME".into(), home.into())];
-        let mut environment = BTreeMap::from(defaults);
+        let mut environment = Map::from(defaults);
         for (name, value) in command.get_envs() {
             match value {
                 Some(value) => environment.insert(name.to_owned(), value.to_owned()),

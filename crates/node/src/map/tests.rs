@@ -33,7 +33,10 @@ fn a_map_is_what_a_tree_is() {
                     tree.retain(|key, _| *key != value as u8);
                 }
                 _ => {
-                    assert_eq!(map.entry(key).or_insert(value), tree.entry(key).or_insert(value));
+                    assert_eq!(
+                        map.entry(key).and_modify(|it| *it /= 2).or_insert(value),
+                        tree.entry(key).and_modify(|it| *it /= 2).or_insert(value)
+                    );
                 }
             }
             assert_eq!(map.get(&key), tree.get(&key));

@@ -24,6 +24,7 @@ use crate::payload::Payload;
 use crate::readiness::{ANY, Events, HUP, READABLE, WRITABLE, when};
 use crate::scheduler::Channel;
 use crate::state::Kernel;
+use node::Map;
 use output::{Content, Flow};
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
@@ -115,11 +116,11 @@ pub(super) struct Connections {
     /// The socket for each machine, local address and remote address.
     sockets: BTreeMap<(Id, SocketAddr, SocketAddr), usize>,
     /// The sockets that listen on each port of each machine.
-    listeners: BTreeMap<(Id, u16), Vec<usize>>,
+    listeners: Map<(Id, u16), Vec<usize>>,
     /// For each connection and direction, the time at which its last segment arrives.
     arrivals: Vec<[u64; 2]>,
     /// The connections that a fault has broken.
-    broken: BTreeMap<usize, Breakage>,
+    broken: Map<usize, Breakage>,
 }
 
 impl Connections {
