@@ -12,7 +12,7 @@ install_linters() {
 check_lint() {
   cargo fmt --all --check
   cargo fmt --manifest-path fuzz/Cargo.toml --check
-  rustfmt --edition 2024 --check tests/search/{src/main,{tuning,unseen}/src/lib}.rs \
+  rustfmt --edition 2024 --check tests/search/{src/main,fuzz/fuzzer,{tuning,unseen}/src/lib}.rs \
     tests/{stateright,antithesis}/src/main.rs crates/kernel/loader/main.rs tests/programs/packaged.rs \
     examples/{redis-payments,postgres-transfers}/*/*.rs tests/service-search/tests/*/main.rs \
     examples/job-queues/apalis/adapter.rs

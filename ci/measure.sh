@@ -12,15 +12,26 @@ build() (
   cp "$CARGO_TARGET_DIR/debug/$2" "$work/$3"
 )
 
+# Builds the fuzz target of tests/search as users build theirs, and keeps it as `fuzzer`.
+build_fuzzer() (
+  cargo fuzz --version >/dev/null 2>&1 || provision cargo install cargo-fuzz --locked
+  need cargo-fuzz
+  enter_copy tests/search
+  cp Cargo.lock fuzz
+  cargo fuzz build --sanitizer none --target-dir "$CARGO_TARGET_DIR"
+  cp "$CARGO_TARGET_DIR"/*/release/fuzzer "$work"
+)
+
 # Runs one campaign, and prints its label, its strategy, whether it failed, and its CPU time.
 campaign() {
   local label=$1 program=$2 scenario=$3 strategy=$4 number=$5 TIMEFORMAT='%U %S' times status
   local log=$label.$strategy.$number
   local command=("./$program" explore "$scenario" --strategy "$strategy" --campaign "$number"
     --seeds 100000000 --first --no-shrink --jobs 1 --json)
+  [ "$strategy" != fuzzer ] || command=(env SCENARIO="$scenario" ./fuzzer -seed="$number" -len_control=0)
   { time prlimit --cpu="$limit" "${command[@]}" >"$log" 2>&1; } 2>"$log.time"
   status=$? times=$(grep -E '^[0-9.]+ ' "$log.time")
-  if grep -q '"kind":"repro"' "$log"; then
+  if grep -qE '"kind":"repro"|^VIOLATED' "$log"; then
     echo "$label $strategy 1 $times"
   elif [ "$status" = 137 ]; then # killed at the limit
     echo "$label $strategy 0 $limit 0"
@@ -30,7 +41,7 @@ campaign() {
   fi
 }
 
-# Reads the lines of campaigns, and compares two strategies or programs.
+# Reads the lines of campaigns, and compares two strategies.
 # Usage: print_speed_ups BASELINE OWN CAMPAIGNS
 print_speed_ups() {
   awk -v old="$1" -v new="$2" -v n="$3" '
@@ -55,11 +66,12 @@ require_share() {
     fail "${2:-0} of ${3:-0} $4, but the floor is $1 %"
 }
 
-# Reads the lines of campaigns, and fails if too few of one strategy or program found their bug.
+# Reads the lines of campaigns, and fails if too few of one strategy found their bug.
 # Usage: require_campaigns OWN PERCENT
 require_campaigns() {
   local found all
   read -r found all < <(awk -v own="$1" '$2 == own { found += $3; all++ } END { print found, all }')
+  echo "$found of $all campaigns found their bug"
   require_share "$2" "$found" "$all" 'campaigns found their bug'
 }
 
@@ -71,14 +83,21 @@ require_bugs() {
   require_share "$1" "$found" "$all" 'planted bugs were found'
 }
 
-# Usage: ci/check search [tuning | unseen | caspaxos | gallery] [CAMPAIGNS]
-# Measures the default search against random cases, in CPU time to the first failure. A campaign
-# gets 20 CPU seconds, and a miss counts as that. A half takes up to half an hour on two cores.
+# Usage: ci/check search [tuning | unseen | caspaxos | gallery] [CAMPAIGNS] [random | fuzzer]
+# Measures the default search against random cases or, on the first two sets, against cargo-fuzz, in
+# CPU time to the first failure. A campaign gets 20 CPU seconds, and a miss counts as that. A half
+# takes up to half an hour on two cores.
 check_search() {
   need jq prlimit
   unset CARGO_TARGET_DIR
-  subjects=${1:-tuning} campaigns=${2:-10} limit=20
+  subjects=${1:-tuning} campaigns=${2:-10} baseline=${3:-random} limit=20
   local -A floors=([tuning]=80 [unseen]=50 [caspaxos]=85 [gallery]=70)
+
+  case $baseline:$subjects in
+    random:*) ;;
+    fuzzer:tuning | fuzzer:unseen) build_fuzzer ;;
+    *) fail "expected random, or fuzzer with tuning or unseen, but got '$baseline'" 64 ;;
+  esac
 
   # Lists the bugs as lines of a label, a program and a scenario.
   case $subjects in
@@ -120,60 +139,48 @@ check_search() {
   cd "$work"
   while read -r bug; do
     for number in $(seq "$campaigns"); do
-      printf '%s %s %s\n' "$bug" random "$number" "$bug" portfolio "$number"
+      printf '%s %s %s\n' "$bug" "$baseline" "$number" "$bug" portfolio "$number"
     done
   done <bugs | xargs -L1 -P "$(nproc)" bash -c 'campaign "$@"' campaign | tee results >&2
 
-  print_speed_ups random portfolio "$campaigns" <results
+  print_speed_ups "$baseline" portfolio "$campaigns" <results
   require_campaigns portfolio "${floors[$subjects]}" <results
 }
 
-# Runs one campaign of a service test on one core, and prints the test, the program, whether it
-# found a failure, and its CPU time.
+# Runs one campaign of a service test on one core, and prints the test, whether it found a failure,
+# and its CPU time.
 service_campaign() {
-  local program=$1 test=$2 number=$3 log=$1.$2.$3 TIMEFORMAT='%U %S'
+  local test=$1 number=$2 log=$1.$2 TIMEFORMAT='%U %S'
   { time CI=true TRIBUNAL_CAMPAIGN=$number TRIBUNAL_SEEDS=100000 taskset -c "$core" \
-    timeout "$limit" "./$program" --exact "$test" --nocapture >"$log" 2>&1; } 2>"$log.time"
+    timeout "$limit" ./tests.bin --exact "$test" --nocapture >"$log" 2>&1; } 2>"$log.time"
   case $? in
-    0) echo "$test $program 1 $(<"$log.time")" ;;
-    124) echo "$test $program 0 $limit 0" ;;
+    0) echo "$test default 1 $(<"$log.time")" ;;
+    124) echo "$test default 0 $limit 0" ;;
     *) cat "$log" >&2 && return 255 ;;
   esac
 }
 
-# Usage: ci/check aimed [tuning | unseen] [CAMPAIGNS] [COMMIT]
-# Measures the search of services against an earlier commit, by default afe1f697, in CPU time to the
-# first failure of each bug in tests/service-search. A campaign gets one core for 10 seconds, and a
-# miss counts as that, so leave the machine idle. The correct versions then run TRIBUNAL_SEEDS
-# cases, by default 5,000.
+# Usage: ci/check aimed [tuning | unseen] [CAMPAIGNS]
+# Counts the campaigns that find each bug in tests/service-search. A campaign gets one core for 10
+# seconds, so leave the machine idle. The correct versions then run TRIBUNAL_SEEDS cases, by default
+# 5,000.
 check_aimed() {
   need jq taskset
-  half=${1:-tuning} campaigns=${2:-10} earlier=${3:-afe1f697} limit=10
-  git cat-file -e "$earlier" 2>/dev/null || skip "needs the commit $earlier"
-  mkdir "$work/earlier" && git archive "$earlier" | tar -x -C "$work/earlier"
-  for side in new old; do
-    if [ $side = new ]; then enter_copy tests/service-search; else
-      enter_copy tests/service-search "$work/earlier"
-      sed -i 's/"service-tests"/"services"/' Cargo.toml
-    fi
-    program=$(cargo test --no-run --test "$half" --message-format json | jq -r '.executable // empty')
-    cp "$program" "$work/$side"
-  done
+  half=${1:-tuning} campaigns=${2:-10} limit=10
+  enter_copy tests/service-search
+  program=$(cargo test --no-run --test "$half" --message-format json | jq -r '.executable // empty')
+  cp "$program" "$work/tests.bin"
 
   export -f service_campaign
   export limit
   cd "$work"
-  # The two commits alternate, so that both see the same machine.
-  for bug in $(./new --list bug_ | sed -n 's/: test$//p'); do
-    for number in $(seq "$campaigns"); do
-      printf '%s %s %s\n' old "$bug" "$number" new "$bug" "$number"
-    done
+  for bug in $(./tests.bin --list bug_ | sed -n 's/: test$//p'); do
+    seq --format "$bug %g" "$campaigns"
   done | xargs -L1 -P "$(nproc)" --process-slot-var core bash -c 'service_campaign "$@"' _ |
-    tee results >&2
-  print_speed_ups old new "$campaigns" <results
-  CI=true ./new --skip bug_ --test-threads 1 --nocapture
+    tee results
+  CI=true ./tests.bin --skip bug_ --test-threads 1 --nocapture
   # Only the unseen half has a published figure. The tuning half must do no worse.
-  require_campaigns new 30 <results
+  require_campaigns default 30 <results
 }
 
 # Usage: ci/check power [ARGUMENTS OF tribunal power]
@@ -257,9 +264,10 @@ pair() {
   done
   wait "${pids[0]}"
   wait "${pids[1]}"
-  paste "$work/old.time" "$work/new.time" | awk -v name="$name" \
-    '{ printf "%-28s %8.1f %8.1f %7.2f\n", name, $1, $2, $2 / $1 }'
+  paste "$work/old.time" "$work/new.time" | print_pair "$name"
 }
+
+print_pair() { awk -v name="$1" '{ printf "%-28s %8.1f %8.1f %7.2f\n", name, $1, $2, $2 / $1 }'; }
 
 # Builds the README's service test in a new package, with the README's manifest.
 readme_test() {
@@ -288,6 +296,9 @@ check_compare() {
 
   printf '%-28s %8s %8s %7s\n' 'CPU seconds' "$1" HEAD ratio
   pair 'cargo run --release' cargo run --release -- --version
+  # The tour is compared with the full build, because earlier commits have none.
+  (cd "$work/new" && CARGO_TARGET_DIR=../tour python3 "$root/ci/cpu.py" ../tour.log \
+    cargo run --release -p tour) | paste "$work/old.time" - | print_pair 'cargo run --release -p tour'
   pair "the README's service test" readme_test
   pair 'cargo test: the build' env CI=true CARGO_INCREMENTAL=0 cargo test --no-run
   pair 'cargo test: the tests' env CI=true CARGO_INCREMENTAL=0 cargo test
