@@ -28,7 +28,7 @@ campaign() {
   local log=$label.$strategy.$number
   local command=("./$program" explore "$scenario" --strategy "$strategy" --campaign "$number"
     --seeds 100000000 --first --no-shrink --jobs 1 --json)
-  [ "$strategy" != fuzzer ] || command=(env SCENARIO="$scenario" ./fuzzer -seed="$number" -len_control=0)
+  [ "$strategy" != fuzzer ] || command=(env SCENARIO="$scenario" ./fuzzer -seed="$number" -len_control=0 -entropic=0)
   { time prlimit --cpu="$limit" "${command[@]}" >"$log" 2>&1; } 2>"$log.time"
   status=$? times=$(grep -E '^[0-9.]+ ' "$log.time")
   if grep -qE '"kind":"repro"|^VIOLATED' "$log"; then

@@ -46,7 +46,7 @@ trials() {
 fuzz() {
   mkdir -p "target/tribunal/fuzz/$1"
   cargo fuzz run --sanitizer none "$1" -- \
-    -max_total_time="$2" -timeout=180 -len_control=0 -artifact_prefix="target/tribunal/fuzz/$1/"
+    -max_total_time="$2" -timeout=180 -len_control=0 -entropic=0 -artifact_prefix="target/tribunal/fuzz/$1/"
 }
 
 if cargo test --no-run "${optimized[@]}"; then rounds "$seconds" trials; else status=1; fi

@@ -3,7 +3,7 @@
 #![no_main]
 
 use std::sync::LazyLock;
-use tribunal::{AnyScenario, CaseOptions};
+use tribunal::explorer::{AnyScenario, CaseOptions};
 
 static SCENARIO: LazyLock<Box<dyn AnyScenario>> = LazyLock::new(|| {
     let name = std::env::var("SCENARIO").expect("SCENARIO is set");

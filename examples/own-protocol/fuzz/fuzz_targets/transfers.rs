@@ -1,4 +1,5 @@
-//! Fuzzes the bank's scenario: `cargo fuzz run --sanitizer none transfers -- -len_control=0`.
+//! Fuzzes the bank's scenario:
+//! `cargo fuzz run --sanitizer none transfers -- -len_control=0 -entropic=0`.
 
 #![no_main]
 
