@@ -29,9 +29,13 @@ pub fn begin<T: Debug>(body: impl FnOnce(&Path) -> T) -> bool {
     let home = std::env::home_dir().expect("a home directory");
     std::fs::create_dir(home.join("empty")).expect("a directory");
     // SAFETY: libtest's other thread only waits, and holds no lock. The fork leaves it behind, so
-    // that only the body's threads can take a signal.
+    // that only the body's threads can take a signal. A default action runs no code of ours.
     unsafe {
         if libc::fork() == 0 {
+            // `nohup` and a shell's `&` ignore these, which only the real process would inherit.
+            for signal in [libc::SIGHUP, libc::SIGINT, libc::SIGQUIT] {
+                libc::signal(signal, libc::SIG_DFL);
+            }
             let seen = format!("{:#?}", body(&home.join("empty")));
             std::fs::write(home.join(RESULT), seen).expect("the result is written");
         }
