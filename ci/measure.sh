@@ -71,7 +71,6 @@ require_share() {
 require_campaigns() {
   local found all
   read -r found all < <(awk -v own="$1" '$2 == own { found += $3; all++ } END { print found, all }')
-  echo "$found of $all campaigns found their bug"
   require_share "$2" "$found" "$all" 'campaigns found their bug'
 }
 
