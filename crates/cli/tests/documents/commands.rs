@@ -126,7 +126,8 @@ impl Drop for Server {
 impl Reader {
     fn tribunal(&self, words: &[&str]) -> Command {
         let mut command = Command::new(PROGRAM);
-        command.args(words).current_dir(&self.dir);
+        // `cache --clear` must not empty the developer's own cache.
+        command.args(words).current_dir(&self.dir).env("TRIBUNAL_CACHE", self.dir.join("cache"));
         command
     }
 
