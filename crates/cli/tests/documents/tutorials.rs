@@ -82,12 +82,12 @@ fn follow(text: &str) {
         let file = dir.join(header.split_once(' ').map_or("", |(_, name)| name));
         match language {
             "console" => run(body, &mut dir),
+            "diff" => patch(&file, rest),
             _ if matches!(language, "python" | "yaml") || file.ends_with("tribunal.toml") => {
                 let text = fs::read_to_string(file).expect("the quoted file");
                 assert!(text.contains(rest), "the file does not have this text:\n{body}");
             }
             "rust" | "toml" => fs::write(file, body).expect("a file name in the first line"),
-            "diff" => patch(&file, rest),
             _ => panic!("this block is not checked:\n{body}"),
         }
     }
