@@ -6,7 +6,7 @@ mod test;
 use crate::exit::{self, Failure};
 use crate::report::html::Pages;
 use crate::report::results::Results;
-use crate::report::shards::{self, ShardResults};
+use crate::report::shards::{ScenarioResult, ShardResult as _, Shards};
 use crate::report::text::{self, Table, is_expected};
 use crate::report::{json, junit, summary::Summary};
 use crate::resolve::scenarios::{Registry, find};
@@ -40,14 +40,14 @@ const ALL_SEEDS: u64 = 200_000;
 /// Reports the shards' results, as if one machine had run the campaign.
 pub(crate) fn merge(
     registry: &Registry,
-    shard_results: ShardResults,
+    shard_results: Shards<ScenarioResult>,
     output: Output,
 ) -> Result<u8, Failure> {
     let RecordedArguments { arguments } =
-        RecordedArguments::try_parse_from(shard_results.arguments()).map_err(|_| {
+        RecordedArguments::try_parse_from(&shard_results.arguments).map_err(|_| {
             Failure::bad_input(format!(
                 "the shards record arguments that explore does not accept: {:?}",
-                shard_results.arguments()
+                shard_results.arguments
             ))
         })?;
     run(registry, &Arguments { shard_results: Some(Arc::new(shard_results)), output, ..arguments })
@@ -229,7 +229,9 @@ fn run_campaigns(
         };
         let is_complete = share.is_none();
         outputs.results.write_line(&match share {
-            Some(share) => shards::line(&arguments.to_words(), &scenario.name(), share),
+            Some(share) => {
+                ScenarioResult { scenario: scenario.name(), share }.to_line(&arguments.to_words())
+            }
             None => json::report_json(&report),
         })?;
         if !json {

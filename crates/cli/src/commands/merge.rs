@@ -1,8 +1,9 @@
 //! `tribunal merge`: combines the results of a campaign's shards.
 
+use super::test::shards::SystemResult;
 use super::{explore, test};
 use crate::exit::Failure;
-use crate::report::shards::ShardResults;
+use crate::report::shards::{ShardResult as _, Shards};
 use crate::resolve::scenarios::Registry;
 use clap::Args;
 use std::path::PathBuf;
@@ -23,7 +24,6 @@ pub(crate) struct Arguments {
 }
 
 pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
-    let mut results = ShardResults::default();
     let out = arguments.output.out.as_ref().and_then(|out| out.canonicalize().ok());
     for file in &arguments.files {
         if out.is_some() && file.canonicalize().ok() == out {
@@ -31,10 +31,8 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
             return Err(Failure::usage(format!("--out would overwrite {file}, which merge reads")));
         }
     }
-    let lines = test::shards::read(&arguments.files)?;
-    if !lines.is_empty() {
-        return test::merge(lines, &arguments.output);
+    if SystemResult::is_in(&arguments.files) {
+        return test::merge(Shards::read(&arguments.files)?, &arguments.output);
     }
-    arguments.files.iter().try_for_each(|file| results.read(file))?;
-    explore::merge(registry, results, arguments.output.clone())
+    explore::merge(registry, Shards::read(&arguments.files)?, arguments.output.clone())
 }

@@ -6,6 +6,7 @@ use super::explore::Output;
 use super::values::{duration, fault_list, short_fault_list, system_faults};
 use crate::exit::{self, Failure};
 use crate::report::results::Results;
+use crate::report::shards::{ShardResult as _, Shards};
 use crate::report::{junit, searched};
 use crate::resolve::{repros, systems};
 use crate::terminal::print::print_line;
@@ -13,6 +14,7 @@ use crate::terminal::{paste, progress};
 use clap::{Args, FromArgMatches as _};
 use explorer::subject::Error;
 use explorer::{SeedToken, Shard};
+use shards::{SystemResult, fingerprint};
 use std::num::NonZero;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
@@ -86,20 +88,21 @@ pub(crate) fn run(arguments: &Arguments) -> Result<u8, Failure> {
 }
 
 /// Reports the test whose shards have these results.
-pub(super) fn merge(lines: Vec<shards::Line>, output: &Output) -> Result<u8, Failure> {
+pub(super) fn merge(shards: Shards<SystemResult>, output: &Output) -> Result<u8, Failure> {
+    shards.check_complete(|own| !own.is_empty())?;
     let command = Arguments::augment_args(clap::Command::new("test").no_binary_name(true));
-    let asked = command.try_get_matches_from(&lines[0].arguments);
+    let asked = command.try_get_matches_from(&shards.arguments);
     let asked = asked.and_then(|matches| Arguments::from_arg_matches(&matches));
     let asked =
         asked.map_err(|error| Failure::bad_input(format!("a shard's arguments: {error}")))?;
     if output.report.is_some() {
         return Err(Failure::usage("--report: only the search of a protocol has such a report"));
-    } else if asked.file.is_file() && shards::fingerprint(&asked.file) != lines[0].fingerprint {
+    } else if asked.file.is_file() && fingerprint(&asked.file) != shards.results[0].fingerprint {
         let file = asked.file.display();
         return Err(Failure::bad_input(format!("{file} has changed since the shards ran")));
     }
     let Output { json, out, repros, no_shrink, junit, .. } = output.clone();
-    let results = lines.into_iter().map(|line| line.result).collect();
+    let results = shards.results.into_iter().map(|it| it.result).collect();
     Arguments { json, out, repros, no_shrink, junit, ..asked }.run(Part::Merge(results))
 }
 
@@ -128,13 +131,10 @@ impl Arguments {
             Ok(mut searched) => {
                 if let Some((shard, result)) = self.shard.zip(searched.shard.take()) {
                     let is_stopped = stop.load(Ordering::Relaxed);
-                    results.write_line(&shards::line(
-                        self.asked(file),
-                        file,
-                        shard,
-                        result,
-                        is_stopped,
-                    ))?;
+                    let fingerprint = fingerprint(file);
+                    let result =
+                        SystemResult { fingerprint, shard, is_interrupted: is_stopped, result };
+                    results.write_line(&result.to_line(&self.asked(file)))?;
                     // Only `merge` can tell whether the cases have checked enough.
                     if !searched.verdict.is_violated()
                         && !searched.is_nondeterministic

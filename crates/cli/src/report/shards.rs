@@ -1,36 +1,13 @@
-//! The result files of a campaign's shards.
+//! The result files of shards, from `explore` and from `test`.
 
 use crate::exit::Failure;
 use crate::report::json::JSON_VERSION;
 use crate::terminal::paste;
 use explorer::{AnyScenario, Budget, Report, Shard, Share, repro};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
-use std::collections::BTreeMap;
-use std::path::Path;
-
-/// The JSON line that holds one shard's result for one scenario.
-#[derive(Serialize, Deserialize)]
-struct Line {
-    version: u32,
-    kind: String,
-    /// The version that wrote the line. Another version may generate different cases.
-    tribunal: String,
-    /// The arguments of `explore` that affect the result.
-    #[serde(rename = "asked")]
-    arguments: Vec<String>,
-    scenario: String,
-    share: Share,
-    /// A checksum of `share`. It detects corruption by JSON tools that read the integer digests as
-    /// floats and round them.
-    checksum: String,
-}
-
-fn checksum(share: &Share) -> String {
-    repro::id(&serde_json::to_string(share).unwrap_or_default())
-}
-
-const KIND: &str = "share";
+use serde_json::{Value, json};
+use std::path::PathBuf;
 
 const RERUN_HINT: &str =
     "leave this file out, and merge prints the command that runs its shard again";
@@ -38,93 +15,145 @@ const RERUN_HINT: &str =
 /// How many missing shards an error message lists.
 const MAX_LISTED: usize = 8;
 
-/// The shard results that `merge` has read.
-#[derive(Debug, Default)]
-pub(crate) struct ShardResults {
-    /// The version of Tribunal that has written them.
-    release: String,
+/// The fields that each line with a shard's result has.
+#[derive(Deserialize)]
+struct Header {
+    /// The version that wrote the line. Another version may generate different cases.
+    #[serde(default = "first_release")]
+    tribunal: String,
+    /// The arguments that affect the result.
+    #[serde(rename = "asked")]
     arguments: Vec<String>,
-    by_scenario: BTreeMap<String, Vec<Share>>,
+    /// Detects corruption, as by JSON tools that round the integer digests.
+    checksum: String,
 }
 
-/// Returns the JSON line for a shard's result.
-pub(crate) fn line(arguments: &[String], scenario: &str, share: Share) -> Value {
-    let line = Line {
-        version: JSON_VERSION,
-        kind: KIND.to_owned(),
-        tribunal: env!("CARGO_PKG_VERSION").to_owned(),
-        arguments: arguments.to_owned(),
-        scenario: scenario.to_owned(),
-        checksum: checksum(&share),
-        share,
-    };
-    serde_json::to_value(line).unwrap_or_default()
+pub(crate) fn first_release() -> String {
+    "0.1.0".to_owned()
 }
 
-/// Returns the error for a shard of another release than the others.
-pub(crate) fn mixture(own: &str, others: &str) -> String {
-    format!("written by Tribunal {own:?}, but the other shards by {others:?}")
-}
+/// The other fields of such a line.
+pub(crate) trait ShardResult: Serialize + DeserializeOwned {
+    /// The line's `kind`.
+    const KIND: &str;
+    /// The command that writes it.
+    const COMMAND: &str;
 
-impl ShardResults {
-    /// Returns the arguments of `explore` that every shard was given.
-    pub(crate) fn arguments(&self) -> &[String] {
-        &self.arguments
+    fn shard(&self) -> Shard;
+
+    fn is_interrupted(&self) -> bool;
+
+    fn checksum(&self) -> String;
+
+    /// Checks that two results can belong to the same search.
+    fn check_consistent(&self, other: &Self) -> Result<(), String>;
+
+    /// Returns the JSON line.
+    fn to_line(&self, arguments: &[String]) -> Value {
+        let mut line = json!({
+            "version": JSON_VERSION,
+            "kind": Self::KIND,
+            "tribunal": env!("CARGO_PKG_VERSION"),
+            "asked": arguments,
+            "checksum": self.checksum(),
+        });
+        if let Ok(Value::Object(fields)) = serde_json::to_value(self) {
+            for (key, value) in fields {
+                line[key] = value;
+            }
+        }
+        line
     }
 
-    pub(crate) fn read(&mut self, path: &Path) -> Result<(), Failure> {
-        let shown = path.display();
-        let text =
-            std::fs::read_to_string(path).map_err(|error| Failure::unreadable(path, &error))?;
-        let mut found = false;
-        let lines = text.trim_start_matches('\u{feff}').lines().enumerate();
-        for (nth, text) in lines.filter(|(_, text)| !text.trim().is_empty()) {
-            let bad = |why: String| Failure::bad_input(format!("{shown}:{}: {why}", nth + 1));
-            let line: Value = serde_json::from_str(text)
-                .map_err(|error| bad(format!("not valid JSON: {error}; {RERUN_HINT}")))?;
-            if line["kind"] != KIND {
-                continue;
+    /// Returns whether any of these files has such a result.
+    fn is_in(files: &[PathBuf]) -> bool {
+        let mut texts = files.iter().flat_map(std::fs::read_to_string);
+        texts.any(|text| lines(&text).any(|(_, it)| it.is_ok_and(|it| it["kind"] == Self::KIND)))
+    }
+}
+
+/// Parses the lines that are not blank, and numbers them.
+fn lines(text: &str) -> impl Iterator<Item = (usize, serde_json::Result<Value>)> {
+    let lines = (1..).zip(text.trim_start_matches('\u{feff}').lines());
+    let lines = lines.filter(|(_, line)| !line.trim().is_empty());
+    lines.map(|(number, line)| (number, serde_json::from_str(line)))
+}
+
+/// The results that `merge` has read.
+#[derive(Debug)]
+pub(crate) struct Shards<T> {
+    /// The version of Tribunal that wrote them.
+    release: String,
+    /// The arguments that every shard was given.
+    pub(crate) arguments: Vec<String>,
+    pub(crate) results: Vec<T>,
+}
+
+impl<T: ShardResult> Shards<T> {
+    pub(crate) fn read(files: &[PathBuf]) -> Result<Self, Failure> {
+        let mut shards = Self { release: String::new(), arguments: vec![], results: vec![] };
+        for path in files {
+            let (shown, known) = (path.display(), shards.results.len());
+            let text =
+                std::fs::read_to_string(path).map_err(|error| Failure::unreadable(path, &error))?;
+            for (number, line) in lines(&text) {
+                line.map_err(|error| format!("not valid JSON: {error}; {RERUN_HINT}"))
+                    .and_then(|line| shards.add(&line))
+                    .map_err(|why| Failure::bad_input(format!("{shown}:{number}: {why}")))?;
             }
-            let line: Line = serde_json::from_value(line)
-                .map_err(|error| bad(format!("not a shard's result: {error}")))?;
-            if line.checksum != checksum(&line.share) {
-                return Err(bad(format!("changed since the shard wrote it; {RERUN_HINT}")));
+            if shards.results.len() == known {
+                return Err(Failure::bad_input(format!(
+                    "{shown}: contains no shard's result: expected a file from `{} --shard I/N \
+                     --out FILE`",
+                    T::COMMAND
+                )));
             }
-            if self.by_scenario.is_empty() {
-                (self.release, self.arguments) = (line.tribunal, line.arguments);
-            } else if self.release != line.tribunal {
-                return Err(bad(mixture(&line.tribunal, &self.release)));
-            } else if self.arguments != line.arguments {
-                let (one, other) = (command(&self.arguments), command(&line.arguments));
-                return Err(bad(format!("this shard ran `{other}`, but the others ran `{one}`")));
-            }
-            let others = self.by_scenario.entry(line.scenario).or_default();
-            others
-                .iter()
-                .try_for_each(|other| check_consistent(&line.share, other))
-                .map_err(bad)?;
-            others.push(line.share);
-            found = true;
         }
-        let expected = "expected a file from `explore --shard I/N --out FILE`";
-        if found {
-            Ok(())
-        } else {
-            Err(Failure::bad_input(format!("{shown}: contains no shard's result: {expected}")))
-        }
+        Ok(shards)
     }
 
-    /// Fails if a shard of any of these scenarios is missing or was interrupted.
-    pub(crate) fn check(&self, scenarios: &[&dyn AnyScenario]) -> Result<(), Failure> {
-        let Some(one) = self.by_scenario.values().flatten().next() else { return Ok(()) };
-        let is_complete = |shard: &Shard| {
-            let completes = |share: &Share| share.shard == *shard && !share.interrupted;
-            let has_result = |name: String| {
-                self.by_scenario.get(&name).is_some_and(|all| all.iter().any(completes))
-            };
-            scenarios.iter().all(|scenario| has_result(scenario.name()))
+    /// Adds a line's result, if it has one.
+    fn add(&mut self, line: &Value) -> Result<(), String> {
+        if line["kind"] != T::KIND {
+            return Ok(());
+        }
+        let invalid = |error| format!("not a shard's result: {error}");
+        let Header { tribunal, arguments, checksum } =
+            Header::deserialize(line).map_err(invalid)?;
+        let result = T::deserialize(line).map_err(invalid)?;
+        if checksum != result.checksum() {
+            return Err(format!("changed since the shard wrote it; {RERUN_HINT}"));
+        }
+        if self.results.is_empty() {
+            (self.release, self.arguments) = (tribunal, arguments);
+        } else if self.release != tribunal {
+            let others = &self.release;
+            return Err(format!(
+                "written by Tribunal {tribunal:?}, but the other shards by {others:?}"
+            ));
+        } else if self.arguments != arguments {
+            let (own, others) = (Self::command(&arguments), Self::command(&self.arguments));
+            return Err(format!("this shard ran `{own}`, but the others ran `{others}`"));
+        }
+        for other in &self.results {
+            let (this, that) = (result.shard(), other.shard());
+            if this.of() != that.of() {
+                return Err(format!("this is shard {this}, but another file has shard {that}"));
+            }
+            result.check_consistent(other)?;
+        }
+        self.results.push(result);
+        Ok(())
+    }
+
+    /// Fails unless each shard has results that are not interrupted, and that are `enough`.
+    pub(crate) fn check_complete(&self, enough: impl Fn(&[&T]) -> bool) -> Result<(), Failure> {
+        let Some(one) = self.results.first() else { return Ok(()) };
+        let is_missing = |shard: &Shard| {
+            let own = self.results.iter().filter(|it| it.shard() == *shard && !it.is_interrupted());
+            !enough(&own.collect::<Vec<_>>())
         };
-        let missing: Vec<Shard> = one.shard.all().filter(|shard| !is_complete(shard)).collect();
+        let missing: Vec<Shard> = one.shard().all().filter(is_missing).collect();
         let Some(first) = missing.first() else { return Ok(()) };
         let names: Vec<String> = missing.iter().take(MAX_LISTED).map(Shard::to_string).collect();
         let (plural, others) = match missing.len() {
@@ -136,36 +165,70 @@ impl ShardResults {
             more => format!(" and {more} more"),
         };
         let names = names.join(", ");
-        let rerun = format!("{} --shard {first} --out FILE", command(&self.arguments));
+        let rerun = format!("{} --shard {first} --out FILE", Self::command(&self.arguments));
         Err(Failure::bad_input(format!(
             "no complete result of shard{plural} {names}{more}: run `{rerun}`{others}"
         )))
     }
 
+    fn command(arguments: &[String]) -> String {
+        let words = std::iter::once(T::COMMAND).chain(arguments.iter().map(String::as_str));
+        paste::line(&words.collect::<Vec<_>>())
+    }
+}
+
+/// One shard's result for one scenario.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct ScenarioResult {
+    pub(crate) scenario: String,
+    pub(crate) share: Share,
+}
+
+impl ShardResult for ScenarioResult {
+    const KIND: &str = "share";
+    const COMMAND: &str = "explore";
+
+    fn shard(&self) -> Shard {
+        self.share.shard
+    }
+
+    fn is_interrupted(&self) -> bool {
+        self.share.interrupted
+    }
+
+    fn checksum(&self) -> String {
+        repro::id(&serde_json::to_string(&self.share).unwrap_or_default())
+    }
+
+    fn check_consistent(&self, other: &Self) -> Result<(), String> {
+        let (this, that) = (self.shard(), other.shard());
+        let twice = this == that && !self.is_interrupted() && !other.is_interrupted();
+        if self.scenario != other.scenario {
+            Ok(())
+        } else if self.share.fingerprint != other.share.fingerprint {
+            Err(format!("cases ran differently in shards {this} and {that}: use one build for all"))
+        } else if twice && self.checksum() != other.checksum() {
+            Err(format!("another file has a different result for shard {this}: name only one"))
+        } else {
+            Ok(())
+        }
+    }
+}
+
+impl Shards<ScenarioResult> {
+    /// Fails if a shard of any of these scenarios is missing or was interrupted.
+    pub(crate) fn check(&self, scenarios: &[&dyn AnyScenario]) -> Result<(), Failure> {
+        let names: Vec<_> = scenarios.iter().map(|scenario| scenario.name()).collect();
+        self.check_complete(|own| {
+            names.iter().all(|name| own.iter().any(|it| it.scenario == *name))
+        })
+    }
+
     /// Merges a scenario's shards into one report. Returns `None` if any is missing.
     pub(crate) fn report(&self, scenario: &dyn AnyScenario, budget: &Budget) -> Option<Report> {
-        let shares = self.by_scenario.get(&scenario.name())?;
-        explorer::merge(scenario, budget, shares).ok()
+        let name = scenario.name();
+        let own = self.results.iter().filter(|it| it.scenario == name);
+        let shares: Vec<_> = own.map(|it| it.share.clone()).collect();
+        explorer::merge(scenario, budget, &shares).ok()
     }
-}
-
-/// Checks that two results can belong to the same campaign.
-fn check_consistent(one: &Share, other: &Share) -> Result<(), String> {
-    let (this, that) = (one.shard, other.shard);
-    let twice = this == that && !one.interrupted && !other.interrupted;
-    if this.of() != that.of() {
-        Err(format!("this is shard {this}, but another file has shard {that}"))
-    } else if one.fingerprint != other.fingerprint {
-        Err(format!("cases ran differently in shards {this} and {that}: use one build for all"))
-    } else if twice && checksum(one) != checksum(other) {
-        Err(format!("another file has a different result for shard {this}: name only one"))
-    } else {
-        Ok(())
-    }
-}
-
-fn command(arguments: &[String]) -> String {
-    let words: Vec<&str> =
-        std::iter::once("explore").chain(arguments.iter().map(String::as_str)).collect();
-    paste::line(&words)
 }

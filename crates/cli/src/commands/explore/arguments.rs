@@ -1,7 +1,7 @@
 //! The arguments of `tribunal explore`.
 
 use crate::commands::values::{duration, fault_list, faults, strategy};
-use crate::report::shards::ShardResults;
+use crate::report::shards::{ScenarioResult, Shards};
 use crate::resolve::repros;
 use clap::{Args, Parser};
 use explorer::{SeedToken, Shard, Strategy};
@@ -69,7 +69,7 @@ pub(crate) struct Arguments {
     pub(super) shard: Option<Shard>,
     /// The shards' results. If set, `merge` is running, and no case is run.
     #[arg(skip)]
-    pub(super) shard_results: Option<Arc<ShardResults>>,
+    pub(super) shard_results: Option<Arc<Shards<ScenarioResult>>>,
     #[command(flatten)]
     pub(super) output: Output,
 }
