@@ -4,11 +4,12 @@
 mod evidence;
 
 use checkers::Anomaly;
-use explorer::{AnyScenario, CaseOptions, Replayed, Repro, Scenario, repro, story};
+use explorer::{AnyScenario, CaseOptions, Drafts, Finding, Replayed, Scenario, repro, story};
 use std::borrow::Cow;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
+use world::Seed;
 
 /// The settings of [`fuzz_with`].
 #[derive(Clone, Debug, Default)]
@@ -110,7 +111,7 @@ fn run(scenario: &dyn AnyScenario, bytes: &[u8], options: &FuzzOptions) -> Resul
     };
     let name = scenario.name();
     let headline = format!("{name}   VIOLATED   {anomaly}");
-    let unsaved = |why: String| format!("{headline}\n  unsaved  {why}");
+    let unsaved = |why| format!("{headline}\n  unsaved  {why}");
     let nondeterminism = || {
         format!(
             "{name}   NONDETERMINISM   an input fails ({anomaly}), but runs differently when run \
@@ -125,24 +126,25 @@ fn run(scenario: &dyn AnyScenario, bytes: &[u8], options: &FuzzOptions) -> Resul
     // Save the case before shrinking it. That can take a minute, and libFuzzer keeps no artifact
     // when it is interrupted.
     let case = scenario.bytes_text(bytes, narrow).map_err(unsaved)?;
-    let case: toml::Table = case.parse().map_err(|error| unsaved(format!("{error}")))?;
-    let unshrunk = Repro::open(anomaly, outcome.digest, case).to_text().map_err(unsaved)?;
+    let (digest, signature) = (outcome.digest, anomaly.signature());
+    let finding =
+        Finding { index: 0, seed: Seed(0), digest, anomaly: anomaly.clone(), count: 1, case };
     let package = package();
+    let root = repro_root(&package, options);
+    // One repro per signature is enough, if it still fails.
     let mutant = narrow.mutant.as_ref().map(ToString::to_string);
-    let folder = repro::folder(&repro_root(&package, options), &name, mutant.as_deref());
-    let draft = save_new(&folder, &unshrunk).ok();
+    let mut stale = repro::below(&repro::folder(&root, &name, mutant.as_deref()));
+    stale.retain(|it| !repro::read(it).is_ok_and(|text| reproduces(scenario, &text, &signature)));
+    let on_heap = CaseOptions { engine: None, ..narrow.clone() };
+    let drafts = Drafts::new(&root, &name, &on_heap).despite(stale);
+    let _retried_after_shrinking = drafts.save(&finding);
     eprintln!("{name}: an input fails, shrinking its case");
 
-    let remove_draft = || {
-        if let Some(draft) = draft.as_ref().filter(|draft| has_text(draft, &unshrunk)) {
-            let _removed = fs::remove_file(draft);
-        }
-    };
     let exhibit = scenario.exhibit_bytes(bytes, narrow);
     let Some(exhibit) =
         exhibit.filter(|it| reproduces(scenario, &it.repro, &it.anomaly.signature()))
     else {
-        remove_draft();
+        drafts.clear();
         return Err(nondeterminism());
     };
     let mut lines = vec![
@@ -156,18 +158,9 @@ fn run(scenario: &dyn AnyScenario, bytes: &[u8], options: &FuzzOptions) -> Resul
     ];
     lines.extend(exhibit.story.iter().cloned());
 
-    // One repro per signature is enough, if it still fails.
-    let signature = exhibit.anomaly.signature();
-    let known = repro::below(&folder).into_iter().find(|path| {
-        Some(path) != draft.as_ref()
-            && repro::read(path).is_ok_and(|text| reproduces(scenario, &text, &signature))
-    });
-    let saved = known.map_or_else(|| save_new(&folder, &exhibit.repro), Ok);
+    let saved = drafts.replace(&exhibit);
     match &saved {
         Ok(path) => {
-            if Some(path) != draft.as_ref() {
-                remove_draft();
-            }
             let shown = path.strip_prefix(&package).unwrap_or(path).to_string_lossy();
             lines.push(match exhibit.is_saved_as(path) {
                 true => format!("  saved    {shown}"),
@@ -193,16 +186,6 @@ fn reproduces(scenario: &dyn AnyScenario, text: &str, signature: &str) -> bool {
             replay.replayed == Replayed::Reproduces
                 && anomaly.is_some_and(|anomaly| anomaly.signature() == signature)
         })
-}
-
-/// Saves a repro unless its file exists, so that an edited status is never overwritten.
-fn save_new(folder: &Path, text: &str) -> Result<PathBuf, repro::ReproError> {
-    let path = folder.join(format!("{}.toml", repro::id(text)));
-    if path.is_file() { Ok(path) } else { repro::write(&path, text) }
-}
-
-fn has_text(path: &Path, text: &str) -> bool {
-    repro::read(path).is_ok_and(|saved| saved == text)
 }
 
 /// Returns the directory of the package under test: the nearest one that is not a fuzz package.

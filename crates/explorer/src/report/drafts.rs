@@ -132,7 +132,9 @@ impl Drafts {
         let Some(draft) = self.saved().get(&signature).cloned() else {
             return repro::keep_unless(&self.folder, &exhibit.repro, &self.stale);
         };
-        let saved = repro::save(&self.folder, &exhibit.repro)?;
+        // The shrunk case may be one that is marked as fixed, which must keep its status.
+        let stale = [&self.stale[..], std::slice::from_ref(&draft)].concat();
+        let saved = repro::keep_unless(&self.folder, &exhibit.repro, &stale)?;
         self.saved().remove(&signature);
         if saved != draft {
             self.remove(&draft);
