@@ -18,8 +18,14 @@ const PROT_WRITE: i32 = 2;
 /// Where fixed and position-independent executables may be.
 const AREAS: [Range<usize>; 2] = [0..1 << 38, 0x5555_0000_0000..0x5600_0000_0000];
 
-fuzz_target!(|bytes: &[u8]| {
-    let Some((steps, _entry)) = kernel::plan_executable(bytes) else { return };
+/// A loader that refuses everything would pass without this.
+fn check_seeds() {
+    assert!(kernel::plan_executable(include_bytes!("../corpus/elf/fixed")).is_some());
+    assert!(kernel::plan_executable(include_bytes!("../corpus/elf/relocatable")).is_some());
+}
+
+fuzz_target!(init: check_seeds(), |bytes: &[u8]| {
+    let Some(steps) = kernel::plan_executable(bytes) else { return };
     let mut writable = 0..0;
     for step in &steps {
         match step {

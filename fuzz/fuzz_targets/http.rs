@@ -6,6 +6,7 @@
 //!
 //! The first byte is the size of the pieces in which the rest arrives. Nothing may panic, the
 //! requests must not depend on that size, and each must be one whole request when sent again.
+//! The same bytes must also make no difference as the body of a valid request.
 
 #![no_main]
 
@@ -27,10 +28,24 @@ fn split(bytes: &[u8], size: usize) -> Result<Vec<Vec<u8>>, &'static str> {
     Ok(requests)
 }
 
+/// Returns two requests with this body: one with its length, and one in chunks of `size`.
+fn requests_with(body: &[u8], size: usize) -> Vec<Vec<u8>> {
+    let head = format!("POST / HTTP/1.1\r\nContent-Length: {}\r\n\r\n", body.len());
+    let mut chunked = b"PUT / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n".to_vec();
+    for chunk in body.chunks(size).chain([&[][..]]) {
+        chunked.extend([format!("{:x}\r\n", chunk.len()).as_bytes(), chunk, b"\r\n"].concat());
+    }
+    vec![chunked, [head.as_bytes(), body].concat()]
+}
+
 fuzz_target!(|bytes: &[u8]| {
     let Some((size, stream)) = bytes.split_first() else { return };
+    let size = usize::from(*size) + 1;
+    let requests = requests_with(stream, size);
+    assert_eq!(split(&requests.concat(), usize::MAX), Ok(requests));
+
     let whole = split(stream, usize::MAX);
-    assert_eq!(split(stream, usize::from(*size) + 1), whole);
+    assert_eq!(split(stream, size), whole);
     for request in whole.into_iter().flatten() {
         assert_eq!(split(&request, usize::MAX), Ok(vec![request]));
     }

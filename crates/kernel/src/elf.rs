@@ -58,13 +58,12 @@ pub enum LoadStep {
     Clear(Range<usize>),
 }
 
-/// Returns the steps that load an executable and its entry point, or `None` if it is refused. This
-/// is the entry point of the fuzz target `elf`.
-pub fn plan_executable(bytes: &[u8]) -> Option<(Vec<LoadStep>, usize)> {
+/// Returns the steps that load an executable, or `None` if it is refused. This is the entry point of
+/// the fuzz target `elf`.
+pub fn plan_executable(bytes: &[u8]) -> Option<Vec<LoadStep>> {
     let mut file = File::default();
     file.apply(&Write::Data { offset: 0, bytes: bytes.to_vec() });
-    let (steps, loaded) = Elf::parse(&mut file).ok()?.plan(EXECUTABLE);
-    Some((steps, loaded.entry))
+    Some(Elf::parse(&mut file).ok()?.plan(EXECUTABLE).0)
 }
 
 fn read_exact(file: &File, offset: usize, len: usize) -> SysResult<Vec<u8>> {
