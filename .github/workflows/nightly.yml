@@ -40,8 +40,6 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-          # That check builds an earlier commit, so it needs the whole history.
-          fetch-depth: ${{ matrix.check == 'aimed' && '0' || '1' }}
       - name: Install the toolchain
         run: |
           rustup toolchain install "$TOOLCHAIN" --profile minimal --component clippy,rustfmt
