@@ -84,7 +84,7 @@ impl Campaign<'_> {
         if !checks.is_empty() {
             lines.push(format!("  checked  {}", checks.join(", ")));
         }
-        if totals.faults_end > 0 && self.options.client_kind.is_system() {
+        if totals.last_fault > 0 && totals.faults_end > 0 && self.options.client_kind.is_system() {
             let [last, end] = [totals.last_fault, totals.faults_end].map(|it| it as f64 / 1e9);
             lines.push(format!(
                 "  faults   began up to {last:.1} s into a case, and had ended by {end:.1} s; \

@@ -18,8 +18,9 @@ use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use world::Seed;
 use world::parts::{AnyKind, ServiceKind};
 
-/// The record of one case.
+/// The record of one case. Shards store it, and those of earlier releases lack the newer fields.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub(crate) struct Evidence {
     pub(crate) facts: BTreeSet<Fact>,
     /// For each kind of operation, the number of attempts and of successes.
@@ -31,7 +32,6 @@ pub(crate) struct Evidence {
     /// When the last generated fault ended, in nanoseconds.
     pub(crate) faults_end: u64,
     /// When the last fault was injected.
-    #[serde(default)]
     pub(crate) last_fault: u64,
     pub(crate) answers: Answers,
 }

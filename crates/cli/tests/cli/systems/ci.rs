@@ -1,8 +1,9 @@
 //! What a team's CI needs: shards, JUnit XML, and the shell's variables.
 
 use super::Project;
-use crate::common::{files, json, run, tribunal};
+use crate::common::{copy, files, json, run, tribunal};
 use std::fs;
+use std::path::Path;
 
 /// Passes unless a random byte is below this.
 fn with_odds(byte: u8) -> Project {
@@ -48,6 +49,22 @@ fn the_shards_of_another_release_merge_unless_they_are_mixed() {
     project.expect("merge 1.jsonl 2.jsonl", 65, &["\"0.0.1\", but the other shards"]);
     project.edit("1.jsonl", own, r#""tribunal":"0.0.1","#);
     project.expect("merge 1.jsonl 2.jsonl", 0, &["HOLDS"]);
+}
+
+#[test]
+fn the_shards_that_bc6f03a5_wrote_still_merge() {
+    let project = Project::empty();
+    copy(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/shards-bc6f03a5"), project.0.path());
+    // The digests are those of that release's own `merge`.
+    for (name, cases, digest) in
+        [("system", 16, "ef2ac5659e13b8f1"), ("register", 200, "4bf637d9a22d5b4b")]
+    {
+        let merged = project.run(&format!("merge {name}-1.jsonl {name}-2.jsonl --json")).exits(0);
+        let report = &json(&merged)[0];
+        assert_eq!((&report["cases"], &report["digest"]), (&cases.into(), &digest.into()));
+    }
+    project.expect("explore register --seeds 200 --shard 2/2 --out new.jsonl", 0, &[]);
+    project.expect("merge register-1.jsonl new.jsonl", 65, &["other shards by \"0.1.0\""]);
 }
 
 #[test]
