@@ -1,7 +1,5 @@
 # Checks that search cases which nobody has tried.
 
-has_nightly() { RUSTUP_AUTO_INSTALL=0 cargo +nightly --version >/dev/null 2>&1; }
-
 # Prints a campaign's unexpected violations from its JSON lines: as table rows, or with `saved` as the
 # paths of their repros. Truncated lines are skipped.
 unexpected() {
@@ -94,8 +92,8 @@ campaigns() {
 }
 
 # Runs one fuzz target. AddressSanitizer is off: the targets run almost no unsafe code of ours, and it
-# makes them three times as slow. libFuzzer's exit code is the same for a finding and a failed start, so
-# its artifacts are used to tell them apart.
+# makes them three times as slow and needs a nightly compiler. libFuzzer's exit code is the same for a
+# finding and a failed start, so its artifacts are used to tell them apart.
 fuzz() {
   local target=$1 seconds=$2 log=$out/fuzz/$1.log code input finds
   local corpora=("target/fuzz-corpus/$target") # new inputs go to the first, not into the tree
@@ -103,7 +101,7 @@ fuzz() {
   printf '== fuzz %s, %s s\n' "$target" "$seconds"
   mkdir -p "$out/fuzz/$target" "${corpora[0]}"
   # The timeout for one input allows a minute for shrinking.
-  FUZZ_REPROS=$out/repros cargo +nightly fuzz run --sanitizer none "$target" "${corpora[@]}" -- \
+  FUZZ_REPROS=$out/repros cargo fuzz run --sanitizer none "$target" "${corpora[@]}" -- \
     -max_total_time="$seconds" -timeout=180 -artifact_prefix="$out/fuzz/$target/" >"$log" 2>&1
   code=$?
   fuzzed+=("\`$target\`: $(grep -E '^Done [0-9]+ runs' "$log" || echo "stopped early")")
@@ -112,7 +110,7 @@ fuzz() {
   for input in "$out/fuzz/$target"/*; do
     [ -f "$input" ] || continue
     finds=$((finds + 1))
-    found+=("| fuzz target \`$target\` | | | $(basename "$input") | \`cargo +nightly fuzz run --sanitizer none $target $input\` |")
+    found+=("| fuzz target \`$target\` | | | $(basename "$input") | \`cargo fuzz run --sanitizer none $target $input\` |")
   done
   [ $finds -gt 0 ] || broken+=("fuzz target \`$target\` exited with code $code and left no input: see \`fuzz/$target.log\`")
 }
@@ -125,15 +123,12 @@ build() {
   "$@" >"$log" 2>&1
 }
 
-# Builds the fuzz targets if the toolchain allows it, and installs cargo-fuzz if necessary.
+# Builds the fuzz targets, and installs cargo-fuzz if necessary.
 fuzz_ready() {
-  if ! has_nightly; then
-    skip_part 'fuzzing needs the nightly toolchain'
-    skipped+=("fuzzing: no nightly toolchain (rustup toolchain install nightly)") && return 1
-  elif ! cargo fuzz --version >/dev/null 2>&1 &&
+  if ! cargo fuzz --version >/dev/null 2>&1 &&
     ! build fuzz/install.log cargo install cargo-fuzz --locked; then
     broken+=("cargo-fuzz could not be installed: see \`fuzz/install.log\`") && return 1
-  elif ! build fuzz/build.log cargo +nightly fuzz build --sanitizer none; then
+  elif ! build fuzz/build.log cargo fuzz build --sanitizer none; then
     broken+=("the fuzz targets do not build: see \`fuzz/build.log\`") && return 1
   fi
 }
@@ -161,7 +156,6 @@ report() {
   section 'Saved cases' "${cases[@]/%/\`}"
   section 'Inconclusive' "${vacuous[@]}"
   section 'Tool errors' "${broken[@]}"
-  section 'Skipped' "${skipped[@]}"
   section 'Searched' "${searched[@]}" "${fuzzed[@]}"
 }
 
@@ -179,7 +173,6 @@ report() {
 # usage error · 70 a tool failed · 74 DIR is not writable. 1 takes precedence over 70, and 70 over 2.
 check_seeds() {
   provision apt-get install jq
-  provision rustup toolchain install nightly --profile minimal
   need jq
   set +e # a failure goes into the report
 
@@ -197,7 +190,7 @@ check_seeds() {
   mkdir -p "$out/repros" "$out/fuzz" || exit 74
 
   # The lines of the report's sections.
-  found=() searched=() fuzzed=() vacuous=() broken=() skipped=()
+  found=() searched=() fuzzed=() vacuous=() broken=()
   began=$(date -u +%Y-%m-%dT%H:%M:%SZ)
   if build build.log cargo build --profile campaign --bin tribunal --features cli/real --locked; then
     search=$((minutes * 60)) each=0
@@ -229,16 +222,14 @@ check_seeds() {
 check_fuzz_canary() {
   local seconds=${1:-60} began repro
   [[ $seconds =~ ^[1-9][0-9]{0,3}$ ]] || fail "SECONDS takes a number from 1 to 9999, not $seconds" 64
-  provision rustup toolchain install nightly --profile minimal
   cargo fuzz --version >/dev/null 2>&1 || provision cargo install cargo-fuzz --locked
-  has_nightly || skip 'needs the nightly toolchain'
   need cargo-fuzz
   mkdir "$work/corpus"
 
-  cargo +nightly fuzz build --sanitizer none --no-default-features --features broken case || exit 70
+  cargo fuzz build --sanitizer none --no-default-features --features broken case || exit 70
   began=$SECONDS
   export FUZZ_REPROS=$work/repros
-  if cargo +nightly fuzz run --sanitizer none --no-default-features --features broken case \
+  if cargo fuzz run --sanitizer none --no-default-features --features broken case \
     "$work/corpus" fuzz/corpus/case -- -max_total_time="$seconds" -artifact_prefix="$work/" >"$work/log" 2>&1; then
     tail -5 "$work/log"
     fail "the planted bug was not found in $seconds s"

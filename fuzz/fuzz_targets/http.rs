@@ -1,7 +1,7 @@
 //! Fuzzes the splitter that finds the HTTP requests which `duplicate` repeats.
 //!
 //! ```console
-//! $ cargo +nightly fuzz run --no-default-features http -- -max_total_time=60
+//! $ cargo fuzz run -s none --no-default-features http -- -max_total_time=60
 //! ```
 //!
 //! The first byte is the size of the pieces in which the rest arrives. Nothing may panic, the

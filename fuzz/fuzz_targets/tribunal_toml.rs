@@ -2,7 +2,7 @@
 //! that names it. No command of the file runs, and no Compose file is read.
 //!
 //! ```console
-//! $ cargo +nightly fuzz run --no-default-features --features systems tribunal_toml
+//! $ cargo fuzz run -s none --no-default-features --features systems tribunal_toml
 //! ```
 
 #![no_main]
