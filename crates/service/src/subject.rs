@@ -2,6 +2,7 @@
 
 use crate::evidence::rules::{Campaign, Reason};
 use crate::evidence::{Count, Entries, Fact, Totals};
+use crate::execution::mask_secrets;
 use crate::report;
 use crate::scenario::Service;
 use explorer::page::Inside;
@@ -91,7 +92,18 @@ impl<'a> Trials<'a> {
     }
 
     fn fitted(&self, case: &SavedCase) -> SavedCase {
-        self.fit(case).map_or_else(|| case.clone(), |(fitted, _)| fitted)
+        let case = self.masked(case);
+        self.fit(&case).map_or(case, |(fitted, _)| fitted)
+    }
+
+    /// Masks the secrets in a case's signature, which earlier releases saved as it was.
+    fn masked(&self, case: &SavedCase) -> SavedCase {
+        let file = case.text.parse::<toml::Table>().unwrap_or_default();
+        let signature = file.get("signature").and_then(toml::Value::as_str).unwrap_or_default();
+        let masked = mask_secrets(&self.service.options, signature);
+        let line = |signature: &str| format!("\nsignature = {}", toml::Value::from(signature));
+        let text = case.text.replacen(&line(signature), &line(&masked), 1);
+        SavedCase { text, path: case.path.clone() }
     }
 }
 
@@ -224,6 +236,7 @@ impl Cases for Trials<'_> {
     }
 
     fn check(&self, case: &SavedCase, once: bool, limit: usize) -> Result<Checked, Error> {
+        let case = &self.masked(case);
         let Some((fitted, has_lost)) = self.fit(case) else {
             return self.on.check(case, once, limit);
         };

@@ -6,7 +6,7 @@ use crate::{containers, maelstrom, shell, validate, workload};
 use explorer::subject::{Error, Subject};
 use explorer::{Budget, CaseOptions, Verdict, signature};
 use runner::Settings;
-use service::driver::{Driver, Fact, set_project_root};
+use service::driver::{Driver, Fact, mask_secrets, set_project_root};
 use service::{ClientKind, Limits, NAME_FAULTS, Options, Trial, Trials};
 use std::collections::BTreeSet;
 use std::io;
@@ -99,21 +99,18 @@ impl runner::Test for Test {
         let known = file.iter().flat_map(|it| &it.ignore);
         let except = known.map(|it| signature::pattern(it.signature.get_ref(), &it.message));
         // Failures are masked before they are compared with the patterns.
-        let mask = |pattern: String| {
-            let passed = file
-                .iter()
-                .flat_map(|it| it.passed.iter().chain(&it.composed.secrets))
-                .filter(|it| it.1.len() >= 6);
-            let masked = passed
-                .fold(pattern.clone(), |it, (name, value)| it.replace(value, &format!("${name}")));
-            BTreeSet::from([pattern, masked])
-        };
-        let except = except.flat_map(mask);
+        let options = file.map(options).unwrap_or_default();
+        let mask = |pattern: &str| mask_secrets(&options, pattern);
+        let except = except.flat_map(|pattern| BTreeSet::from([mask(&pattern), pattern]));
         let expected = file.map_or(&Expected::Holds, |it| &it.expected);
         Settings {
             budget: Budget { except: except.collect(), ..Budget::seeds(seeds) },
             expects_pass: *expected == Expected::Holds,
-            expected: if let Expected::Violated(it) = expected { it.clone() } else { None },
+            expected: if let Expected::Violated(it) = expected {
+                it.as_deref().map(mask)
+            } else {
+                None
+            },
             shrinks: file.and_then(|it| it.shrink).unwrap_or(true),
             seed: None,
             saved: shell::project().join("tests/repros"),

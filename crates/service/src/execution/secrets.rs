@@ -23,6 +23,11 @@ const UNIQUE_LEN: usize = 12;
 /// The secrets of this process's trial.
 pub(super) static SECRETS: LazyLock<Secrets> = LazyLock::new(|| Secrets::new(&options::current()));
 
+/// Masks a text as a run with these options would.
+pub fn mask_secrets(options: &Options, text: &str) -> String {
+    Secrets::new(options).masked(text)
+}
+
 pub(super) struct Secrets {
     values: Vec<Secret>,
     hosts: &'static [&'static str],

@@ -69,3 +69,17 @@ fn the_name_of_a_machine_is_no_secret() {
     let ran = run(project.command("test").env("HOST", "database")).exits(1);
     assert!(ran.out.contains("service / ended / database, status 3"), "{}", ran.out);
 }
+
+#[test]
+fn a_signature_from_before_masking_still_matches() {
+    let project = Project::of_client("assert always true true false 'no orders are lost'", "");
+    project.set("pass_env = ['NAME']");
+    let with_name = |line: &str| run(project.command(line).env("NAME", "orders"));
+    with_name("test").exits(1);
+    let saved = files(&project.path("tests")).remove(0);
+    project.edit(saved.to_str().expect("a path"), "$NAME", "orders");
+    let id = saved.file_stem().and_then(|it| it.to_str()).expect("an id");
+    with_name(&format!("replay {id}")).exits(1);
+    project.set("expected = 'assertion / no orders are lost'");
+    with_name("test").exits(0);
+}
