@@ -81,7 +81,7 @@ impl Conclusion<'_> {
     /// Describes how two runs of one case have differed, if they have.
     fn nondeterminism(&self) -> Option<String> {
         if let Some(Broken::Nondeterminism { seed, event }) = &self.explored.report.broken {
-            return Some(format!("two runs of seed {seed} differ at {event}"));
+            return Some(format!("two runs of seed {seed} differ: {event}"));
         }
         let differs = |case: &&Replayed| case.replay.iter().any(|it| it.is_nondeterministic());
         self.explored.replayed.iter().find(differs)?.problem()

@@ -2,9 +2,10 @@
 
 use super::test::shards::SystemResult;
 use super::{explore, test};
-use crate::exit::Failure;
+use crate::exit::{Failure, NONDETERMINISM};
 use crate::report::shards::{ShardResult as _, Shards};
 use crate::resolve::scenarios::Registry;
+use crate::terminal::print::note;
 use clap::Args;
 use std::path::PathBuf;
 
@@ -31,8 +32,13 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
             return Err(Failure::usage(format!("--out would overwrite {file}, which merge reads")));
         }
     }
-    if SystemResult::is_in(&arguments.files) {
-        return test::merge(Shards::read(&arguments.files)?, &arguments.output);
+    let merged = if SystemResult::is_in(&arguments.files) {
+        test::merge(Shards::read(&arguments.files)?, &arguments.output)
+    } else {
+        explore::merge(registry, Shards::read(&arguments.files)?, arguments.output.clone())
+    };
+    if let Ok(NONDETERMINISM) | Err(Failure { code: NONDETERMINISM, .. }) = merged {
+        note!("tribunal: if the shards ran other programs or another release, run them again");
     }
-    explore::merge(registry, Shards::read(&arguments.files)?, arguments.output.clone())
+    merged
 }

@@ -45,7 +45,12 @@ pub(crate) trait ShardResult: Serialize + DeserializeOwned {
 
     fn checksum(&self) -> String;
 
-    /// Checks that two results can belong to the same search.
+    /// Returns the scenario, if the command can search several.
+    fn scenario(&self) -> Option<&str> {
+        None
+    }
+
+    /// Checks that two results for one scenario can belong to the same search.
     fn check_consistent(&self, other: &Self) -> Result<(), String>;
 
     /// Returns the JSON line.
@@ -114,8 +119,12 @@ impl<T: ShardResult> Shards<T> {
 
     /// Adds a line's result, if it has one.
     fn add(&mut self, line: &Value) -> Result<(), String> {
-        if line["kind"] != T::KIND {
-            return Ok(());
+        match line["kind"].as_str() {
+            Some(kind) if kind == T::KIND => {}
+            Some(kind) if kind.ends_with("share") => {
+                return Err(format!("expected only shards of `{}`", T::COMMAND));
+            }
+            _ => return Ok(()),
         }
         let invalid = |error| format!("not a shard's result: {error}");
         let Header { tribunal, arguments, checksum } =
@@ -135,12 +144,18 @@ impl<T: ShardResult> Shards<T> {
             let (own, others) = (Self::command(&arguments), Self::command(&self.arguments));
             return Err(format!("this shard ran `{own}`, but the others ran `{others}`"));
         }
-        for other in &self.results {
+        for other in self.results.iter().filter(|it| it.scenario() == result.scenario()) {
             let (this, that) = (result.shard(), other.shard());
             if this.of() != that.of() {
                 return Err(format!("this is shard {this}, but another file has shard {that}"));
             }
             result.check_consistent(other)?;
+            let twice = this == that && !result.is_interrupted() && !other.is_interrupted();
+            if twice && checksum != other.checksum() {
+                return Err(format!(
+                    "another file has a different result for shard {this}: name only one"
+                ));
+            }
         }
         self.results.push(result);
         Ok(())
@@ -200,18 +215,16 @@ impl ShardResult for ScenarioResult {
         repro::id(&serde_json::to_string(&self.share).unwrap_or_default())
     }
 
+    fn scenario(&self) -> Option<&str> {
+        Some(&self.scenario)
+    }
+
     fn check_consistent(&self, other: &Self) -> Result<(), String> {
-        let (this, that) = (self.shard(), other.shard());
-        let twice = this == that && !self.is_interrupted() && !other.is_interrupted();
-        if self.scenario != other.scenario {
-            Ok(())
-        } else if self.share.fingerprint != other.share.fingerprint {
-            Err(format!("cases ran differently in shards {this} and {that}: use one build for all"))
-        } else if twice && self.checksum() != other.checksum() {
-            Err(format!("another file has a different result for shard {this}: name only one"))
-        } else {
-            Ok(())
+        if self.share.fingerprint == other.share.fingerprint {
+            return Ok(());
         }
+        let (this, that) = (self.shard(), other.shard());
+        Err(format!("cases ran differently in shards {this} and {that}: use one build for all"))
     }
 }
 

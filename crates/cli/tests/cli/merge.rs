@@ -90,6 +90,17 @@ fn a_shard_is_merged_only_as_it_was_written() {
     assert!(empty.contains("no cases") && !empty.contains("UNKNOWN"), "{empty}");
 }
 
+/// Earlier releases did not take the first part of a signature for a pattern.
+#[test]
+fn a_shard_that_stopped_at_a_failure_which_is_now_ignored_does_not_hold() {
+    let dir = scratch_dir("stopped-shard");
+    let flags = "--except none --no-shrink --shard 1/1 --out 1";
+    typed(&format!("explore naive::lock_redis --seeds 400 {flags}"), &dir).exits(1);
+    let shard = std::fs::read_to_string(dir.join("1")).expect("a result");
+    std::fs::write(dir.join("1"), shard.replace("\"none\"", "\"lock\"")).expect("a file");
+    typed("merge 1", &dir).exits(2).mentions(&["shard 1/1 stopped at an ignored failure"]);
+}
+
 /// Runs the commands of each file in `examples/many-machines` locally, one shard at a time.
 #[cfg(unix)]
 #[test]

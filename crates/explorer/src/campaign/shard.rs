@@ -137,7 +137,7 @@ pub fn merge(
     if !missing.is_empty() {
         return Err(missing);
     }
-    let (mut total, mut digest) = (Stats::default(), None);
+    let (mut total, mut digest, mut cut_short) = (Stats::default(), None, Vec::new());
     for share in of.all().filter_map(whole) {
         // A shard that stopped at its first violation ends the campaign.
         if total.last {
@@ -146,8 +146,15 @@ pub fn merge(
         let later = share.digests.iter().copied();
         digest = digest.into_iter().chain(later).reduce(mix);
         total.append(share.stats.clone());
+        // An earlier release may have stopped at a failure that this one ignores.
+        if total.last && !total.has_failure(budget) {
+            total.last = false;
+            let shard = share.shard;
+            cut_short.push(format!("shard {shard} stopped at an ignored failure: run it again"));
+        }
     }
     total.digest = digest.unwrap_or_default();
-    let scenario = scenario.erased();
-    Ok(total.report(scenario, budget, Duration::ZERO, false))
+    let mut report = total.report(scenario.erased(), budget, Duration::ZERO, false);
+    report.vacuous.splice(..0, cut_short);
+    Ok(report)
 }

@@ -210,6 +210,11 @@ impl Stats {
         self.last |= later.last;
     }
 
+    /// Returns whether a case has failed in a way that `budget` does not ignore.
+    pub(super) fn has_failure(&self, budget: &Budget) -> bool {
+        self.broken.is_some() || self.findings.values().any(|it| !budget.excepts(&it.anomaly))
+    }
+
     pub(super) fn report(
         self,
         scenario: &dyn Erased,
