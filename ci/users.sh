@@ -16,6 +16,18 @@ add_program_trial() {
   cp tests/programs/packaged.rs "$1/tests/program.rs"
 }
 
+# Breaks the protocol template, fixes it, and runs the command that the failing test then prints.
+fix_planted_bug() {
+  local report
+  cp src/lib.rs "$work/correct.rs"
+  sed -i 's/cx.force(record)/cx.persist(record)/' src/lib.rs
+  ! CI='' cargo test no_money || fail 'the planted bug was not found'
+  cp "$work/correct.rs" src/lib.rs
+  report=$(cargo test no_money 2>&1) || true
+  grep -o 'cargo run -- \(mark-fixed\|shrink --refit\) [^`]*' <<<"$report" | bash -ex
+  cargo test no_money
+}
+
 # The templates of `tribunal init` and the example services build and pass, also with an installed
 # `tribunal`.
 check_packages() {
@@ -26,6 +38,7 @@ check_packages() {
   "$tribunal" init --tribunal "$root" "$work/my-protocol"
   cp Cargo.lock "$work/my-protocol" # the versions that are built here
   (cd "$work/my-protocol" && time cargo test)
+  (cd "$work/my-protocol" && fix_planted_bug)
   (cd "$work/my-protocol" && time cargo run -- explore --engine madsim --seeds 300 transfers)
 
   for service in own-service own-store own-service-axum payments bore sqlite tonic; do

@@ -22,6 +22,11 @@ pub(crate) const FILE: u8 = 74;
 /// Two runs of one case differ.
 pub(crate) const NONDETERMINISM: u8 = 75;
 
+/// Returns the worse of two verdicts' codes: violated, then unknown, then holds.
+pub(crate) fn worse(one: u8, other: u8) -> u8 {
+    if one == VIOLATED || other == HOLDS { one } else { other }
+}
+
 /// An error that ends a command, with its exit code.
 #[derive(Debug)]
 pub(crate) struct Failure {

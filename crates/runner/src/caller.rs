@@ -49,14 +49,14 @@ impl Caller {
     }
 
     /// Returns the words that start the command line.
-    fn program(&self) -> String {
+    pub(crate) fn program(&self) -> String {
         match self {
-            Self::Scenario(_) => {
+            Self::Scenario(_) if self.has_commands() => {
                 let flags: String =
                     invocation::build_flags().into_iter().map(|it| it + " ").collect();
                 format!("cargo run {flags}--")
             }
-            Self::Test { .. } => "tribunal".to_owned(),
+            Self::Scenario(_) | Self::Test { .. } => "tribunal".to_owned(),
             Self::Command { program, .. } => program.clone(),
         }
     }

@@ -213,7 +213,7 @@ fn replay_saved(subject: &dyn Subject, plan: &Plan) -> Explored {
                 print(&format!("{}: replaying {}", caller.title(&name), caller.shown(path)));
             }
             let share = spare.div_ceil(paths.len() - index);
-            let mut case = Replayed::new(subject.cases(), path, caller.shown(path), share);
+            let mut case = Replayed::new(subject.cases(), path, &caller, share);
             case.save_neighbor(&repro::folder(&plan.repros, &name, None), |it| caller.shown(it));
             spare -= case.tried;
             replayed.push(case);

@@ -1,5 +1,6 @@
 //! Replays saved cases in tests, and notices those that no test runs.
 
+use crate::caller::Caller;
 use explorer::printable;
 use explorer::subject::{Cases, Error, MAX_NEIGHBORS, OnEngine, SavedCase};
 use explorer::unclaimed::{self, Sources};
@@ -38,6 +39,8 @@ pub(crate) struct Replayed {
     pub(crate) path: PathBuf,
     /// The path as the user should see it.
     pub(crate) shown: String,
+    /// The words with which the user starts the command line.
+    program: String,
     /// The replay, or why the file cannot be read.
     pub(crate) replay: Result<Replay, Error>,
     /// The number of its neighbors that were tried.
@@ -51,7 +54,7 @@ pub(crate) struct Replayed {
 
 impl Replayed {
     /// Replays a case, and tries at most `neighbors` similar ones if it passes on changed code.
-    pub(crate) fn new(cases: &dyn Cases, path: &Path, shown: String, neighbors: usize) -> Self {
+    pub(crate) fn new(cases: &dyn Cases, path: &Path, caller: &Caller, neighbors: usize) -> Self {
         let case = SavedCase::read(path).map_err(Error::from);
         let checked = case.and_then(|it| cases.check(&it, false, neighbors.min(MAX_NEIGHBORS)));
         let parts =
@@ -63,7 +66,8 @@ impl Replayed {
             false => Replay { events: Vec::new(), ..it },
         };
         let replay = checked.map(|it| light(it.replay));
-        Self { path: path.to_owned(), shown, replay, tried, neighbor, drift }
+        let (shown, program) = (caller.shown(path), caller.program());
+        Self { path: path.to_owned(), shown, program, replay, tried, neighbor, drift }
     }
 
     /// Saves the neighbor that fails in place of a fixed case, and adds its path to the story.
@@ -86,7 +90,7 @@ impl Replayed {
     /// Returns how the case contradicts its status, if it does.
     pub(crate) fn problem(&self) -> Option<String> {
         match &self.replay {
-            Ok(replay) => replay.stands(self.shown.as_ref()).err(),
+            Ok(replay) => replay.stands_for(self.shown.as_ref(), &self.program).err(),
             Err(error) => Some(error.to_string()),
         }
     }
@@ -105,7 +109,7 @@ impl Replayed {
 
 /// Replays a saved case, and checks the result against its status.
 fn check_saved(cases: &dyn Cases, path: &Path) -> Result<(), String> {
-    Replayed::new(cases, path, shown(path), 0).problem_with_story().map_or(Ok(()), Err)
+    Replayed::new(cases, path, &Caller::Scenario(1), 0).problem_with_story().map_or(Ok(()), Err)
 }
 
 fn replay_file(cases: &dyn Cases, path: &Path, once: bool) -> Result<Replay, String> {

@@ -3,7 +3,7 @@
 mod arguments;
 mod test;
 
-use crate::exit::{self, Failure};
+use crate::exit::{self, Failure, worse};
 use crate::report::html::Pages;
 use crate::report::results::Results;
 use crate::report::shards::{ScenarioResult, ShardResult as _, Shards};
@@ -213,7 +213,8 @@ fn run_campaigns(
             print_line(wrap(heading))?;
         }
         let budget = budget(*scenario, arguments, engine);
-        let drafts = Drafts::for_campaign(&root, &scenario.name(), &budget);
+        let drafts =
+            Drafts::for_campaign(&root, &scenario.name(), &budget).despite_stale(*scenario);
         let expected = arguments.mutant.is_some() || scenario.shape().expected != Expected::Holds;
         let live_drafts = Some(&drafts).filter(|_| named || !expected);
         let (report, share, rerun) = match arguments.seed {
@@ -280,11 +281,6 @@ fn run_campaigns(
         note!("tribunal: no case failed with {signature:?}, which --except names");
     }
     Ok(code)
-}
-
-/// Returns the worse of two exit codes: violated, then unknown, then holds.
-fn worse(one: u8, other: u8) -> u8 {
-    if one == exit::VIOLATED || other == exit::HOLDS { one } else { other }
 }
 
 /// Returns a campaign's exit code. If the user named no scenario, the expected verdict counts as

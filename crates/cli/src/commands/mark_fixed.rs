@@ -13,12 +13,18 @@ use std::path::Path;
 #[derive(Args)]
 #[command(after_help = "Examples:\n  tribunal mark-fixed 4f1c")]
 pub(crate) struct Arguments {
-    /// A saved case: its path, or a prefix of its file name
-    repro: String,
+    /// The saved cases: their paths, or prefixes of their file names
+    #[arg(required = true, value_name = "REPRO")]
+    repros: Vec<String>,
 }
 
 pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
-    let mut case = cases::open(registry, &arguments.repro)?;
+    let mut codes = arguments.repros.iter().map(|repro| mark(registry, repro));
+    codes.try_fold(exit::HOLDS, |worst, code| Ok(exit::worse(worst, code?)))
+}
+
+fn mark(registry: &Registry, repro: &str) -> Result<u8, Failure> {
+    let mut case = cases::open(registry, repro)?;
     let (path, original) = (case.saved.path.clone(), case.saved.text.clone());
     let mut drift = None;
     for refits in [false, true] {

@@ -312,6 +312,20 @@ fn control_characters_never_reach_the_terminal() {
     }
 }
 
+#[test]
+fn mark_fixed_takes_several_cases() {
+    let text = fs::read_to_string(GOLDEN).expect("the golden case");
+    let dir = scratch_dir("mark-several");
+    let paths = ["a.toml", "b.toml"].map(|name| dir.join(name));
+    for path in &paths {
+        fs::write(path, text.replace("\"fixed\"", "\"open\"")).expect("a file");
+    }
+    ran(&["mark-fixed", shown(&paths[0]), shown(&paths[1])]).exits(0);
+    for path in &paths {
+        assert!(fs::read_to_string(path).expect("a file").contains("status = \"fixed\""));
+    }
+}
+
 /// If a fault in a passing saved case no longer matches any event, `replay` exits with 2. After
 /// `shrink --refit` has moved the fault, the case passes again.
 #[test]

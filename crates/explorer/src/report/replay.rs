@@ -76,8 +76,14 @@ impl Replay {
     /// # Errors
     /// If the status does not match. The message says what to do.
     pub fn stands(&self, path: &Path) -> Result<(), String> {
+        self.stands_for(path, "tribunal")
+    }
+
+    /// Like [`Replay::stands`], for a user who starts the command line with `program`.
+    #[doc(hidden)]
+    pub fn stands_for(&self, path: &Path, program: &str) -> Result<(), String> {
         let shown = path.display();
-        let mark = format!("If you have fixed its bug, run `tribunal mark-fixed {shown}`");
+        let mark = format!("If you have fixed its bug, run `{program} mark-fixed {shown}`");
         match (self.status, &self.replayed) {
             (_, Replayed::Drifted(why)) if self.is_nondeterministic() => {
                 Err(format!("{shown}: {why}"))
@@ -90,7 +96,7 @@ impl Replay {
                 Err(format!("{shown}: fixed, but it fails: {}", self.outcome.verdict))
             }
             (_, Replayed::Drifted(why)) => Err(format!(
-                "{shown}: drifted: {why}; `tribunal shrink --refit {shown}` refits its faults"
+                "{shown}: drifted: {why}; `{program} shrink --refit {shown}` refits its faults"
             )),
         }
     }
