@@ -90,7 +90,11 @@ fn turning_point(why: &Why) -> Vec<String> {
     vec![format!("  decided  {text}")]
 }
 
-fn decisive_events(why: &Why) -> impl Iterator<Item = String> {
-    let events = why.turning.and_then(|it| why.events.get(it.before.events..it.after.events));
-    events.into_iter().flatten().map(|it| format!("             {}", describe(it, &why.names)))
+fn decisive_events(why: &Why) -> Vec<String> {
+    let Some(Turning { before, after }) = why.turning else { return Vec::new() };
+    let line = |prefix, event| format!("             {prefix}{}", describe(event, &why.names));
+    match why.events.get(before.events..after.events).unwrap_or_default() {
+        [] => Vec::from_iter(why.events.get(before.events).map(|it| line("just before: ", it))),
+        events => events.iter().map(|event| line("", event)).collect(),
+    }
 }
