@@ -126,17 +126,13 @@ fn run(scenario: &dyn AnyScenario, bytes: &[u8], options: &FuzzOptions) -> Resul
     // Save the case before shrinking it. That can take a minute, and libFuzzer keeps no artifact
     // when it is interrupted.
     let case = scenario.bytes_text(bytes, narrow).map_err(unsaved)?;
-    let (digest, signature) = (outcome.digest, anomaly.signature());
+    let digest = outcome.digest;
     let finding =
         Finding { index: 0, seed: Seed(0), digest, anomaly: anomaly.clone(), count: 1, case };
     let package = package();
     let root = repro_root(&package, options);
-    // One repro per signature is enough, if it still fails.
-    let mutant = narrow.mutant.as_ref().map(ToString::to_string);
-    let mut stale = repro::below(&repro::folder(&root, &name, mutant.as_deref()));
-    stale.retain(|it| !repro::read(it).is_ok_and(|text| reproduces(scenario, &text, &signature)));
     let on_heap = CaseOptions { engine: None, ..narrow.clone() };
-    let drafts = Drafts::new(&root, &name, &on_heap).despite(stale);
+    let drafts = Drafts::new(&root, &name, &on_heap).despite_stale(scenario);
     let _retried_after_shrinking = drafts.save(&finding);
     eprintln!("{name}: an input fails, shrinking its case");
 

@@ -84,7 +84,7 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
         print_line(&exhibit.repro)?;
     }
     let saved = saved?;
-    if saved != path && saved.parent() == path.parent() {
+    if saved != path && saved.parent() == path.parent() && replay.status == Status::Open {
         print_line(format!("  note     {} is the same failure: delete it", path.display()))?;
     }
     let again = repros::command(&["replay"], &saved);

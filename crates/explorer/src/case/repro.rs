@@ -284,10 +284,22 @@ pub fn folder(root: &Path, scenario: &str, mutant: Option<&str>) -> PathBuf {
 
 /// Writes a repro into a directory, with the repro's id as the file name. Returns the path.
 ///
+/// No repro is overwritten. A file of that name is returned if it has the same case, whatever its
+/// status. If its case has been edited, the new file gets another name.
+///
 /// # Errors
 /// If the directory or the file cannot be written.
 pub fn save(folder: &Path, text: &str) -> Result<PathBuf, ReproError> {
-    write(&folder.join(format!("{}.toml", id(text))), text)
+    let case = |text: &str| text.parse::<toml::Table>().ok()?.remove("case");
+    let mut name = id(text);
+    loop {
+        let path = folder.join(format!("{name}.toml"));
+        match read(&path).ok().and_then(|old| case(&old)) {
+            None => return write(&path, text),
+            old if old == case(text) => return Ok(path),
+            Some(_) => name = id(&name),
+        }
+    }
 }
 
 /// Returns a new temporary name next to `path`, unique among processes and calls.
@@ -353,9 +365,7 @@ pub(crate) fn keep_unless(
         let known = read(path).ok().and_then(|text| identity(&text));
         known.is_some() && known == this
     });
-    let same = folder.join(format!("{}.toml", id(text)));
-    let is_repro = |path: &PathBuf| read(path).is_ok_and(|text| identity(&text).is_some());
-    known.or_else(|| Some(same).filter(is_repro)).map_or_else(|| save(folder, text), Ok)
+    known.map_or_else(|| save(folder, text), Ok)
 }
 
 /// Returns every repro file below a directory, sorted by path. A missing directory has none.

@@ -58,6 +58,7 @@ impl Counterexample {
     /// Returns whether `path` is this case's repro, and not an older one with the same signature.
     pub fn is_saved_as(&self, path: &Path) -> bool {
         path.file_stem().is_some_and(|id| *id == *repro::id(&self.repro))
+            || repro::read(path).is_ok_and(|text| text == self.repro)
     }
 
     /// Records in the repro the flags that find this failure again, from [`SeedToken::flags`].

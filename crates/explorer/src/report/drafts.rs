@@ -2,6 +2,8 @@
 //! case replaces it later.
 
 use super::counterexample::Counterexample;
+use super::replay::Replayed;
+use crate::any::AnyScenario;
 use crate::campaign::{Budget, Finding, SeedToken, campaign_of};
 use crate::case::repro::{self, ReproError};
 use crate::generate::CaseOptions;
@@ -62,6 +64,21 @@ impl Drafts {
         Self { stale, ..self }
     }
 
+    /// Like [`Drafts::despite`], but replays the saved cases to find those. This does nothing on
+    /// other engines than `heap`, where it could take minutes.
+    #[must_use]
+    pub fn despite_stale(self, scenario: &dyn AnyScenario) -> Self {
+        if self.engine.is_some() {
+            return self;
+        }
+        let mut stale = repro::below(&self.folder);
+        stale.retain(|path| {
+            let replay = repro::read(path).and_then(|text| scenario.replay_once(None, path, &text));
+            !replay.is_ok_and(|replay| replay.replayed == Replayed::Reproduces)
+        });
+        self.despite(stale)
+    }
+
     /// Returns the signature and the path of each draft that no shrunk case has replaced.
     pub fn list(&self) -> Vec<(String, PathBuf)> {
         self.saved().iter().map(|(signature, path)| (signature.clone(), path.clone())).collect()
@@ -103,11 +120,10 @@ impl Drafts {
     pub fn save(&self, finding: &Finding) -> Result<PathBuf, ReproError> {
         let text = self.text(finding);
         let text = text.map_err(|reason| ReproError::Text { path: self.folder.clone(), reason })?;
-        let path = self.folder.join(format!("{}.toml", repro::id(&text)));
-        let was_there = path.exists();
+        let earlier = repro::below(&self.folder);
         let kept = repro::keep_unless(&self.folder, &text, &self.stale)?;
-        if kept == path && !was_there {
-            self.saved().insert(finding.anomaly.signature(), path);
+        if !earlier.contains(&kept) {
+            self.saved().insert(finding.anomaly.signature(), kept.clone());
         }
         Ok(kept)
     }
@@ -132,9 +148,7 @@ impl Drafts {
         let Some(draft) = self.saved().get(&signature).cloned() else {
             return repro::keep_unless(&self.folder, &exhibit.repro, &self.stale);
         };
-        // The shrunk case may be one that is marked as fixed, which must keep its status.
-        let stale = [&self.stale[..], std::slice::from_ref(&draft)].concat();
-        let saved = repro::keep_unless(&self.folder, &exhibit.repro, &stale)?;
+        let saved = repro::save(&self.folder, &exhibit.repro)?;
         self.saved().remove(&signature);
         if saved != draft {
             self.remove(&draft);

@@ -39,6 +39,34 @@ fn only_the_merge_judges_the_evidence() {
 }
 
 #[test]
+fn two_results_of_one_shard_must_agree() {
+    let project = Project::of_client("checked", "");
+    project.expect("test --shard 1/1 --out good.jsonl", 0, &[]);
+    project.expect("merge good.jsonl good.jsonl", 0, &["HOLDS"]);
+    project.edit("client.sh", "\nchecked", "\nexit 1");
+    project.expect("test --shard 1/1 --out bad.jsonl", 1, &[]);
+    project.expect("merge good.jsonl bad.jsonl", 65, &["a different result for shard 1/1"]);
+}
+
+#[test]
+fn a_saved_case_that_passes_does_not_stand_for_a_new_failure() {
+    let project = Project::empty();
+    let explore = "explore naive::lock_redis --seeds 400 --no-shrink --repros cases";
+    project.expect(explore, 1, &["  saved  "]);
+    let first = files(&project.path("cases")).remove(0);
+    let mut edited: toml::Table = fs::read_to_string(&first).unwrap().parse().unwrap();
+    for part in ["calls", "faults"] {
+        edited["case"].as_table_mut().expect("a case").remove(part);
+    }
+    fs::write(&first, edited.to_string()).expect("a file");
+
+    project.expect(explore, 1, &["  saved  "]);
+    assert_eq!(fs::read_to_string(&first).expect("a file"), edited.to_string());
+    let second = files(&project.path("cases")).into_iter().find(|it| *it != first);
+    run(tribunal(&["replay"]).arg(second.expect("another case")).current_dir(&project.0)).exits(1);
+}
+
+#[test]
 fn the_shards_of_another_release_merge_unless_they_are_mixed() {
     let project = Project::of_client("checked", "");
     let own = concat!(r#""tribunal":""#, env!("CARGO_PKG_VERSION"), "\",");
