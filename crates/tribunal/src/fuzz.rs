@@ -132,7 +132,7 @@ fn run(scenario: &dyn AnyScenario, bytes: &[u8], options: &FuzzOptions) -> Resul
     let package = package();
     let root = repro_root(&package, options);
     let on_heap = CaseOptions { engine: None, ..narrow.clone() };
-    let drafts = Drafts::new(&root, &name, &on_heap).despite_stale(scenario);
+    let drafts = Drafts::new(&root, &name, &on_heap).despite_stale(scenario.erased());
     let _retried_after_shrinking = drafts.save(&finding);
     eprintln!("{name}: an input fails, shrinking its case");
 

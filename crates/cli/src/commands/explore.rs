@@ -214,7 +214,7 @@ fn run_campaigns(
         }
         let budget = budget(*scenario, arguments, engine);
         let drafts =
-            Drafts::for_campaign(&root, &scenario.name(), &budget).despite_stale(*scenario);
+            Drafts::for_campaign(&root, &scenario.name(), &budget).despite_stale(scenario.erased());
         let expected = arguments.mutant.is_some() || scenario.shape().expected != Expected::Holds;
         let live_drafts = Some(&drafts).filter(|_| named || !expected);
         let (report, share, rerun) = match arguments.seed {
@@ -268,7 +268,9 @@ fn run_campaigns(
         if let Some(pages) = &mut outputs.pages {
             pages.add_scenario(&report);
         }
-        unmatched.retain(|one| !report.known.iter().any(|f| signature::matches(&f.anomaly, one)));
+        unmatched.retain(|one| {
+            !report.known.iter().any(|f| signature::matches_pattern(&f.anomaly, one))
+        });
         code = worse(
             code,
             if is_complete { exit_code(&report, named) } else { shard_exit_code(&report, named) },

@@ -98,7 +98,9 @@ fn a_shard_that_stopped_at_a_failure_which_is_now_ignored_does_not_hold() {
     typed(&format!("explore naive::lock_redis --seeds 400 {flags}"), &dir).exits(1);
     let shard = std::fs::read_to_string(dir.join("1")).expect("a result");
     std::fs::write(dir.join("1"), shard.replace("\"none\"", "\"lock\"")).expect("a file");
-    typed("merge 1", &dir).exits(2).mentions(&["shard 1/1 stopped at an ignored failure"]);
+    let merged = typed("merge 1", &dir).exits(2);
+    assert!(merged.out.contains("shard 1/1 stopped at an ignored failure"), "{}", merged.out);
+    assert!(!merged.err.contains("no case failed"), "{}", merged.err);
 }
 
 /// Runs the commands of each file in `examples/many-machines` locally, one shard at a time.

@@ -2,10 +2,11 @@
 //! case replaces it later.
 
 use super::counterexample::Counterexample;
-use super::replay::Replayed;
-use crate::any::AnyScenario;
+use super::replay::{Replayed, replay};
 use crate::campaign::{Budget, Finding, SeedToken, campaign_of};
+use crate::case::erased::Erased;
 use crate::case::repro::{self, ReproError};
+use crate::case::runner::Runner;
 use crate::generate::CaseOptions;
 use crate::run::engine::Engine;
 use crate::search::Strategy;
@@ -66,15 +67,16 @@ impl Drafts {
 
     /// Like [`Drafts::despite`], but replays the saved cases to find those. This does nothing on
     /// other engines than `heap`, where it could take minutes.
+    #[doc(hidden)]
     #[must_use]
-    pub fn despite_stale(self, scenario: &dyn AnyScenario) -> Self {
+    pub fn despite_stale(self, scenario: &dyn Erased) -> Self {
         if self.engine.is_some() {
             return self;
         }
         let mut stale = repro::below(&self.folder);
         stale.retain(|path| {
-            let replay = repro::read(path).and_then(|text| scenario.replay_once(None, path, &text));
-            !replay.is_ok_and(|replay| replay.replayed == Replayed::Reproduces)
+            let run = |text: String| replay(Runner::new(scenario, None), path, &text, false);
+            !repro::read(path).and_then(run).is_ok_and(|it| it.replayed == Replayed::Reproduces)
         });
         self.despite(stale)
     }
