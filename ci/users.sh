@@ -24,7 +24,7 @@ fix_planted_bug() {
   ! CI='' cargo test no_money || fail 'the planted bug was not found'
   cp "$work/correct.rs" src/lib.rs
   report=$(cargo test no_money 2>&1) || true
-  grep -o 'cargo run -- \(mark-fixed\|shrink --refit\) [^`]*' <<<"$report" | bash -ex
+  grep -o 'cargo run -- mark-fixed [^`]*' <<<"$report" | bash -ex
   cargo test no_money
 }
 

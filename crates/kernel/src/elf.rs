@@ -58,8 +58,8 @@ pub enum LoadStep {
     Clear(Range<usize>),
 }
 
-/// Returns the steps that load an executable, or `None` if it is refused. This is the entry point of
-/// the fuzz target `elf`.
+/// Returns the steps that load an executable, or `None` if it is refused. This is the entry point
+/// of the fuzz target `elf`.
 pub fn plan_executable(bytes: &[u8]) -> Option<Vec<LoadStep>> {
     let mut file = File::default();
     file.apply(&Write::Data { offset: 0, bytes: bytes.to_vec() });
