@@ -216,8 +216,13 @@ library_steps() {
   for file in "$1"/tests/repros/*/*.toml; do
     [ ! -e "$file" ] || echo "finds $target/debug/tribunal replay $file"
   done
-  # A script without Tribunal names the directory of its library.
-  grep -l "\"$1\"" findings/*.py | sed 's|^|/usr/bin/python3 -B |' || true
+  # A script without Tribunal names the directories of its libraries.
+  for file in findings/*.py; do
+    grep -qF "\"$1\"" "$file" || continue
+    grep -oP '"\K(job-queues|locks)/[^"/]+(?=")' "$file" |
+      awk -v own="$1" '$0 != own && !seen[$0]++ { print "findings/install.sh", $0 }'
+    echo "/usr/bin/python3 -B $file"
+  done
   case $1 in
     locks/naive) printf "$target/debug/tribunal test %s\n" "$1"/*.toml ;;
     job-queues/dramatiq) echo try_queue_guide ;;
