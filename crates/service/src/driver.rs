@@ -1,7 +1,7 @@
 //! The controls that a trial from a `tribunal.toml` needs besides [`Trial`].
 
 pub use crate::execution::driver::*;
-pub use crate::execution::mask_secrets;
+pub use crate::execution::mask_signature;
 
 use crate::trial::{Machine, Trial};
 use node::NodeId;

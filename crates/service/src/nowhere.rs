@@ -32,6 +32,10 @@ pub(crate) fn capture_logs() {}
 
 pub(crate) fn hide_outputs(_: Vec<PathBuf>) {}
 
+pub(crate) fn mask_signature(_: &Options, signature: &str) -> String {
+    signature.to_owned()
+}
+
 pub(crate) async fn sleep(_: Duration) {}
 
 pub(crate) fn export_disks() -> (Vec<String>, Vec<u8>) {

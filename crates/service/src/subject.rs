@@ -2,7 +2,7 @@
 
 use crate::evidence::rules::{Campaign, Reason};
 use crate::evidence::{Count, Entries, Fact, Totals};
-use crate::execution::mask_secrets;
+use crate::execution::mask_signature;
 use crate::report;
 use crate::scenario::Service;
 use explorer::page::Inside;
@@ -100,7 +100,7 @@ impl<'a> Trials<'a> {
     fn masked(&self, case: &SavedCase) -> SavedCase {
         let file = case.text.parse::<toml::Table>().unwrap_or_default();
         let signature = file.get("signature").and_then(toml::Value::as_str).unwrap_or_default();
-        let masked = mask_secrets(&self.service.options, signature);
+        let masked = mask_signature(&self.service.options, signature);
         let line = |signature: &str| format!("\nsignature = {}", toml::Value::from(signature));
         let text = case.text.replacen(&line(signature), &line(&masked), 1);
         SavedCase { text, path: case.path.clone() }

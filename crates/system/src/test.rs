@@ -6,7 +6,7 @@ use crate::{containers, maelstrom, shell, validate, workload};
 use explorer::subject::{Error, Subject};
 use explorer::{Budget, CaseOptions, Verdict, signature};
 use runner::Settings;
-use service::driver::{Driver, Fact, mask_secrets, set_project_root};
+use service::driver::{Driver, Fact, mask_signature, set_project_root};
 use service::{ClientKind, Limits, NAME_FAULTS, Options, Trial, Trials};
 use std::collections::BTreeSet;
 use std::io;
@@ -100,7 +100,7 @@ impl runner::Test for Test {
         let except = known.map(|it| signature::pattern(it.signature.get_ref(), &it.message));
         // Failures are masked before they are compared with the patterns.
         let options = file.map(options).unwrap_or_default();
-        let mask = |pattern: &str| mask_secrets(&options, pattern);
+        let mask = |pattern: &str| mask_signature(&options, pattern);
         let except = except.flat_map(|pattern| BTreeSet::from([mask(&pattern), pattern]));
         let expected = file.map_or(&Expected::Holds, |it| &it.expected);
         Settings {

@@ -76,7 +76,7 @@ pub use kernel::exit;
 pub(crate) use kernel::{disable_aslr, fork_each, gaps, hide_outputs};
 pub(crate) use logs::capture_logs;
 pub(crate) use run::{declare, run};
-pub use secrets::mask_secrets;
+pub use secrets::mask_signature;
 pub(crate) use setup::{disk_hashes, export_disks, import_disks, map_disks, store_disks};
 pub(crate) use state::SharedRun;
 pub(crate) use tokio::time::sleep;

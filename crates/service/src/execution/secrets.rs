@@ -23,9 +23,10 @@ const UNIQUE_LEN: usize = 12;
 /// The secrets of this process's trial.
 pub(super) static SECRETS: LazyLock<Secrets> = LazyLock::new(|| Secrets::new(&options::current()));
 
-/// Masks a text as a run with these options would.
-pub fn mask_secrets(options: &Options, text: &str) -> String {
-    Secrets::new(options).masked(text)
+/// Masks a signature as a run with these options would, which leaves the checker's name as it is.
+pub fn mask_signature(options: &Options, signature: &str) -> String {
+    let (checker, rest) = signature.split_at(signature.find(" / ").unwrap_or(signature.len()));
+    checker.to_owned() + &Secrets::new(options).masked(rest)
 }
 
 pub(super) struct Secrets {

@@ -73,8 +73,9 @@ fn the_name_of_a_machine_is_no_secret() {
 #[test]
 fn a_signature_from_before_masking_still_matches() {
     let project = Project::of_client("assert always true true false 'no orders are lost'", "");
-    project.set("pass_env = ['NAME']");
-    let with_name = |line: &str| run(project.command(line).env("NAME", "orders"));
+    project.set("pass_env = ['NAME', 'CHECKER']");
+    let variables = [("NAME", "orders"), ("CHECKER", "assertion")];
+    let with_name = |line: &str| run(project.command(line).envs(variables));
     with_name("test").exits(1);
     let saved = files(&project.path("tests")).remove(0);
     project.edit(saved.to_str().expect("a path"), "$NAME", "orders");
