@@ -251,8 +251,8 @@ impl Cache {
 
     fn check_executable(&self) -> Result<()> {
         #[cfg(target_os = "linux")]
-        if let layers = self.directory("layers")
-            && let Some(mount) = layers.ancestors().find_map(|path| rustix::fs::statvfs(path).ok())
+        if let Some(mount) =
+            self.directory("layers").ancestors().find_map(|path| rustix::fs::statvfs(path).ok())
             && mount.f_flag.contains(rustix::fs::StatVfsMountFlags::NOEXEC)
         {
             bail!(
