@@ -14,7 +14,8 @@ env:
 
 jobs:
   gate:
-    uses: ./.github/workflows/ci.yml
+    # For a workflow, unlike an action, `./` already means this commit and not the checkout.
+    uses: ./.github/workflows/ci.yml # zizmor: ignore[self-repository]
     permissions:
       contents: read # for the checkout
 
