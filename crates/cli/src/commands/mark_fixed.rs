@@ -19,12 +19,13 @@ pub(crate) struct Arguments {
 }
 
 pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
-    let mut codes = arguments.repros.iter().map(|repro| mark(registry, repro));
-    codes.try_fold(exit::HOLDS, |worst, code| Ok(exit::worse(worst, code?)))
+    // All cases are opened first, so that a mistyped name changes no file.
+    let cases = arguments.repros.iter().map(|repro| cases::open(registry, repro));
+    let cases = cases.collect::<Result<Vec<_>, _>>()?;
+    cases.into_iter().try_fold(exit::HOLDS, |worst, case| Ok(exit::worse(worst, mark(case)?)))
 }
 
-fn mark(registry: &Registry, repro: &str) -> Result<u8, Failure> {
-    let mut case = cases::open(registry, repro)?;
+fn mark(mut case: cases::Opened<'_>) -> Result<u8, Failure> {
     let (path, original) = (case.saved.path.clone(), case.saved.text.clone());
     let mut drift = None;
     for refits in [false, true] {

@@ -320,6 +320,9 @@ fn mark_fixed_takes_several_cases() {
     for path in &paths {
         fs::write(path, text.replace("\"fixed\"", "\"open\"")).expect("a file");
     }
+    ran(&["mark-fixed", shown(&paths[0]), shown(&dir.join("c.toml"))]).exits(74);
+    assert!(fs::read_to_string(&paths[0]).expect("a file").contains("status = \"open\""));
+
     ran(&["mark-fixed", shown(&paths[0]), shown(&paths[1])]).exits(0);
     for path in &paths {
         assert!(fs::read_to_string(path).expect("a file").contains("status = \"fixed\""));

@@ -161,13 +161,22 @@ fn a_case_outlives_edits_and_catches_a_regression() {
     project.edit("server.py", "# the fix", "sync('.')");
     project.expect(&format!("shrink --refit {saved}"), 0, &["is unchanged"]);
     assert_eq!(project.text(&saved), open);
-    project.expect(&mark, 0, &["similar cases did not have its failure"]);
+    fs::write(project.path("copy.toml"), &open).expect("a file");
+    project.expect(&format!("{mark} copy.toml"), 0, &["similar cases did not have its failure"]);
+    assert_eq!(project.text("copy.toml"), project.text(&saved));
+    fs::remove_file(project.path("copy.toml")).expect("the copy");
     let unchanged = project.run(&format!("replay {saved}")).exits(0);
     assert!(!unchanged.out.contains("similar"), "{}", unchanged.out);
 
     project.edit("server.py", "sync('.')", "pass");
     project.expect(&once, 1, &["reproduces"]);
     project.expect("test", 1, &["fixed, but it fails again"]);
+
+    // The case is already as small as it gets, so the result must not replace it.
+    let fixed = project.text(&saved);
+    let shrunk = project.run(&format!("shrink {saved}")).exits(1);
+    assert!(!shrunk.out.contains("delete it"), "{}", shrunk.out);
+    assert_eq!(project.text(&saved), fixed);
 }
 
 #[test]
