@@ -49,6 +49,15 @@ fn two_results_of_one_shard_must_agree() {
 }
 
 #[test]
+fn merge_refuses_the_shards_of_a_system_and_a_protocol_together() {
+    let project = Project::of_client("checked", "");
+    project.expect("test --shard 1/2 --out system.jsonl", 0, &[]);
+    project.expect("explore register --seeds 200 --shard 2/2 --out protocol.jsonl", 0, &[]);
+    let refusal = ["protocol.jsonl:1: expected only shards of `test`"];
+    project.expect("merge protocol.jsonl system.jsonl", 65, &refusal);
+}
+
+#[test]
 fn a_saved_case_that_passes_does_not_stand_for_a_new_failure() {
     let project = Project::empty();
     let explore = "explore naive::lock_redis --seeds 400 --no-shrink --repros cases";
