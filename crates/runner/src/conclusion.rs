@@ -186,9 +186,14 @@ impl Conclusion<'_> {
         let Explored { report, caller, .. } = self.explored;
         let (name, open) = (caller.title(&report.scenario), self.explored.open_cases());
         match (self.nondeterminism(), &report.broken) {
-            (Some(how), _) => vec![format!(
-                "{name}   NONDETERMINISM   {how}: `tribunal doctor` looks for the cause"
-            )],
+            (Some(how), _) => {
+                let help = match caller {
+                    // `doctor` reads Rust packages.
+                    Caller::Command { .. } => "see \"When two runs differ\" in docs/guides/ci.md",
+                    _ => "`tribunal doctor` looks for the cause",
+                };
+                vec![format!("{name}   NONDETERMINISM   {how}: {help}")]
+            }
             (_, Some(Broken::File { seed, reason })) => vec![format!(
                 "{name}   an operation of seed {seed} cannot be saved and read back unchanged: \
                  {reason}"
