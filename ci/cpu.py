@@ -16,10 +16,13 @@ WAIT_FOR_CLONES = 0x40000000
 
 ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
 with open(sys.argv[1], "wb") as output:
-    status = subprocess.call(sys.argv[2:], stdout=output, stderr=output)
+    command = subprocess.Popen(sys.argv[2:], stdout=output, stderr=output)
+# Reap orphans at once, as init does. A zombie would look alive to a test that waits for its exit.
 with contextlib.suppress(ChildProcessError):
     while True:
-        os.waitpid(-1, WAIT_FOR_CLONES)
+        pid, status = os.waitpid(-1, WAIT_FOR_CLONES)
+        if pid == command.pid:
+            command.returncode = os.waitstatus_to_exitcode(status)
 usage = resource.getrusage(resource.RUSAGE_CHILDREN)
 print(f"{usage.ru_utime + usage.ru_stime:.3f}")
-sys.exit(status)
+sys.exit(command.returncode)
