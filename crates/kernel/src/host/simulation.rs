@@ -127,12 +127,24 @@ pub(super) fn prepare(config: &Config) {
         libc::mallopt(libc::M_MMAP_THRESHOLD, 32 << 20);
     });
     interpose::keep();
+    resolve_symbols();
     stacks::prepare();
     #[cfg(target_arch = "x86_64")]
     super::traps::prepare(!config.interpose_only);
     #[cfg(not(target_arch = "x86_64"))]
     let _ = config;
     OUT_OF_TIME.store(false, Ordering::Relaxed);
+}
+
+/// Looks up the C functions that threads outside a simulation call while it runs.
+///
+/// A first call runs `dlsym`, whose lock a simulated thread also takes, to register a thread-local
+/// destructor. Contention would cost that thread a `futex` call, and so change the run.
+#[expect(clippy::disallowed_methods, reason = "the time is not used")]
+fn resolve_symbols() {
+    let _ = Instant::now();
+    HAS_EVENT.notify_one(); // the standard library's `syscall`
+    raw::thread_id(); // our own
 }
 
 /// Runs `main` on a new thread. Unlike std's `spawn`, this gives the thread no heap allocation to
