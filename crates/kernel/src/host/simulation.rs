@@ -70,6 +70,9 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 /// Runs `body` as the first thread of a new simulation, on the machine [`Id::TEST`](crate::Id).
 /// All other simulated threads stop for good when it returns.
 ///
+/// The process's other threads must be idle. Virtual time does not wait for a lock that one of them
+/// holds, and even starting a thread takes process-wide locks.
+///
 /// # Errors
 /// If the program makes a call that is not modelled, deadlocks, or exceeds the deadline.
 pub fn simulate<T: Send>(config: Config, body: impl FnOnce() -> T + Send) -> Result<T, Halt> {
