@@ -47,13 +47,19 @@ impl Host {
 }
 
 /// Calls `action` once the host has closed our standard input, however the host ends.
+///
+/// Returns when the watching thread has started. A thread's start takes process-wide locks, which
+/// would delay the threads of a simulation in this process.
 #[expect(clippy::disallowed_methods, reason = "the thread is no part of a run")]
 pub fn on_hangup(action: impl FnOnce() + Send + 'static) {
+    let (starting, started) = std::sync::mpsc::channel::<()>();
     std::thread::spawn(move || {
+        drop(starting);
         if os::wait_for_hangup().is_ok() {
             action();
         }
     });
+    let _disconnected = started.recv();
 }
 
 pub use os::print_to_stdin;
