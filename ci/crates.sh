@@ -41,7 +41,7 @@ tribunal() (
 # The campaign of this row. Its results are JSON lines in $out.jsonl.
 explore() {
   local code=0
-  if $resume && [ -s "$out.jsonl" ]; then return; fi
+  if $resume && grep -qs '"interrupted":false' "$out.jsonl"; then return; fi
   rm -rf "$out" "$out.jsonl"
   tribunal "$package" explore "$scenario" --seeds "$cases" --out "$out.jsonl" --repros "$out" "$@" \
     >"$out.txt" 2>&1 || code=$?
@@ -128,7 +128,7 @@ evidence() {
 # Usage: ci/check crates [--replay | --resume] [PATTERN]
 #
 #   --replay  no campaigns: only build, replay the kept cases, and repeat new bugs without Tribunal
-#   --resume  take the results in target/gallery/results, and run only the campaigns that have none
+#   --resume  run only the campaigns that have no complete result in target/gallery/results
 #   PATTERN   only packages whose name contains this
 #
 # With --replay or a pattern, the table is left as it is.
