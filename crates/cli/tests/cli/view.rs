@@ -13,6 +13,14 @@ fn why_says_what_a_failure_needs_and_which_step_decides_it() {
     assert!(why.lines().count() <= 40, "{why}");
 }
 
+#[test]
+fn why_names_the_next_event_if_the_decisive_step_has_none() {
+    let case = "../../tests/repros/naive/shards_without_epochs/b4b7ed01.toml";
+    let why = run(tribunal(&["why", case]).current_dir(env!("CARGO_MANIFEST_DIR"))).exits(1).out;
+    let next = why.lines().find(|line| line.contains("just before:"));
+    assert!(next.is_some_and(|line| line.contains("Move { range")), "{why}");
+}
+
 /// The files go below the current directory, not into the checkout that built the program.
 #[test]
 #[ignore = "slow"]

@@ -1,7 +1,6 @@
 //! How machines are prepared, started and awaited.
 
 use super::Project;
-use crate::common::{files, run};
 
 #[test]
 fn machines_start_in_order_from_their_prepared_disks() {
@@ -211,25 +210,4 @@ fn an_interpreter_in_the_project_has_the_same_path_in_any_checkout() {
 fn the_error_of_node_is_quoted_from_above_its_stack() {
     let script = "echo 'Error [ERR_CLOSED]: it is closed'; seq -f '    at frame %g' 30; exit 1";
     Project::of_client(script, "").expect("test", 1, &["│ Error [ERR_CLOSED]: it is closed"]);
-}
-
-/// The thread that watches a case calls these functions. Its `dlsym` would race with the case.
-#[test]
-fn a_case_does_not_look_up_the_functions_of_its_watcher() {
-    let project = Project::of_client("checked", "");
-    let log = project.path("target/tribunal/linker");
-    std::fs::create_dir_all(&log).expect("a directory");
-    let mut test = project.command("test");
-    run(test.env("LD_DEBUG", "bindings").env("LD_DEBUG_OUTPUT", log.join("log"))).exits(0);
-
-    // Each log is named after a process id. The cases are forks, whose lines start with another.
-    let mut symbols = Vec::new();
-    for path in files(&log) {
-        let own = format!("{}:", path.extension().expect("a process id").display());
-        let text = std::fs::read_to_string(path).expect("a log");
-        let forked = text.lines().filter(|line| !line.trim_start().starts_with(&own));
-        symbols.extend(forked.filter_map(|line| Some(line.split(['`', '\'']).nth(1)?.to_owned())));
-    }
-    assert!(symbols.iter().any(|it| it == "pthread_create"), "no case was seen: {symbols:?}");
-    assert!(!symbols.iter().any(|it| it == "clock_gettime" || it == "syscall"), "{symbols:?}");
 }

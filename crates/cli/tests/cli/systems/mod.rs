@@ -8,6 +8,7 @@ mod builder;
 mod checks;
 mod ci;
 mod compose;
+mod determinism;
 mod edits;
 mod evidence;
 mod faults;

@@ -162,15 +162,3 @@ fn every_printed_command_runs_as_printed() {
     let lines = json(&shell(&format!("{} --json", labelled(&found, "rerun")[0])).exits(1));
     shell(lines[1]["rerun"].as_str().expect("a command")).exits(1);
 }
-
-#[test]
-fn a_nondeterministic_system_is_referred_to_the_manual() {
-    // The machine code is `rdrand eax; ret`.
-    let script = "import ctypes as c, mmap
-code = mmap.mmap(-1, 4, prot=7)
-code.write(bytes.fromhex('0fc7f0c3'))
-print(c.CFUNCTYPE(c.c_uint)(c.addressof(c.c_char.from_buffer(code)))())";
-    let project = Project::of_client("python3 -S rdrand.py; checked", "").with("rdrand.py", script);
-    let ran = project.run("test").exits(75);
-    assert!(ran.out.contains("When two runs differ") && !ran.out.contains("doctor"), "{}", ran.out);
-}
