@@ -10,7 +10,7 @@ use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::ptr::null_mut;
 use std::thread::{scope, sleep};
 
@@ -219,12 +219,15 @@ fn sockets_and_writes_do_not_reach_the_host() {
 fn a_file_is_not_written_and_executed_at_once() {
     compare(|directory| {
         let (mut seen, path) = (Vec::new(), directory.join("cat"));
-        let start = || Command::new(&path).stdin(std::process::Stdio::piped()).spawn();
+        let start = || Command::new(&path).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
         let open = || File::options().write(true).open(&path);
         fs::copy("/bin/cat", &path).unwrap();
         let writer = open().unwrap();
         see!(seen, start().map(drop), drop(writer));
         let mut child = start().unwrap();
+        // On Linux, `spawn` can return before `execve` has finished. An echo shows that it has.
+        child.stdin.as_mut().unwrap().write_all(b"a").unwrap();
+        child.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
         let name = std::ffi::CString::new(path.to_str().unwrap()).unwrap();
         see!(seen, open().map(drop), c!(truncate(name.as_ptr(), 0)));
         see!(seen, c!(setpgid(child.id() as i32, 0)), child.wait(), open().map(drop));
