@@ -1,4 +1,4 @@
-//! Nothing on the host changes a run, and runs that differ are reported.
+//! A guard against nondeterminism in the harness, and the reports of runs that differ.
 
 use super::Project;
 use crate::common::{files, run};
