@@ -33,7 +33,7 @@ use protocols::naive::{FirstFreeNode, Lock, Redis, SmallestId, Unfenced};
 use std::time::Duration;
 use world::{ClusterView, Kind};
 
-const SERVER: NodeId = NodeId(0);
+pub(crate) const SERVER: NodeId = NodeId(0);
 const STORE: NodeId = NodeId(1);
 
 /// The maximum drift ρ of monotonic clocks, in parts per million. Holders assume this bound and

@@ -5,6 +5,7 @@ mod commit;
 pub mod conditional_requests;
 pub mod coordination;
 pub mod data_sync;
+mod focus;
 pub mod idempotency;
 pub mod lease_lock;
 pub mod login;

@@ -22,7 +22,7 @@ use std::time::Duration;
 use world::{ClusterView, Kind};
 
 const SERVER: NodeId = NodeId(0);
-const RESOURCE: NodeId = NodeId(1);
+pub(crate) const RESOURCE: NodeId = NodeId(1);
 
 /// The workload: logins, actions and logouts on a few devices.
 #[derive(Clone, Copy)]

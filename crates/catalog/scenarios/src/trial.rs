@@ -57,6 +57,10 @@ macro_rules! common_methods {
             self.shape.clone()
         }
 
+        fn focus(&self) -> Option<explorer::Focus> {
+            crate::focus::of(self.name)
+        }
+
         fn node_constructor(&self) -> world::Make<Self::Node> {
             self.make
         }

@@ -22,7 +22,7 @@ use explorer::any::On;
 use explorer::subject::OnEngine;
 use explorer::{
     AnyScenario, Broken, Budget, CaseOptions, Counterexample, Drafts, Effort, Expected, Finding,
-    Report, SeedToken, Share, Strategy, Verdict, repro, signature,
+    Focus, Report, SeedToken, Share, Strategy, Verdict, repro, signature, story,
 };
 use node::MutationKind;
 use runner::{Failures, SavedFailure};
@@ -213,11 +213,12 @@ fn run_campaigns(
             print_line(wrap(heading))?;
         }
         let budget = budget(*scenario, arguments, engine);
-        let drafts =
-            Drafts::for_campaign(&root, &scenario.name(), &budget).despite_stale(scenario.erased());
+        let drafts = Drafts::for_campaign(&root, &scenario.name(), &budget)
+            .despite_stale(scenario.erased())
+            .despite_unfocused(scenario.erased(), &budget);
         let expected = arguments.mutant.is_some() || scenario.shape().expected != Expected::Holds;
         let live_drafts = Some(&drafts).filter(|_| named || !expected);
-        let (report, share, rerun) = match arguments.seed {
+        let (mut report, share, rerun) = match arguments.seed {
             Some(seed) => {
                 let rerun = scenario.rerun(seed, &budget).map_err(Failure::usage)?;
                 (rerun.report, None, Some((rerun.exhibit, rerun.story)))
@@ -229,16 +230,19 @@ fn run_campaigns(
             }
         };
         let is_complete = share.is_none();
+        let focus = arguments.focus(*scenario);
+        let details = focus.map(|focus| settle_focus(focus, &mut report)).unwrap_or_default()
+            + &text::details(&report, arguments.seeds);
         outputs.results.write_line(&match share {
             Some(share) => {
                 ScenarioResult { scenario: scenario.name(), share }.to_line(&arguments.to_words())
             }
-            None => json::report_json(&report),
+            None => json::report_json(&report, focus),
         })?;
         if !json {
             print_line(if is_complete { table.row(&report) } else { table.shard_row(&report) })?;
             if is_complete && (named || !is_expected(&report)) {
-                print_line(wrap(&text::details(&report, arguments.seeds)))?;
+                print_line(wrap(&details))?;
             }
         }
         let totals = engine.as_ref().map(|engine| engine.totals()).unwrap_or_default();
@@ -255,7 +259,7 @@ fn run_campaigns(
         outputs.cases.push(junit::Case {
             name: scenario.name(),
             problem: (exit_code(&report, named) != exit::HOLDS).then(|| report.verdict()),
-            output: text::details(&report, arguments.seeds),
+            output: details,
             time: report.elapsed,
         });
         let case = rerun.and_then(|(case, _)| case).filter(|_| !arguments.shrink);
@@ -264,6 +268,7 @@ fn run_campaigns(
         if report.verdict().holds() && arguments.mutant.is_none() {
             repros::warn_about_open(*scenario, engine);
         }
+        summary.is_focused |= focus.is_some();
         summary.add(scenario.shape().expected, &report, saved.as_deref());
         if let Some(pages) = &mut outputs.pages {
             pages.add_scenario(&report);
@@ -283,6 +288,22 @@ fn run_campaigns(
         note!("tribunal: no case failed with {signature:?}, which --except names");
     }
     Ok(code)
+}
+
+/// Takes the failures outside the focus out of the report, and describes them and the focus. If no
+/// failure is within the focus, the first other one counts, so that the scenario does not hold.
+fn settle_focus(focus: Focus, report: &mut Report) -> String {
+    let others = std::mem::take(&mut report.known);
+    let mut text = format!("  focus: {focus}; --no-focus or --faults lifts it\n");
+    for Finding { anomaly, count, .. } in &others {
+        let cases = story::plural(*count as usize, "case");
+        text += &format!("  outside the focus: {}, in {cases}\n", anomaly.signature());
+    }
+    if report.findings.is_empty() {
+        text += "  no case failed within the focus: try more cases\n";
+        report.findings.extend(others.into_iter().next());
+    }
+    text
 }
 
 /// Returns a campaign's exit code. If the user named no scenario, the expected verdict counts as
@@ -338,7 +359,7 @@ fn check_strategy(arguments: &Arguments) -> Result<(), Failure> {
 fn budget(scenario: &dyn AnyScenario, arguments: &Arguments, engine: On<'_>) -> Budget {
     let expects_failure =
         arguments.mutant.is_some() || scenario.shape().expected == Expected::Violated;
-    Budget {
+    let budget = Budget {
         seeds: arguments.seeds.unwrap_or(runner::overrides::UNLIMITED),
         time: arguments.budget,
         only: None,
@@ -355,6 +376,10 @@ fn budget(scenario: &dyn AnyScenario, arguments: &Arguments, engine: On<'_>) -> 
         first: arguments.first || expects_failure,
         strategy: arguments.strategy.unwrap_or_default(),
         except: arguments.except.clone(),
+    };
+    match arguments.focus(scenario) {
+        Some(focus) => budget.focused(focus),
+        None => budget,
     }
 }
 

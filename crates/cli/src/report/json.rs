@@ -3,13 +3,17 @@
 use crate::report::text::{is_expected, rerun_command};
 use crate::resolve::repros;
 pub(crate) use explorer::json::VERSION as JSON_VERSION;
-use explorer::{Counterexample, Report, repro};
+use explorer::{Counterexample, Focus, Report, repro};
 use serde_json::{Value, json};
 use std::path::Path;
 
 /// Returns the JSON line for a campaign's report.
-pub(crate) fn report_json(report: &Report) -> Value {
-    explorer::json::report(report, is_expected(report))
+pub(crate) fn report_json(report: &Report, focus: Option<Focus>) -> Value {
+    let mut line = explorer::json::report(report, is_expected(report));
+    if let Some(focus) = focus {
+        line["focus"] = focus.to_string().into();
+    }
+    line
 }
 
 /// Returns the JSON line for a saved failure.

@@ -11,6 +11,8 @@ use std::time::Duration;
 pub(crate) struct Summary {
     correct: Group,
     broken: Group,
+    /// Whether any campaign had a focus.
+    pub(crate) is_focused: bool,
     cases: u64,
     elapsed: Duration,
     /// The saved case to suggest, and whether its failure was unexpected.
@@ -67,6 +69,9 @@ impl Summary {
             };
             lines.extend((total > 0).then(|| format!("{good} of {total} {result}{rest}.")));
         }
+        let focus =
+            "Each was searched for the flaw it is named for; --no-focus accepts any failure.";
+        lines.extend(self.is_focused.then(|| focus.to_owned()));
         lines.push(format!("{} cases in {:.0} s.", self.cases, self.elapsed.as_secs_f64()));
         if let Some((saved, _)) = &self.example {
             lines.push(format!("To see a failure: {}", repros::command(&["replay"], saved)));

@@ -4,6 +4,7 @@ mod check;
 #[path = "../common/mod.rs"]
 #[expect(dead_code, reason = "other test programs use the rest")]
 mod common;
+mod focus;
 #[cfg(unix)]
 mod interrupts;
 mod merge;

@@ -1,19 +1,25 @@
 //! The settings of a campaign, and its live progress.
 
 use super::report::Finding;
-use crate::case::erased::Erased;
+use crate::case::erased::{AnyCase, Erased};
 use crate::generate::CaseOptions;
 use crate::generate::seeds::campaign_of;
+use crate::run::focus::Focus;
+use crate::run::outcome::Outcome;
 use crate::run::shape::Shape;
 use crate::run::signature;
 use crate::search::Strategy;
-use checkers::{Anomaly, Verdict};
+use checkers::Anomaly;
 use std::num::NonZero;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use world::Faults;
 use world::Seed;
+
+/// The entry of [`Budget::except`] that stands for all failures outside the scenario's focus.
+/// `Budget` is released and exhaustive, so it cannot have a field for this.
+const OUTSIDE_FOCUS: &str = "(outside the focus)";
 
 /// The settings of a campaign: how many cases to run, and which.
 #[doc(alias("config", "options"))]
@@ -61,6 +67,19 @@ impl Budget {
         }
     }
 
+    /// Draws the cases that suit the scenario's focus, and ignores the failures outside it.
+    #[doc(hidden)]
+    pub fn focused(mut self, focus: Focus) -> Self {
+        self.narrow.faults = focus.faults;
+        (self.narrow.max_calls, self.narrow.max_faults) = focus.limits.unzip();
+        self.except.push(OUTSIDE_FOCUS.to_owned());
+        self
+    }
+
+    pub(crate) fn is_focused(&self) -> bool {
+        self.except.iter().any(|known| known == OUTSIDE_FOCUS)
+    }
+
     /// Returns the number that the campaign's seeds derive from.
     pub(super) fn campaign_for(&self, scenario: &dyn Erased) -> u64 {
         self.campaign.unwrap_or_else(|| campaign_of(&scenario.name()))
@@ -83,9 +102,17 @@ impl Budget {
         }
     }
 
-    /// Returns whether a verdict is a known failure, listed in `except`.
-    pub(super) fn is_known(&self, verdict: &Verdict) -> bool {
-        verdict.anomaly().is_some_and(|found| self.excepts(found))
+    /// Returns whether an outcome is a known failure, listed in `except`.
+    pub(super) fn is_known(
+        &self,
+        scenario: &dyn Erased,
+        case: &AnyCase,
+        outcome: &Outcome,
+    ) -> bool {
+        outcome.verdict.anomaly().is_some_and(|found| {
+            self.excepts(found)
+                || self.is_focused() && !self.narrow.runner(scenario).is_in_focus(case, outcome)
+        })
     }
 
     /// Returns whether `except` lists this anomaly.

@@ -215,7 +215,7 @@ impl Workers<'_> {
             stats.end = index + 1;
             self.progress.cases.fetch_add(1, Ordering::Relaxed);
             self.progress.steps.fetch_add(outcome.steps, Ordering::Relaxed);
-            let known = self.budget.is_known(&outcome.verdict);
+            let known = self.budget.is_known(self.runner.scenario(), &case, &outcome);
             let violated = outcome.verdict.is_violated() && !known;
             if violated {
                 self.progress.violations.fetch_add(1, Ordering::Relaxed);

@@ -225,9 +225,11 @@ impl Stats {
         let shape = scenario.shape();
         let (vacuous, late) = (self.vacuous(&shape, budget), self.late());
         let unused = self.unused_kinds();
+        let ignored = self.findings.iter().filter(|(key, it)| **key == group(&it.anomaly, true));
+        let ignored: Vec<u64> = ignored.map(|(_, finding)| finding.index).collect();
         let mut findings: Vec<Finding> = self.findings.into_values().collect();
         findings.sort_dyn_by_key(|finding| finding.index);
-        let known = |finding: &mut Finding| budget.excepts(&finding.anomaly);
+        let known = |it: &mut Finding| ignored.contains(&it.index) || budget.excepts(&it.anomaly);
         let known = findings.extract_if(.., known).collect();
         let mut marks: BTreeMap<String, u64> =
             shape.marks.iter().map(|mark| ((*mark).to_owned(), 0)).collect();

@@ -95,7 +95,7 @@ impl SeedToken {
             Self::Swept { index, campaign } => (Strategy::Sweep, index, campaign),
         };
         let budget = Budget { only: Some(case.seed), campaign, ..budget.clone() };
-        let (mut stats, known) = (Stats::default(), budget.is_known(&outcome.verdict));
+        let (mut stats, known) = (Stats::default(), budget.is_known(scenario, case, &outcome));
         let runner = budget.narrow.runner(scenario);
         if let Some(engine) = runner.engine().filter(|_| runner.sees_syscalls()) {
             let (seed, verdict) = (case.seed, &outcome.verdict);

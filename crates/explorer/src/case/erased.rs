@@ -14,6 +14,7 @@ use super::value::{self, Lossy};
 #[cfg(all(feature = "real", unix, not(madsim)))]
 use crate::real::Deployable;
 use crate::run::engine::Traced;
+use crate::run::focus::Focus;
 use crate::run::judge::judge_with;
 use crate::run::outcome::{Outcome, Record};
 use crate::run::scenario::{Candidates, CaseFor, ConfigOf, OpOf, Pass, Scenario};
@@ -245,6 +246,8 @@ pub trait Erased: Send + Sync {
     fn about(&self) -> String;
     /// [`Scenario::shape`]
     fn shape(&self) -> Shape;
+    /// [`Scenario::focus`]
+    fn focus(&self) -> Option<Focus>;
     /// [`Scenario::op`]
     fn op(&self) -> Draw<'_, AnyOp>;
     /// Like [`Erased::op`], but returns trees that can simplify their operation.
@@ -371,6 +374,10 @@ impl<S: Scenario> Erased for S {
 
     fn about(&self) -> String {
         Scenario::about(self)
+    }
+
+    fn focus(&self) -> Option<Focus> {
+        Scenario::focus(self)
     }
 
     fn shape(&self) -> Shape {

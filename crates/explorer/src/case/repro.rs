@@ -361,7 +361,9 @@ pub(crate) fn keep_unless(
     };
     let this = identity(text);
     let is_candidate = |path: &PathBuf| path.parent() == Some(folder) && !stale.contains(path);
-    let known = below(folder).into_iter().filter(is_candidate).find(|path| {
+    // If several have this signature, prefer the file of this very case.
+    let own = folder.join(format!("{}.toml", id(text)));
+    let known = [own].into_iter().chain(below(folder)).filter(is_candidate).find(|path| {
         let known = read(path).ok().and_then(|text| identity(&text));
         known.is_some() && known == this
     });

@@ -112,6 +112,27 @@ impl<'a> Runner<'a> {
         }
     }
 
+    /// Returns whether a case with this outcome fails within the scenario's
+    /// [`Focus`](crate::Focus). This may take two more runs, so only the heap engine has a focus.
+    pub(crate) fn is_in_focus(&self, case: &AnyCase, outcome: &Outcome) -> bool {
+        let focus = self.scenario.focus().filter(|_| self.engine.is_none());
+        let Some((focus, anomaly)) = focus.zip(outcome.verdict.anomaly()) else { return false };
+        let hits_only = |role| {
+            let mut faults = case.faults.clone();
+            let mut nodes = faults.iter_mut().flat_map(|fault| fault.kind.nodes_mut());
+            nodes.all(|node| self.scenario.role(&case.nodes, *node).starts_with(role))
+        };
+        let passes_without_faults = || {
+            let calm = AnyCase { network: case.network.calm(), faults: Vec::new(), ..case.clone() };
+            Self::new(self.scenario, None).judge(&calm).verdict.holds()
+        };
+        anomaly.signature() == focus.signature
+            && focus.faults.is_none_or(|kinds| case.drawn().without(kinds).is_empty())
+            && focus.role.is_none_or(hits_only)
+            && focus.faults.is_none_or(|kinds| kinds.is_empty() || passes_without_faults())
+            && focus.condition.is_none_or(|holds| holds(&self.record(case).1.events))
+    }
+
     /// Like [`Runner::judge`], for a case that a campaign counts. Unless `is_cold`, it may start
     /// from a snapshot.
     pub(crate) fn judge_for_search(&self, case: &AnyCase, is_cold: bool) -> Judged {

@@ -81,6 +81,20 @@ impl Drafts {
         self.despite(stale)
     }
 
+    /// In a focused campaign, saves a failure even if a case outside the focus has its signature.
+    #[must_use]
+    pub fn despite_unfocused(mut self, scenario: &dyn Erased, budget: &Budget) -> Self {
+        let runner = Runner::new(scenario, None);
+        let is_outside = |path: &PathBuf| {
+            let saved = repro::read(path).and_then(|text| repro::parse_any(scenario, path, &text));
+            saved.is_ok_and(|it| !runner.is_in_focus(&it.case, &runner.judge(&it.case)))
+        };
+        if budget.is_focused() {
+            self.stale.extend(repro::below(&self.folder).into_iter().filter(is_outside));
+        }
+        self
+    }
+
     /// Returns the signature and the path of each draft that no shrunk case has replaced.
     pub fn list(&self) -> Vec<(String, PathBuf)> {
         self.saved().iter().map(|(signature, path)| (signature.clone(), path.clone())).collect()

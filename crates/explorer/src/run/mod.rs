@@ -2,6 +2,7 @@
 //! run and checked. This layer is generic over the node type.
 
 pub mod engine;
+pub(crate) mod focus;
 pub mod judge;
 pub mod logs;
 pub mod look;

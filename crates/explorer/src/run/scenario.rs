@@ -3,6 +3,7 @@
 pub use super::shape::{Expected, Shape};
 
 use super::engine::Traced;
+use super::focus::Focus;
 use super::measure::Sample;
 use super::monitor::Pending;
 use super::planted::Planted;
@@ -90,6 +91,12 @@ pub trait Scenario: Send + Sync + 'static {
     /// Returns the sizes, faults and deadlines of the cases.
     fn shape(&self) -> Shape {
         Shape::default()
+    }
+
+    /// Returns the failure that a protocol which is broken on purpose should show.
+    #[doc(hidden)]
+    fn focus(&self) -> Option<Focus> {
+        None
     }
 
     /// Generates the clients' operations, as a proptest strategy.

@@ -123,6 +123,7 @@ pub(crate) fn shrink_case(
         runner: bounded,
         signature,
         location: outcome.verdict.anomaly().and_then(panic_location),
+        keeps_focus: runner.is_in_focus(&case, outcome),
         deadline,
         best: case.clone(),
         runs: 0,
@@ -164,6 +165,8 @@ struct Shrinker<'a> {
     /// The source line, if the failure is a panic. Two `unwrap`s in one file share a signature, but
     /// are different bugs.
     location: Option<&'a str>,
+    /// Whether the original failure is within the scenario's focus, so candidates must be too.
+    keeps_focus: bool,
     deadline: Deadline<'a>,
     best: AnyCase,
     runs: u64,
@@ -354,7 +357,9 @@ impl Shrinker<'_> {
         self.deadline.count_run();
         let outcome = runner.judge(candidate);
         self.steps += outcome.steps;
-        self.is_same_failure(&outcome).then_some(outcome.steps)
+        let is_same = self.is_same_failure(&outcome)
+            && (!self.keeps_focus || runner.is_in_focus(candidate, &outcome));
+        is_same.then_some(outcome.steps)
     }
 
     fn is_same_failure(&self, outcome: &Outcome) -> bool {

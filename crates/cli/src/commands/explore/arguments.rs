@@ -2,9 +2,9 @@
 
 use crate::commands::values::{duration, fault_list, faults, strategy};
 use crate::report::shards::{ScenarioResult, Shards};
-use crate::resolve::repros;
+use crate::resolve::{engines, repros};
 use clap::{Args, Parser};
-use explorer::{SeedToken, Shard, Strategy};
+use explorer::{AnyScenario, Focus, SeedToken, Shard, Strategy};
 use std::num::NonZero;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -40,6 +40,9 @@ pub(crate) struct Arguments {
     /// Allow only these kinds of faults, separated by commas, or `none`
     #[arg(long, value_name = "KINDS", value_parser = faults)]
     pub(super) faults: Option<Faults>,
+    /// Report any failure of a built-in naive protocol, not just the flaw that it is named for
+    #[arg(long)]
+    pub(super) no_focus: bool,
     /// The engine that runs the cases; `tribunal list` shows them [default: heap]
     #[arg(long, value_name = "ENGINE")]
     pub(super) engine: Option<String>,
@@ -118,6 +121,19 @@ impl Arguments {
         }
     }
 
+    /// Returns the scenario's focus, unless a flag selects other cases or failures.
+    pub(super) fn focus(&self, scenario: &dyn AnyScenario) -> Option<Focus> {
+        let is_lifted = self.no_focus
+            || self.faults.is_some()
+            || self.max_faults.or(self.max_calls).is_some()
+            || self.seed.is_some()
+            || self.mutant.is_some()
+            || !self.except.is_empty()
+            || self.strategy == Some(Strategy::Sweep)
+            || self.engine.as_deref().is_some_and(engines::is_non_heap);
+        scenario.erased().focus().filter(|_| !is_lifted)
+    }
+
     /// Returns the arguments that affect the result, as command-line words.
     pub(super) fn to_words(&self) -> Vec<String> {
         let mut words = self.scenarios.clone();
@@ -134,6 +150,7 @@ impl Arguments {
         push("--engine", self.engine.clone());
         self.except.iter().for_each(|known| push("--except", Some(known.clone())));
         words.extend(self.first.then(|| "--first".to_owned()));
+        words.extend(self.no_focus.then(|| "--no-focus".to_owned()));
         words
     }
 }

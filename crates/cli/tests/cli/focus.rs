@@ -1,0 +1,46 @@
+//! The default focus of a naive protocol, and the flags that lift it.
+
+use crate::common::scratch_dir;
+use crate::{json, typed};
+
+const EXPLORE: &str = "explore naive::cache_double_delete --no-shrink";
+const STALE: &str = "cache / stale at rest";
+
+#[test]
+#[ignore = "slow"]
+fn a_focused_failure_is_found_again_by_its_command_and_by_shards() {
+    let dir = scratch_dir("focus");
+    let lines = json(&typed(&format!("{EXPLORE} --json"), &dir).exits(1));
+    assert_eq!(lines[0]["focus"], format!("{STALE}, caused by delay"));
+    assert_eq!(lines[1]["signature"], STALE);
+
+    let rerun = lines[1]["rerun"].as_str().and_then(|it| it.split_once(" explore "));
+    let rerun = format!("explore {} --json", rerun.expect("a command").1);
+    assert_eq!(json(&typed(&rerun, &dir).exits(1))[1]["digest"], lines[1]["digest"]);
+
+    for flags in ["", " --no-focus"] {
+        let whole = json(&typed(&format!("{EXPLORE}{flags} --json"), &dir).exits(1));
+        for shard in 1..=2 {
+            typed(&format!("{EXPLORE}{flags} --shard {shard}/2 --out {shard}"), &dir).exits(1);
+        }
+        assert_eq!(json(&typed("merge 1 2 --no-shrink --json", &dir).exits(1))[1], whole[1]);
+    }
+}
+
+#[test]
+fn other_failures_stay_findable() {
+    let dir = scratch_dir("no-focus");
+    for flags in ["--no-focus", "--faults duplicate"] {
+        let out = typed(&format!("{EXPLORE} {flags}"), &dir).exits(1).out;
+        assert!(out.contains("violated: double effect") && !out.contains("focus:"), "{out}");
+    }
+}
+
+#[test]
+fn a_failure_outside_the_focus_counts_if_there_is_no_other() {
+    let explore = "explore naive::sync_wall_clock --seeds 3 --no-shrink";
+    let out = typed(explore, &scratch_dir("missed-focus")).exits(1).out;
+    for words in ["--no-focus", "no case failed within the focus", "violated: version lost"] {
+        assert!(out.contains(words), "no {words:?} in:\n{out}");
+    }
+}

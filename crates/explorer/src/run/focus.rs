@@ -1,0 +1,65 @@
+//! The flaw that a broken protocol is meant to show, among the several that it has.
+
+use std::fmt;
+use world::{FaultKind, Faults, TraceEvent};
+
+/// The failures that show a protocol's flaw. A signature is often not enough to tell them from
+/// others, so a focus can also name their cause.
+///
+/// A [focused](crate::Budget::focused) campaign ignores other failures, and the shrinker never
+/// turns a failure within the focus into one outside it.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Focus {
+    /// The failures' signature.
+    pub signature: &'static str,
+    pub(crate) faults: Option<Faults>,
+    pub(crate) limits: Option<(u16, u16)>,
+    pub(crate) role: Option<&'static str>,
+    pub(crate) condition: Option<fn(&[TraceEvent]) -> bool>,
+}
+
+impl Focus {
+    /// Selects all failures with this signature.
+    pub fn on(signature: &'static str) -> Self {
+        Self { signature, faults: None, limits: None, role: None, condition: None }
+    }
+
+    /// Requires a case that has no faults.
+    pub fn without_faults(self) -> Self {
+        Self { faults: Some(Faults::NONE), ..self }
+    }
+
+    /// Requires a case that has only these kinds of faults, and passes without them.
+    pub fn caused_by(self, kinds: &[FaultKind]) -> Self {
+        Self { faults: Some(Faults::of(kinds)), ..self }
+    }
+
+    /// Requires that faults hit only nodes whose role starts with this word.
+    pub fn of(self, role: &'static str) -> Self {
+        Self { role: Some(role), ..self }
+    }
+
+    /// Searches cases with at most this many calls and faults, because another failure would end
+    /// most larger ones first.
+    pub fn within(self, calls: u16, faults: u16) -> Self {
+        Self { limits: Some((calls, faults)), ..self }
+    }
+
+    /// Requires that the run's events meet a condition.
+    pub fn when(self, condition: fn(&[TraceEvent]) -> bool) -> Self {
+        Self { condition: Some(condition), ..self }
+    }
+}
+
+impl fmt::Display for Focus {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.signature)?;
+        match self.faults {
+            None => {}
+            Some(Faults::NONE) => f.write_str(", without faults")?,
+            Some(kinds) => write!(f, ", caused by {}", kinds.list(" or "))?,
+        }
+        self.role.map_or(Ok(()), |role| write!(f, " of the {role}"))
+    }
+}
