@@ -3,37 +3,78 @@
 //! It leaves out the command line, the simulated kernel and most of the catalog, which take most
 //! of the build.
 
-use explorer::{Budget, Scenario, story};
-use std::path::{Path, PathBuf};
+use explorer::{AnyScenario, Budget, Effort, Progress, any::boxed, story};
 
 const CASES: u64 = 20_000;
 
-/// Returns a directory for one scenario's cases. A search warns about those of any other scenario.
-fn repros(scenario: &impl Scenario) -> PathBuf {
-    Path::new("target/tribunal/tour").join(scenario.name().replace("::", "-"))
-}
+const INTRODUCTION: &str = "\
+Tribunal runs a protocol on a simulated network. From a seed it generates a case: requests and
+faults. It checks each run, and shrinks a failing case to the few steps that matter.
 
-/// Searches a protocol that has a bug, and prints its smallest failure.
-fn find_bug(scenario: &impl Scenario) {
-    let budget = Budget { first: true, ..Budget::seeds(CASES) };
-    let explored = runner::explore_with(scenario, budget, &repros(scenario));
-    let found = explored.assert_violated();
-    println!("{}   VIOLATED   {}", scenario.name(), found.anomaly);
-    println!("  shrunk to {}\n{}", story::size(found.after), found.story.join("\n"));
-    match explored.save() {
-        Some(Ok(path)) => println!("  saved    {}\n", path.display()),
-        Some(Err(error)) => println!("  unsaved  {error}\n"),
-        None => {}
-    }
+Each story below has a column for each machine, and simulated time runs downwards. `invoke` starts
+a client's request, `ok` ends it, ─▶ sends a message, and `force` writes to disk. Machines are
+numbered n0, n1 and so on, and an id such as n3#12 means call 12, from machine n3.";
+
+const CRASH: &str = "\
+1. A crash loses an acknowledged write
+
+A server keeps its counters in memory. Watch a read return 0 after a write was acknowledged: the
+linearizability checker sees only requests and replies, and finds no valid order for them.
+
+  (Each restart begins a new incarnation. At HEAL, the simulator stops injecting faults.)";
+
+const PARTITION: &str = "\
+2. A partition records a patient's dose twice
+
+An agent adds a dose to a record on a web server (origin) with a conditional PUT, and starts over
+if the record has changed. Watch a partition drop the reply, so that the agent resends the PUT,
+mistakes its own write for someone else's, and adds the dose again.
+
+  (`tag` is the record's ETag, Some(0) means If-Match: 0, and [1 by n3#12] lists the doses with
+  their calls. A `cut` is a partition. The verdict names the call by its number.)";
+
+const DUPLICATE: &str = "\
+3. A duplicate request pays twice
+
+A worker looks up a payment's idempotency key, credits the account if the key is unknown, and only
+then stores the key. Watch both copies of one request pass the lookup, and both get credited.
+
+  (A key such as t0/3 is tenant 0's key 3, and `body` is the amount.)";
+
+const FIX: &str = "\
+4. A correct protocol holds
+
+The correct payment protocol gets the same checks, under crashes, partitions and duplicates.";
+
+/// Searches a naive protocol for the flaw that it is named for, and prints the shrunk failure.
+fn show_bug(introduction: &str, scenario: &dyn AnyScenario) {
+    println!("\n\n{introduction}\n");
+    let focus = scenario.erased().focus().expect("a naive protocol has a focus");
+    let budget = Budget { first: true, ..Budget::seeds(CASES) }.focused(focus);
+    let report = scenario.explore(&budget, &Progress::default());
+    let finding = report.findings.first().expect("the search finds the flaw");
+    let found = scenario
+        .try_exhibit(&report, finding, &budget.narrow, Some(&Effort::default()))
+        .expect("the catalog is deterministic");
+    let (seed, name) = (report.token(finding), scenario.name());
+    let flags = seed.flags(&budget.narrow).join(" ");
+    println!("{}\n", found.story.join("\n"));
+    println!("  VIOLATED   {}", found.anomaly.to_string().replace("; ", ";\n             "));
+    println!("  seed       {seed}, case {} of the search", report.cases);
+    println!("  shrunk     {} → {}", story::size(found.before), story::size(found.after));
+    println!("  reproduce  cargo run --release -- explore {name} {flags} --shrink");
 }
 
 fn main() {
-    find_bug(&scenarios::two_phase_commit::version_a());
-    find_bug(&scenarios::lease_lock::redis());
-    find_bug(&scenarios::idempotency::check_then_act());
+    println!("{INTRODUCTION}");
+    show_bug(CRASH, &*boxed(scenarios::raft::single_server()));
+    show_bug(PARTITION, &*boxed(scenarios::conditional_requests::retried()));
+    show_bug(DUPLICATE, &*boxed(scenarios::idempotency::check_then_act()));
 
-    let correct = scenarios::two_phase_commit::two_phase_commit();
-    runner::explore_with(&correct, Budget::seeds(CASES), &repros(&correct)).assert_holds();
-    println!("{}   HOLDS   in {CASES} cases", correct.name());
+    println!("\n\n{FIX}\n");
+    let correct = boxed(scenarios::idempotency::idempotency());
+    let report = correct.explore(&Budget::seeds(CASES), &Progress::default());
+    report.assert_holds();
+    println!("  HOLDS      {}, in {} cases", correct.name(), report.cases);
     println!("\n`cargo run --release` builds the command line, and searches the whole catalog.");
 }
