@@ -1,4 +1,4 @@
-//! Compiles the loader, a small static executable that this crate embeds, and serializes the tests.
+//! Compiles the loader, a small static executable that this crate embeds.
 
 use std::env::var_os;
 use std::path::PathBuf;
@@ -10,9 +10,6 @@ const FLAGS: &str = "--edition=2024 --crate-name=loader --cap-lints=allow -Copt-
 
 fn main() {
     println!("cargo::rerun-if-changed=loader");
-    // This package's tests simulate and fork in libtest's process. A concurrent test would share
-    // its locks and file descriptors with them.
-    println!("cargo::rustc-env=RUST_TEST_THREADS=1");
     let output = PathBuf::from(var_os("OUT_DIR").expect("cargo sets OUT_DIR")).join("loader");
     // An empty loader makes programs unsupported, and leaves the rest of the crate working.
     std::fs::write(&output, []).expect("OUT_DIR is writable");

@@ -148,6 +148,13 @@ fn private_words(file: &File) -> Vec<String> {
     found
 }
 
+fn isolation(file: &File) -> Vec<String> {
+    if file.path.starts_with("crates/kernel/tests/") && file.text.contains("#[test]") {
+        return vec![format!("{}: a simulation needs #[isolated::test]", file.path)];
+    }
+    Vec::new()
+}
+
 fn length(file: &File) -> Vec<String> {
     match file.text.lines().count() {
         ..=LINES => Vec::new(),
@@ -255,7 +262,7 @@ fn hold(complaints: impl IntoIterator<Item = String>) {
 fn sources_are_tidy() {
     let mut sources = files(".rs");
     sources.retain(|file| !FROZEN.iter().any(|package| file.path.starts_with(package)));
-    let rules = [module_doc, columns, leftovers, printing, private_words, length];
+    let rules = [module_doc, columns, leftovers, printing, private_words, isolation, length];
     hold(sources.iter().flat_map(|file| rules.iter().flat_map(move |rule| rule(file))));
 }
 
@@ -279,6 +286,7 @@ fn bad_sources_are_caught() {
     bad(printing, "crates/world/src/a.rs", "//! A.\nfn f() { print!(\"!\"); }\n");
     bad(private_words, "crates/node/src/a.rs", "let stage = \"vacuous: {stage}\";");
     bad(private_words, "crates/node/src/a.rs", "f(\"it is \\\n an exhibit\", exhibit );");
+    bad(isolation, "crates/kernel/tests/a.rs", "#[test]\nfn f() {}\n");
     bad(length, "crates/node/src/a.rs", &"//\n".repeat(LINES + 1));
     for (word, _) in LEFTOVERS {
         bad(leftovers, "crates/node/src/a.rs", &format!("//! A.\n{word}\n"));
@@ -289,7 +297,7 @@ fn bad_sources_are_caught() {
     hold(columns(&File::new("crates/node/tests/a.rs", &wide)));
     assert_eq!(columns(&File::new("crates/node/src/a.rs", &wide)).len(), 1);
     let printer = File::new("crates/cli/src/a.rs", "//! A.\nfn f() { println!(\"!\"); }\n");
-    for rule in [module_doc, columns, leftovers, printing, private_words, length] {
+    for rule in [module_doc, columns, leftovers, printing, private_words, isolation, length] {
         hold(rule(&good).into_iter().chain(rule(&printer)));
     }
 }

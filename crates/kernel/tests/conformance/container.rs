@@ -118,9 +118,8 @@ pub fn compare(body: fn(&mut Vec<String>)) {
     create.args(["-ec", &format!("umask 022; chmod 755 .{LAYOUT}")]).current_dir(&root);
     assert!(create.arg(std::env::current_exe().expect("this binary")).status().unwrap().success());
 
-    let test = std::thread::current().name().expect("a test's thread").to_owned();
-    let mut command = Command::new("/test");
-    command.args([&test, "--exact", "--nocapture", "--test-threads=2"]).env(INSIDE, "1");
+    let mut command = crate::isolation::command("/test".as_ref());
+    command.arg("--test-threads=2").env(INSIDE, "1");
     let simulated = simulated(root.path(), &command);
 
     let mut real = Command::new("unshare");

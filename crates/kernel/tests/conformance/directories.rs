@@ -33,7 +33,7 @@ unsafe fn read(stream: *mut DIR, limit: usize) -> Vec<CString> {
     (0..limit).map_while(next).collect()
 }
 
-#[test]
+#[isolated::test]
 fn a_stream_can_be_read_in_every_way_and_repositioned() {
     // SAFETY: the stream is open until the last call.
     let seen = compare(|directory| unsafe {
@@ -52,7 +52,7 @@ fn a_stream_can_be_read_in_every_way_and_repositioned() {
     assert_eq!((seen.0, seen.1, seen.3.len()), (50, true, 200));
 }
 
-#[test]
+#[isolated::test]
 fn a_removed_directory_is_empty_and_its_descriptor_closes_on_exec() {
     // SAFETY: the stream is open until the last call, and `errno` is this thread's.
     compare(|directory| unsafe {
@@ -66,7 +66,7 @@ fn a_removed_directory_is_empty_and_its_descriptor_closes_on_exec() {
     });
 }
 
-#[test]
+#[isolated::test]
 #[cfg(target_arch = "x86_64")]
 fn scandir_glob_and_nftw_see_every_entry() {
     use libc::{c_char, c_int, c_void};
@@ -96,7 +96,7 @@ fn scandir_glob_and_nftw_see_every_entry() {
     assert_eq!(seen, (200, 10, 199));
 }
 
-#[test]
+#[isolated::test]
 fn a_stream_from_outside_the_simulation_stays_with_the_c_library() {
     let directory = tempfile::tempdir().unwrap();
     // SAFETY: the stream is open until the last call, and one thread uses it at a time.

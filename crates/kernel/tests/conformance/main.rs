@@ -7,6 +7,8 @@
 #[cfg(target_arch = "x86_64")]
 mod container;
 mod harness;
+#[path = "../common/isolation.rs"]
+mod isolation;
 mod program;
 
 mod directories;

@@ -45,11 +45,8 @@ pub fn begin<T: Debug>(body: impl FnOnce(&Path) -> T) -> bool {
 }
 
 fn command() -> Command {
-    let mut command = Command::new(std::env::current_exe().expect("this binary"));
-    let test = std::thread::current().name().expect("a test's thread").to_owned();
-    command
-        .args([&test, "--exact", "--include-ignored", "--nocapture"])
-        .env(NTH, COMPARISONS.get().to_string());
+    let mut command = crate::isolation::command(&std::env::current_exe().expect("this binary"));
+    command.env(NTH, COMPARISONS.get().to_string());
     command.current_dir(env!("CARGO_MANIFEST_DIR"));
     command
 }
@@ -58,7 +55,11 @@ fn command() -> Command {
 #[cfg(target_arch = "x86_64")]
 fn on_linux() -> String {
     let home = tempfile::tempdir().expect("a temporary directory");
-    let output = command().env("HOME", home.path()).output().expect("this binary starts");
+    let output = command()
+        .arg("--test-threads=1")
+        .env("HOME", home.path())
+        .output()
+        .expect("this binary starts");
     let error = |_| panic!("{}", String::from_utf8_lossy(&output.stderr));
     std::fs::read_to_string(home.path().join(RESULT)).unwrap_or_else(error)
 }

@@ -19,7 +19,7 @@ fn monotonic() -> Duration {
     Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
 }
 
-#[test]
+#[isolated::test]
 fn pthread_locks_exclude_and_condition_variables_wake() {
     let (count, timed_out) = compare(|_| {
         static mut LOCK: libc::pthread_mutex_t = libc::PTHREAD_MUTEX_INITIALIZER;
@@ -50,7 +50,7 @@ fn pthread_locks_exclude_and_condition_variables_wake() {
     assert_eq!((count, timed_out), (3, libc::ETIMEDOUT));
 }
 
-#[test]
+#[isolated::test]
 fn futex_reports_errors() {
     compare(|_| {
         let word = AtomicU32::new(1);
@@ -65,7 +65,7 @@ fn futex_reports_errors() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn timed_waits_take_their_time() {
     let waited = compare(|_| {
         let took = |wait: &dyn Fn()| {
@@ -85,7 +85,7 @@ fn timed_waits_take_their_time() {
     assert_eq!(waited, [true; 4]);
 }
 
-#[test]
+#[isolated::test]
 fn spinning_on_a_clock_or_a_yield_lets_others_run() {
     compare(|_| {
         // SAFETY: `time` accepts null.
@@ -103,7 +103,7 @@ fn spinning_on_a_clock_or_a_yield_lets_others_run() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn clock_calls_report_errors() {
     // SAFETY: every pointer is null or to a local.
     compare(|_| unsafe {
@@ -118,7 +118,7 @@ fn clock_calls_report_errors() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn destructors_of_thread_locals_can_wake_other_threads() {
     compare(|_| {
         thread_local!(static KEPT: std::cell::Cell<Option<mpsc::Sender<()>>> = Default::default());
@@ -130,7 +130,7 @@ fn destructors_of_thread_locals_can_wake_other_threads() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn threads_have_distinct_ids_in_one_process() {
     compare(|_| {
         let ids = || (rustix::process::getpid(), rustix::thread::gettid());
@@ -140,7 +140,7 @@ fn threads_have_distinct_ids_in_one_process() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_raised_signal_waits_until_it_is_unblocked() {
     let seen = compare(|_| {
         static HANDLED: AtomicI32 = AtomicI32::new(0);
@@ -162,14 +162,14 @@ fn a_raised_signal_waits_until_it_is_unblocked() {
     assert_eq!(seen, (0, libc::SIGUSR1));
 }
 
-#[test]
+#[isolated::test]
 fn child_processes_are_a_gap() {
     known_gap("a closure cannot start a process", |_| {
         std::process::Command::new("true").status().is_ok()
     });
 }
 
-#[test]
+#[isolated::test]
 fn interval_timers_are_a_gap() {
     // SAFETY: `alarm(0)` only cancels a timer.
     known_gap("a closure gets no asynchronous signals", |_| unsafe { libc::alarm(0) });
@@ -182,7 +182,7 @@ fn read_clock(clock: i32) -> Option<Duration> {
     (!failed).then(|| Duration::new(time.tv_sec as u64, time.tv_nsec as u32))
 }
 
-#[test]
+#[isolated::test]
 fn a_thread_uses_cpu_time_only_while_it_runs() {
     let seen = compare(|_| {
         let mut own = 0;
@@ -203,7 +203,7 @@ fn a_thread_uses_cpu_time_only_while_it_runs() {
     assert_eq!(seen, [true; 3]);
 }
 
-#[test]
+#[isolated::test]
 fn scheduling_attributes_read_back_and_are_inherited() {
     fn probe() -> impl PartialEq + std::fmt::Debug + Send {
         // SAFETY: the calls affect only these threads, and every pointer is to a local.
@@ -237,7 +237,7 @@ fn scheduling_attributes_read_back_and_are_inherited() {
     compare(|_| scope(|scope| scope.spawn(probe).join().unwrap()));
 }
 
-#[test]
+#[isolated::test]
 fn invalid_flags_are_errors() {
     // SAFETY: every pointer is null or to a local of the right size.
     compare(|_| unsafe {
@@ -261,7 +261,7 @@ fn invalid_flags_are_errors() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn real_time_signals_queue_and_a_handler_blocks_its_own_signal() {
     let seen = compare(|_| {
         static DEPTH: AtomicI32 = AtomicI32::new(0);

@@ -5,6 +5,8 @@
 #![expect(clippy::disallowed_methods, reason = "the clocks and threads are simulated")]
 
 mod durability;
+#[path = "../common/isolation.rs"]
+mod isolation;
 mod network;
 
 use kernel::{Config, Halt, Id, Preemption, Schedule, control};
@@ -34,7 +36,7 @@ fn halted(body: fn()) -> Halt {
     kernel::simulate(config, || run_on(server(), body)).expect_err("the simulation halts")
 }
 
-#[test]
+#[isolated::test]
 fn time_is_virtual() {
     let took = kernel::simulate(seeded(0), || {
         let start = Instant::now();
@@ -44,7 +46,7 @@ fn time_is_virtual() {
     assert_eq!(took, Ok(3600));
 }
 
-#[test]
+#[isolated::test]
 #[cfg(target_arch = "x86_64")]
 fn raw_calls_the_vdso_and_rdtsc_depend_only_on_the_seed() {
     let observe = |seed| {
@@ -87,7 +89,7 @@ fn racy_count(seed: u64, schedule: Schedule) -> (u32, Vec<Preemption>) {
     result.unwrap()
 }
 
-#[test]
+#[isolated::test]
 fn preemption_finds_a_race_and_its_list_repeats_it() {
     let mut found = 0;
     for seed in 0..20 {
@@ -100,7 +102,7 @@ fn preemption_finds_a_race_and_its_list_repeats_it() {
     assert!(found >= 10, "{found} of 20 seeds lose an update");
 }
 
-#[test]
+#[isolated::test]
 fn every_incarnation_can_exit() {
     let exits = kernel::simulate(seeded(0), || {
         let machine = server();
@@ -115,7 +117,7 @@ fn every_incarnation_can_exit() {
     assert_eq!(exits, Ok([Some(3), None, Some(134)]));
 }
 
-#[test]
+#[isolated::test]
 fn a_lock_that_a_crash_left_held_is_noticed() {
     static LOCK: Mutex<()> = Mutex::new(());
     let stuck = kernel::simulate(seeded(0), || {
@@ -130,7 +132,7 @@ fn a_lock_that_a_crash_left_held_is_noticed() {
     assert_eq!(stuck, Ok([false, true]));
 }
 
-#[test]
+#[isolated::test]
 fn a_crash_or_a_pause_does_not_strand_a_lock_in_a_preempted_thread() {
     static LOCK: Mutex<()> = Mutex::new(());
     let faults: [fn(Id); 2] = [control::crash, |machine| control::pause(machine, true)];
@@ -153,7 +155,7 @@ fn a_crash_or_a_pause_does_not_strand_a_lock_in_a_preempted_thread() {
     }
 }
 
-#[test]
+#[isolated::test]
 fn an_unmodelled_call_is_named_with_its_caller() {
     #[inline(never)]
     fn set_up_ring() {
@@ -165,7 +167,7 @@ fn an_unmodelled_call_is_named_with_its_caller() {
     assert!(halt.stacks.contains("set_up_ring"), "{halt}");
 }
 
-#[test]
+#[isolated::test]
 #[cfg(target_arch = "x86_64")]
 fn raw_calls_are_still_trapped_after_a_program_has_started() {
     let parent = kernel::simulate(Config::default(), || {
@@ -180,7 +182,7 @@ fn raw_calls_are_still_trapped_after_a_program_has_started() {
     assert_eq!(parent, Ok(1));
 }
 
-#[test]
+#[isolated::test]
 fn a_missing_part_of_proc_is_not_reported_as_absent() {
     let halt = halted(|| {
         assert!(std::fs::read_to_string("/proc/self/status").unwrap().contains("VmRSS"));
@@ -190,7 +192,7 @@ fn a_missing_part_of_proc_is_not_reported_as_absent() {
     assert_eq!(halt.summary, "not simulated: `task` in /proc");
 }
 
-#[test]
+#[isolated::test]
 #[ignore = "slow"]
 fn a_deadlock_and_a_spin_are_told_apart() {
     #[inline(never)]
@@ -215,7 +217,7 @@ fn a_deadlock_and_a_spin_are_told_apart() {
     assert!(halt.summary.contains("spins") && halt.stacks.contains("spin_forever"), "{halt}");
 }
 
-#[test]
+#[isolated::test]
 fn files_work_without_traps() {
     let config = Config { interpose_only: true, ..Config::default() };
     let listed = kernel::simulate(config, || {
@@ -233,7 +235,7 @@ fn files_work_without_traps() {
     assert_eq!(listed.unwrap().unwrap(), [std::path::Path::new("/tribunal/server/copy")]);
 }
 
-#[test]
+#[isolated::test]
 #[cfg(target_arch = "x86_64")]
 fn a_closure_is_held_to_its_limits_until_it_restarts() {
     use rustix::process::{Resource, Rlimit, setrlimit};
@@ -258,7 +260,7 @@ fn a_closure_is_held_to_its_limits_until_it_restarts() {
     assert_eq!(seen, Ok(((Some(libc::EFBIG), "too".to_owned(), 29), 64)));
 }
 
-#[test]
+#[isolated::test]
 fn what_cannot_be_enforced_is_named() {
     fn lower(resource: u32) {
         // SAFETY: the pointer is to a live value.
@@ -278,7 +280,7 @@ fn what_cannot_be_enforced_is_named() {
     assert!(summary(misaligned).contains("O_DIRECT"));
 }
 
-#[test]
+#[isolated::test]
 #[cfg(target_arch = "x86_64")]
 fn a_closure_that_restores_sigpipe_dies_of_it() {
     let exit = kernel::simulate(seeded(0), || {
@@ -293,7 +295,7 @@ fn a_closure_that_restores_sigpipe_dies_of_it() {
     assert_eq!(exit, Ok(Some(128 + libc::SIGPIPE)));
 }
 
-#[test]
+#[isolated::test]
 fn a_disk_image_keeps_a_named_pipe() {
     use std::os::unix::fs::FileTypeExt as _;
     let is_fifo =

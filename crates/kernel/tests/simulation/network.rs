@@ -74,7 +74,7 @@ fn set(socket: &impl AsRawFd, level: i32, name: i32, value: i32) {
     assert_eq!(unsafe { libc::setsockopt(fd, level, name, value, 4) }, 0);
 }
 
-#[test]
+#[isolated::test]
 fn a_stream_survives_faults_and_repeats_with_its_seed() {
     let transfer = |seed| {
         run_on(seed, faulty(), |server| {
@@ -101,7 +101,7 @@ fn a_stream_survives_faults_and_repeats_with_its_seed() {
     assert!(times.iter().any(|time| *time != times[0]));
 }
 
-#[test]
+#[isolated::test]
 fn corks_and_water_marks_lose_nothing_under_faults() {
     for seed in 0..8 {
         run_on(seed, faulty(), |server| {
@@ -122,7 +122,7 @@ fn corks_and_water_marks_lose_nothing_under_faults() {
     }
 }
 
-#[test]
+#[isolated::test]
 fn a_cork_sends_full_segments_at_once_and_the_rest_after_200_ms() {
     run(|server| {
         let mut stream = connect(server, echo);
@@ -137,7 +137,7 @@ fn a_cork_sends_full_segments_at_once_and_the_rest_after_200_ms() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn some_writes_arrive_in_two_parts() {
     run(|server| {
         let mut stream = connect(server, echo);
@@ -151,7 +151,7 @@ fn some_writes_arrive_in_two_parts() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn transfers_are_logged_with_their_peer() {
     run(|server| {
         let mut stream = connect(server, echo);
@@ -169,7 +169,7 @@ fn transfers_are_logged_with_their_peer() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_crash_closes_connections_and_resets_those_with_unread_data() {
     run(|server| {
         let quiet = connect(server, |_stream| idle());
@@ -184,7 +184,7 @@ fn a_crash_closes_connections_and_resets_those_with_unread_data() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_paused_process_still_has_its_connections_accepted() {
     run(|server| {
         connect(server, echo);
@@ -197,7 +197,7 @@ fn a_paused_process_still_has_its_connections_accepted() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_cut_delays_and_a_power_loss_is_silent() {
     run(|server| {
         let mut stream = connect(server, echo);
@@ -217,7 +217,7 @@ fn a_cut_delays_and_a_power_loss_is_silent() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_slow_link_adds_latency() {
     run(|server| {
         let mut stream = connect(server, echo);
@@ -228,7 +228,7 @@ fn a_slow_link_adds_latency() {
 }
 
 /// The times are those of `tcp(7)` and of the kernel's documentation of `tcp_retries2`.
-#[test]
+#[isolated::test]
 fn an_unreachable_peer_times_out() {
     run(|server| {
         let [mut patient, mut hasty] =
@@ -246,7 +246,7 @@ fn an_unreachable_peer_times_out() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn keepalive_finds_a_dead_peer_and_spares_a_live_one() {
     run(|server| {
         let streams = [connect(server, echo), TcpStream::connect((IP, 80)).unwrap()];
@@ -264,7 +264,7 @@ fn keepalive_finds_a_dead_peer_and_spares_a_live_one() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_blocked_writer_waits_for_a_live_peer_and_is_reset_by_a_restarted_one() {
     run(|server| {
         let mut stream = connect(server, |_stream| idle());
@@ -277,7 +277,7 @@ fn a_blocked_writer_waits_for_a_live_peer_and_is_reset_by_a_restarted_one() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn loopback_and_unix_names_are_private_to_a_machine() {
     run(|server| {
         let name = || SocketAddr::from_abstract_name("name").unwrap();
@@ -300,7 +300,7 @@ fn loopback_and_unix_names_are_private_to_a_machine() {
 }
 
 /// Tokio's signal handling shares one socket pair among all runtimes.
-#[test]
+#[isolated::test]
 fn a_duplicate_on_another_machine_ends_with_its_process() {
     run(|server| {
         let (mut ours, theirs) = UnixStream::pair().unwrap();
@@ -317,7 +317,7 @@ fn a_duplicate_on_another_machine_ends_with_its_process() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn datagrams_are_lost_duplicated_and_reordered() {
     let received = run_on(1, faulty(), |server| {
         let (sender, receiver) = channel();
@@ -335,7 +335,7 @@ fn datagrams_are_lost_duplicated_and_reordered() {
     assert!(!received.is_sorted());
 }
 
-#[test]
+#[isolated::test]
 fn datagram_errors_cross_the_network() {
     run(|_| {
         let socket = UdpSocket::bind("0.0.0.0:0").unwrap();
@@ -348,7 +348,7 @@ fn datagram_errors_cross_the_network() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn multicast_reaches_members_and_broadcast_reaches_all() {
     run(|server| {
         const GROUP: Ipv4Addr = Ipv4Addr::new(239, 1, 1, 1);

@@ -31,7 +31,7 @@ fn link_of(file: &File) -> String {
     format!("/proc/self/fd/{}", file.as_raw_fd())
 }
 
-#[test]
+#[isolated::test]
 fn an_unlinked_file_stays_open() {
     let seen = compare(|root| {
         let file = create(root.join("file"), "text");
@@ -44,7 +44,7 @@ fn an_unlinked_file_stays_open() {
     assert_eq!(seen, (0, "file (deleted)".into(), "textmore".into()));
 }
 
-#[test]
+#[isolated::test]
 fn an_open_file_follows_the_name_that_it_was_opened_by() {
     let seen = compare(|root| {
         drop(create(root.join("first"), ""));
@@ -56,7 +56,7 @@ fn an_open_file_follows_the_name_that_it_was_opened_by() {
     assert_eq!(seen, ["third", "second"]);
 }
 
-#[test]
+#[isolated::test]
 fn an_unnamed_file_can_be_linked_unless_it_is_exclusive() {
     compare_transcripts(|_| {
         // Not every file system supports `O_TMPFILE`, but tmpfs does.
@@ -76,7 +76,7 @@ fn an_unnamed_file_can_be_linked_unless_it_is_exclusive() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn tempfile_persists_a_file() {
     let seen = compare(|root| {
         let mut file = tempfile::NamedTempFile::new_in(root).unwrap();
@@ -88,7 +88,7 @@ fn tempfile_persists_a_file() {
     assert_eq!(seen, (1, "text".into()));
 }
 
-#[test]
+#[isolated::test]
 fn a_memory_file_has_no_name() {
     compare_transcripts(|_| {
         let fd = c!(memfd_create(c"name".as_ptr(), MFD_CLOEXEC)).unwrap() as i32;
@@ -101,7 +101,7 @@ fn a_memory_file_has_no_name() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn holes_can_be_found() {
     compare_transcripts(|_| {
         // The granularity of holes is a page here, but not on every file system.
@@ -119,7 +119,7 @@ fn holes_can_be_found() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn space_can_be_reserved_and_zeroed() {
     let seen = compare(|root| {
         let file = create(root.join("file"), "some text");
@@ -136,7 +136,7 @@ fn space_can_be_reserved_and_zeroed() {
     assert_eq!(seen, ("some \0\0\0\0\0\0".into(), Ok(0), 1 << 20, true));
 }
 
-#[test]
+#[isolated::test]
 fn vectored_calls_take_flags() {
     compare_transcripts(|root| {
         let (mut file, mut seen) = (create(root.join("file"), "text"), Vec::new());
@@ -153,7 +153,7 @@ fn vectored_calls_take_flags() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn sendfile_copies_to_files_and_sockets() {
     compare_transcripts(|root| {
         let (mut from, to) =
@@ -171,7 +171,7 @@ fn sendfile_copies_to_files_and_sockets() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn syncs_and_advice_check_their_arguments() {
     compare_transcripts(|root| {
         let (file, directory) = (create(root.join("file"), "text"), File::open(root).unwrap());
@@ -199,7 +199,7 @@ fn syncs_and_advice_check_their_arguments() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn modes_and_owners_can_be_set() {
     compare_transcripts(|root| {
         let (file, path) = (create(root.join("file"), ""), root.join("file"));
@@ -215,7 +215,7 @@ fn modes_and_owners_can_be_set() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn times_can_be_set_and_follow_changes() {
     compare_transcripts(|root| {
         let (file, mut seen) = (create(root.join("file"), ""), Vec::new());
@@ -251,7 +251,7 @@ fn times_can_be_set_and_follow_changes() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn all_forms_of_stat_agree() {
     let seen = compare(|root| {
         let (file, other) = (create(root.join("file"), "text"), create(root.join("other"), ""));
@@ -274,7 +274,7 @@ fn all_forms_of_stat_agree() {
 }
 
 #[cfg(target_arch = "x86_64")]
-#[test]
+#[isolated::test]
 fn the_older_calls_work() {
     compare_transcripts(|root| {
         let [a, b, d] = ["a", "b", "d"].map(|name| c_path(root.join(name)));
@@ -297,7 +297,7 @@ fn the_older_calls_work() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_listing_survives_the_removal_of_its_entries() {
     let seen = compare(|root| {
         // This takes several calls of `getdents64`.
@@ -316,7 +316,7 @@ fn record_lock(file: &File, command: i32, kind: i32, start: i64, len: i64) -> Re
     c!(fcntl(file.as_raw_fd(), command, &raw mut lock)).map(|_| lock)
 }
 
-#[test]
+#[isolated::test]
 fn record_locks_split_and_merge() {
     compare_transcripts(|root| {
         let (holder, mut seen) = (create(root.join("file"), ""), Vec::new());
@@ -341,7 +341,7 @@ fn record_locks_split_and_merge() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_lock_waits_for_its_holder() {
     let seen = compare(|root| {
         let flock = |file: &File| c!(flock(file.as_raw_fd(), LOCK_EX)).is_ok();
@@ -361,7 +361,7 @@ fn a_lock_waits_for_its_holder() {
     assert_eq!(seen, [(None, true); 2]);
 }
 
-#[test]
+#[isolated::test]
 fn devices_behave() {
     compare_transcripts(|_| {
         let mut seen = Vec::new();
@@ -376,7 +376,7 @@ fn devices_behave() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn the_files_of_the_host_can_be_read() {
     let seen = compare(|_| {
         let names = fs::read_dir("src/fs").unwrap().map(|entry| entry.unwrap().file_name());
@@ -391,7 +391,7 @@ fn the_files_of_the_host_can_be_read() {
     assert!(seen.0.contains("kernel") && !seen.1.is_empty());
 }
 
-#[test]
+#[isolated::test]
 fn known_gaps() {
     known_gap("an existing map of a host file does not show later writes", |_| {
         let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join("mapped-host-file");

@@ -39,7 +39,7 @@ impl Map {
     }
 }
 
-#[test]
+#[isolated::test]
 fn maps_are_coherent_with_each_other_and_with_calls() {
     compare_transcripts(|root| {
         let (file, mut seen) = (create(root.join("file"), "abcd"), Vec::new());
@@ -59,7 +59,7 @@ fn maps_are_coherent_with_each_other_and_with_calls() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_map_can_be_split_moved_and_made_writable() {
     compare_transcripts(|root| {
         let (file, mut seen) = (create(root.join("file"), ""), Vec::new());
@@ -82,7 +82,7 @@ fn a_map_can_be_split_moved_and_made_writable() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_file_can_be_mapped_over_reserved_memory() {
     let seen = compare(|root| {
         let file = create(root.join("file"), "abc");
@@ -97,7 +97,7 @@ fn a_file_can_be_mapped_over_reserved_memory() {
     assert_eq!(seen, ('\0', "xbc".into()));
 }
 
-#[test]
+#[isolated::test]
 fn maps_check_their_arguments() {
     compare_transcripts(|root| {
         let (file, mut seen) = (create(root.join("file"), "text"), Vec::new());
@@ -125,7 +125,7 @@ fn maps_check_their_arguments() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn anonymous_memory_works() {
     compare_transcripts(|_| {
         let map = Map::new(-1, SPAN, READ_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, 0).unwrap();
@@ -140,7 +140,7 @@ fn anonymous_memory_works() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_library_of_the_host_can_be_loaded() {
     let load = |_: &std::path::Path| {
         // SAFETY: the names have terminating zeros, and this part of glibc is safe to initialise.
@@ -152,7 +152,7 @@ fn a_library_of_the_host_can_be_loaded() {
     assert!(compare(load));
 }
 
-#[test]
+#[isolated::test]
 fn a_backtrace_has_symbols() {
     #[inline(never)]
     fn capture() -> String {

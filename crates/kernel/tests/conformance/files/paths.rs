@@ -63,7 +63,7 @@ fn compare_each(operations: Vec<Operation>) {
     });
 }
 
-#[test]
+#[isolated::test]
 fn opening() {
     let flags = [
         O_RDONLY,
@@ -88,7 +88,7 @@ fn opening() {
     compare_each(paths().flat_map(open).collect());
 }
 
-#[test]
+#[isolated::test]
 fn creating_and_removing() {
     let operations = |at: At| {
         [
@@ -104,7 +104,7 @@ fn creating_and_removing() {
     compare_each(paths().flat_map(operations).collect());
 }
 
-#[test]
+#[isolated::test]
 fn inspecting_and_changing() {
     let operations = |at: At| {
         [
@@ -126,14 +126,14 @@ fn pairs() -> impl Iterator<Item = (At, At)> {
     paths().flat_map(|from| paths().map(move |to| (from.clone(), to)))
 }
 
-#[test]
+#[isolated::test]
 fn renaming() {
     for flags in [0, RENAME_NOREPLACE, RENAME_EXCHANGE, RENAME_NOREPLACE | RENAME_EXCHANGE] {
         compare_each(pairs().map(|(from, to)| Operation::Rename { from, to, flags }).collect());
     }
 }
 
-#[test]
+#[isolated::test]
 fn linking() {
     for flags in [0, AT_SYMLINK_FOLLOW, AT_SYMLINK_NOFOLLOW] {
         compare_each(pairs().map(|(from, to)| Operation::Link { from, to, flags }).collect());

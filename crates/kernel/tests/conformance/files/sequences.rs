@@ -179,7 +179,7 @@ fn setting(name: &str, default: u64) -> u64 {
     std::env::var_os(name).map_or(default, parse)
 }
 
-#[test]
+#[isolated::test]
 #[ignore = "slow"]
 fn random_sequences() {
     let start = setting("CONFORMANCE_FIRST_SEED", 0);

@@ -15,7 +15,7 @@ fn simulate(body: fn(&Path)) {
     harness::simulated(body).unwrap_or_else(|halt| panic!("{halt}"));
 }
 
-#[test]
+#[isolated::test]
 fn permissions_are_enforced() {
     simulate(|root| {
         let set_mode = |path: &Path, mode| fs::set_permissions(path, Permissions::from_mode(mode));
@@ -31,7 +31,7 @@ fn permissions_are_enforced() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_process_has_a_working_directory_and_a_umask() {
     let before = std::env::current_dir().unwrap();
     simulate(|root| {
@@ -49,7 +49,7 @@ fn a_process_has_a_working_directory_and_a_umask() {
     assert_eq!(std::env::current_dir().unwrap(), before);
 }
 
-#[test]
+#[isolated::test]
 fn the_host_is_never_changed() {
     let host = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     let (directory, moved) = (host.path().join("directory"), host.path().join("moved"));
@@ -72,14 +72,14 @@ fn the_host_is_never_changed() {
     }
 }
 
-#[test]
+#[isolated::test]
 fn the_temporary_directory_hides_that_of_the_host() {
     let real = tempfile::NamedTempFile::new().unwrap();
     let path = real.path().to_owned();
     assert_eq!(harness::simulated(move |_| path.exists()).ok(), Some(false));
 }
 
-#[test]
+#[isolated::test]
 fn a_disk_is_a_mount_of_its_own() {
     simulate(|root| {
         assert_eq!(root, Path::new("/tribunal/server"));
@@ -93,7 +93,7 @@ fn a_disk_is_a_mount_of_its_own() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn the_machine_has_two_cores() {
     simulate(|root| {
         assert_eq!(std::thread::available_parallelism().unwrap().get(), 2);

@@ -40,7 +40,7 @@ fn readiness(file: &File) -> i16 {
     entry.revents
 }
 
-#[test]
+#[isolated::test]
 fn inotify_reports_changes_in_order() {
     compare(|root| {
         let (mut seen, queue) = (Vec::new(), &own(c!(inotify_init1(IN_NONBLOCK))));
@@ -60,7 +60,7 @@ fn inotify_reports_changes_in_order() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn inotify_checks_its_arguments() {
     compare(|root| {
         let (mut seen, mut queue) = (Vec::new(), &own(c!(inotify_init1(IN_NONBLOCK))));
@@ -77,7 +77,7 @@ fn inotify_checks_its_arguments() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_named_pipe_connects_its_readers_and_writers() {
     compare(|root| {
         let (mut seen, path, mut bytes) = (Vec::new(), root.join("pipe"), [0; 4]);
@@ -102,7 +102,7 @@ fn a_named_pipe_connects_its_readers_and_writers() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn seals_forbid_changes_to_a_memory_file() {
     compare(|_| {
         let [plain, file] =
@@ -124,7 +124,7 @@ fn seals_forbid_changes_to_a_memory_file() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn data_is_spliced_through_pipes() {
     compare(|root| {
         let (mut seen, path, mut offset) = (Vec::new(), root.join("file"), 1);
@@ -151,7 +151,7 @@ fn data_is_spliced_through_pipes() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn rare_commands_have_answers() {
     compare(|root| {
         const F_SETSIG: i32 = 10;

@@ -14,7 +14,7 @@ use std::process::{Command, Stdio};
 use std::ptr::null_mut;
 use std::thread::{scope, sleep};
 
-#[test]
+#[isolated::test]
 fn a_parent_learns_how_its_children_end() {
     compare(|_| {
         let (mut seen, [reader, writer]) = (Vec::new(), pipe());
@@ -37,7 +37,7 @@ fn a_parent_learns_how_its_children_end() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_fork_shares_open_files_and_copies_the_rest() {
     compare(|directory| {
         let (mut seen, mut file) = (Vec::new(), File::create(directory.join("file")).unwrap());
@@ -65,7 +65,7 @@ fn a_fork_shares_open_files_and_copies_the_rest() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn record_locks_belong_to_a_process_and_flocks_to_a_file() {
     compare(|directory| {
         let (mut seen, file) = (Vec::new(), File::create(directory.join("file")).unwrap());
@@ -88,7 +88,7 @@ fn record_locks_belong_to_a_process_and_flocks_to_a_file() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn exec_runs_programs_and_scripts() {
     compare(|directory| {
         let (mut seen, script) = (Vec::new(), directory.join("script"));
@@ -118,7 +118,7 @@ fn exec_runs_programs_and_scripts() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_process_lives_until_its_last_thread_exits() {
     compare(|_| {
         let (mut reader, mut writer) = std::io::pipe().unwrap();
@@ -136,7 +136,7 @@ fn a_process_lives_until_its_last_thread_exits() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn groups_sessions_and_orphans() {
     compare(|_| {
         let (mut seen, own) = (Vec::new(), i64::from(std::process::id()));
@@ -169,7 +169,7 @@ fn groups_sessions_and_orphans() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn names_limits_and_users() {
     compare(|_| {
         let (mut seen, mut name, mut limit) = (Vec::new(), [0_u8; 16], zeroed::<libc::rlimit>());
@@ -197,7 +197,7 @@ fn names_limits_and_users() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn sockets_and_writes_do_not_reach_the_host() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     listener.set_nonblocking(true).unwrap();
@@ -215,7 +215,7 @@ fn sockets_and_writes_do_not_reach_the_host() {
     assert!(listener.accept().is_err() && !file.exists());
 }
 
-#[test]
+#[isolated::test]
 fn a_file_is_not_written_and_executed_at_once() {
     compare(|directory| {
         let (mut seen, path) = (Vec::new(), directory.join("cat"));
@@ -235,7 +235,7 @@ fn a_file_is_not_written_and_executed_at_once() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn wait_checks_its_options() {
     compare(|_| {
         let (mut seen, child, mut info) = (Vec::new(), spawn(|| 0), zeroed());
@@ -246,7 +246,7 @@ fn wait_checks_its_options() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn standard_output_can_be_polled_and_a_map_name_is_checked() {
     compare(|_| {
         let (mut seen, epoll) = (Vec::new(), c!(epoll_create1(0)).unwrap() as i32);

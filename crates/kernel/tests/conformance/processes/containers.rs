@@ -55,7 +55,7 @@ fn become_user(user: u32, groups: &[u32]) {
     c!(setgid(user)).and_then(|_| c!(setuid(user))).unwrap();
 }
 
-#[test]
+#[isolated::test]
 fn users_change_as_on_linux() {
     compare(|seen| {
         see!(seen, credentials());
@@ -104,7 +104,7 @@ fn users_change_as_on_linux() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn permissions_are_enforced() {
     compare(|seen| {
         see!(seen, ["/", "/tmp", "/data", "/home/app", "/etc/secret", "/dev/shm"].map(status));
@@ -162,7 +162,7 @@ fn permissions_are_enforced() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn processes_count_from_one() {
     compare(|seen| {
         see!(
@@ -209,7 +209,7 @@ fn processes_count_from_one() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn sockets_and_locks_show_their_process() {
     compare(|seen| {
         let (listener, file) =
@@ -234,7 +234,7 @@ fn sockets_and_locks_show_their_process() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn the_root_confines_and_mounts_divide() {
     compare(|seen| {
         let real = |path: &str| fs::canonicalize(path).ok();

@@ -30,7 +30,7 @@ pub(super) fn wait_for_sleep(pid: i32) {
     }
 }
 
-#[test]
+#[isolated::test]
 fn a_stopped_process_waits_for_sigcont() {
     compare(|_| {
         let (mut seen, [reader, writer], mut info) =
@@ -72,7 +72,7 @@ fn a_stopped_process_waits_for_sigcont() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_stop_interrupts_epoll_and_spares_an_orphaned_group() {
     compare(|_| {
         let (mut seen, epoll) = (Vec::new(), c!(epoll_create1(0)).unwrap() as i32);
@@ -87,7 +87,7 @@ fn a_stop_interrupts_epoll_and_spares_an_orphaned_group() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_subreaper_adopts_orphans_and_an_orphaned_group_is_hung_up() {
     compare(|_| {
         let (mut seen, mut flag) = (Vec::new(), 0);
@@ -104,7 +104,7 @@ fn a_subreaper_adopts_orphans_and_an_orphaned_group_is_hung_up() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn an_ignored_sigchld_is_never_pending() {
     compare(|_| {
         let mut pending = set(&[]);
@@ -115,7 +115,7 @@ fn an_ignored_sigchld_is_never_pending() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_group_can_own_a_file_and_choose_its_signal() {
     compare(|_| {
         const F_SETSIG: i32 = 10;
@@ -130,7 +130,7 @@ fn a_group_can_own_a_file_and_choose_its_signal() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn other_processes_are_in_proc() {
     compare(|directory| {
         let (mut seen, [reader, writer], own) = (Vec::new(), pipe(), std::process::id());
@@ -182,7 +182,7 @@ fn other_processes_are_in_proc() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn the_machine_is_described_in_proc() {
     compare(|_| {
         let (mut seen, read) = (Vec::new(), |path| fs::read_to_string(path).unwrap());
@@ -214,7 +214,7 @@ fn the_machine_is_described_in_proc() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn execveat_runs_a_descriptor_or_a_relative_path() {
     compare(|directory| {
         let script = directory.join("script");

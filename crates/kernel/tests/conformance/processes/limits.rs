@@ -22,7 +22,7 @@ pub(super) fn become_a_user() {
     }
 }
 
-#[test]
+#[isolated::test]
 fn every_call_that_makes_a_descriptor_obeys_the_limit() {
     compare(|_| {
         let (mut seen, mut fds) = (Vec::new(), [0; 2]);
@@ -42,7 +42,7 @@ fn every_call_that_makes_a_descriptor_obeys_the_limit() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn another_process_can_be_limited() {
     compare(|_| {
         let (mut seen, mut old, [reader, _writer]) = (Vec::new(), zeroed::<libc::rlimit>(), pipe());
@@ -57,7 +57,7 @@ fn another_process_can_be_limited() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_file_stops_growing_at_the_limit() {
     compare(|directory| {
         let (mut seen, mut file) = (Vec::new(), File::create(directory.join("file")).unwrap());
@@ -70,7 +70,7 @@ fn a_file_stops_growing_at_the_limit() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn memory_is_limited() {
     compare(|_| {
         let map = |mib: usize, protection| {
@@ -86,7 +86,7 @@ fn memory_is_limited() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn the_stack_limit_decides_how_deep_a_program_can_recurse() {
     compare(|_| {
         const RECURSE: &str = "f() { if [ $1 != 0 ]; then f $(($1 - 1)); fi; }; f 2000";
@@ -98,7 +98,7 @@ fn the_stack_limit_decides_how_deep_a_program_can_recurse() {
     });
 }
 
-#[test]
+#[isolated::test]
 #[ignore = "slow"]
 fn cpu_time_is_limited() {
     compare(|_| {
@@ -111,7 +111,7 @@ fn cpu_time_is_limited() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn processes_signals_priorities_and_locked_memory_are_limited() {
     compare(|_| {
         let error = |resource, call: fn() -> Result<i64, i32>| {

@@ -11,7 +11,7 @@ fn lock(file: &File, command: i32, byte: usize) -> Result<i64, i32> {
     c!(fcntl(file.as_raw_fd(), command, &libc::flock { l_type, l_start, l_len: 1, ..zeroed() }))
 }
 
-#[test]
+#[isolated::test]
 fn one_process_in_a_cycle_of_record_locks_gets_edeadlk() {
     compare(|directory| {
         let file = File::create(directory.join("file")).unwrap();
@@ -36,7 +36,7 @@ fn one_process_in_a_cycle_of_record_locks_gets_edeadlk() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn any_close_drops_record_locks_but_not_a_flock() {
     compare(|directory| {
         let (mut seen, open) = (Vec::new(), || File::create(directory.join("file")).unwrap());
@@ -52,7 +52,7 @@ fn any_close_drops_record_locks_but_not_a_flock() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_robust_mutex_is_released_when_its_owner_dies() {
     compare(|_| {
         let (mut seen, mut attributes, [ready, is_ready]) = (Vec::new(), zeroed(), pipe());

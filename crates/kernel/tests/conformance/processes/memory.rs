@@ -17,7 +17,7 @@ fn word(address: i64) -> &'static AtomicU32 {
     unsafe { AtomicU32::from_ptr(address as *mut u32) }
 }
 
-#[test]
+#[isolated::test]
 fn futexes_work_in_shared_maps() {
     compare(|directory| {
         let path = directory.join("file");
@@ -43,7 +43,7 @@ fn futexes_work_in_shared_maps() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn maps_grow_and_bad_addresses_are_errors() {
     compare(|_| {
         let (mut seen, first) = (Vec::new(), map(MAP_PRIVATE | MAP_ANONYMOUS, -1));
@@ -61,7 +61,7 @@ fn maps_grow_and_bad_addresses_are_errors() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_map_grows_in_place_and_holes_are_errors() {
     compare(|_| {
         let (mut seen, flags, mut resident) = (Vec::new(), MAP_PRIVATE | MAP_ANONYMOUS, [0; 4]);
@@ -77,7 +77,7 @@ fn a_map_grows_in_place_and_holes_are_errors() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_store_through_a_map_changes_the_modification_time() {
     compare(|directory| {
         let file = File::create_new(directory.join("file")).unwrap();
@@ -89,7 +89,7 @@ fn a_store_through_a_map_changes_the_modification_time() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn locked_pages_are_not_discarded() {
     compare(|_| {
         let (mut seen, flags) = (Vec::new(), MAP_PRIVATE | MAP_ANONYMOUS);
@@ -108,7 +108,7 @@ fn locked_pages_are_not_discarded() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn maps_can_be_low_and_can_lose_their_data() {
     compare(|_| {
         let (mut seen, flags) = (Vec::new(), MAP_PRIVATE | MAP_ANONYMOUS);

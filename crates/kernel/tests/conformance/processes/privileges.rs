@@ -22,7 +22,7 @@ fn as_a_user(body: fn(&mut Vec<String>)) -> String {
     text
 }
 
-#[test]
+#[isolated::test]
 fn privileged_calls_fail() {
     compare(|_| {
         as_a_user(|seen| {
@@ -46,7 +46,7 @@ fn privileged_calls_fail() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn settings_are_read_back() {
     compare(|directory| {
         let (mut seen, mut clock, mut entries) = (Vec::new(), zeroed::<libc::timex>(), [0_u8; 48]);

@@ -12,7 +12,7 @@ fn operate(id: i32, operations: &[(u16, i16, i32)]) -> Result<i64, i32> {
     c!(semop(id, operations.as_mut_ptr(), operations.len()))
 }
 
-#[test]
+#[isolated::test]
 fn operations_are_atomic_and_checked() {
     compare(|_| {
         let (mut seen, key) = (Vec::new(), 0x7300_0000 | std::process::id() as i32);
@@ -50,7 +50,7 @@ fn operations_are_atomic_and_checked() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn waiters_are_served_and_exits_are_undone() {
     compare(|_| {
         let (mut seen, id) = (Vec::new(), c!(semget(libc::IPC_PRIVATE, 1, 0o600)).unwrap() as i32);

@@ -12,7 +12,7 @@ use std::ptr::{null, null_mut};
 use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
 use std::thread::sleep;
 
-#[test]
+#[isolated::test]
 fn a_segment_is_shared_and_outlives_its_removal() {
     compare(|_| {
         let (mut seen, key) = (Vec::new(), 0x7200_0000 | std::process::id() as i32);
@@ -38,7 +38,7 @@ fn a_segment_is_shared_and_outlives_its_removal() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_signalfd_shows_the_signals_of_its_reader() {
     compare(|_| {
         let mut seen = Vec::new();
@@ -65,7 +65,7 @@ fn a_signalfd_shows_the_signals_of_its_reader() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn input_signals_the_owner_of_a_socket() {
     compare(|_| {
         let (mut seen, (ours, theirs)) = (Vec::new(), UnixStream::pair().unwrap());
@@ -81,7 +81,7 @@ fn input_signals_the_owner_of_a_socket() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_process_has_no_ambient_capabilities() {
     compare(|_| {
         let ambient = |(command, capability): (i32, usize)| {
@@ -92,7 +92,7 @@ fn a_process_has_no_ambient_capabilities() {
     });
 }
 
-#[test]
+#[isolated::test]
 #[expect(clippy::disallowed_methods, reason = "the thread is under test")]
 fn threads_are_listed_and_renamed_in_proc() {
     compare(|_| {
@@ -112,7 +112,7 @@ fn threads_are_listed_and_renamed_in_proc() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn the_loopback_interface_is_listed() {
     compare(|_| {
         let (mut seen, socket) = (Vec::new(), UdpSocket::bind("127.0.0.1:0").unwrap());
@@ -138,7 +138,7 @@ fn the_loopback_interface_is_listed() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn tcp_info_has_the_state_and_the_queue_of_a_listener() {
     compare(|_| {
         let info = |fd| {
@@ -162,7 +162,7 @@ fn tcp_info_has_the_state_and_the_queue_of_a_listener() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_huge_range_can_be_reserved_again() {
     compare(|_| {
         const LEN: usize = 8 << 40;
@@ -173,7 +173,7 @@ fn a_huge_range_can_be_reserved_again() {
 }
 
 /// A host may have these calls, so there is nothing to compare with.
-#[test]
+#[isolated::test]
 fn asynchronous_io_is_absent() {
     let set_up = |number| c!(syscall(number, 1, null::<u8>()));
     if program::begin(|_| [libc::SYS_io_uring_setup, libc::SYS_io_setup].map(set_up)) {
@@ -182,7 +182,7 @@ fn asynchronous_io_is_absent() {
     }
 }
 
-#[test]
+#[isolated::test]
 fn splicing_checks_its_arguments_before_it_waits() {
     compare(|_| {
         let ([from, _], [wrong, to], none) = (super::pipe(), super::pipe(), null_mut());

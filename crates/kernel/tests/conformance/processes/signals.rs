@@ -47,7 +47,7 @@ fn alarmed<T>(call: impl FnOnce() -> T) -> T {
     call()
 }
 
-#[test]
+#[isolated::test]
 fn a_handler_interrupts_or_restarts_a_call() {
     static WRITER: AtomicI32 = AtomicI32::new(0);
     extern "C" fn feed(_: i32, _: &mut siginfo_t, _: &mut ucontext_t) {
@@ -70,7 +70,7 @@ fn a_handler_interrupts_or_restarts_a_call() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn blocked_signals_wait_and_merge() {
     compare(|_| {
         let (mut seen, mut pending, own) = (Vec::new(), set(&[]), std::process::id() as i32);
@@ -106,7 +106,7 @@ fn blocked_signals_wait_and_merge() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_signal_goes_to_a_thread_that_has_not_blocked_it() {
     static TAKER: AtomicI32 = AtomicI32::new(0);
     extern "C" fn take(_: i32, _: &mut siginfo_t, _: &mut ucontext_t) {
@@ -128,7 +128,7 @@ fn a_signal_goes_to_a_thread_that_has_not_blocked_it() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn children_and_broken_pipes_send_signals() {
     compare(|_| {
         let (mut seen, [reader, writer]) = (Vec::new(), pipe());
@@ -146,7 +146,7 @@ fn children_and_broken_pipes_send_signals() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_handler_on_its_own_stack_can_repair_a_fault() {
     static FLAGS: AtomicI32 = AtomicI32::new(0);
     extern "C" fn skip(signal: i32, info: &mut siginfo_t, context: &mut ucontext_t) {
@@ -183,7 +183,7 @@ fn a_handler_on_its_own_stack_can_repair_a_fault() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn timers_expire_and_repeat() {
     compare(|_| {
         let (mut seen, mut timer, mut info) = (Vec::new(), null_mut(), zeroed::<siginfo_t>());
@@ -205,7 +205,7 @@ fn timers_expire_and_repeat() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn queued_signals_keep_their_order_and_their_values() {
     compare(|_| {
         let (mut seen, own, first) = (Vec::new(), std::process::id() as i32, libc::SIGRTMIN());
@@ -226,7 +226,7 @@ fn queued_signals_keep_their_order_and_their_values() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_thread_id_stands_for_its_process() {
     compare(|_| {
         let probe = || {
@@ -237,7 +237,7 @@ fn a_thread_id_stands_for_its_process() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_handler_starts_with_the_default_floating_point_state() {
     static SEEN: Mutex<(u32, u16)> = Mutex::new((0, 0));
     fn exchange(new: (u32, u16)) -> (u32, u16) {
@@ -260,7 +260,7 @@ fn a_handler_starts_with_the_default_floating_point_state() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn the_parent_death_signal_follows_the_thread_that_forked() {
     compare(|_| {
         let [ready, is_ready] = pipe();

@@ -47,7 +47,7 @@ fn count_through_a_register() {
 }
 
 /// A thread that is taken to spin is suspended for a millisecond, at a point that varies.
-#[test]
+#[isolated::test]
 #[expect(clippy::disallowed_methods, reason = "the clock is what is tested")]
 #[ignore = "slow"]
 fn a_loop_that_counts_in_memory_is_not_a_spin() {
@@ -67,7 +67,7 @@ fn a_loop_that_counts_in_memory_is_not_a_spin() {
     }
 }
 
-#[test]
+#[isolated::test]
 fn a_spin_that_stores_the_same_value_lets_others_run() {
     compare(|_| {
         let (done, is_waiting) = (AtomicBool::new(false), AtomicBool::new(false));

@@ -42,7 +42,7 @@ fn take(signal: i32) -> (usize, i32) {
     unsafe { (info.si_value().sival_ptr as usize, info.si_uid() as i32) }
 }
 
-#[test]
+#[isolated::test]
 fn each_timer_queues_its_own_signal() {
     compare(|_| {
         [SIGALRM, libc::SIGRTMIN()].map(|signal| {
@@ -56,7 +56,7 @@ fn each_timer_queues_its_own_signal() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_periodic_timer_keeps_its_phase_and_counts_overruns() {
     compare(|_| {
         let (mut seen, mut current) = (Vec::new(), zeroed::<itimerspec>());
@@ -77,7 +77,7 @@ fn a_periodic_timer_keeps_its_phase_and_counts_overruns() {
     });
 }
 
-#[test]
+#[isolated::test]
 #[ignore = "slow"]
 fn cpu_clocks_and_their_timers_advance_only_while_the_process_runs() {
     fn usage(who: i32) -> Duration {
@@ -166,7 +166,7 @@ fn wait_in_every_way() -> Vec<u64> {
 }
 
 /// A test cannot set the host's clock, so this follows clock_settime(2) and timerfd_create(2).
-#[test]
+#[isolated::test]
 fn absolute_waits_follow_the_wall_clock_and_relative_ones_do_not() {
     if !program::begin(|_| wait_in_every_way()) {
         return;
@@ -190,7 +190,7 @@ fn absolute_waits_follow_the_wall_clock_and_relative_ones_do_not() {
     assert_eq!(seen, Some(format!("{:#?}", [125, 125, 125, 125, 100, 100, 100, 125])));
 }
 
-#[test]
+#[isolated::test]
 #[expect(clippy::disallowed_methods, reason = "the clock is what is tested")]
 fn dotnet_can_time_a_loop() {
     compare(|_| {

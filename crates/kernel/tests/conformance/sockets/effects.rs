@@ -14,7 +14,7 @@ fn arrived(fd: &Fd, millis: u64) -> Option<usize> {
     (fd.wait(POLLIN, millis) != 0).then(|| fd.read(1 << 20).unwrap().len())
 }
 
-#[test]
+#[isolated::test]
 fn a_cork_holds_a_partial_segment_until_it_is_pushed() {
     compare(|log, _| {
         let pushes: [fn(&Fd) -> _; 4] = [
@@ -38,7 +38,7 @@ fn a_cork_holds_a_partial_segment_until_it_is_pushed() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn corked_sends_form_one_datagram() {
     compare(|log, _| {
         let [a, b] = [(); 2].map(|()| bound("127.0.0.1", SOCK_DGRAM));
@@ -51,7 +51,7 @@ fn corked_sends_form_one_datagram() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_deferred_accept_waits_for_data_or_the_timeout() {
     compare(|log, _| {
         for case in 0..3 {
@@ -70,7 +70,7 @@ fn a_deferred_accept_waits_for_data_or_the_timeout() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_low_water_mark_delays_reads() {
     compare(|log, _| {
         for (a, b) in [pair(), socketpair(SOCK_STREAM).into()] {
@@ -86,7 +86,7 @@ fn a_low_water_mark_delays_reads() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_limit_on_unsent_data_pushes_back_early() {
     compare(|log, _| {
         let (a, b) = pair();
@@ -100,7 +100,7 @@ fn a_limit_on_unsent_data_pushes_back_early() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn tcp_reports_unread_bytes_and_opens_fast() {
     compare(|log, _| {
         let (server, a) = (listener("127.0.0.1"), socket(AF_INET, SOCK_STREAM).unwrap());
@@ -113,7 +113,7 @@ fn tcp_reports_unread_bytes_and_opens_fast() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn bind_can_leave_the_port_to_connect() {
     compare(|log, _| {
         let (server, fd) = (listener("127.0.0.1"), socket(AF_INET, SOCK_STREAM).unwrap());
@@ -123,7 +123,7 @@ fn bind_can_leave_the_port_to_connect() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn datagrams_carry_hop_limits_times_and_destinations() {
     compare(|log, _| {
         for (ip, level, [request, option, message, destination]) in [
@@ -154,7 +154,7 @@ fn datagrams_carry_hop_limits_times_and_destinations() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn obsolete_control_messages_work() {
     compare(|log, _| {
         let fd = bound("::1", SOCK_DGRAM);
@@ -164,7 +164,7 @@ fn obsolete_control_messages_work() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn dropped_datagrams_are_counted() {
     compare(|log, _| {
         let fd = bound("127.0.0.1", SOCK_DGRAM);
@@ -175,7 +175,7 @@ fn dropped_datagrams_are_counted() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn multicast_can_be_confined_to_loopback_and_to_members() {
     compare(|log, _| {
         let word = i32::from_ne_bytes;
@@ -199,7 +199,7 @@ fn multicast_can_be_confined_to_loopback_and_to_members() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn credentials_are_passed_on_request() {
     compare(|log, _| {
         // SAFETY: these calls have no preconditions.

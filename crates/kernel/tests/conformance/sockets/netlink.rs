@@ -39,7 +39,7 @@ fn parse(body: &[u8], fixed: usize, wanted: &[u16]) -> Vec<Vec<u8>> {
     found
 }
 
-#[test]
+#[isolated::test]
 fn links_and_addresses_are_listed() {
     compare(|log, _| {
         const LINK: &[u16] = &[IFLA_IFNAME, IFLA_MTU, IFLA_ADDRESS, IFLA_BROADCAST, IFLA_OPERSTATE];
@@ -62,7 +62,7 @@ fn links_and_addresses_are_listed() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn sockets_get_ports_and_subscribe() {
     compare(|log, _| {
         let [a, b] = [SOCK_RAW, SOCK_DGRAM].map(|kind| socket(AF_NETLINK, kind).unwrap());
@@ -97,13 +97,13 @@ fn interfaces() -> Vec<(String, [u8; 4])> {
     found
 }
 
-#[test]
+#[isolated::test]
 #[cfg(target_arch = "x86_64")]
 fn getifaddrs_starts_with_loopback() {
     crate::program::compare(|_| interfaces().swap_remove(0));
 }
 
-#[test]
+#[isolated::test]
 fn getifaddrs_lists_the_machines_own_interfaces() {
     if kernel::programs_are_supported().is_ok() {
         let expected = [("lo".to_owned(), [127, 0, 0, 1]), ("eth0".to_owned(), [10, 1, 0, 0])];
@@ -111,7 +111,7 @@ fn getifaddrs_lists_the_machines_own_interfaces() {
     }
 }
 
-#[test]
+#[isolated::test]
 fn only_other_machines_are_neighbors() {
     compare(|log, _| {
         let fd = socket(AF_INET, SOCK_DGRAM).unwrap();
@@ -126,7 +126,7 @@ fn only_other_machines_are_neighbors() {
     assert_eq!(found.unwrap(), [Ok(vec![2, 0, 10, 1, 255, 255]), Err(ENXIO), Err(ENXIO)]);
 }
 
-#[test]
+#[isolated::test]
 fn other_families_types_and_protocols_are_refused() {
     compare(|log, _| {
         for family in [AF_INET, AF_INET6, AF_UNIX, AF_NETLINK, AF_UNSPEC, 200] {

@@ -56,7 +56,7 @@ fn each(options: &'static [(i32, &[i32])]) -> impl Iterator<Item = (i32, i32)> {
     options.iter().flat_map(|(level, names)| names.iter().map(|name| (*level, *name)))
 }
 
-#[test]
+#[isolated::test]
 fn integer_options_read_back() {
     compare(|log, _| {
         for (family, kind) in SOCKETS {
@@ -74,7 +74,7 @@ fn integer_options_read_back() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn an_accepted_socket_inherits_options() {
     compare(|log, _| {
         // Linux derives the others from the connection, or clears them.
@@ -92,7 +92,7 @@ fn an_accepted_socket_inherits_options() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn priorities_and_algorithms_read_back() {
     compare(|log, _| {
         let fd = socket(AF_INET, SOCK_STREAM).unwrap();
@@ -109,7 +109,7 @@ fn priorities_and_algorithms_read_back() {
 }
 
 /// The host's answers depend on its version and on the user who runs the test.
-#[test]
+#[isolated::test]
 fn privileged_and_recent_options_fail() {
     let results = simulated(|_| {
         let fd = socket(AF_INET, SOCK_STREAM).unwrap();
@@ -119,7 +119,7 @@ fn privileged_and_recent_options_fail() {
     assert_eq!(results.unwrap(), [EACCES, EPERM, EPERM, EPERM, EPERM, ENOPROTOOPT].map(Err));
 }
 
-#[test]
+#[isolated::test]
 fn timeouts_and_linger_read_back() {
     compare(|log, _| {
         let fd = socket(AF_INET, SOCK_STREAM).unwrap();
@@ -134,7 +134,7 @@ fn timeouts_and_linger_read_back() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn an_option_that_is_not_modelled_is_named() {
     let result =
         simulated(|_| socket(AF_INET6, SOCK_STREAM)?.set(IPPROTO_IPV6, IPV6_ADDRFORM, &[2]));

@@ -8,7 +8,7 @@ use std::time::Instant;
 
 const ONE: [u8; 8] = 1_u64.to_ne_bytes();
 
-#[test]
+#[isolated::test]
 fn duplicates_share_status_flags_but_not_descriptor_flags() {
     compare(|log, _| {
         let ([reader, writer], other) = (pipe(O_CLOEXEC), eventfd(0, 0).unwrap());
@@ -21,7 +21,7 @@ fn duplicates_share_status_flags_but_not_descriptor_flags() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_pipe_can_be_resized() {
     compare(|log, _| {
         let [reader, writer] = pipe(O_NONBLOCK);
@@ -32,7 +32,7 @@ fn a_pipe_can_be_resized() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn small_writes_to_a_pipe_are_not_interleaved() {
     compare(|log, _| {
         let [reader, writer] = pipe(0);
@@ -50,7 +50,7 @@ fn small_writes_to_a_pipe_are_not_interleaved() {
 }
 
 /// Mio's waker depends on this.
-#[test]
+#[isolated::test]
 fn every_write_to_an_unread_counter_is_an_edge() {
     compare(|log, _| {
         let (epoll, counter) = (epoll(), eventfd(0, 0).unwrap());
@@ -66,7 +66,7 @@ fn every_write_to_an_unread_counter_is_an_edge() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn level_triggered_events_take_turns() {
     compare(|log, _| {
         let (epoll, counters) = (epoll(), [(); 3].map(|()| eventfd(1, 0).unwrap()));
@@ -77,7 +77,7 @@ fn level_triggered_events_take_turns() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn invalid_registrations_are_refused() {
     compare(|log, directory| {
         let (outer, inner, counter) = (epoll(), epoll(), eventfd(1, 0).unwrap());
@@ -92,7 +92,7 @@ fn invalid_registrations_are_refused() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn waits_end_at_their_timeout_or_when_something_is_ready() {
     compare(|log, _| {
         let ([reader, writer], [socket, _peer]) = (pipe(0), socketpair(SOCK_STREAM));
@@ -106,7 +106,7 @@ fn waits_end_at_their_timeout_or_when_something_is_ready() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn timers_count_their_expirations() {
     compare(|log, _| {
         let ticks = |fd: &Fd| fd.read(8).map(|bytes| u64::from_ne_bytes(bytes.try_into().unwrap()));

@@ -317,7 +317,7 @@ fn run(seed: u64, millis: u64) -> Log {
     (0..STEPS).map(step).collect()
 }
 
-#[test]
+#[isolated::test]
 #[ignore = "slow"]
 fn random_sequences_give_the_same_results() {
     let setting = |name, default| std::env::var(name).map_or(default, |text| text.parse().unwrap());

@@ -21,7 +21,7 @@ pub fn pair() -> (Fd, Fd) {
     (client, listener.accept(0).unwrap().0)
 }
 
-#[test]
+#[isolated::test]
 fn a_refused_connection_is_reported_once() {
     compare(|log, _| {
         let closed = bound("127.0.0.1", SOCK_STREAM);
@@ -35,7 +35,7 @@ fn a_refused_connection_is_reported_once() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn closing_with_unread_data_or_no_linger_resets() {
     compare(|log, _| {
         let (a, b) = pair();
@@ -47,7 +47,7 @@ fn closing_with_unread_data_or_no_linger_resets() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn the_second_write_to_a_closed_peer_fails() {
     compare(|log, _| {
         let (a, b) = pair();
@@ -55,7 +55,7 @@ fn the_second_write_to_a_closed_peer_fails() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_blocking_write_waits_for_the_reader() {
     compare(|log, _| {
         let ((a, b), bytes) = (pair(), [1, 2, 3, 4, 5, 6, 7].repeat(500_000));
@@ -67,7 +67,7 @@ fn a_blocking_write_waits_for_the_reader() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_full_buffer_pushes_back_until_it_is_read() {
     compare(|log, _| {
         let (a, b) = pair();
@@ -81,7 +81,7 @@ fn a_full_buffer_pushes_back_until_it_is_read() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn timeouts_end_blocking_calls() {
     compare(|log, _| {
         let ((a, b), listener) = (pair(), listener("127.0.0.1"));
@@ -97,7 +97,7 @@ fn timeouts_end_blocking_calls() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_full_backlog_holds_up_connections() {
     compare(|log, _| {
         let listener = bound("127.0.0.1", SOCK_STREAM);
@@ -110,7 +110,7 @@ fn a_full_backlog_holds_up_connections() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn shutdown_wakes_a_blocked_accept_but_close_does_not() {
     compare(|log, _| {
         let first = listener("127.0.0.1");
@@ -132,7 +132,7 @@ fn shutdown_wakes_a_blocked_accept_but_close_does_not() {
     assert_eq!(read.ok(), Some(Ok(b"x".to_vec())));
 }
 
-#[test]
+#[isolated::test]
 fn binds_conflict_unless_both_sockets_share() {
     compare(|log, _| {
         for kind in [SOCK_STREAM, SOCK_DGRAM] {
@@ -154,7 +154,7 @@ fn binds_conflict_unless_both_sockets_share() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn ipv6_sockets_reach_ipv4_through_mapped_addresses() {
     compare(|log, _| {
         let four = listener("127.0.0.1");
@@ -168,7 +168,7 @@ fn ipv6_sockets_reach_ipv4_through_mapped_addresses() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn close_lingers_until_its_data_is_delivered_or_the_time_is_up() {
     let waited = crate::harness::compare(|_| {
         let (a, _b) = pair();
@@ -186,7 +186,7 @@ fn close_lingers_until_its_data_is_delivered_or_the_time_is_up() {
     assert_eq!(waited, (true, false));
 }
 
-#[test]
+#[isolated::test]
 fn there_is_no_urgent_data() {
     compare(|log, _| see!(log: pair().0.recv(1, MSG_OOB), listener("::1").recv(1, MSG_OOB)));
     known_gap("sending with `MSG_OOB` ends the simulation", |_| {

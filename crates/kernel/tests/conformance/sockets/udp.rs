@@ -11,7 +11,7 @@ fn refusing(ip: &str) -> Fd {
     fd
 }
 
-#[test]
+#[isolated::test]
 fn datagrams_have_a_maximum_size() {
     compare(|log, _| {
         for ip in ["127.0.0.1", "::1", "::ffff:127.0.0.1"] {
@@ -24,7 +24,7 @@ fn datagrams_have_a_maximum_size() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn only_a_connected_socket_hears_of_a_closed_port() {
     compare(|log, _| {
         let (closed, fd) = (refusing("127.0.0.1"), bound("127.0.0.1", SOCK_DGRAM));
@@ -34,7 +34,7 @@ fn only_a_connected_socket_hears_of_a_closed_port() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn errors_are_queued_on_request() {
     compare(|log, _| {
         for (ip, level, option) in
@@ -48,7 +48,7 @@ fn errors_are_queued_on_request() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn connecting_picks_a_source_address_and_disconnecting_drops_it() {
     compare(|log, _| {
         for (family, ip) in [(AF_INET, "127.0.0.2"), (AF_INET6, "::1"), (AF_INET6, "127.0.0.1")] {
@@ -59,7 +59,7 @@ fn connecting_picks_a_source_address_and_disconnecting_drops_it() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn control_messages_carry_addresses_and_ecn() {
     compare(|log, _| {
         let int = |value: i32| value.to_ne_bytes().to_vec();
@@ -82,7 +82,7 @@ fn control_messages_carry_addresses_and_ecn() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn sends_are_segmented_and_batched() {
     compare(|log, _| {
         let (from, to) = (bound("127.0.0.1", SOCK_DGRAM), bound("127.0.0.1", SOCK_DGRAM));
@@ -97,7 +97,7 @@ fn sends_are_segmented_and_batched() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_loopback_broadcast_needs_permission() {
     compare(|log, _| {
         let (from, to) = (bound("127.0.0.1", SOCK_DGRAM), bound("127.255.255.255", SOCK_DGRAM));

@@ -6,7 +6,7 @@ use libc::*;
 use std::os::unix::fs::FileTypeExt as _;
 use std::thread::scope;
 
-#[test]
+#[isolated::test]
 fn a_path_outlives_its_socket() {
     compare(|log, directory| {
         let (path, moved) = (directory.join("socket"), directory.join("moved"));
@@ -25,7 +25,7 @@ fn a_path_outlives_its_socket() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_full_backlog_blocks_a_connect() {
     compare(|log, directory| {
         let name = Name::unix(&directory.join("socket"));
@@ -40,7 +40,7 @@ fn a_full_backlog_blocks_a_connect() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_writer_waits_for_the_reader() {
     compare(|log, _| {
         for kind in [SOCK_STREAM, SOCK_DGRAM, SOCK_SEQPACKET] {
@@ -56,7 +56,7 @@ fn a_writer_waits_for_the_reader() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn credentials_name_the_peer() {
     compare(|log, _| {
         let [a, _b] = socketpair(SOCK_STREAM);
@@ -67,7 +67,7 @@ fn credentials_name_the_peer() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn descriptors_can_be_passed() {
     compare(|log, _| {
         for (kind, room) in [(SOCK_STREAM, 64), (SOCK_DGRAM, 64), (SOCK_STREAM, 0)] {

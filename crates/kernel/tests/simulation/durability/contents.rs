@@ -9,7 +9,7 @@ fn open_log(root: &Path, flags: i32) -> io::Result<File> {
     File::options().read(true).create(true).append(true).custom_flags(flags).open(root.join("log"))
 }
 
-#[test]
+#[isolated::test]
 fn a_crash_keeps_unsynced_writes_and_a_power_loss_does_not() {
     simulate(1, |server| {
         server.run(|root| {
@@ -23,14 +23,14 @@ fn a_crash_keeps_unsynced_writes_and_a_power_loss_does_not() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn synchronous_writes_need_no_sync_but_direct_ones_do() {
     assert_eq!(durable(|root| open_log(root, libc::O_SYNC)?.write_all(b"text")), "log=text");
     assert_eq!(durable(|root| open_log(root, libc::O_DSYNC)?.write_all(b"text")), "log=text");
     assert_eq!(durable(|root| open_log(root, libc::O_DIRECT)?.write_all(&[b'a'; 4096])), "");
 }
 
-#[test]
+#[isolated::test]
 fn sync_file_range_makes_nothing_durable() {
     let tree = durable(|root| {
         write_synced(root.join("log"), "old")?;
@@ -43,7 +43,7 @@ fn sync_file_range_makes_nothing_durable() {
     assert_eq!(tree, "log=old");
 }
 
-#[test]
+#[isolated::test]
 fn a_sync_keeps_copies_and_allocations() {
     let tree = durable(|root| {
         fs::write(root.join("draft"), "text")?;
@@ -55,7 +55,7 @@ fn a_sync_keeps_copies_and_allocations() {
     assert_eq!(tree, "log=tex\0\0");
 }
 
-#[test]
+#[isolated::test]
 fn a_sync_takes_time_and_covers_what_came_before_it() {
     for (wait, expected) in [(SYNC * 3 / 4, ""), (SYNC * 2, "log=before")] {
         let tree = simulate(1, move |server| {
@@ -70,7 +70,7 @@ fn a_sync_takes_time_and_covers_what_came_before_it() {
     }
 }
 
-#[test]
+#[isolated::test]
 fn a_sync_finishes_although_its_descriptor_is_closed() {
     let tree = durable(|root| {
         let mut log = open_log(root, 0)?;
@@ -88,7 +88,7 @@ fn a_sync_finishes_although_its_descriptor_is_closed() {
     assert_eq!(tree, "log=text");
 }
 
-#[test]
+#[isolated::test]
 fn what_the_test_writes_is_durable() {
     simulate(1, |server| {
         fs::create_dir(server.disk.join("data")).unwrap();
@@ -97,7 +97,7 @@ fn what_the_test_writes_is_durable() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_power_loss_affects_only_its_own_disk() {
     simulate(1, |server| {
         let other = Server::new(2, "other");
@@ -106,7 +106,7 @@ fn a_power_loss_affects_only_its_own_disk() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn locks_end_with_their_process() {
     use rustix::fs::{FlockOperation as Lock, fcntl_lock, flock};
     simulate(1, |server| {
@@ -160,7 +160,7 @@ impl Map {
     }
 }
 
-#[test]
+#[isolated::test]
 fn every_sync_keeps_what_was_stored_through_a_map() {
     fn store(root: &Path, keep: fn(&Path, Map)) -> io::Result<()> {
         write_synced(root.join("log"), "zero")?;
@@ -177,7 +177,7 @@ fn every_sync_keeps_what_was_stored_through_a_map() {
     assert_eq!(durable(|root| store(root, |_, map| map.sync(libc::MS_ASYNC))), "log=zero");
 }
 
-#[test]
+#[isolated::test]
 fn a_crash_keeps_stores_but_ends_the_map() {
     for still_mapped in [false, true] {
         simulate(1, move |server| {
@@ -195,7 +195,7 @@ fn a_crash_keeps_stores_but_ends_the_map() {
     }
 }
 
-#[test]
+#[isolated::test]
 fn a_partial_loss_depends_on_the_seed_alone() {
     let outcome = |seed| {
         simulate(seed, |server| {

@@ -3,7 +3,7 @@
 use super::*;
 use std::os::unix::fs::OpenOptionsExt as _;
 
-#[test]
+#[isolated::test]
 fn a_full_disk_refuses_writes_but_lets_space_be_freed() {
     simulate(1, |server| {
         fs::write(server.disk.join("log"), "text").unwrap();
@@ -26,7 +26,7 @@ fn a_full_disk_refuses_writes_but_lets_space_be_freed() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_failed_sync_is_reported_once_to_each_open_file_and_loses_its_data() {
     simulate(1, |server| {
         control::fail_sync(server.id);
@@ -45,7 +45,7 @@ fn a_failed_sync_is_reported_once_to_each_open_file_and_loses_its_data() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn the_pages_of_a_failed_sync_outlive_a_crash_but_not_an_eviction() {
     use rustix::fs::{Advice, fadvise};
     use std::os::unix::fs::FileExt as _;
@@ -74,7 +74,7 @@ fn the_pages_of_a_failed_sync_outlive_a_crash_but_not_an_eviction() {
     }
 }
 
-#[test]
+#[isolated::test]
 fn a_synchronous_write_and_a_sync_of_a_directory_can_fail() {
     simulate(1, |server| {
         control::fail_sync(server.id);
@@ -91,7 +91,7 @@ fn a_synchronous_write_and_a_sync_of_a_directory_can_fail() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_slow_sync_takes_longer() {
     simulate(1, |server| {
         for delay in [0, 50_000_000] {

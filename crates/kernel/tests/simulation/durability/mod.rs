@@ -111,7 +111,7 @@ fn errno<T>(result: io::Result<T>) -> Option<i32> {
     result.err().and_then(|error| error.raw_os_error())
 }
 
-#[test]
+#[isolated::test]
 fn a_static_keyed_by_device_and_inode_does_not_outlive_a_crash() {
     use std::os::unix::fs::MetadataExt as _;
     let ids = kernel::simulate(Config::default(), || {

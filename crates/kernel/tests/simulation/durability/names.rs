@@ -11,13 +11,13 @@ fn replace_state(directory: &Path) -> io::Result<()> {
     fs::rename(directory.join("new"), directory.join("state"))
 }
 
-#[test]
+#[isolated::test]
 fn a_rename_needs_a_sync_of_its_directory() {
     assert_eq!(durable(replace_state), "new=new state=old");
     assert_eq!(durable(|root| replace_state(root).and_then(|()| sync(root))), "state=new");
 }
 
-#[test]
+#[isolated::test]
 fn syncing_a_subdirectory_makes_its_renames_durable() {
     let tree = durable(|root| {
         fs::create_dir(root.join("data"))?;
@@ -27,7 +27,7 @@ fn syncing_a_subdirectory_makes_its_renames_durable() {
     assert_eq!(tree, "data/ data/state=new");
 }
 
-#[test]
+#[isolated::test]
 fn syncing_another_directory_does_not() {
     let tree = durable(|root| {
         fs::create_dir(root.join("data"))?;
@@ -37,7 +37,7 @@ fn syncing_another_directory_does_not() {
     assert_eq!(tree, "data/ new=new state=old");
 }
 
-#[test]
+#[isolated::test]
 fn syncing_a_directory_does_not_sync_its_files() {
     assert_eq!(
         durable(|root| fs::write(root.join("log"), "text").and_then(|()| sync(root))),
@@ -45,7 +45,7 @@ fn syncing_a_directory_does_not_sync_its_files() {
     );
 }
 
-#[test]
+#[isolated::test]
 fn a_synced_file_survives_under_a_name_that_was_unlinked() {
     let tree = durable(|root| {
         write_synced(root.join("log"), "first")?;
@@ -55,7 +55,7 @@ fn a_synced_file_survives_under_a_name_that_was_unlinked() {
     assert_eq!(tree, "log=second");
 }
 
-#[test]
+#[isolated::test]
 fn a_file_comes_back_if_its_removal_is_lost() {
     let tree = durable(|root| {
         write_synced(root.join("log"), "text")?;
@@ -64,7 +64,7 @@ fn a_file_comes_back_if_its_removal_is_lost() {
     assert_eq!(tree, "log=text");
 }
 
-#[test]
+#[isolated::test]
 fn both_files_survive_a_log_rotation() {
     let tree = durable(|root| {
         write_synced(root.join("log"), "first")?;
@@ -74,7 +74,7 @@ fn both_files_survive_a_log_rotation() {
     assert_eq!(tree, "log.1=first log=second");
 }
 
-#[test]
+#[isolated::test]
 fn files_stay_in_a_directory_whose_rename_is_lost() {
     let tree = durable(|root| {
         fs::create_dir(root.join("staging"))?;
@@ -85,7 +85,7 @@ fn files_stay_in_a_directory_whose_rename_is_lost() {
     assert_eq!(tree, "staging/ staging/file=text");
 }
 
-#[test]
+#[isolated::test]
 fn a_directory_is_not_removed_before_its_files_have_left() {
     let tree = durable(|root| {
         fs::create_dir_all(root.join("a/old")).and_then(|()| fs::create_dir(root.join("b")))?;
@@ -97,7 +97,7 @@ fn a_directory_is_not_removed_before_its_files_have_left() {
     assert_eq!(tree, "a/ b/ b/file=text");
 }
 
-#[test]
+#[isolated::test]
 fn links_and_unnamed_files_become_durable_like_other_names() {
     use rustix::fs::{AtFlags, CWD, Mode, OFlags, linkat, open};
     use std::os::fd::AsRawFd as _;
@@ -114,7 +114,7 @@ fn links_and_unnamed_files_become_durable_like_other_names() {
     assert_eq!(tree, "first=text second=text third=text");
 }
 
-#[test]
+#[isolated::test]
 fn the_last_changes_of_names_are_lost() {
     let outcome = |seed| {
         simulate(seed, |server| {
@@ -158,7 +158,7 @@ fn shuffle(root: &Path, mut rng: Rng) -> Vec<String> {
     synced
 }
 
-#[test]
+#[isolated::test]
 fn no_rename_loses_or_duplicates_a_synced_file() {
     simulate(1, |_| {
         let mut checked = 0;
@@ -177,7 +177,7 @@ fn no_rename_loses_or_duplicates_a_synced_file() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn nothing_is_lost_after_a_sync_of_the_whole_disk() {
     simulate(1, |server| {
         for seed in 0..20 {

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::io::Read as _;
 use std::os::unix::fs::MetadataExt as _;
 
-#[test]
+#[isolated::test]
 fn changes_are_logged_relative_to_the_disk() {
     simulate(1, |server| {
         assert!(!control::uses().disk);
@@ -37,7 +37,7 @@ fn changes_are_logged_relative_to_the_disk() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn writes_outside_the_own_disk_are_reported_and_never_lost() {
     simulate(1, |server| {
         let other = Server::new(2, "other");
@@ -55,7 +55,7 @@ fn writes_outside_the_own_disk_are_reported_and_never_lost() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn a_restarted_process_has_the_first_working_directory() {
     simulate(1, |server| {
         let moved = server.run(|root| std::env::set_current_dir(root).and(std::env::current_dir()));
@@ -65,7 +65,7 @@ fn a_restarted_process_has_the_first_working_directory() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn timestamps_come_from_the_clock_of_the_machine() {
     simulate(1, |server| {
         const DAY: i64 = 86_400;
@@ -76,7 +76,7 @@ fn timestamps_come_from_the_clock_of_the_machine() {
     });
 }
 
-#[test]
+#[isolated::test]
 fn listings_and_random_devices_depend_on_the_seed() {
     let observe = |seed| {
         simulate(seed, |server| {

@@ -119,7 +119,7 @@ fn manual_row(rule: Rule) -> Vec<&'static str> {
     row.unwrap_or_else(|| panic!("the manual lacks {start}")).split('|').map(str::trim).collect()
 }
 
-#[test]
+#[isolated::test]
 #[ignore = "slow"]
 fn the_model_and_the_manual_agree_with_real_file_systems() {
     let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
