@@ -19,12 +19,15 @@ check_lint() {
   shellcheck .ci/run ci/check ci/*.sh tests/images/{,*/}*.sh crates/image/tests/tool.sh \
     examples/{workflows,deposits,python-workers,recipes,findings,job-queues/kit}/*.sh
   shellcheck --severity error --shell bash tests/verdicts/*/*.sh tests/outages/*.sh
+  # The older directories cannot be reformatted, because their saved cases depend on their text.
+  local saved=(tests/saved-systems/{no-recovery,reset,statement})
+  shellcheck --shell bash tests/saved-systems/{.,compose,dotenv,image,no-recovery,reset}/*.sh
 
   # The Python programs, against the types of their packages.
   local programs=(examples/{own-programs,deposits,python-workers,maelstrom} tests/{antithesis,etcd,syscalls} ci/*.py)
   # The adapters' types need their libraries, so the check `libraries` covers those.
   local tools=$target/python others=(examples/{recipes,job-queues,locks,findings,orders}) directory
-  others+=(tests/images crates/system/src/compose)
+  others+=(tests/images crates/system/src/compose "${saved[@]}")
   install_linters
   "$tools/bin/ruff" check --no-cache --config ci/ruff.toml "${programs[@]}" "${others[@]}"
   "$tools/bin/ruff" format --no-cache --config ci/ruff.toml --check "${programs[@]}" "${others[@]}"
@@ -32,7 +35,7 @@ check_lint() {
   "$tools/bin/ruff" check --no-cache --config ci/ruff.toml tests/{verdicts,outages}
   "$tools/bin/ruff" format --no-cache --config ci/ruff.toml --check tests/{verdicts,outages}
   for directory in examples/{job-queues/kit,locks/kit,findings,orders} tests/outages \
-    tests/images/{systems,python} crates/system/src/compose; do
+    tests/images/{systems,python} crates/system/src/compose "${saved[@]}"; do
     "$tools/bin/mypy" --strict --cache-dir "$tools/mypy" "$directory"
   done
 
@@ -111,10 +114,27 @@ check_postgres() {
 # The directories of tests/saved-systems, with the program that `cargo test` has built.
 check_saved() {
   [ "$(uname -m)" = x86_64 ] || skip 'needs x86-64'
-  need /usr/lib/postgresql /usr/bin/node /usr/bin/python3
+  need /usr/lib/postgresql /usr/bin/node /usr/bin/python3 busybox
   cargo build --bin tribunal
-  for case in tests/saved-systems/*/tests/repros/*/*.toml; do
-    finds "$target/debug/tribunal" replay "$case"
+  has_compose() { { docker compose version || docker-compose version; } 2>&1 | grep 'Compose version'; }
+  if ! has_compose && type -P micromamba >/dev/null; then
+    # shellcheck source=/dev/null
+    source ci/programs.sh
+    PATH=$(release docker-compose):$PATH # Debian 12 has only version 1
+  fi
+  export TRIBUNAL_CACHE=$work/cache
+  cp -R tests/saved-systems "$work"
+  cd "$work/saved-systems"
+  ./image.sh busybox.tar
+  for system in */; do
+    if [ -e "$system/compose.yaml" ] && ! has_compose; then
+      skip_part "$system needs Docker Compose 2 or micromamba"
+      continue
+    fi
+    # Another signature gives exit code 2. Without `--once`, a similar case could fail instead.
+    for case in "$system"tests/repros/*/*.toml; do
+      finds "$target/debug/tribunal" replay --once "$case"
+    done
   done
 }
 
