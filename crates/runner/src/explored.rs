@@ -421,11 +421,15 @@ impl Explored {
                 let signature = exhibit.anomaly.signature();
                 let draft =
                     self.files.announced.iter().find(|it| it.0 == signature && it.1 != path);
-                let draft =
-                    draft.map(|(_, draft)| format!(", in place of {}", self.caller.shown(draft)));
                 let path = self.caller.shown(&path);
+                // Only a slow search has a draft, so this is progress, and no part of the report.
+                if let Some((_, draft)) = draft {
+                    let (name, draft) =
+                        (self.caller.title(&exhibit.scenario), self.caller.shown(draft));
+                    print(&format!("{name}: saved {path} in place of {draft}"));
+                }
                 lines.push(match same {
-                    true => format!("  saved    {path}{}", draft.unwrap_or_default()),
+                    true => format!("  saved    {path}"),
                     false => format!("  known    {path}, another case of this signature"),
                 });
                 lines.push(format!("  replay   {again}"));

@@ -90,7 +90,10 @@ fn a_failure_is_on_the_disk_once_it_is_announced() {
     }
     let text =
         String::from_utf8(child.wait_with_output().expect("its output").stdout).expect("text");
-    assert!(text.contains(&format!("in place of tests/repros/tribunal-toml/{name}")), "{text}");
+    let replaced = format!("in place of tests/repros/tribunal-toml/{name}");
+    assert!(lines.any(|line| line.ends_with(&replaced)), "{text}");
+    let saved = text.lines().find_map(|line| line.strip_prefix("  saved    ")).expect(&text);
+    assert!(project.path(saved).is_file(), "{text}");
 }
 
 #[test]
