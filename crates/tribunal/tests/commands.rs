@@ -161,7 +161,7 @@ fn play_test(subject: &str, package: &'static str) {
         target: Target::Test("commands"),
         seeds: 50,
         calls: 4,
-        deadline_s: 20,
+        deadline_s: 300,
         faults: "crash",
         features: "",
         repros: "tests/repros",
@@ -291,7 +291,7 @@ fn every_command_works_on_every_subject() {
         } else {
             package.run(&format!("export {id} last --machine none"), 64, "expected --machine");
         }
-        let shrink = format!("shrink {id} --refit --budget 5s --repros small --emit-test");
+        let shrink = format!("shrink {id} --refit --budget 10m --repros small --emit-test");
         assert_eq!(package.run(&shrink, 1, "  shrunk ").contains("#[test]"), subject == "protocol");
         let [small] = &repro::below(&package.home.join("small"))[..] else { panic!("one case") };
         let why = package.run(&format!("why {}", small.display()), 1, "  needs ");

@@ -1,19 +1,19 @@
 //! An interrupted campaign reports its results so far, and never reports success.
 
-use crate::common::{Ran, scratch_dir};
+use crate::common::{Ran, run, scratch_dir, wait_until};
 use crate::{files, json, tribunal};
 use std::fs;
 use std::process::{Command, Stdio};
-use std::time::Duration;
 
 /// Starts a campaign, signals it twice as `timeout` does, and returns its output.
 fn interrupted(command: &mut Command, signal: &str) -> Ran {
     let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it starts");
-    std::thread::sleep(Duration::from_secs(3));
-    for _ in 0..2 {
-        let kill = Command::new("kill").args([signal, &child.id().to_string()]).status();
-        assert!(kill.expect("kill is there").success());
-    }
+    let pid = &child.id().to_string();
+    wait_until("a second of CPU time", || {
+        let time = run(Command::new("ps").args(["-o", "time=", "-p", pid])).out;
+        time.chars().take_while(|it| *it != '.').any(|it| matches!(it, '1'..='9'))
+    });
+    run(Command::new("kill").args([signal, pid, pid])).exits(0);
     child.wait_with_output().expect("it ends").into()
 }
 

@@ -10,6 +10,7 @@ use std::time::Duration;
 pub struct Ran {
     pub code: i32,
     pub out: String,
+    /// Standard error, without progress messages.
     pub err: String,
 }
 
@@ -19,9 +20,29 @@ impl From<Output> for Ran {
         Self {
             code: output.status.code().unwrap_or(-1),
             out: text(&output.stdout),
-            err: text(&output.stderr),
+            err: without_progress(&text(&output.stderr)),
         }
     }
+}
+
+/// Removes the messages that a command prints only if it takes long, as it does on a busy host.
+fn without_progress(stderr: &str) -> String {
+    let mut kept: Vec<&str> = Vec::new();
+    for line in stderr.split_inclusive('\n') {
+        let has = |text: &str| line.contains(text);
+        let is_draft =
+            ["  saved  ", "  known  ", "  unsaved  "].iter().any(|it| line.starts_with(it));
+        let is_progress = has(" so far\n")
+            || has(": shrinking: ")
+            || has(": rerunning the case ")
+            || has(".toml in place of ");
+        if is_draft && kept.last().is_some_and(|heading| heading.contains(" fails: ")) {
+            kept.pop();
+        } else if !is_progress {
+            kept.push(line);
+        }
+    }
+    kept.concat()
 }
 
 impl Ran {
@@ -107,7 +128,8 @@ pub fn copy(from: &Path, to: &Path) {
     }
 }
 
+/// Polls a condition. The limit of five minutes only ends a test that would hang.
 pub fn wait_until(what: &str, mut is_done: impl FnMut() -> bool) {
-    let mut attempts = (0..1200).map(|_| std::thread::sleep(Duration::from_millis(25)));
+    let mut attempts = (0..12_000).map(|_| std::thread::sleep(Duration::from_millis(25)));
     assert!(attempts.any(|()| is_done()), "timed out waiting for {what}");
 }

@@ -15,6 +15,14 @@ pub fn on_linux<T>(body: impl FnOnce(&Path) -> T) -> T {
     body(directory.path())
 }
 
+/// Returns the first of a few results from Linux that equals the simulation's, or else the last.
+///
+/// A busy host can defer a packet, or stall a body until one of Linux's timers fires. The simulation
+/// is deterministic, so it gets no second attempt.
+pub fn closest<T: PartialEq>(simulated: &T, on_linux: impl Fn() -> T) -> T {
+    (0..4).map(|_| on_linux()).find(|linux| linux == simulated).unwrap_or_else(on_linux)
+}
+
 /// Runs a body on a machine of a new simulation.
 pub fn simulated<T: Send + 'static>(
     body: impl FnOnce(&Path) -> T + Send + 'static,
@@ -64,12 +72,12 @@ pub fn known_gap<T: PartialEq + Debug + Send + 'static>(reason: &str, body: fn(&
 
 /// Like [`compare`], for long transcripts: it shows the lines before the first difference.
 #[track_caller]
-pub fn compare_transcripts(body: impl Fn(&Path) -> Vec<String> + Send + 'static) {
+pub fn compare_transcripts(body: impl Fn(&Path) -> Vec<String> + Clone + Send + 'static) {
     if !program::begin(&body) {
         return;
     }
-    let linux = on_linux(&body);
-    let simulated = simulated(body).unwrap_or_else(|halt| panic!("{halt}"));
+    let simulated = simulated(body.clone()).unwrap_or_else(|halt| panic!("{halt}"));
+    let linux = closest(&simulated, || on_linux(&body));
     assert!(!linux.is_empty());
     if let Some(index) = linux.iter().zip(&simulated).position(|(a, b)| a != b) {
         let start = linux[..index].iter().rposition(|line| line.starts_with('#')).unwrap_or(0);

@@ -32,8 +32,8 @@ fn run_on<T: Send + 'static>(machine: Id, body: impl FnOnce() -> T + Send + 'sta
 }
 
 fn halted(body: fn()) -> Halt {
-    let config = Config { deadline: Some(Duration::from_secs(2)), ..Config::default() };
-    kernel::simulate(config, || run_on(server(), body)).expect_err("the simulation halts")
+    kernel::simulate(Config::default(), || run_on(server(), body))
+        .expect_err("the simulation halts")
 }
 
 #[isolated::test]
@@ -208,12 +208,12 @@ fn a_deadlock_and_a_spin_are_told_apart() {
             std::hint::spin_loop();
         }
     }
-    let config = Config::default();
-    let halt = kernel::simulate(config, || run_on(server(), lock_twice)).unwrap_err();
+    let halt = halted(lock_twice);
     assert!(halt.summary.starts_with("deadlock"), "{halt}");
     assert!(halt.stacks.contains("server, thread 0, waits in futex, without a timeout"), "{halt}");
     assert!(halt.stacks.contains("lock_twice"), "{halt}");
-    let halt = halted(spin_forever);
+    let config = Config { deadline: Some(Duration::from_secs(2)), ..Config::default() };
+    let halt = kernel::simulate(config, || run_on(server(), spin_forever)).unwrap_err();
     assert!(halt.summary.contains("spins") && halt.stacks.contains("spin_forever"), "{halt}");
 }
 

@@ -16,6 +16,9 @@ use tokio::time::{sleep, timeout};
 
 const MS: fn(u64) -> Duration = Duration::from_millis;
 
+/// A timeout that only a test that hangs can reach.
+const LONG: Duration = Duration::from_secs(300);
+
 fn identity(node: u16) -> Identity {
     Identity { scenario: "bank".to_owned(), cluster: 3, node: NodeId(node) }
 }
@@ -24,7 +27,9 @@ fn limits() -> Limits {
     Limits {
         frame: 4096,
         backoff: Backoff { first: MS(5), most: MS(50) },
-        close: MS(500),
+        handshake: 2 * LONG,
+        silence: 2 * LONG,
+        close: LONG,
         ..Limits::default()
     }
 }
@@ -67,7 +72,7 @@ async fn exchange(address: SocketAddr, bytes: &[u8], hang_up: bool) -> io::Resul
         stream.shutdown().await?;
     }
     let mut received = Vec::new();
-    timeout(Duration::from_secs(5), stream.read_to_end(&mut received)).await??;
+    timeout(LONG, stream.read_to_end(&mut received)).await??;
     Ok(received)
 }
 
@@ -80,7 +85,7 @@ fn answer(received: &[u8]) -> Result<(), Refusal> {
 }
 
 async fn wait_until(tcp: &Tcp, what: impl Fn(&Stats) -> bool) {
-    for _ in 0..500 {
+    for _ in 0..LONG.as_millis() / 10 {
         if what(&tcp.stats()) {
             return;
         }
@@ -325,9 +330,13 @@ fn arbitrary_bytes_do_not_crash_the_server() {
     });
     result.expect("no panic");
     runtime.block_on(async {
-        while let Ok((from, _)) = timeout(MS(50), server.recv()).await {
-            assert_eq!(from, NodeId(9));
+        let mut last = client(10, address);
+        last.send(NodeId(0), Bytes::from_static(b"last"));
+        let mut from = NodeId(9);
+        while from == NodeId(9) {
+            from = server.recv().await.0;
         }
+        assert_eq!(from, NodeId(10));
         assert_round_trip(&mut server, address).await;
     });
 }

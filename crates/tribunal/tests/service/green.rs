@@ -22,7 +22,7 @@ macro_rules! reports {
             // In a shared folder, each trial would warn about the cases of tests from macros.
             let repros = concat!(env!("CARGO_TARGET_TMPDIR"), "/repros-", stringify!($name));
             let test = tribunal::service::Test { repros, $($field: $value,)* ..test };
-            let options = &mut tribunal::service::Options::default();
+            let options = &mut $crate::untimed();
             $(options.$option = $set;)*
             let text = $crate::green::report(&test, options, $body);
             $(assert!(text.contains($expected), "expected {:?} in:\n{text}", $expected);)+

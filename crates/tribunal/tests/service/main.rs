@@ -52,7 +52,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tribunal::explorer::repro;
 use tribunal::prelude::{Deserialize, History, Outcome, Serialize, Strategy, Verdict};
-use tribunal::service::{KINDS, Target, Test};
+use tribunal::service::{KINDS, Options, Target, Test, tell_with};
 use tribunal::{Client, Failure, Trial};
 
 /// Creates the settings that `#[tribunal::test]` would pass.
@@ -64,13 +64,20 @@ fn named(name: &'static str) -> Test {
         target: Target::Test("service"),
         seeds: 40,
         calls: 10,
-        deadline_s: 20,
+        deadline_s: 300,
         faults: "crash,pause",
         features: "",
         repros: REPROS,
         violated: false,
         shrink: false,
     }
+}
+
+/// Returns options that limit shrinking by its runs, because its time depends on the host's load.
+fn untimed() -> Options {
+    let mut options = Options::default();
+    options.shrink_runs = Some(5000);
+    options
 }
 
 /// The directory for these tests' throwaway repros.
@@ -91,7 +98,7 @@ where
     Fut: Future<Output = Verdict>,
 {
     forget(test);
-    tribunal::service::tell(test, body).expect_err("the test fails")
+    tell_with(test, &untimed(), body).expect_err("the test fails")
 }
 
 /// Answers each byte with the number of bytes that this incarnation has answered.
@@ -164,7 +171,7 @@ where
     F: Fn(Trial) -> Fut + Sync,
     Fut: Future<Output = Verdict>,
 {
-    tribunal::service::tell(test, body).unwrap_or_else(|why| panic!("{why}"))
+    tell_with(test, &untimed(), body).unwrap_or_else(|why| panic!("{why}"))
 }
 
 /// Every kind of fault hits a call, in a service that always holds.

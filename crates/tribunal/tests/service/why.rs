@@ -10,7 +10,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::Instant;
 use tribunal::prelude::Verdict;
-use tribunal::service::{Options, Test, tell_with};
+use tribunal::service::{Test, tell_with};
 use tribunal::{Client, Trial};
 
 #[track_caller]
@@ -101,7 +101,7 @@ fn the_right_machine_is_blamed_and_messages_are_shown() {
 fn a_pause_that_only_delays_shrinks_to_one_late_message() {
     let name = "service::why::a_pause_that_only_delays_shrinks_to_one_late_message";
     let test = Test { faults: "pause,delay", seeds: 400, shrink: true, ..named(name) };
-    let mut options = Options::default();
+    let mut options = crate::untimed();
     (options.call_timeout, options.fault_period) =
         (Some(Duration::from_secs(100)), Some(Duration::from_secs(60)));
     crate::forget(&test);

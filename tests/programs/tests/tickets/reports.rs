@@ -23,7 +23,7 @@ pub fn test(name: &'static str) -> Test {
         target: Target::Test(env!("CARGO_CRATE_NAME")),
         seeds: 20,
         calls: 10,
-        deadline_s: 60,
+        deadline_s: 300,
         faults: "crash",
         features: "",
         repros: SCRATCH,

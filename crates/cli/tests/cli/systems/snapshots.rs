@@ -1,12 +1,10 @@
 //! Snapshots save time, and change nothing else.
 
 use super::Project;
-use crate::common::{Ran, copy, run};
+use crate::common::{Ran, copy, run, wait_until};
 use std::fs;
 use std::path::Path;
 use std::process::Stdio;
-use std::thread::sleep;
-use std::time::Duration;
 
 /// A server whose threads and forks count the requests in each kind of memory that a plain `fork`
 /// would not copy. A count from another case would make an answer too high.
@@ -124,15 +122,9 @@ fn no_snapshot_outlives_a_command_that_is_killed() {
         all.filter(|it| fs::read_link(it.path().join("cwd")).is_ok_and(|cwd| cwd == directory))
             .count()
     };
-    let waits_for = |is_done: &dyn Fn() -> bool| {
-        (0..3000).any(|_| {
-            sleep(Duration::from_millis(10));
-            is_done()
-        })
-    };
     let mut command = project.command("test --seeds 100000 --jobs 1");
     let mut test = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("a process");
-    assert!(waits_for(&|| programs() >= 12), "a snapshot and its fork");
+    wait_until("a snapshot and its fork", || programs() >= 12);
     test.kill().and_then(|()| test.wait()).expect("it is alive");
-    assert!(waits_for(&|| programs() == 0));
+    wait_until("the end of all programs", || programs() == 0);
 }

@@ -1,6 +1,6 @@
 //! What the processes of a container see: users, permissions, PID 1 and their root.
 
-use super::{TICK, c, see, spawn, wait, zeroed};
+use super::{c, pipe, read_byte, see, spawn, wait, write_byte, zeroed};
 use crate::container::compare;
 use std::fs::{self, File, Permissions};
 use std::io::{self, Read as _, Write as _};
@@ -86,8 +86,10 @@ fn users_change_as_on_linux() {
         // Every thread follows a change.
         in_child(seen, |seen| {
             std::thread::scope(|scope| {
-                let other = scope.spawn(|| (std::thread::sleep(TICK * 10), c!(getuid())).1);
+                let [reader, writer] = pipe();
+                let other = scope.spawn(move || read_byte(reader).and_then(|_| c!(getuid())));
                 become_user(70, &[]);
+                write_byte(writer).unwrap();
                 see!(seen, other.join().unwrap());
             });
         });
@@ -197,12 +199,14 @@ fn processes_count_from_one() {
             c!(waitpid(-second, null_mut(), 0)) == Ok(second.into())
         );
 
+        let [reader, writer] = pipe();
         let parent = spawn(|| {
-            spawn(|| (std::thread::sleep(TICK * 10), c!(getppid()).unwrap() as i32).1);
+            spawn(|| (read_byte(reader), c!(getppid()).unwrap() as i32).1);
             0
         });
         let mut info = zeroed::<libc::siginfo_t>();
-        see!(seen, wait(parent), c!(waitid(libc::P_ALL, 0, &mut info, libc::WEXITED)));
+        see!(seen, wait(parent), write_byte(writer));
+        see!(seen, c!(waitid(libc::P_ALL, 0, &mut info, libc::WEXITED)));
         // SAFETY: `waitid` has described a child, so these fields are set.
         let (orphan, its_parent) = unsafe { (info.si_pid(), info.si_status()) };
         see!(seen, orphan - parent, its_parent);

@@ -39,12 +39,17 @@ pub(super) fn block(signals: &[i32]) {
     c!(sigprocmask(libc::SIG_SETMASK, &set(signals), null_mut())).unwrap();
 }
 
-/// Makes a call during which the alarm goes off.
+/// Makes a call during which the alarm goes off. It repeats, in case the call starts too late.
 fn alarmed<T>(call: impl FnOnce() -> T) -> T {
-    let it_value = libc::timeval { tv_sec: 0, tv_usec: 200_000 };
-    c!(setitimer(libc::ITIMER_REAL, &libc::itimerval { it_value, ..zeroed() }, null_mut()))
-        .unwrap();
-    call()
+    let repeat = |tv_usec| {
+        let it_value = libc::timeval { tv_sec: 0, tv_usec };
+        let timer = libc::itimerval { it_value, it_interval: it_value };
+        c!(setitimer(libc::ITIMER_REAL, &timer, null_mut())).unwrap();
+    };
+    repeat(200_000);
+    let result = call();
+    repeat(0);
+    result
 }
 
 #[isolated::test]
