@@ -15,7 +15,7 @@ check_lint() {
   rustfmt --edition 2024 --check tests/search/{src/main,fuzz/fuzzer,{tuning,unseen}/src/lib}.rs \
     tests/{stateright,antithesis}/src/main.rs crates/kernel/loader/main.rs tests/programs/packaged.rs \
     examples/{redis-payments,postgres-transfers}/*/*.rs tests/service-search/tests/*/main.rs \
-    examples/job-queues/apalis/adapter.rs
+    examples/job-queues/apalis/adapter.rs tests/coverage/trials.rs
   shellcheck .ci/run ci/check ci/*.sh tests/images/{,*/}*.sh crates/image/tests/tool.sh \
     examples/{workflows,deposits,python-workers,recipes,findings,job-queues/kit}/*.sh
   shellcheck --severity error --shell bash tests/verdicts/*/*.sh tests/outages/*.sh

@@ -218,6 +218,29 @@ check_documents() {
   (cd "$work/tribunal" && step ci/check fix)
 }
 
+# Measures the line coverage of the service template, whose cases run in forked processes.
+check_coverage() {
+  [ -n "${LLVM_COV:-}" ] || provision rustup component add llvm-tools
+  cargo llvm-cov --version >/dev/null 2>&1 || provision cargo install cargo-llvm-cov --locked
+  need cargo-llvm-cov "${LLVM_COV:-$(rustc --print target-libdir)/../bin/llvm-cov}"
+  enter_copy examples/own-service
+  step cargo llvm-cov --show-missing-lines
+  grep -v '^//!' "$root/tests/coverage/trials.rs" >>tests/trial.rs
+
+  # Prints how often the line with the text $2 has run in the test $1.
+  count() {
+    [ -e "$1.lcov" ] || cargo llvm-cov --lcov --output-path "$1.lcov" -- "$1" >&2 || return
+    grep -Po "^DA:$(grep -nF "$2" src/lib.rs | cut -d: -f1),\K\d+" "$1.lcov"
+  }
+  local recovery='line.split_once' error='cannot write the log' put='waiting.push_str' quick
+  [ "$(count no_faults "$recovery")" = 0 ] || fail 'recovery is counted without a fault'
+  [ "$(count disk_errors "$recovery")" -gt 0 ] || fail 'recovery is not counted'
+  [ "$(count disk_errors "$error")" -gt 0 ] || fail 'a process that exits is not counted'
+  quick=$(count no_faults "$put")
+  rm no_faults.lcov
+  [ "$(SLOW_EXIT=1 count no_faults "$put")" = "$quick" ] || fail 'the last case is not counted'
+}
+
 # Usage: ci/check stage FOLDER [REGISTRY]
 # Writes the crates to a new folder, with names that are free on the registry (default: crates.io),
 # versions, licences and the templates of `tribunal init`. Only manifests change. Then run

@@ -35,7 +35,7 @@ jobs:
         check: [engines, mutants, observe, page, platforms, msrv, policy, packages, documents,
           tokio, syscalls, like-linux, power-cut, programs, stack, known-bugs, systems, tutorial,
           compose, images, recipes, libraries, snapshots, crates, stores, fuzz-canary, search,
-          aimed, power, benchmarks, turmoil, stateright]
+          aimed, power, benchmarks, turmoil, stateright, coverage]
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:

@@ -12,6 +12,9 @@ use std::time::Duration;
 /// How long a worker may take to start.
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(120);
 
+/// How long a worker of a coverage build may take to write its counters and exit.
+const COVERAGE_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// How many lines a user's program may print before its greeting.
 const MAX_PREAMBLE: usize = 1_000;
 
@@ -149,6 +152,11 @@ fn forward(output: ChildStdout, frames: &SyncSender<Frame>) {
 
 impl Drop for Worker {
     fn drop(&mut self) {
+        // A coverage build writes its counters as it exits, which is after its last answer.
+        if std::env::var_os("LLVM_PROFILE_FILE").is_some() {
+            self.hang_up();
+            let _ended = self.frames.recv_timeout(COVERAGE_TIMEOUT);
+        }
         self.reap();
     }
 }

@@ -79,6 +79,9 @@ pub fn exit(status: i32) -> ! {
 pub fn fork_each(job: impl Fn() -> bool) -> io::Result<ExitStatus> {
     io::stdout().flush()?;
     super::simulation::prepare(&crate::state::Config::default());
+    // A coverage build writes its counters in an exit handler, which takes time.
+    let has_coverage = std::env::var_os("LLVM_PROFILE_FILE").is_some();
+    let exit_ms = if has_coverage { 10_000 } else { 500 };
     loop {
         let (has_ended, is_alive) = io::pipe()?;
         // SAFETY: the child has only this thread. glibc keeps `malloc` usable in it, and a lock
@@ -91,8 +94,7 @@ pub fn fork_each(job: impl Fn() -> bool) -> io::Result<ExitStatus> {
             // A panic must not unwind into the parent's copy of the stack.
             let status =
                 catch_unwind(AssertUnwindSafe(&job)).map_or(70, |more| MORE * i32::from(more));
-            // A coverage build writes its counters in an exit handler.
-            if std::env::var_os("LLVM_PROFILE_FILE").is_some() {
+            if has_coverage {
                 exit(status);
             }
             // SAFETY: `_exit` has no preconditions.
@@ -100,7 +102,7 @@ pub fn fork_each(job: impl Fn() -> bool) -> io::Result<ExitStatus> {
         }
         if child > 0 {
             drop(is_alive);
-            kill_on_hangup(child, &has_ended);
+            kill_on_hangup(child, &has_ended, exit_ms);
         }
         let mut status = 0;
         // SAFETY: the pointer is to a local.
@@ -115,16 +117,15 @@ pub fn fork_each(job: impl Fn() -> bool) -> io::Result<ExitStatus> {
     }
 }
 
-/// Waits until a child has closed its pipe. Kills it if our standard input is closed first.
-fn kill_on_hangup(child: i32, pipe: &PipeReader) {
-    /// The time that a child without a job gets to exit by itself.
-    const IDLE_EXIT_MS: i32 = 500;
+/// Waits until a child has closed its pipe. If our standard input is closed first, the child gets
+/// `exit_ms` to exit by itself, and is then killed.
+fn kill_on_hangup(child: i32, pipe: &PipeReader, exit_ms: i32) {
     let mut fds =
         [pipe.as_raw_fd(), libc::STDIN_FILENO].map(|fd| libc::pollfd { fd, events: 0, revents: 0 });
     // SAFETY: the array has two entries. The child has not been reaped, so its id is still its own.
     unsafe {
         while libc::poll(fds.as_mut_ptr(), 2, -1) < 0 && raw::errno() == libc::EINTR {}
-        if libc::poll(fds.as_mut_ptr(), 1, IDLE_EXIT_MS) == 0 {
+        if libc::poll(fds.as_mut_ptr(), 1, exit_ms) == 0 {
             libc::kill(child, libc::SIGKILL);
         }
     }
