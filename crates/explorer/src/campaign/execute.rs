@@ -10,7 +10,7 @@ use crate::generate::seeds::{BATCH_CASES, POOL_CASES};
 use crate::run::engine::{Counted, Judged};
 use crate::run::outcome::Outcome;
 use crate::run::scenario::Scenario;
-use crate::search::{Search, Strategy, Sweep};
+use crate::search::{Replay, Search, Strategy, Sweep};
 use std::num::NonZero;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -190,7 +190,7 @@ impl Workers<'_> {
     }
 
     /// Returns the same as [`Search::run`].
-    fn run_case(&self, search: &mut Search<'_>, index: u64) -> (AnyCase, Judged, bool) {
+    fn run_case(&self, search: &mut Search<'_>, index: u64) -> (AnyCase, Judged, Replay) {
         let Some(sweep) = &self.sweep else {
             let seed = self.budget.effective_strategy().seed(self.runner, self.campaign, index);
             // A failure that ends the campaign runs cold when it is explained.
@@ -202,7 +202,7 @@ impl Workers<'_> {
         };
         let case = search.swept(sweep, index);
         let judged = self.runner.judge_for_search(&case, true);
-        (case, judged, false)
+        (case, judged, Replay::Unconfirmed)
     }
 
     fn block(&self, search: &mut Search<'_>, first: u64, end: u64) -> Stats {
@@ -210,8 +210,7 @@ impl Workers<'_> {
         let is_large = first >= self.blocks.large_from || self.runner.has_snapshots();
         for index in first..end {
             let is_random = self.budget.effective_strategy().is_random(index);
-            let (case, Judged { mut outcome, evidence }, is_confirmed) =
-                self.run_case(search, index);
+            let (case, Judged { mut outcome, evidence }, replay) = self.run_case(search, index);
             stats.end = index + 1;
             self.progress.cases.fetch_add(1, Ordering::Relaxed);
             self.progress.steps.fetch_add(outcome.steps, Ordering::Relaxed);
@@ -226,8 +225,10 @@ impl Workers<'_> {
                 false => Ok(String::new()),
             };
             let is_sampled = is_random && (is_new || index.is_multiple_of(RERUN_EVERY));
-            if text.is_ok()
-                && !is_confirmed
+            if let Replay::Differs(event) = replay {
+                text = Err(Broken::Nondeterminism { seed: case.seed, event });
+            } else if text.is_ok()
+                && matches!(replay, Replay::Unconfirmed)
                 && (is_new || runs_twice(self.runner, index, self.total))
             {
                 match self.check_determinism(&case, &outcome) {

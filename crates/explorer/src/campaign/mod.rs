@@ -8,6 +8,8 @@
 
 mod budget;
 mod execute;
+#[doc(hidden)]
+pub mod fuzz;
 mod report;
 mod shard;
 mod stats;

@@ -22,8 +22,42 @@ pub(crate) fn is_repeatable(runner: Runner<'_>, outcome: &Outcome) -> bool {
 
 /// Returns whether two runs have the same digest and the same kind of verdict.
 pub(crate) fn agree(one: &Outcome, other: &Outcome) -> bool {
-    let kind = |verdict: &Verdict| (verdict.holds(), verdict.anomaly().map(Anomaly::signature));
     one.digest == other.digest && kind(&one.verdict) == kind(&other.verdict)
+}
+
+fn kind(verdict: &Verdict) -> (bool, Option<String>) {
+    (verdict.holds(), verdict.anomaly().map(Anomaly::signature))
+}
+
+/// Compares the run in which the search made a case with the case's replay.
+///
+/// # Errors
+/// If they differ. The message describes the difference.
+pub(crate) fn check_replay(
+    runner: Runner<'_>,
+    case: &AnyCase,
+    first: &Outcome,
+    replay: &Outcome,
+) -> Result<(), String> {
+    // A scheduler adds a few steps, so a run that hits the engine's limits ends at another event.
+    // Such a run does not pass, and its replay is reported.
+    let fails_alike = !first.verdict.holds() && kind(&first.verdict) == kind(&replay.verdict);
+    // A scheduled run that ends early skips the scenario's measurements, which can fail too.
+    let passed_same_events = first.verdict.holds() && first.digest == replay.digest;
+    if fails_alike || passed_same_events {
+        return Ok(());
+    }
+    check(runner, case, replay)?;
+    Err(format!(
+        "{} in the search / {} in each replay (a bug in Tribunal, unless the code under test keeps \
+         state between runs)",
+        summary(first),
+        summary(replay)
+    ))
+}
+
+fn summary(run: &Outcome) -> String {
+    format!("{} with digest {:016x}", run.verdict, run.digest)
 }
 
 /// Runs a case again.
@@ -60,8 +94,7 @@ pub(crate) fn explain(
             return difference;
         }
     }
-    let describe = |run: &Outcome| format!("{} with digest {:016x}", run.verdict, run.digest);
-    format!("{} / {}", describe(one), describe(other))
+    format!("{} / {}", summary(one), summary(other))
 }
 
 fn first_difference(one: &Record, other: &Record) -> Option<String> {

@@ -118,12 +118,13 @@ fn run<S: Scenario>(
         let mut look = watch.look.map(StateRecorder::new);
         let mut monitor = watch.monitor.then(Monitor::default);
         loop {
-            if let Some(live) = &mut live
+            while let Some(live) = &mut live
                 && let Some(now) = live.scheduler.act(&mut world)
-                && has_settled(scenario, &world, case, now)
             {
-                live.settled_at = Some(now);
-                return (Verdict::Holds, Vec::new());
+                if has_settled(scenario, &world, case, now) {
+                    live.settled_at = Some(now);
+                    return (Verdict::Holds, Vec::new());
+                }
             }
             if !world.step() {
                 break;
@@ -144,11 +145,12 @@ fn run<S: Scenario>(
             }
         }
         let scheduled = live.as_ref().map(|_| scheduled_case(&world, case));
+        let case = scheduled.as_ref().unwrap_or(case);
         let judge = |world: &World<S::Node>| {
             if world.end() == End::Steps && !world.is_livelocked() {
                 return (too_long(world.steps(), world.now()), Vec::new());
             }
-            let run = Run { case: scheduled.as_ref().unwrap_or(case), scene: world };
+            let run = Run { case, scene: world };
             conclude(scenario, &run, ended_by(world.end(), world.misused()), |verdict| {
                 watch.filter(verdict)
             })
@@ -218,7 +220,9 @@ fn has_settled<S: Scenario>(
 ) -> bool {
     let case = CaseFor::<S> { end_at: Duration::from_nanos(now), ..scheduled_case(world, case) };
     let run = Run { case: &case, scene: world };
-    world.end() == End::Running && scenario.progress(&run).holds() && scenario.check(&run).holds()
+    // A check may assert what holds only at the real end, so a panic here is not a failure.
+    let passes = || scenario.progress(&run).holds() && scenario.check(&run).holds();
+    world.end() == End::Running && catch(passes).unwrap_or(false)
 }
 
 fn marks(counted: &[(&'static str, u32)]) -> Vec<(Cow<'static, str>, u32)> {

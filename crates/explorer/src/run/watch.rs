@@ -49,7 +49,7 @@ pub struct Turn {
 /// Decides the calls and faults of a run while it proceeds.
 pub(crate) trait Schedule: Send {
     /// Acts before the next step of the run. May return a time, earlier than that step, at which
-    /// the run should end provided that its checks pass.
+    /// the run should end provided that its checks pass. If they do not, this is called again.
     fn act(&mut self, run: &mut dyn Control) -> Option<u64>;
 }
 

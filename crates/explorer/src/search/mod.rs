@@ -8,11 +8,11 @@
 //!   (`delegated`). On other engines, such a case keeps the times and faults of a random one.
 //! - The `sweep` systematically tries faults and message orders on a few small workloads.
 //!
-//! No case depends on the outcome of another, so threads and shards can divide a campaign freely.
-//! There is no coverage feedback: in experiments, it found bugs no sooner than independent cases
-//! did.
+//! No case of a campaign depends on the outcome of another, so threads and shards can divide it
+//! freely. Only fuzz targets use `feedback` from earlier runs.
 
 mod delegated;
+pub(crate) mod feedback;
 mod scheduled;
 mod scheduler;
 mod space;
@@ -32,7 +32,7 @@ use crate::run::engine::Judged;
 use checkers::Verdict;
 use space::Space;
 use std::str::FromStr;
-use workload::Pool;
+use workload::CachedPool;
 use world::Seed;
 
 /// A method of choosing a campaign's cases.
@@ -108,9 +108,6 @@ const RANDOM_PREFIX: u64 = POOL_CASES;
 /// half to a third.
 const EVEN_SHARE: u64 = 2048;
 
-/// The size of a scheduled case's pool of operations, as a multiple of the number of calls.
-const POOL_PER_CALL: usize = 12;
-
 impl Strategy {
     /// Returns the number of random cases at the start of a campaign.
     pub(crate) fn random_prefix(self) -> u64 {
@@ -152,25 +149,33 @@ pub(crate) fn case_of(scenario: &dyn Erased, seed: Seed, narrow: &CaseOptions) -
     Search::new(scenario, narrow).generate(seed).0
 }
 
+/// The result of comparing a case's first run with its replay.
+pub(crate) enum Replay {
+    /// The case needs no further check for determinism.
+    Confirmed,
+    /// The campaign's own checks still apply.
+    Unconfirmed,
+    /// The two runs differ in this way.
+    Differs(String),
+}
+
 /// Generates and runs cases. Each thread has its own `Search`, which caches the data that
 /// consecutive cases share.
 pub(crate) struct Search<'a> {
     runner: Runner<'a>,
     space: Space<'a>,
-    /// The pool of operations of the last scheduled case, with the pool's key.
-    pool: Option<(u64, Pool)>,
+    pool: CachedPool,
     cursor: sweep::Cursor,
 }
 
 impl<'a> Search<'a> {
     pub(crate) fn new(scenario: &'a dyn Erased, narrow: &'a CaseOptions) -> Self {
         let (runner, space) = (narrow.runner(scenario), Space::new(scenario, narrow));
-        Self { runner, space, pool: None, cursor: sweep::Cursor::default() }
+        Self { runner, space, pool: CachedPool::default(), cursor: sweep::Cursor::default() }
     }
 
     /// Generates and runs the case of a seed. A run under the scheduler or from a snapshot is
-    /// replayed without either if it does not pass, or if `replays` is set. Also returns whether
-    /// the case needs no further check for determinism.
+    /// replayed without either if it does not pass, or if `replays` is set.
     ///
     /// With `is_trusting`, a failure is not replayed either, because the caller will do that.
     pub(crate) fn run(
@@ -178,21 +183,25 @@ impl<'a> Search<'a> {
         seed: Seed,
         replays: bool,
         is_trusting: bool,
-    ) -> (AnyCase, Judged, bool) {
+    ) -> (AnyCase, Judged, Replay) {
         let (runner, (case, scheduled)) = (self.runner, self.generate(seed));
         let mut first = scheduled
             .or_else(|| runner.has_snapshots().then(|| runner.judge_for_search(&case, false)));
         if let Some(failed) = first.take_if(|it| is_trusting && it.outcome.verdict.is_violated()) {
-            return (case, failed, true);
+            return (case, failed, Replay::Confirmed);
         }
         let passed = first.take_if(|first| first.outcome.verdict.holds() && !replays);
         let Judged { mut outcome, evidence } =
             passed.unwrap_or_else(|| runner.judge_for_search(&case, true));
-        let mut is_confirmed = false;
-        if let Some(Judged { outcome: first, .. }) = first.filter(|_| runner.sees_syscalls()) {
-            is_confirmed = repeat::agree(&first, &outcome);
-            if !is_confirmed
-                && !runner.blame_snapshots(&case)
+        let mut replay = Replay::Unconfirmed;
+        if let Some(Judged { outcome: first, .. }) = first {
+            if !runner.sees_syscalls() {
+                if let Err(difference) = repeat::check_replay(runner, &case, &first, &outcome) {
+                    replay = Replay::Differs(difference);
+                }
+            } else if repeat::agree(&first, &outcome) {
+                replay = Replay::Confirmed;
+            } else if !runner.blame_snapshots(&case)
                 && let Some(anomaly) = first.verdict.anomaly().filter(|_| outcome.verdict.holds())
             {
                 let why = format!("seed {seed} failed ({anomaly}), but not when it was replayed");
@@ -203,7 +212,7 @@ impl<'a> Search<'a> {
         if pool_of(seed).is_some() {
             outcome.samples.clear();
         }
-        (case, Judged { outcome, evidence }, is_confirmed)
+        (case, Judged { outcome, evidence }, replay)
     }
 
     /// Returns the case with this index in a sweep.
@@ -212,17 +221,13 @@ impl<'a> Search<'a> {
     }
 
     /// Returns the case of a seed, and its outcome if it has run under the scheduler.
-    fn generate(&mut self, seed: Seed) -> (AnyCase, Option<Judged>) {
+    pub(crate) fn generate(&mut self, seed: Seed) -> (AnyCase, Option<Judged>) {
         let space = &self.space;
         let random = || from_seed(space.scenario, seed, space.narrow);
         let Some(key) = pool_of(seed).filter(|_| !space.narrow.limits_size()) else {
             return (random(), None);
         };
-        self.pool.take_if(|(cached, _)| *cached != key);
-        let (_, pool) = self.pool.get_or_insert_with(|| {
-            let size = POOL_PER_CALL * usize::from(space.shape.calls.max(1));
-            (key, Pool::new(space, size, &mut SeededChoices::new(key)))
-        });
+        let pool = self.pool.get(space, key);
         if let Some((case, outcome)) = delegated::run(self.runner, space, pool, seed) {
             return (case, Some(outcome));
         }

@@ -50,6 +50,25 @@ pub(super) struct Pool {
     reads: Vec<u64>,
 }
 
+/// The size of a scheduled case's pool of operations, as a multiple of the number of calls.
+const POOL_PER_CALL: usize = 12;
+
+/// The pool of the last scheduled case, with its key.
+#[derive(Default)]
+pub(super) struct CachedPool(Option<(u64, Pool)>);
+
+impl CachedPool {
+    /// Returns the pool with this key.
+    pub(super) fn get(&mut self, space: &Space<'_>, key: u64) -> &Pool {
+        self.0.take_if(|(cached, _)| *cached != key);
+        let (_, pool) = self.0.get_or_insert_with(|| {
+            let size = POOL_PER_CALL * usize::from(space.shape.calls.max(1));
+            (key, Pool::new(space, size, &mut SeededChoices::new(key)))
+        });
+        pool
+    }
+}
+
 impl Pool {
     /// Draws a pool of `size` operations. `size` must be at least 1.
     pub(super) fn new(space: &Space<'_>, size: usize, c: &mut SeededChoices) -> Self {

@@ -6,6 +6,7 @@
 //! replay in a different order, so each action is given the first time, at or after the requested
 //! one, that no other event has.
 
+use super::observation::Observation;
 use crate::case::Case;
 use crate::fault::{Fault, Kind, Origin};
 use node::NodeId;
@@ -25,6 +26,9 @@ pub trait Control {
     /// Returns the message that the next step delivers, if any. A message that was held back and
     /// then released is not returned again.
     fn arrival(&self) -> Option<Arrival>;
+
+    /// Returns the list to which handlers' inputs and effects are added, while it is `Some`.
+    fn observations(&mut self) -> &mut Option<Vec<Observation>>;
 
     /// Drops the arriving message.
     fn lose(&mut self);
@@ -104,6 +108,9 @@ pub struct Arrival {
     /// A hash of the message's type, which is identified by the first two enum discriminants in the
     /// message.
     pub variant: u64,
+    /// False for the request of a call that has ended. A replay counts a duplicate from the time at
+    /// which it was sent, which could change that call's outcome.
+    pub can_duplicate: bool,
 }
 
 /// The decisions of a scheduler.

@@ -15,6 +15,7 @@ mod engine;
 mod inspect;
 mod lane;
 mod messages;
+mod observation;
 mod process;
 mod scheduled;
 mod sim_node;
@@ -24,5 +25,6 @@ mod steer;
 
 pub use control::{Activity, Arrival, Control, Decisions};
 pub use lane::Lane;
+pub use observation::{Action, Fingerprint, Observation, Trigger};
 pub use stage::{Kept, Order, Stage, Went};
 pub use state::{Make, World};

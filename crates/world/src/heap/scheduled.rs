@@ -1,10 +1,12 @@
 //! Implements [`Control`] for the heap engine.
 
 use super::control::{Activity, Arrival, Control, Decisions};
+use super::observation::Observation;
+use super::sim_node::Input;
 use super::stage::Stage;
 use super::state::{Envelope, Event, Payload, World};
 use crate::fault::{Edge, EffectPattern, Fault, FaultKind, Faults, Kind, Place};
-use crate::model::adversary::Act;
+use crate::model::adversary::{Act, START};
 use crate::model::clock::nanos;
 use crate::model::routing::Header;
 use derive_where::derive_where;
@@ -21,6 +23,7 @@ pub(super) struct Scheduled<N: Node> {
     decisions: Decisions,
     held: Vec<Held<N>>,
     activities: VecDeque<Activity>,
+    observations: Option<Vec<Observation>>,
     /// The number of messages that each node has sent, including those to itself.
     sent: Vec<u32>,
     /// The arguments of a pending [`Control::interrupt`].
@@ -59,7 +62,9 @@ fn summarize<'a, N: Node>(node: NodeId, all: impl Iterator<Item = &'a Effect<N>>
             _ => continue,
         };
         match effect {
-            Effect::Send(to, _) => activity.sends += u16::from(*to != node),
+            Effect::Send(to, _) => {
+                activity.sends = activity.sends.saturating_add((*to != node).into())
+            }
             Effect::Reply(..) => activity.answers = true,
             _ => activity.writes = true,
         }
@@ -90,9 +95,22 @@ impl<N: Node> World<N> {
         all
     }
 
+    /// Reports a handler's input, which is `None` at a start, if the scheduler has asked for it.
+    #[cold]
+    pub(super) fn observe_input(&mut self, node: NodeId, input: Option<&Input<N>>) {
+        if let Some(Scheduled { observations: Some(all), .. }) = self.scheduled.as_deref_mut() {
+            all.push(Observation::input(node, input));
+        }
+    }
+
     /// Reports a handler's effects to the scheduler, before they are applied.
     #[cold]
     pub(super) fn observe_handler(&mut self, node: NodeId) {
+        if let Some(Scheduled { observations: Some(all), .. }) = self.scheduled.as_deref_mut() {
+            for (effect, place) in self.cx.buffer().iter() {
+                all.push(Observation::effect(effect, place.line()));
+            }
+        }
         let effects = self.cx.buffer().iter().map(|(effect, _)| effect);
         let sends = effects.clone().filter(|effect| effect.kind() == EffectKind::Send).count();
         let mut activity = summarize(node, effects);
@@ -190,7 +208,19 @@ impl<N: Node> Control for World<N> {
             Payload::Answer(..) => 2,
         };
         let origin = self.env.origins.get(header.origin);
-        Some(Arrival { from: header.from, to: header.to, origin, variant })
+        let has_ended =
+            matches!(payload, Payload::Request(call, _) if !self.clients.is_open(*call));
+        Some(Arrival {
+            from: header.from,
+            to: header.to,
+            origin,
+            variant,
+            can_duplicate: !has_ended,
+        })
+    }
+
+    fn observations(&mut self) -> &mut Option<Vec<Observation>> {
+        &mut self.scheduled().observations
     }
 
     fn lose(&mut self) {
@@ -222,7 +252,9 @@ impl<N: Node> Control for World<N> {
     }
 
     fn release(&mut self, held: usize, at: u64) -> u64 {
-        let at = self.free_time(at);
+        // A message is held ahead of its arrival, so the clock may not have reached that time yet.
+        let earliest = self.scheduled().held[held].since + 1;
+        let at = self.free_time(at.max(earliest));
         let scheduled = self.scheduled();
         let Held { envelope, fault, since } = &mut scheduled.held[held];
         if let Some(envelope) = envelope.take() {
@@ -249,7 +281,8 @@ impl<N: Node> Control for World<N> {
 
     fn lift(&mut self, fault: usize, at: u64) {
         let start = self.env.plan.time(fault).unwrap_or(0);
-        let at = self.free_time(at.max(start + 1));
+        let is_crash = matches!(self.env.plan.fault(fault).kind, Kind::Crash { .. });
+        let at = self.free_time(at.max(start + if is_crash { nanos(START) } else { 1 }));
         Stage::end(self, fault, at);
     }
 

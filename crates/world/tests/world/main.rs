@@ -6,6 +6,7 @@ mod common;
 
 mod case;
 mod clients;
+mod control;
 mod determinism;
 mod effects;
 mod faults;

@@ -24,7 +24,7 @@ struct Outage {
 /// The scheduler's state for the node faults of a run.
 pub(super) struct Faults {
     /// The number of faults that may still be injected.
-    left: u16,
+    pub(super) left: u16,
     /// The nodes that may be lost permanently, and how many more of them may be lost.
     losable: (Vec<NodeId>, u16),
     outage: Option<Outage>,
@@ -69,6 +69,11 @@ impl Faults {
 
     pub(super) fn has_outage(&self) -> bool {
         self.outage.is_some()
+    }
+
+    /// Forgets when the next outage was going to start.
+    pub(super) fn forget_term(&mut self) {
+        self.term = None;
     }
 
     /// Forgets the current outage. Called at the heal, which ends it.

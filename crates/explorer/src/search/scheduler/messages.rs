@@ -68,6 +68,11 @@ impl Messages {
         self.held.is_empty()
     }
 
+    /// Returns whether a released message arrives at `at` or later.
+    pub(super) fn is_releasing(&self, at: u64) -> bool {
+        at <= self.released_at
+    }
+
     /// Returns whether a message to this node is being held.
     pub(super) fn awaits(&self, node: NodeId) -> bool {
         self.held.iter().any(|held| held.message.to == node)
@@ -121,7 +126,7 @@ impl Messages {
     /// Holds a message that would otherwise overtake another on its stream. Returns whether it did.
     fn keep_order(&mut self, message: Arrival, at: u64, run: &mut dyn Control) -> bool {
         let is_blocked = self.held.iter().any(|held| held.link() == (message.from, message.to));
-        if !is_blocked && at > self.released_at {
+        if !is_blocked && !self.is_releasing(at) {
             return false;
         }
         self.hold(message, Cause::Outage, at, run);
@@ -198,11 +203,12 @@ impl Scheduler {
         }
     }
 
-    fn duplicates(&self, Arrival { to, origin, .. }: Arrival) -> bool {
+    fn duplicates(&self, Arrival { to, origin, can_duplicate, .. }: Arrival) -> bool {
         let Messages { key, is_stream, held, .. } = &self.messages;
         matches!(origin, Origin::Call(_))
             && mix(*key, origin.code()) % 64 < self.style.copies
             && to.0 < self.nodes
+            && can_duplicate
             && !is_stream
             && held.len() < MOST_HELD
             && self.allowed.has(FaultKind::Duplicate)

@@ -22,7 +22,7 @@ use world::{FaultKind, Faults, Kind, Place, Seed};
 type Ballot = (u32, u16);
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-enum Msg {
+pub(crate) enum Msg {
     Prepare(Ballot),
     Promise(Ballot, Option<(Ballot, u8)>),
     Accept(Ballot, u8),
@@ -31,14 +31,14 @@ enum Msg {
 
 /// The durable state of a node.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-struct State {
+pub(crate) struct State {
     round: u32,
     promised: Ballot,
     accepted: Option<(Ballot, u8)>,
 }
 
 /// Single-decree Paxos. Every call proposes a value, and returns the chosen one.
-struct Paxos {
+pub(crate) struct Paxos {
     me: NodeId,
     nodes: u16,
     state: State,
@@ -122,8 +122,8 @@ impl Node for Paxos {
     }
 }
 
-struct Agreement {
-    shape: Shape,
+pub(crate) struct Agreement {
+    pub(crate) shape: Shape,
 }
 
 impl Scenario for Agreement {
