@@ -18,7 +18,7 @@ build_fuzzer() (
   need cargo-fuzz
   enter_copy tests/search
   cp Cargo.lock fuzz
-  cargo fuzz build --sanitizer none --target-dir "$CARGO_TARGET_DIR"
+  cargo fuzz build -O --sanitizer none --no-trace-compares --target-dir "$CARGO_TARGET_DIR"
   cp "$CARGO_TARGET_DIR"/*/release/fuzzer "$work"
 )
 
@@ -28,7 +28,8 @@ campaign() {
   local log=$label.$strategy.$number
   local command=("./$program" explore "$scenario" --strategy "$strategy" --campaign "$number"
     --seeds 100000000 --first --no-shrink --jobs 1 --json)
-  [ "$strategy" != fuzzer ] || command=(env SCENARIO="$scenario" ./fuzzer -seed="$number" -len_control=0 -entropic=0)
+  [[ ! $strategy =~ ^(fuzzer|batch)$ ]] ||
+    command=(env SCENARIO="$scenario" STRATEGY="$strategy" ./fuzzer -seed="$number" -len_control=0 -entropic=0)
   { time prlimit --cpu="$limit" "${command[@]}" >"$log" 2>&1; } 2>"$log.time"
   status=$? times=$(grep -E '^[0-9.]+ ' "$log.time")
   if grep -qE '"kind":"repro"|^VIOLATED' "$log"; then
@@ -82,20 +83,26 @@ require_bugs() {
   require_share "$1" "$found" "$all" 'planted bugs were found'
 }
 
-# Usage: ci/check search [tuning | unseen | caspaxos | gallery] [CAMPAIGNS] [random | fuzzer]
-# Measures the default search against random cases or, on the first two sets, against cargo-fuzz, in
-# CPU time to the first failure. A campaign gets 20 CPU seconds, and a miss counts as that. A half
-# takes up to half an hour on two cores.
+# Usage: ci/check search [tuning | unseen | caspaxos | gallery] [CAMPAIGNS] [MODE] [SECONDS] [BUGS]
+# Compares two searches in CPU time to the first failure. The last two modes need `tuning` or `unseen`.
+#
+#   random  the default search against random cases (the default)
+#   fuzzer  a fuzz target against the default search
+#   batch   a fuzz target against the same without feedback
+#
+# A campaign gets SECONDS (default: 20), and a miss counts as that. BUGS is a regular expression that
+# selects some of the bugs, and turns off the floor. A set takes up to half an hour on two cores.
 check_search() {
   need jq prlimit
   unset CARGO_TARGET_DIR
-  subjects=${1:-tuning} campaigns=${2:-10} baseline=${3:-random} limit=20
+  subjects=${1:-tuning} campaigns=${2:-10} baseline=${3:-random} limit=${4:-20} own=portfolio
   local -A floors=([tuning]=80 [unseen]=50 [caspaxos]=85 [gallery]=70)
 
   case $baseline:$subjects in
     random:*) ;;
-    fuzzer:tuning | fuzzer:unseen) build_fuzzer ;;
-    *) fail "expected random, or fuzzer with tuning or unseen, but got '$baseline'" 64 ;;
+    fuzzer:tuning | fuzzer:unseen) own=fuzzer baseline=portfolio && build_fuzzer ;;
+    batch:tuning | batch:unseen) own=fuzzer && build_fuzzer ;;
+    *) fail "expected random, or fuzzer or batch with tuning or unseen, but got '$baseline'" 64 ;;
   esac
 
   # Lists the bugs as lines of a label, a program and a scenario.
@@ -138,12 +145,12 @@ check_search() {
   cd "$work"
   while read -r bug; do
     for number in $(seq "$campaigns"); do
-      printf '%s %s %s\n' "$bug" "$baseline" "$number" "$bug" portfolio "$number"
+      printf '%s %s %s\n' "$bug" "$baseline" "$number" "$bug" "$own" "$number"
     done
-  done <bugs | xargs -L1 -P "$(nproc)" bash -c 'campaign "$@"' campaign | tee results >&2
+  done < <(grep -E "${5:-}" bugs) | xargs -L1 -P "$(nproc)" bash -c 'campaign "$@"' campaign | tee results >&2
 
-  print_speed_ups "$baseline" portfolio "$campaigns" <results
-  require_campaigns portfolio "${floors[$subjects]}" <results
+  print_speed_ups "$baseline" "$own" "$campaigns" <results
+  [ -n "${5:-}" ] || require_campaigns "$own" "${floors[$subjects]}" <results
 }
 
 # Runs one campaign of a service test on one core, and prints the test, whether it found a failure,

@@ -1,5 +1,9 @@
 # Checks that search cases which nobody has tried.
 
+# Tracing comparisons helps the parsers' targets, but only slows `case`. So that has its own build.
+case_flags=(-O --sanitizer none --no-trace-compares --no-default-features --features protocols
+  --target-dir target/fuzz-case)
+
 # Prints a campaign's unexpected violations from its JSON lines: as table rows, or with `saved` as the
 # paths of their repros. Truncated lines are skipped.
 unexpected() {
@@ -95,13 +99,16 @@ campaigns() {
 # makes them three times as slow and needs a nightly compiler. libFuzzer's exit code is the same for a
 # finding and a failed start, so its artifacts are used to tell them apart.
 fuzz() {
-  local target=$1 seconds=$2 log=$out/fuzz/$1.log code input finds
+  local target=$1 seconds=$2 log=$out/fuzz/$1.log code input repro finds flags=(--sanitizer none) options=()
   local corpora=("target/fuzz-corpus/$target") # new inputs go to the first, not into the tree
   [ ! -d "fuzz/corpus/$target" ] || corpora+=("fuzz/corpus/$target")
+  if [ "$target" = case ]; then # earlier inputs would only repeat their cases
+    flags=("${case_flags[@]}") options=(-len_control=0 -entropic=0) corpora=("$work/corpus")
+  fi
   printf '== fuzz %s, %s s\n' "$target" "$seconds"
   mkdir -p "$out/fuzz/$target" "${corpora[0]}"
   # The timeout for one input allows a minute for shrinking.
-  FUZZ_REPROS=$out/repros cargo fuzz run --sanitizer none "$target" "${corpora[@]}" -- \
+  FUZZ_REPROS=$out/repros cargo fuzz run "${flags[@]}" "$target" "${corpora[@]}" -- "${options[@]}" \
     -max_total_time="$seconds" -timeout=180 -artifact_prefix="$out/fuzz/$target/" >"$log" 2>&1
   code=$?
   fuzzed+=("\`$target\`: $(grep -E '^Done [0-9]+ runs' "$log" || echo "stopped early")")
@@ -110,7 +117,9 @@ fuzz() {
   for input in "$out/fuzz/$target"/*; do
     [ -f "$input" ] || continue
     finds=$((finds + 1))
-    found+=("| fuzz target \`$target\` | | | $(basename "$input") | \`cargo fuzz run --sanitizer none $target $input\` |")
+    # A find of `case` can depend on earlier inputs, so prefer its repro.
+    repro=$(sed -n 's/^  saved    //p' "$log" | head -1)
+    found+=("| fuzz target \`$target\` | | | $(basename "$input") | \`cargo fuzz run ${flags[*]} $target ${repro:-$input}\` |")
   done
   [ $finds -gt 0 ] || broken+=("fuzz target \`$target\` exited with code $code and left no input: see \`fuzz/$target.log\`")
 }
@@ -128,7 +137,8 @@ fuzz_ready() {
   if ! cargo fuzz --version >/dev/null 2>&1 &&
     ! build fuzz/install.log cargo install cargo-fuzz --locked; then
     broken+=("cargo-fuzz could not be installed: see \`fuzz/install.log\`") && return 1
-  elif ! build fuzz/build.log cargo fuzz build --sanitizer none; then
+  elif ! build fuzz/build.log cargo fuzz build --sanitizer none ||
+    ! build fuzz/build.log cargo fuzz build "${case_flags[@]}" case; then
     broken+=("the fuzz targets do not build: see \`fuzz/build.log\`") && return 1
   fi
 }
@@ -167,7 +177,7 @@ report() {
 #   --out DIR      the directory for report.md, logs and failing cases
 #                  (default: target/nightly/C); it must not contain an earlier report
 #
-# The fuzz corpora are kept between runs, in target/fuzz-corpus.
+# The corpora of the parsers' fuzz targets are kept between runs, in target/fuzz-corpus.
 #
 # Exit codes: 0 no unexpected failure · 1 a failure was found · 2 a campaign was inconclusive · 64
 # usage error · 70 a tool failed · 74 DIR is not writable. 1 takes precedence over 70, and 70 over 2.
@@ -196,12 +206,14 @@ check_seeds() {
     search=$((minutes * 60)) each=0
     mapfile -t targets < <(basename --suffix .rs fuzz/fuzz_targets/*.rs)
     if fuzz_ready; then
-      each=$((search / (3 * ${#targets[@]}))) # a third of the night, shared by the targets
-      search=$((search - ${#targets[@]} * each))
+      # `case` gets a third of the night, and the other targets share a sixth.
+      third=$((search / 3)) each=$((search / (6 * (${#targets[@]} - 1))))
+      search=$((search / 2))
     fi
     campaigns
     if [ $each -gt 0 ]; then
-      for target in "${targets[@]}"; do fuzz "$target" "$each"; done
+      fuzz case "$third"
+      for target in "${targets[@]}"; do [ "$target" = case ] || fuzz "$target" "$each"; done
     fi
   else
     broken+=("the build failed: see \`build.log\`")
@@ -226,11 +238,11 @@ check_fuzz_canary() {
   need cargo-fuzz
   mkdir "$work/corpus"
 
-  cargo fuzz build --sanitizer none --no-default-features --features broken case || exit 70
+  cargo fuzz build "${case_flags[@]/#protocols/broken}" case || exit 70
   began=$SECONDS
   export FUZZ_REPROS=$work/repros
-  if cargo fuzz run --sanitizer none --no-default-features --features broken case \
-    "$work/corpus" fuzz/corpus/case -- -max_total_time="$seconds" -artifact_prefix="$work/" >"$work/log" 2>&1; then
+  if cargo fuzz run "${case_flags[@]/#protocols/broken}" case "$work/corpus" -- \
+    -len_control=0 -entropic=0 -max_total_time="$seconds" -artifact_prefix="$work/" >"$work/log" 2>&1; then
     tail -5 "$work/log"
     fail "the planted bug was not found in $seconds s"
   fi
@@ -238,5 +250,5 @@ check_fuzz_canary() {
   repro=$(find "$work" -name '*.toml' -print -quit)
   [ -n "$repro" ] || { tail -20 "$work/log" && fail 'the run ended without a finding'; }
   grep -m1 '^signature' "$repro"
-  finds cargo run --release --locked --quiet -- replay "$repro" || fail 'the repro does not replay'
+  finds cargo run --locked --quiet -- replay "$repro" || fail 'the repro does not replay'
 }

@@ -181,13 +181,13 @@ check_documents() {
     finds cargo run -- shrink --refit "$saved"
     step cargo llvm-cov run --show-missing-lines -- explore transfers --seeds 20000
     step cargo llvm-cov --html
-    step cargo fuzz run --sanitizer none transfers -- -len_control=0 -entropic=0 -max_total_time=60
+    step cargo fuzz run -O --sanitizer none --no-trace-compares transfers -- -len_control=0 -entropic=0 -max_total_time=60
     # The fuzzer finds a planted bug, and both commands replay its repro.
     sed -i 's/careful: true/careful: false/' fuzz/fuzz_targets/transfers.rs
-    finds cargo fuzz run --sanitizer none transfers -- -len_control=0 -entropic=0 -max_total_time=60
+    finds cargo fuzz run -O --sanitizer none --no-trace-compares transfers -- -len_control=0 -entropic=0 -max_total_time=60
     saved=$(find target/tribunal/repros/naive -name '*.toml' -print -quit)
     finds cargo run -- replay "$saved"
-    finds cargo fuzz run --sanitizer none transfers "$saved"
+    finds cargo fuzz run -O --sanitizer none --no-trace-compares transfers "$saved"
   )
   (cd "$work/my-service" && step cargo test early -- --nocapture)
   (cd examples/own-service-axum && step cargo test lost_update -- --nocapture)

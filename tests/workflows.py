@@ -127,8 +127,9 @@ class Scripts(unittest.TestCase):
         self.write("fuzz/Cargo.toml", "")
         self.write("broken", "")
         calls = self.search("8", 1)
-        searches = ["--no-fail-fast", "none one --", "none two --"]
+        searches = ["--no-fail-fast", "compares one ", "compares two "]
         self.assertEqual([sum(it in call for call in calls) for it in searches], [4, 2, 2])
+        self.assertRegex(calls[-1], r"-max_total_time=(6[1-9]|[7-9]\d|1\d\d) ")
 
     def test_a_bad_time_is_refused(self) -> None:
         for minutes in ["", "0", "301", "1h", "1; true"]:

@@ -26,13 +26,6 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - name: Restore the fuzzer's corpus
-        if: hashFiles('fuzz/Cargo.toml') != ''
-        uses: actions/cache/restore@cdf6c1fa76f9f475f3d7449005a359c84ca0f306 # v5.0.3
-        with:
-          path: fuzz/corpus
-          key: corpus-${{ github.run_id }}-${{ github.run_attempt }}
-          restore-keys: corpus-
       - name: Search
         # Shorter than the job's limit, so that the steps below run after a timeout too.
         timeout-minutes: 345
@@ -45,12 +38,6 @@ jobs:
         with:
           name: findings-${{ github.run_attempt }}
           path: target/tribunal
-      - name: Save the fuzzer's corpus
-        if: always() && hashFiles('fuzz/Cargo.toml') != ''
-        uses: actions/cache/save@cdf6c1fa76f9f475f3d7449005a359c84ca0f306 # v5.0.3
-        with:
-          path: fuzz/corpus
-          key: corpus-${{ github.run_id }}-${{ github.run_attempt }}
 
   # A separate job, so that the code under test never runs with permission to write issues.
   issues:

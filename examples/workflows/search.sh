@@ -18,10 +18,11 @@ export CI=true CARGO_TARGET_DIR=$PWD/target
 status=0
 # Optimized dependencies take longer to build, but run many more cases in a night.
 optimized=(--config 'profile.dev.package."*".opt-level=3')
+fuzz_flags=(-O --sanitizer none --no-trace-compares)
 seconds=$((minutes * 60))
 [ ! -f fuzz/Cargo.toml ] || seconds=$((seconds / 2))
 
-# Runs a command in rounds until `seconds` have passed, with each round's time limit as its last
+# Runs a command in rounds until `seconds` have passed, with the time that is left as its last
 # argument. A round that fails may end at once, so their number is limited too.
 rounds() {
   local seconds=$1 end=$((SECONDS + $1)) left round
@@ -29,23 +30,25 @@ rounds() {
   for ((round = 0; round * 60 < seconds; round++)); do
     left=$((end - SECONDS))
     ((left > 0)) || break
-    "$@" $((left < 60 ? left : 60)) || status=1
+    "$@" "$left" || status=1
   done
 }
 
-# The time limit applies to each trial. Each round draws different cases.
+# Each trial gets up to a minute. Each round draws different cases.
 trials() {
-  local campaign=$((RANDOM << 30 | RANDOM << 15 | RANDOM))
-  echo "== TRIBUNAL_CAMPAIGN=$campaign TRIBUNAL_STRATEGY=portfolio TRIBUNAL_BUDGET=${1}s"
-  TRIBUNAL_CAMPAIGN=$campaign TRIBUNAL_STRATEGY=portfolio TRIBUNAL_BUDGET=${1}s \
+  local campaign=$((RANDOM << 30 | RANDOM << 15 | RANDOM)) limit=$(($1 < 60 ? $1 : 60))
+  echo "== TRIBUNAL_CAMPAIGN=$campaign TRIBUNAL_STRATEGY=portfolio TRIBUNAL_BUDGET=${limit}s"
+  TRIBUNAL_CAMPAIGN=$campaign TRIBUNAL_STRATEGY=portfolio TRIBUNAL_BUDGET=${limit}s \
     cargo test --no-fail-fast "${optimized[@]}"
 }
 
 # libFuzzer's timeout for one input includes the minute that shrinking a find may take.
-# Short inputs decode to trivial cases, so long ones are allowed from the start.
+# A target learns from its runs in memory, so only a failure ends its round. The next round starts
+# without libFuzzer's corpus, whose inputs would only repeat their cases.
 fuzz() {
-  mkdir -p "target/tribunal/fuzz/$1"
-  cargo fuzz run --sanitizer none "$1" -- \
+  rm -rf target/fuzz-corpus
+  mkdir -p "target/tribunal/fuzz/$1" target/fuzz-corpus
+  cargo fuzz run "${fuzz_flags[@]}" "$1" target/fuzz-corpus -- \
     -max_total_time="$2" -timeout=180 -len_control=0 -entropic=0 -artifact_prefix="target/tribunal/fuzz/$1/"
 }
 
@@ -53,7 +56,7 @@ if cargo test --no-run "${optimized[@]}"; then rounds "$seconds" trials; else st
 
 if [ -f fuzz/Cargo.toml ]; then
   cargo fuzz --version || cargo install cargo-fuzz --locked || exit 1
-  cargo fuzz build --sanitizer none || exit 1
+  cargo fuzz build "${fuzz_flags[@]}" || exit 1
   mapfile -t targets < <(cargo fuzz list)
   for target in "${targets[@]}"; do
     rounds $(((seconds - 1) / ${#targets[@]} + 1)) fuzz "$target"

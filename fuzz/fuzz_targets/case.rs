@@ -1,7 +1,7 @@
 //! Fuzzes every scenario of the catalog that is expected to hold. The first byte selects one.
 //!
 //! ```console
-//! $ cargo fuzz run --sanitizer none case -- -max_total_time=60
+//! $ cargo fuzz run -O --sanitizer none --no-trace-compares case -- -len_control=0 -entropic=0
 //! ```
 //!
 //! A find is shrunk and saved as a repro; see `tribunal::fuzz`. `FUZZ_REPROS` names another

@@ -1,15 +1,20 @@
-//! The entry points for `cargo fuzz`: run a fuzzer's input as a case, and save a failure as a
+//! The entry points for `cargo fuzz`: run the cases of a fuzzer's input, and save a failure as a
 //! repro.
 
 mod evidence;
 
-use checkers::Anomaly;
-use explorer::{AnyScenario, CaseOptions, Drafts, Finding, Replayed, Scenario, repro, story};
+use evidence::Evidence;
+use explorer::campaign::fuzz::{Corpus, Found, run_input};
+use explorer::{
+    AnyScenario, Broken, CaseOptions, Drafts, Effort, Outcome, Replayed, Scenario, SeedToken,
+    repro, signature,
+};
 use std::borrow::Cow;
+use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
-use world::Seed;
 
 /// The settings of [`fuzz_with`].
 #[derive(Clone, Debug, Default)]
@@ -24,8 +29,8 @@ pub struct FuzzOptions {
     pub repros: Option<PathBuf>,
 }
 
-/// Runs a fuzzer's input as a case of `scenario`. This call is the whole body of a `cargo fuzz`
-/// target:
+/// Runs about 60 cases of `scenario` for a fuzzer's input. This call is the whole body of a
+/// `cargo fuzz` target:
 ///
 /// ```text
 /// #![no_main]
@@ -33,18 +38,19 @@ pub struct FuzzOptions {
 /// libfuzzer_sys::fuzz_target!(|bytes: &[u8]| tribunal::fuzz(&MyScenario, bytes));
 /// ```
 ///
-/// Every input is a valid case. Its bytes choose the faults and the timing, and seed the scenario's
-/// own strategies for operations and configurations.
+/// The input's hash seeds half of the cases, and the scheduling adversary chooses the calls and
+/// faults of most. The other half continue this thread's earlier runs from rare states of the
+/// protocol. Only one case is decoded from the bytes, so code coverage steers no other.
 ///
 /// A failing case is shrunk, replayed and saved in `tests/repros`, like one that
-/// [`explore`](crate::explore()) finds. Keep that file instead of libFuzzer's artifact, whose bytes
-/// decode to another case when the scenario changes. Given the path of a repro, as in
+/// [`explore`](crate::explore()) finds. Keep that file instead of libFuzzer's artifact, which may
+/// not fail again without the earlier runs. Given the path of a repro, as in
 /// `cargo fuzz run TARGET FILE.toml`, the target replays it.
 ///
 /// # Panics
-/// If the case fails, which is how a target reports a find. The message has the story of the shrunk
+/// If a case fails, which is how a target reports a find. The message has the story of the shrunk
 /// case, its file, and the command that replays it. Also if the target checks nothing: of each
-/// 20,000 inputs of a scenario, one must pass after a successful operation and an effective fault,
+/// 20,000 cases of a scenario, one must pass after a successful operation and an effective fault,
 /// and the first 500,000 must reach the scenario's marks.
 #[doc(alias("libfuzzer", "cargo-fuzz"))]
 #[track_caller]
@@ -99,59 +105,68 @@ fn replay_argument(scenarios: &[&dyn AnyScenario], path: &Path, text: &str) -> R
     Ok(())
 }
 
-/// Runs one input. Returns the report as an error if its case fails.
-fn run(scenario: &dyn AnyScenario, bytes: &[u8], options: &FuzzOptions) -> Result<(), String> {
-    let narrow = &options.narrow;
-    let outcome = scenario.fuzz(bytes, narrow);
-    let is_new = |anomaly: &&Anomaly| {
-        !options.except.iter().any(|known| explorer::signature::matches(anomaly, known))
-    };
-    let Some(anomaly) = outcome.verdict.anomaly().filter(is_new) else {
-        return evidence::add(scenario, narrow, &outcome);
-    };
-    let name = scenario.name();
-    let headline = format!("{name}   VIOLATED   {anomaly}");
-    let unsaved = |why| format!("{headline}\n  unsaved  {why}");
-    let nondeterminism = || {
-        format!(
-            "{name}   NONDETERMINISM   an input fails ({anomaly}), but runs differently when run \
-             again; use BTreeMap instead of HashMap, and take time and random numbers from `cx`"
-        )
-    };
-    let again = scenario.fuzz(bytes, narrow);
-    if again.digest != outcome.digest || !again.verdict.is_violated() {
-        return Err(nondeterminism());
-    }
+thread_local! {
+    /// What the earlier inputs have shown, by the scenario's name.
+    static LEARNED: RefCell<BTreeMap<String, (Corpus, Evidence)>> = RefCell::default();
+}
 
+/// Runs one input. Returns the report as an error if a case fails, or evidence is missing.
+fn run(scenario: &dyn AnyScenario, bytes: &[u8], options: &FuzzOptions) -> Result<(), String> {
+    let (name, narrow) = (scenario.name(), &options.narrow);
+    let (allowed, marks) = evidence::required(&scenario.shape(), narrow);
+    let mut missing = None;
+    let found = LEARNED.with_borrow_mut(|all| {
+        let (corpus, evidence) = all.entry(name.clone()).or_default();
+        let mut is_new = |outcome: &Outcome| {
+            if let Err(why) = evidence.add(outcome, allowed, marks) {
+                missing = Some(why);
+            }
+            outcome.verdict.anomaly().is_some_and(|anomaly| {
+                !options.except.iter().any(|known| signature::matches(anomaly, known))
+            })
+        };
+        run_input(scenario.erased(), narrow, bytes, Some(corpus), &mut is_new)
+    });
+    match found {
+        Ok(None) => missing.map_or(Ok(()), |why| Err(format!("{name}   UNKNOWN   {why}"))),
+        Ok(Some(found)) => Err(save(scenario, &found, options)),
+        Err(Broken::Nondeterminism { event, .. }) => Err(nondeterminism(&name, &event)),
+        Err(Broken::File { reason, .. }) => {
+            Err(format!("{name}   VIOLATED   a case fails, but cannot be saved: {reason}"))
+        }
+    }
+}
+
+fn nondeterminism(name: &str, difference: &str) -> String {
+    format!(
+        "{name}   NONDETERMINISM   a case runs differently when run again: {difference}; use \
+         BTreeMap instead of HashMap, and take time and random numbers from `cx`"
+    )
+}
+
+/// Shrinks and saves a failure, and returns its report.
+fn save(scenario: &dyn AnyScenario, found: &Found, options: &FuzzOptions) -> String {
+    let (name, finding) = (scenario.name(), &found.finding);
     // Save the case before shrinking it. That can take a minute, and libFuzzer keeps no artifact
     // when it is interrupted.
-    let case = scenario.bytes_text(bytes, narrow).map_err(unsaved)?;
-    let digest = outcome.digest;
-    let finding =
-        Finding { index: 0, seed: Seed(0), digest, anomaly: anomaly.clone(), count: 1, case };
     let package = package();
     let root = repro_root(&package, options);
-    let on_heap = CaseOptions { engine: None, ..narrow.clone() };
+    let on_heap = CaseOptions { engine: None, ..options.narrow.clone() };
     let drafts = Drafts::new(&root, &name, &on_heap).despite_stale(scenario.erased());
-    let _retried_after_shrinking = drafts.save(&finding);
-    eprintln!("{name}: an input fails, shrinking its case");
+    let _retried_after_shrinking = drafts.save(finding);
+    eprintln!("{name}: a case fails, shrinking it");
 
-    let exhibit = scenario.exhibit_bytes(bytes, narrow);
-    let Some(exhibit) =
+    let exhibit = scenario.exhibit_finding(finding, &on_heap, Some(&Effort::default()));
+    let Some(mut exhibit) =
         exhibit.filter(|it| reproduces(scenario, &it.repro, &it.anomaly.signature()))
     else {
         drafts.clear();
-        return Err(nondeterminism());
+        return nondeterminism(&name, &format!("it first failed with {}", finding.anomaly));
     };
-    let mut lines = vec![
-        format!("{name}   VIOLATED   {}", exhibit.anomaly),
-        format!(
-            "  found by the fuzzer · digest {} · shrunk to {}, {}",
-            repro::hex(exhibit.small_digest),
-            story::plural(exhibit.nodes, "node"),
-            story::size(exhibit.after)
-        ),
-    ];
+    if found.is_seeded {
+        exhibit = exhibit.with_origin(&SeedToken::from(finding.seed).flags(&on_heap));
+    }
+    let mut lines = vec![exhibit.headline()];
     lines.extend(exhibit.story.iter().cloned());
 
     let saved = drafts.replace(&exhibit);
@@ -170,7 +185,7 @@ fn run(scenario: &dyn AnyScenario, bytes: &[u8], options: &FuzzOptions) -> Resul
     if saved.is_err() || repro::in_ci() {
         lines.push(exhibit.repro);
     }
-    Err(lines.join("\n"))
+    lines.join("\n")
 }
 
 /// Returns whether `text` is a repro for the heap engine that fails with `signature`.
@@ -218,7 +233,8 @@ fn replay_command(package: &Path, path: &str) -> String {
     } else {
         let target = std::env::current_exe().unwrap_or_default();
         let target = target.file_stem().unwrap_or_default().to_string_lossy();
-        format!("cargo fuzz run --sanitizer none {}", shell_words::quote(&target)).into()
+        let target = shell_words::quote(&target);
+        format!("cargo fuzz run -O --sanitizer none --no-trace-compares {target}").into()
     };
     let command = format!("{program} {}", shell_words::quote(path));
     let here = std::env::current_dir().and_then(fs::canonicalize).ok();

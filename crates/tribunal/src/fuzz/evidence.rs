@@ -1,43 +1,40 @@
 //! Fails a fuzz target that checks nothing. It would otherwise run for hours, and exit with 0.
 
-use explorer::{AnyScenario, CaseOptions, Outcome, Verdict};
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, PoisonError};
+use explorer::{CaseOptions, Outcome, Shape, Verdict};
+use std::borrow::Cow;
+use std::collections::BTreeSet;
 use world::{FaultKind, Faults};
 
-/// How many inputs in a row may check nothing. A fuzzer's first inputs are short, and similar.
+/// How many cases in a row may check nothing.
 const MAX_VACUOUS: u32 = 20_000;
-/// How many inputs a scenario gets to reach its marks.
+/// How many cases a scenario gets to reach its marks.
 const MAX_UNMARKED: u64 = 500_000;
 
-/// What the inputs of one scenario have shown.
+/// What the cases of one scenario have shown.
 #[derive(Default)]
-struct Evidence {
-    inputs: u64,
-    /// The number of inputs since the last that has checked something.
+pub(super) struct Evidence {
+    cases: u64,
+    /// The number of cases since the last that has checked something.
     vacuous: u32,
-    marks: BTreeSet<String>,
+    marks: BTreeSet<Cow<'static, str>>,
 }
 
-/// Counts a run that has found nothing new. Returns the report as an error if evidence is missing.
-pub(super) fn add(
-    scenario: &dyn AnyScenario,
-    options: &CaseOptions,
-    outcome: &Outcome,
-) -> Result<(), String> {
-    static ALL: Mutex<BTreeMap<String, Evidence>> = Mutex::new(BTreeMap::new());
-    let (name, shape) = (scenario.name(), scenario.shape());
-    let mut all = ALL.lock().unwrap_or_else(PoisonError::into_inner);
-    let evidence = all.entry(name.clone()).or_default();
+/// Returns the kinds of faults of which one must take effect, and the marks that must be reached.
+pub(super) fn required(shape: &Shape, options: &CaseOptions) -> (Faults, &'static [&'static str]) {
     let allowed = options.faults.map_or(shape.faults, |kinds| kinds.only(shape.faults));
     let allowed = if options.max_faults == Some(0) { Faults::NONE } else { allowed };
     let is_narrowed = options.faults.is_some() || options.max_faults.is_some();
-    let marks = if is_narrowed { &[] } else { shape.marks };
-    evidence.add(outcome, allowed, marks).map_err(|why| format!("{name}   UNKNOWN   {why}"))
+    (allowed, if is_narrowed { &[] } else { shape.marks })
 }
 
 impl Evidence {
-    fn add(&mut self, outcome: &Outcome, allowed: Faults, marks: &[&str]) -> Result<(), String> {
+    /// Counts a case. Returns the reason as an error if evidence is missing.
+    pub(super) fn add(
+        &mut self,
+        outcome: &Outcome,
+        allowed: Faults,
+        marks: &[&str],
+    ) -> Result<(), String> {
         // A client's crash only hides an answer.
         let needed = allowed.without(Faults::of(&[FaultKind::ClientCrash]));
         let gap = match &outcome.verdict {
@@ -49,17 +46,17 @@ impl Evidence {
             }
             Verdict::Holds => None,
         };
-        self.inputs += 1;
+        self.cases += 1;
         self.vacuous = gap.map_or(0, |_| self.vacuous + 1);
-        self.marks.extend(outcome.marks.iter().map(|(mark, _)| mark.to_string()));
+        self.marks.extend(outcome.marks.iter().map(|(mark, _)| mark.clone()));
         if let Some(why) = gap.filter(|_| self.vacuous == MAX_VACUOUS) {
             return Err(format!(
-                "{MAX_VACUOUS} inputs in a row checked nothing. In the last, {why}"
+                "{MAX_VACUOUS} cases in a row checked nothing. In the last, {why}"
             ));
         }
         match marks.iter().find(|mark| !self.marks.contains(**mark)) {
-            Some(mark) if self.inputs == MAX_UNMARKED => {
-                Err(format!("mark {mark:?} was never reached in {MAX_UNMARKED} inputs"))
+            Some(mark) if self.cases == MAX_UNMARKED => {
+                Err(format!("mark {mark:?} was never reached in {MAX_UNMARKED} cases"))
             }
             _ => Ok(()),
         }
@@ -75,15 +72,16 @@ mod tests {
         Outcome { verdict, effective, operations: (1, 1), ..Outcome::unknown(String::new()) }
     }
 
-    /// Returns the error that one good input and then a million like this one give.
+    /// Returns the error that one good case and then many like this one give.
     fn error(outcome: &Outcome, allowed: Faults, marks: &[&str]) -> Option<String> {
         let (mut evidence, first) = (Evidence::default(), passing());
-        let mut inputs = [&first].into_iter().chain(std::iter::repeat_n(outcome, 1_000_000));
-        inputs.find_map(|outcome| evidence.add(outcome, allowed, marks).err())
+        let mut cases =
+            [&first].into_iter().chain(std::iter::repeat_n(outcome, MAX_UNMARKED as usize));
+        cases.find_map(|outcome| evidence.add(outcome, allowed, marks).err())
     }
 
     #[test]
-    fn one_good_input_is_not_enough() {
+    fn one_good_case_is_not_enough() {
         let calm = Outcome { effective: Faults::of(&[FaultKind::ClientCrash]), ..passing() };
         for (outcome, marks, words) in [
             (Outcome::unknown("too slow".into()), &[][..], "too slow"),

@@ -6,10 +6,12 @@ use super::{folder, panic_of};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tribunal::explorer::{AnyScenario, Replayed, case_of_bytes, repro};
 use tribunal::node::mix;
 use tribunal::prelude::*;
+use tribunal::world::Seed;
 use tribunal::{FuzzOptions, fuzz, fuzz_with};
 
 const CAREFUL: Transfers = Transfers { careful: true };
@@ -47,7 +49,7 @@ fn only_repro(root: &Path) -> (PathBuf, String) {
 
 #[test]
 fn a_correct_protocol_passes_with_operations_from_its_strategy() {
-    for bytes in inputs().chain([vec![], vec![0; 999], vec![255; 999]]) {
+    for bytes in inputs().take(2).chain([vec![], vec![0; 999], vec![255; 999]]) {
         fuzz(&CAREFUL, &bytes);
         for call in case_of_bytes(&CAREFUL, &bytes, &CaseOptions::default()).calls {
             let Transfer(amount) = call.op;
@@ -146,6 +148,73 @@ fn a_panic_is_a_find() {
     replay(&scenario, only_repro(&root).0);
 }
 
+fn is_scheduled(run: &Run<bank::Bank>) -> bool {
+    run.case.seed.0 >> 48 == 0x5ced
+}
+
+#[test]
+fn a_scheduled_find_has_a_seed_that_repeats_it() {
+    let scenario = Checked(|run| {
+        assert!(!is_scheduled(run), "planted");
+        Verdict::Holds
+    });
+    let root = folder("fuzz-scheduled");
+    let report = report(&[&scenario], &[], &saving_in(&root));
+    let seed = &repro::origin(&only_repro(&root).1).expect("an origin")[1];
+    assert!(report.contains(&format!("seed {seed}")), "{report}");
+    let rerun = scenario.rerun(seed.parse().expect("a seed"), &Budget::seeds(1));
+    assert!(rerun.expect("it runs").exhibit.is_some());
+}
+
+#[test]
+#[ignore = "slow"]
+fn the_shortest_inputs_reach_every_kind_of_fault() {
+    static DRAWN: Mutex<Faults> = Mutex::new(Faults::NONE);
+    let scenario = Checked(|run| {
+        let mut drawn = DRAWN.lock().expect("no panic");
+        *drawn = drawn.and(run.case.drawn());
+        Verdict::Holds
+    });
+    for byte in 0..40 {
+        fuzz(&scenario, &[byte]);
+    }
+    let fuzzed = *DRAWN.lock().expect("no panic");
+    scenario.explore(&Budget::seeds(500), &Default::default());
+    assert_eq!(fuzzed, *DRAWN.lock().expect("no panic"));
+}
+
+/// The budget of a campaign with one scheduled case.
+fn one_scheduled_case() -> Budget {
+    Budget { only: Some(Seed(0x5ced << 48)), ..Budget::seeds(1) }
+}
+
+#[test]
+fn a_scheduled_run_that_disagrees_with_its_replay_is_reported() {
+    static FAILED: AtomicBool = AtomicBool::new(false);
+    // It fails the checks for an early end, and then the first one at the real end.
+    let scenario = Checked(|run| {
+        let is_over = run.case.end_at == run.case.heal_at + Scenario::shape(&CAREFUL).deadline;
+        assert!(!is_scheduled(run) || FAILED.fetch_or(is_over, Ordering::Relaxed), "only once");
+        Verdict::Holds
+    });
+    let broken = scenario.explore(&one_scheduled_case(), &Default::default()).broken;
+    assert!(broken.expect("a disagreement").to_string().contains("only once"));
+
+    FAILED.store(false, Ordering::Relaxed);
+    let report = report(&[&scenario], &[], &saving_in(&folder("fuzz-disagrees")));
+    assert!(report.contains("NONDETERMINISM") && report.contains("only once"), "{report}");
+}
+
+#[test]
+fn a_check_that_panics_before_the_real_end_is_no_disagreement() {
+    let scenario = Checked(|run| {
+        assert_eq!(run.case.end_at, run.case.heal_at + Scenario::shape(&CAREFUL).deadline);
+        Verdict::Holds
+    });
+    let report = scenario.explore(&one_scheduled_case(), &Default::default());
+    assert_eq!((report.cases, report.findings.len(), report.broken), (1, 0, None));
+}
+
 #[test]
 fn a_failure_that_does_not_repeat_is_not_saved() {
     static FAILED: AtomicBool = AtomicBool::new(false);
@@ -197,7 +266,10 @@ fn the_printed_command_replays_the_repro() {
     let found = run_target(&package, "crash", "").expect("a find");
     let (path, text) = only_repro(&package.join("tests/repros"));
     let printed = command(&found);
-    assert!(printed.starts_with("cargo fuzz run --sanitizer none trial-"), "{printed}");
+    assert!(
+        printed.starts_with("cargo fuzz run -O --sanitizer none --no-trace-compares trial-"),
+        "{printed}"
+    );
     let argument = printed.rsplit(' ').next().expect("a path").trim_matches('\'');
     assert_eq!(package.join(argument), path);
     let again = run_target(&package, argument, "").expect("the same failure");

@@ -1,5 +1,5 @@
 //! Fuzzes the bank's scenario:
-//! `cargo fuzz run --sanitizer none transfers -- -len_control=0 -entropic=0`.
+//! `cargo fuzz run -O --sanitizer none --no-trace-compares transfers -- -len_control=0 -entropic=0`.
 
 #![no_main]
 
