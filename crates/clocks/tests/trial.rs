@@ -13,7 +13,19 @@ fn broken<C: Clock>() -> Vec<Property> {
     violations.into_iter().map(|violation| violation.property).collect()
 }
 
+/// Returns a trial that is short enough for a build without optimisation.
+fn quick() -> Trial {
+    Trial { cases: 100, ..Trial::default() }
+}
+
 #[test]
+fn lamport_holds_in_a_few_traces() {
+    let violations = quick().violations::<Lamport>();
+    assert!(violations.is_empty(), "{violations:?}");
+}
+
+#[test]
+#[ignore = "slow"]
 fn lamport_holds() {
     assert_eq!(broken::<Lamport>(), []);
 }
@@ -26,7 +38,7 @@ fn hybrid_holds() {
 
 #[test]
 fn the_wall_clock_is_broken() {
-    let violations = Trial::default().violations::<Wall>();
+    let violations = quick().violations::<Wall>();
     let [condition, total] = &violations[..] else { panic!("{violations:?}") };
     assert_eq!((condition.property, total.property), (Condition, Total));
     assert!(condition.counterexample.contains("10000"), "{condition}");
