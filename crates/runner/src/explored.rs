@@ -169,7 +169,15 @@ pub(crate) fn run(
         report.broken = exhibit.as_ref().err().cloned();
         Ok::<_, String>((report, exhibit.ok().flatten()))
     })?;
-    if matches!(explored.caller, Caller::Command { .. }) && budget.first {
+    let keeps_one = budget.first && budget.time.is_none() && !stop.load(Ordering::Relaxed);
+    if keeps_one && explored.exhibit.is_some() {
+        // Only a slow search has drafts, and the saved cases must not depend on the host's speed.
+        for (signature, path) in later_drafts(drafts, &explored.report) {
+            drafts.discard(&signature);
+            let path = explored.caller.shown(&path);
+            print(&format!("{name}: removed {path}, because only the first failure is kept"));
+        }
+    } else if matches!(explored.caller, Caller::Command { .. }) && budget.first {
         discard_unconfirmed(subject, drafts, &explored.report);
     }
     explored.files.announced = drafts.list();
@@ -187,11 +195,16 @@ pub(crate) fn run(
     Ok(explored)
 }
 
+/// Returns the signature and the path of each draft besides the first failure's.
+fn later_drafts(drafts: &Drafts, report: &Report) -> Vec<(String, PathBuf)> {
+    let first = report.findings.first().map(|finding| finding.anomaly.signature());
+    drafts.list().into_iter().filter(|it| Some(&it.0) != first.as_ref()).collect()
+}
+
 /// Deletes the drafts besides the first failure's that do not fail when they run cold. Other
 /// threads have found them, from snapshots.
 fn discard_unconfirmed(subject: &dyn Subject, drafts: &Drafts, report: &Report) {
-    let first = report.findings.first().map(|finding| finding.anomaly.signature());
-    for (signature, path) in drafts.list().into_iter().filter(|it| Some(&it.0) != first.as_ref()) {
+    for (signature, path) in later_drafts(drafts, report) {
         let replay = SavedCase::read(&path).map(|case| subject.cases().replay(&case, true));
         if matches!(replay, Ok(Ok(replay)) if !replay.outcome.verdict.is_violated()) {
             drafts.discard(&signature);
@@ -339,8 +352,13 @@ impl Explored {
         let mut unreported = drafts.list();
         for finding in findings.iter().skip(self.exhibit.is_some().into()) {
             let signature = finding.anomaly.signature();
-            if unreported.extract_if(.., |it| it.0 == signature).count() == 0 && !all {
+            let has_draft = unreported.extract_if(.., |it| it.0 == signature).count() > 0;
+            if !has_draft && !all {
                 continue;
+            }
+            // A draft is the case of the fastest thread, but the report has the earliest seed.
+            if has_draft && drafts.text(finding).is_ok() {
+                drafts.discard(&signature);
             }
             let mut lines = vec![format!("{scenario}   VIOLATED   {}", finding.anomaly)];
             lines.extend(drafts.origin(finding).map(|seed| self.caller.rerun_line(seed)));

@@ -2,7 +2,7 @@
 
 mod check;
 #[path = "../common/mod.rs"]
-#[expect(dead_code, reason = "other test programs use the rest")]
+#[cfg_attr(not(systems), expect(dead_code, reason = "other test programs use the rest"))]
 mod common;
 mod focus;
 #[cfg(unix)]

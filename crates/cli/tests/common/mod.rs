@@ -35,6 +35,7 @@ fn without_progress(stderr: &str) -> String {
         let is_progress = has(" so far\n")
             || has(": shrinking: ")
             || has(": rerunning the case ")
+            || has("only the first failure is kept")
             || has(".toml in place of ");
         if is_draft && kept.last().is_some_and(|heading| heading.contains(" fails: ")) {
             kept.pop();

@@ -17,8 +17,8 @@ pub fn on_linux<T>(body: impl FnOnce(&Path) -> T) -> T {
 
 /// Returns the first of a few results from Linux that equals the simulation's, or else the last.
 ///
-/// A busy host can defer a packet, or stall a body until one of Linux's timers fires. The simulation
-/// is deterministic, so it gets no second attempt.
+/// A busy host can defer a packet, or stall a body until one of Linux's timers fires. The
+/// simulation is deterministic, so it gets no second attempt.
 pub fn closest<T: PartialEq>(simulated: &T, on_linux: impl Fn() -> T) -> T {
     (0..4).map(|_| on_linux()).find(|linux| linux == simulated).unwrap_or_else(on_linux)
 }
