@@ -50,7 +50,9 @@ pub(crate) fn merge(
                 shard_results.arguments
             ))
         })?;
-    run(registry, &Arguments { shard_results: Some(Arc::new(shard_results)), output, ..arguments })
+    let no_focus = arguments.no_focus || shard_results.predate_focus();
+    let shard_results = Some(Arc::new(shard_results));
+    run(registry, &Arguments { shard_results, no_focus, output, ..arguments })
 }
 
 pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
@@ -230,7 +232,7 @@ fn run_campaigns(
             }
         };
         let is_complete = share.is_none();
-        let focus = arguments.focus(*scenario);
+        let focus = arguments.focus(*scenario).filter(|_| arguments.seed.is_none());
         let details = focus.map(|focus| settle_focus(focus, &mut report)).unwrap_or_default()
             + &text::details(&report, arguments.seeds);
         outputs.results.write_line(&match share {
@@ -378,6 +380,10 @@ fn budget(scenario: &dyn AnyScenario, arguments: &Arguments, engine: On<'_>) -> 
         except: arguments.except.clone(),
     };
     match arguments.focus(scenario) {
+        // A seed gives the case that it gave in the search, but any failure counts.
+        Some(focus) if arguments.seed.is_some() => {
+            Budget { except: Vec::new(), ..budget.focused(focus) }
+        }
         Some(focus) => budget.focused(focus),
         None => budget,
     }
@@ -419,6 +425,13 @@ struct Found<'a> {
     case: Option<Counterexample>,
 }
 
+/// Adds `--no-focus` to the flags that rerun a failure, if they have only its seed.
+fn without_focus(case: Counterexample) -> Counterexample {
+    let Some(SeedToken::Seed(seed)) = case.token() else { return case };
+    let origin = |rest| format!("\norigin = \"--seed {seed}{rest}\"");
+    Counterexample { repro: case.repro.replacen(&origin(""), &origin(" --no-focus"), 1), ..case }
+}
+
 /// Saves one case for each signature, and shrinks and prints the first few. Returns the first file.
 fn report_failures(
     scenario: &dyn AnyScenario,
@@ -431,7 +444,7 @@ fn report_failures(
     let (named, json) = (!arguments.scenarios.is_empty(), arguments.output.json);
     let subject = &OnEngine { scenario, narrow: budget.narrow.clone() };
     let failures = Failures { subject, budget, report };
-    let prepare = |finding: &_| match case.take() {
+    let mut explain = |finding: &_| match case.take() {
         Some(case) => Ok(Some(case)),
         None if arguments.output.no_shrink => failures.explain(finding, None),
         None => {
@@ -440,6 +453,9 @@ fn report_failures(
             progress::track_shrinking(&report.scenario, stop, effort, shrink)
         }
     };
+    let is_lifted = scenario.erased().focus().is_some() && arguments.focus(scenario).is_none();
+    let adjust = |case| if is_lifted { without_focus(case) } else { case };
+    let prepare = |finding: &_| explain(finding).map(|case| case.map(adjust));
     for (Finding { seed, anomaly, .. }, failure) in failures.save_each(drafts, prepare) {
         let SavedFailure { case, path: saved, is_minor } = match failure {
             Ok(Some(failure)) => failure,

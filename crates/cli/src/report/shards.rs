@@ -229,6 +229,11 @@ impl ShardResult for ScenarioResult {
 }
 
 impl Shards<ScenarioResult> {
+    /// Returns whether a release wrote them that searched naive protocols for any failure.
+    pub(crate) fn predate_focus(&self) -> bool {
+        matches!(&*self.release, "0.1.0" | "0.1.1")
+    }
+
     /// Fails if a shard of any of these scenarios is missing or was interrupted.
     pub(crate) fn check(&self, scenarios: &[&dyn AnyScenario]) -> Result<(), Failure> {
         let names: Vec<_> = scenarios.iter().map(|scenario| scenario.name()).collect();

@@ -14,17 +14,30 @@ fn a_focused_failure_is_found_again_by_its_command_and_by_shards() {
     assert_eq!(lines[0]["focus"], format!("{STALE}, caused by delay"));
     assert_eq!(lines[1]["signature"], STALE);
 
-    let rerun = lines[1]["rerun"].as_str().and_then(|it| it.split_once(" explore "));
-    let rerun = format!("explore {} --json", rerun.expect("a command").1);
-    assert_eq!(json(&typed(&rerun, &dir).exits(1))[1]["digest"], lines[1]["digest"]);
-
     for flags in ["", " --no-focus"] {
         let whole = json(&typed(&format!("{EXPLORE}{flags} --json"), &dir).exits(1));
+        let rerun = whole[1]["rerun"].as_str().and_then(|it| it.split_once(" explore "));
+        let seed = whole[0]["findings"][0]["seed"].as_str().expect("a seed");
+        let printed = format!("explore {} --json", rerun.expect("a command").1);
+        for again in [printed, format!("{EXPLORE}{flags} --seed {seed} --json")] {
+            assert_eq!(json(&typed(&again, &dir).exits(1))[1]["digest"], whole[1]["digest"]);
+        }
         for shard in 1..=2 {
             typed(&format!("{EXPLORE}{flags} --shard {shard}/2 --out {shard}"), &dir).exits(1);
         }
         assert_eq!(json(&typed("merge 1 2 --no-shrink --json", &dir).exits(1))[1], whole[1]);
     }
+}
+
+#[test]
+fn the_shards_of_an_earlier_release_have_no_focus() {
+    let dir = scratch_dir("old-focus");
+    typed(&format!("{EXPLORE} --no-focus --shard 1/1 --out 1"), &dir).exits(1);
+    let text = std::fs::read_to_string(dir.join("1")).expect("a result");
+    let old = text.replace(",\"--no-focus\"", "").replace(env!("CARGO_PKG_VERSION"), "0.1.1");
+    std::fs::write(dir.join("1"), old).expect("a file");
+    let out = typed("merge 1 --no-shrink", &dir).exits(1).out;
+    assert!(out.contains("violated: double effect") && !out.contains("focus:"), "{out}");
 }
 
 #[test]

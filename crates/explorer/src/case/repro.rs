@@ -214,8 +214,8 @@ impl<C: Serialize> Repro<C> {
 }
 
 /// Returns the `explore` flags that find a repro's failure again. The list starts with `--seed`,
-/// and is valid at the commit that saved the repro. Returns `None` for a repro that came from a
-/// fuzzer or from an older release.
+/// and is valid at the commit that saved the repro. Returns `None` for some finds of a fuzz target,
+/// and for a repro from an older release.
 pub fn origin(text: &str) -> Option<Vec<String>> {
     #[derive(Deserialize)]
     struct Saved {

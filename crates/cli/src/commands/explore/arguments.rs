@@ -126,7 +126,7 @@ impl Arguments {
         let is_lifted = self.no_focus
             || self.faults.is_some()
             || self.max_faults.or(self.max_calls).is_some()
-            || self.seed.is_some()
+            || matches!(self.seed, Some(SeedToken::Swept { .. }))
             || self.mutant.is_some()
             || !self.except.is_empty()
             || self.strategy == Some(Strategy::Sweep)
