@@ -1,5 +1,4 @@
-//! Fuzzes the bank's scenario:
-//! `cargo fuzz run -O --sanitizer none --no-trace-compares transfers -- -len_control=0 -entropic=0`.
+//! Fuzzes the bank's scenario. The package's README has the command.
 
 #![no_main]
 
