@@ -12,8 +12,9 @@ Tribunal runs a protocol on a simulated network. From a seed it generates a case
 faults. It checks each run, and shrinks a failing case to the few steps that matter.
 
 Each story below has a column for each machine, and simulated time runs downwards. `invoke` starts
-a client's request, `ok` ends it, ─▶ sends a message, and `force` writes to disk. Machines are
-numbered n0, n1 and so on, and an id such as n3#12 means call 12, from machine n3.";
+a client's request, `ok` ends it, ─▶ sends a message, and `force` writes to a log on disk.
+Servers and clients are numbered n0, n1 and so on, and n3#12 means call 12, from machine n3. Calls
+keep their numbers when shrinking removes the others.";
 
 const CRASH: &str = "\
 1. A crash loses an acknowledged write
@@ -31,7 +32,8 @@ if the record has changed. Watch a partition drop the reply, so that the agent r
 mistakes its own write for someone else's, and adds the dose again.
 
   (`tag` is the record's ETag, Some(0) means If-Match: 0, and [1 by n3#12] lists the doses with
-  their calls. A `cut` is a partition. The verdict names the call by its number.)";
+  their calls. `Again` is the retry timer, and `nth` counts the doses. A `cut` is a partition,
+  which breaks the connection under the reply. The verdict's 12 is the call.)";
 
 const DUPLICATE: &str = "\
 3. A duplicate request pays twice
@@ -39,7 +41,8 @@ const DUPLICATE: &str = "\
 A worker looks up a payment's idempotency key, credits the account if the key is unknown, and only
 then stores the key. Watch both copies of one request pass the lookup, and both get credited.
 
-  (A key such as t0/3 is tenant 0's key 3, and `body` is the amount.)";
+  (A key such as t0/3 is tenant 0's key 3, and `body` is the amount to pay. `Unknown` means that
+  the store does not have the key.)";
 
 const FIX: &str = "\
 4. A correct protocol holds
@@ -77,4 +80,5 @@ fn main() {
     report.assert_holds();
     println!("  HOLDS      {}, in {} cases", correct.name(), report.cases);
     println!("\n`cargo run --release` builds the command line, and searches the whole catalog.");
+    println!("`cargo run --release -- init ../my-protocol` starts a protocol of your own.");
 }
