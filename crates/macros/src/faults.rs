@@ -1,20 +1,19 @@
-//! Checks the option `faults`. This crate is below `service`, so it has its own list of names. The
-//! tests of `tribunal` compare the two.
+//! Checks a list of faults. The table of kinds is in a higher crate, so the compiler looks it up.
 
-const NAMES: &str = "delay, loss, cut, slow_link, crash, restart, crash_loop, pause, power_loss, \
-    failed_sync, full_disk, slow_sync, wall_offset, wall_drift, wall_jump, rate, retry, \
-    duplicate_request, client_crash, reboot, reset, half_open, dns, new_address, early_crash, \
-    upgrade, clock_step";
+use proc_macro2::TokenStream;
+use quote::quote_spanned;
+use syn::LitStr;
 
-/// Checks that a service supports each fault of a list such as `crash,cut`.
-pub(crate) fn check(list: &str) -> Result<(), String> {
-    let is_valid = |name: &&str| {
-        ["", "default", "partition"].contains(name) || NAMES.split(", ").any(|it| it == *name)
-    };
-    match list.split(',').map(str::trim).find(|name| !is_valid(name)) {
-        Some(name) if list.trim() != "none" => {
-            Err(format!("a service has no fault {name:?}: expected \"none\", or some of {NAMES}"))
-        }
-        _ => Ok(()),
-    }
+/// Returns items that compile only if a service has each fault of a list such as `crash,cut`.
+pub(crate) fn check(list: &LitStr) -> TokenStream {
+    let text = list.value();
+    let names = text.split(',').map(str::trim);
+    let names = names.filter(|name| !["", "default"].contains(name) && text.trim() != "none");
+    quote_spanned! {list.span()=> #(
+        const _: () = ::core::assert!(
+            ::tribunal::world::parts::is_service_kind(#names),
+            "{}",
+            ::tribunal::world::parts::NO_SERVICE_KIND
+        );
+    )*}
 }

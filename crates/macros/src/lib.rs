@@ -165,7 +165,7 @@ impl Arguments {
             self.ignore.push(known_failure(meta)?);
         } else if meta.path.is_ident("available_during") {
             let list = string("upgrade")?;
-            faults::check(&list.value()).map_err(|why| Error::new(list.span(), why))?;
+            self.options.extend(faults::check(&list));
             self.options.extend(quote!(options.available_during = #list;));
         } else if TIMES.iter().any(|name| meta.path.is_ident(name)) {
             let (field, nanos) = (&meta.path, nanos(&string("5s")?)?);
@@ -272,13 +272,12 @@ fn expand(asked: &Arguments, function: &ItemFn) -> Result<proc_macro2::TokenStre
     let is_exempt = attributes
         .iter()
         .any(|it| it.path().is_ident("ignore") || it.path().is_ident("should_panic"));
-    if let Some(list) = faults.as_ref().filter(|_| !is_exempt) {
-        faults::check(&list.value()).map_err(|why| Error::new_spanned(list, why))?;
-    }
+    let check = faults.as_ref().filter(|_| !is_exempt).map(faults::check);
     let faults = faults.as_ref().map(LitStr::value).unwrap_or_default();
     let text = name.to_string();
     let (block, visibility, ignore) = (&function.block, &function.vis, &asked.ignore);
     Ok(quote! {
+        #check
         #(#attributes)*
         #[::core::prelude::v1::test]
         #visibility fn #name() {

@@ -1,6 +1,6 @@
 //! The kinds of faults that services have, and the names under which cases store them.
 
-use world::parts::{AnyKind, SERVICE_DEFAULT, ServiceKind, parse_kinds};
+use world::parts::{AnyKind, SERVICE_DEFAULT, SERVICE_KINDS, ServiceKind, parse_kinds};
 use world::{FaultKind, Faults};
 
 /// The engine's name in repros.
@@ -10,31 +10,10 @@ pub const NAME: &str = "service";
 pub const LATENCY: &str = "latency";
 
 /// The fault kinds that can be injected into a service.
-pub const KINDS: Faults = Faults::of(&[
-    FaultKind::Delay,
-    FaultKind::Loss,
-    FaultKind::Cut,
-    FaultKind::SlowLink,
-    FaultKind::Crash,
-    FaultKind::Restart,
-    FaultKind::CrashLoop,
-    FaultKind::Pause,
-    FaultKind::PowerLoss,
-    FaultKind::FailedSync,
-    FaultKind::FullDisk,
-    FaultKind::SlowSync,
-    FaultKind::WallOffset,
-    FaultKind::WallDrift,
-    FaultKind::WallJump,
-    FaultKind::Rate,
-    FaultKind::Retry,
-    FaultKind::DuplicateRequest,
-    FaultKind::ClientCrash,
-    FaultKind::Reboot,
-]);
+pub const KINDS: Faults = ALL_KINDS.without(Faults::SERVICE);
 
 /// Those, and the kinds that only services have.
-pub const ALL_KINDS: Faults = KINDS.and(Faults::SERVICE);
+pub const ALL_KINDS: Faults = SERVICE_KINDS;
 
 /// The fault kinds with which programs resolve names through DNS.
 pub const NAME_FAULTS: Faults = Faults::of_service(&[ServiceKind::Dns, ServiceKind::NewAddress]);

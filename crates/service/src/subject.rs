@@ -52,7 +52,7 @@ impl<'a> Trials<'a> {
     /// Makes a campaign without a failure unknown, for the reasons that `rules` returns.
     fn judge(&self, report: &mut Report, rules: fn(&Campaign<'_>) -> Vec<Reason>) {
         let totals = &self.totals();
-        for kind in ServiceKind::ALL.into_iter().filter(|it| totals.has(&Fact::Drawn(*it))) {
+        for kind in ServiceKind::ALL.iter().copied().filter(|it| totals.has(&Fact::Drawn(*it))) {
             let tally = report.faults.entry(kind.name()).or_default();
             (tally.drawn, tally.effective) =
                 [Fact::Drawn(kind), Fact::Hit(kind)].map(|it| totals.cases(&it)).into();

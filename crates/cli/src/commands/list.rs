@@ -9,6 +9,7 @@ use clap::Args;
 use explorer::Expected;
 use explorer::engine::REAL;
 use node::MutationKind;
+use world::parts::{KIND_TABLE, KindRow, Usage};
 use world::{FaultKind, Faults};
 
 /// Show scenarios, planted bugs (mutants), engines and kinds of faults
@@ -70,8 +71,13 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
         ))?;
     }
     print_line("\nkinds of faults")?;
-    for kind in FaultKind::ALL {
-        print_line(entry(&format!("  {:<40}", kind.name()), kind.describe()))?;
+    for KindRow { kind, names, usage, description, .. } in KIND_TABLE {
+        let scope = match usage {
+            Usage::Never => "; only for protocols",
+            _ if kind.only(Faults::ALL).is_empty() => "; only for services and systems",
+            _ => "",
+        };
+        print_line(entry(&format!("  {:<40}", names[0]), &format!("{description}{scope}")))?;
     }
     Ok(exit::HOLDS)
 }

@@ -6,23 +6,7 @@
 use super::{Check, Checker, Checks, Evidence, Fact, FinalOperation, Hit};
 use node::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
-use world::parts::{AnyKind, ServiceKind};
-use world::{FaultKind, Faults};
-
-/// The kinds of faults that end a process.
-pub(crate) const STOPPING: Faults = Faults::of(&[
-    FaultKind::Crash,
-    FaultKind::Restart,
-    FaultKind::CrashLoop,
-    FaultKind::PowerLoss,
-    FaultKind::Reboot,
-    FaultKind::FailedSync,
-])
-.and(Faults::of_service(&[
-    ServiceKind::NewAddress,
-    ServiceKind::EarlyCrash,
-    ServiceKind::Upgrade,
-]));
+use world::parts::{AnyKind, STOPPING};
 
 /// A command that exits sooner after its last send has not waited for a reply.
 const MIN_TIMEOUT: u64 = 500_000_000;

@@ -11,7 +11,6 @@ use super::machine::Code;
 use super::scheduler::{self, Scheduling};
 use super::service_faults::FIRST_STOP;
 use super::state::{SharedRun, State};
-use crate::evidence::judge::STOPPING;
 use crate::scenario::ServiceCase;
 use crate::scenario::starts::is_wrong_clock;
 use crate::scenario::timing::length;
@@ -22,7 +21,7 @@ use std::collections::BTreeMap;
 use std::task::{Context, Waker};
 use std::time::Duration;
 use world::parts::{
-    Act, Change, Cluster, Ending, Host, Links, OriginId, Origins, Plan, act, nanos,
+    Act, Change, Cluster, Ending, Host, Links, OriginId, Origins, Plan, STOPPING, act, nanos,
 };
 use world::{EventKind, Fault, FaultKind, Faults, Kind, Origin};
 

@@ -1,13 +1,13 @@
 //! Collects the events from which [`judge`] derives a run's evidence.
 
 use super::state::State;
-use crate::evidence::judge::{Actor, Event, Role, STOPPING, judge};
+use crate::evidence::judge::{Actor, Event, Role, judge};
 use crate::evidence::{Evidence, Fact};
 use crate::options::ClientKind;
 use kernel::control;
 use node::NodeId;
 use std::collections::BTreeSet;
-use world::parts::AnyKind;
+use world::parts::{AnyKind, STOPPING};
 use world::{EventKind, FaultKind, Faults};
 
 #[derive(Default)]

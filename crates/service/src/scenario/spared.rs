@@ -1,9 +1,8 @@
 //! Keeps generated faults off the machines that do not allow their kinds.
 
 use super::{Group, Service, ServiceCase};
-use crate::evidence::judge::STOPPING;
 use node::{NodeId, Rng, mix};
-use world::parts::{AnyKind, SYSTEM_DEFAULT};
+use world::parts::{AnyKind, STOPPING, SYSTEM_DEFAULT};
 use world::{FaultKind, Faults, Kind};
 
 /// The salt that makes this module's random choices independent of other uses of the case's seed.

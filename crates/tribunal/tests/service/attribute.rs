@@ -1,18 +1,13 @@
 //! The attribute refuses at compile time exactly the faults that a trial would refuse.
 
-#[path = "../../../macros/src/faults.rs"]
-mod faults;
-
-use tribunal::world::FaultKind;
+use tribunal::world::parts::{KIND_TABLE, NO_SERVICE_KIND, is_service_kind};
 
 #[test]
 fn the_attribute_and_the_trial_accept_the_same_faults() {
-    let lists = ["", " none ", "none,crash", "partition", "crash, cut,", "Crash", "crash cut"];
-    for list in FaultKind::ALL.iter().map(|kind| kind.name()).chain(lists) {
-        assert_eq!(faults::check(list).is_ok(), service::kinds(list).is_ok(), "{list:?}");
+    for name in KIND_TABLE.iter().flat_map(|row| row.names).chain(&["Crash", "cras", "crash cut"]) {
+        assert_eq!(is_service_kind(name), service::kinds(name).is_ok(), "{name:?}");
     }
-    let error = faults::check("crash,pase").expect_err("a misspelt fault");
-    assert!(error.contains("no fault \"pase\"") && error.contains(" pause, "), "{error}");
+    assert!(NO_SERVICE_KIND.ends_with(&service::ALL_KINDS.list(", ")), "{NO_SERVICE_KIND}");
 }
 
 #[tribunal::test(faults = "pase")]

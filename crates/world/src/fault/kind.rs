@@ -1,73 +1,12 @@
-//! The kinds of faults and their parameters.
+//! Faults and their parameters.
 
 use super::place::Place;
+use super::table::FaultKind;
 use node::NodeId;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
-
-macro_rules! fault_kinds {
-    ($($variant:ident $name:literal $(| $alias:literal)? => $doc:literal,)*) => {
-        /// A kind of fault, without parameters. Each kind has the same name in case files, in
-        /// `--faults` and in reports.
-        #[doc(alias = "nemesis")]
-        #[derive(
-            Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize,
-        )]
-        pub enum FaultKind {
-            $(#[doc = $doc] #[serde(rename = $name $(, alias = $alias)?)] $variant,)*
-        }
-
-        impl FaultKind {
-            /// Every kind, in the order in which reports list them.
-            pub const ALL: &[Self] = &[$(Self::$variant,)*];
-
-            /// Returns the name used in cases, flags and reports.
-            pub const fn name(self) -> &'static str {
-                match self { $(Self::$variant => $name,)* }
-            }
-
-            /// Returns a one-line description.
-            pub const fn describe(self) -> &'static str {
-                match self { $(Self::$variant => $doc,)* }
-            }
-
-            fn named(name: &str) -> Option<Self> {
-                match name { $($name $(| $alias)? => Some(Self::$variant),)* _ => None }
-            }
-        }
-    };
-}
-
-fault_kinds! {
-    Delay "delay" => "a message takes much longer than usual",
-    Loss "loss" => "a message is lost",
-    Duplicate "duplicate" => "a message arrives twice",
-    Reorder "reorder" => "a message is overtaken by later ones",
-    Corrupt "corrupt" => "a bit of a message flips, and the codec must reject it",
-    Cut "cut" | "partition" => "a partition drops messages in one or both directions",
-    SlowLink "slow_link" => "one link is slower for a while",
-    Crash "crash" => "a process crashes and restarts later; its writes survive",
-    Restart "restart" => "a process crashes and restarts at once",
-    CrashLoop "crash_loop" => "a process crashes repeatedly, soon after each start",
-    Pause "pause" => "a process is paused while its clocks keep running",
-    Retire "retire" => "a node is permanently lost",
-    PowerLoss "power_loss" => "nodes lose power, and may lose unsynced records",
-    TornWrite "torn_write" => "a power loss tears a write, and recovery discards the torn record",
-    BitRot "bit_rot" => "a starting node reads corrupt data, and retries or stays down",
-    FailedSync "failed_sync" => "a sync fails, which crashes the node",
-    FullDisk "full_disk" => "the disk is full until the heal",
-    SlowSync "slow_sync" => "syncs take longer for a while",
-    WallOffset "wall_offset" => "a wall clock is off from the start",
-    WallDrift "wall_drift" => "a wall clock runs fast or slow",
-    WallJump "wall_jump" => "a wall clock jumps, forward or back",
-    Rate "rate" => "a monotonic clock runs fast or slow, within the scenario's bound",
-    Retry "retry" => "a client resends its request after a timeout",
-    DuplicateRequest "duplicate_request" => "a client's request is sent twice",
-    ClientCrash "client_crash" => "a client crashes during a call, whose outcome stays unknown",
-    Reboot "reboot" => "a machine loses power, and its monotonic clock restarts from 0",
-}
 
 impl fmt::Display for FaultKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -9,8 +9,10 @@ mod place;
 pub(crate) mod service;
 mod set;
 pub(crate) mod syscall;
+pub(crate) mod table;
 
 pub use describe::{describe, describe_with};
-pub use kind::{Direction, Fault, FaultKind, Kind, SyncFailure};
+pub use kind::{Direction, Fault, Kind, SyncFailure};
 pub use place::{Address, Edge, EffectPattern, Origin, Place};
 pub use set::Faults;
+pub use table::FaultKind;

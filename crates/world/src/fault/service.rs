@@ -1,45 +1,12 @@
 //! The faults that only services and programs have. [`FaultKind`] is exhaustive, so their kinds are
 //! a type of their own, but a set of [`Faults`] can hold both.
 
+use super::table::ServiceKind;
 use super::{FaultKind, Faults};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
-
-/// A kind of fault that only services and programs have. Each is opt-in.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum ServiceKind {
-    /// One connection is reset or closed while both ends live.
-    Reset,
-    /// One connection goes silent for good.
-    HalfOpen,
-    /// Lookups of a name are slow or fail.
-    Dns,
-    /// A machine restarts at another address.
-    NewAddress,
-    /// A machine is killed during its first start.
-    EarlyCrash,
-    /// A machine restarts with its other version.
-    Upgrade,
-    /// A wall clock jumps by minutes or hours.
-    ClockStep,
-}
-
-impl ServiceKind {
-    /// Every kind.
-    pub const ALL: [Self; 7] = {
-        use ServiceKind::*;
-        [Reset, HalfOpen, Dns, NewAddress, EarlyCrash, Upgrade, ClockStep]
-    };
-
-    /// Returns the name that users write.
-    pub fn name(self) -> &'static str {
-        ["reset", "half_open", "dns", "new_address", "early_crash", "upgrade", "clock_step"]
-            [self as usize]
-    }
-}
 
 impl fmt::Display for ServiceKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -83,7 +50,7 @@ impl FromStr for AnyKind {
     type Err = ();
 
     fn from_str(name: &str) -> Result<Self, ()> {
-        let own = ServiceKind::ALL.into_iter().find(|kind| kind.name() == name);
+        let own = ServiceKind::named(name);
         own.map(Self::Service).or_else(|| name.parse().ok().map(Self::Common)).ok_or(())
     }
 }
@@ -93,18 +60,6 @@ impl fmt::Display for AnyKind {
         f.write_str(self.name())
     }
 }
-
-/// The kinds of faults of a system that lists none.
-pub const SYSTEM_DEFAULT: Faults = {
-    use FaultKind::*;
-    Faults::of(&[
-        Delay, Loss, Cut, SlowLink, Crash, Restart, CrashLoop, Pause, PowerLoss, FailedSync,
-        FullDisk, SlowSync, WallOffset, WallDrift, WallJump, Rate,
-    ])
-};
-
-/// The kinds of faults of a service that lists none.
-pub const SERVICE_DEFAULT: Faults = SYSTEM_DEFAULT.and(Faults::of(&[FaultKind::ClientCrash]));
 
 /// Parses a list such as `crash,reset`, or `none`. In it, `default` stands for these kinds.
 ///

@@ -1,7 +1,7 @@
 //! Sets of fault kinds.
 
-use super::kind::FaultKind;
-use super::service::{AnyKind, ServiceKind};
+use super::service::AnyKind;
+use super::table::{FaultKind, ServiceKind};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
 
@@ -37,7 +37,7 @@ impl<'de> Deserialize<'de> for Faults {
 #[doc(hidden)]
 impl Faults {
     /// Every [`ServiceKind`].
-    pub const SERVICE: Self = Self::of_service(&ServiceKind::ALL);
+    pub const SERVICE: Self = Self::of_service(ServiceKind::ALL);
 
     pub const fn of_service(kinds: &[ServiceKind]) -> Self {
         match kinds {
@@ -60,7 +60,7 @@ impl Faults {
 
     /// Iterates over the kinds of both types.
     pub fn all(self) -> impl Iterator<Item = AnyKind> {
-        let own = ServiceKind::ALL.into_iter().filter(move |kind| self.includes(*kind));
+        let own = ServiceKind::ALL.iter().copied().filter(move |kind| self.includes(*kind));
         self.iter().map(AnyKind::from).chain(own.map(AnyKind::from))
     }
 

@@ -3,6 +3,7 @@
 use super::*;
 use crate::kinds::pick;
 use node::Rng;
+use world::FaultKind;
 
 const CLIENT: Role = Role::Client(0);
 const DB: Actor = Actor::Machine(NodeId(0));

@@ -1,13 +1,12 @@
 //! Derives a case's anchors from one of its runs. The shrinker tests each result.
 
 use super::{Anchor, Effect, Event, Timeline};
-use crate::evidence::judge::STOPPING;
 use crate::options::ClientKind;
 use crate::scenario::starts::is_wrong_clock;
 use crate::scenario::{Service, ServiceCase, anchors, starts};
 use std::cmp::Reverse;
 use std::time::Duration;
-use world::parts::nanos;
+use world::parts::{STOPPING, nanos};
 use world::{Call, Edge, Fault, FaultKind, Origin, Place};
 
 /// The length of a preemption that replaces several short ones. It outlasts a round trip.

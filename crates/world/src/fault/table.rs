@@ -1,0 +1,209 @@
+//! The table of all kinds of faults. The enums, the default lists, the check in
+//! `#[tribunal::test]`, `tribunal list` and the manual's table derive from it.
+
+use super::Faults;
+use serde::{Deserialize, Serialize};
+
+/// When services and systems get a kind of fault.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Usage {
+    /// Only protocols have it.
+    Never,
+    /// The test must list it.
+    Listed,
+    /// A Rust test has it by default, and a system must list it.
+    RustDefault,
+    /// Both have it by default.
+    Default,
+}
+
+/// One kind of fault.
+#[derive(Clone, Copy, Debug)]
+pub struct KindRow {
+    /// The set with only this kind.
+    pub kind: Faults,
+    /// The name that users write, followed by its aliases.
+    pub names: &'static [&'static str],
+    /// When services and systems get it.
+    pub usage: Usage,
+    /// Whether it ends a process.
+    pub stops: bool,
+    /// A one-line description.
+    pub description: &'static str,
+}
+
+/// Expands to a kind's entry in the list of the services' choices.
+macro_rules! choice {
+    (Never $name:literal) => {
+        ""
+    };
+    ($usage:ident $name:literal) => {
+        concat!(", ", $name)
+    };
+}
+
+macro_rules! table {
+    ($($(#[$meta:meta])* enum $type:ident in $set:path {
+        $($variant:ident $name:literal $(| $alias:literal)?, $usage:ident, stops: $stops:literal,
+            $doc:literal;)*
+    })*) => {
+        $(
+            $(#[$meta])*
+            #[derive(
+                Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize,
+            )]
+            pub enum $type {
+                $(#[doc = $doc] #[serde(rename = $name $(, alias = $alias)?)] $variant,)*
+            }
+
+            impl $type {
+                /// Every kind, in the order in which reports list them.
+                pub const ALL: &[Self] = &[$(Self::$variant,)*];
+
+                /// Returns the name used in cases, flags and reports.
+                pub const fn name(self) -> &'static str {
+                    match self { $(Self::$variant => $name,)* }
+                }
+
+                /// Returns a one-line description.
+                pub const fn describe(self) -> &'static str {
+                    match self { $(Self::$variant => $doc,)* }
+                }
+
+                pub(super) fn named(name: &str) -> Option<Self> {
+                    match name { $($name $(| $alias)? => Some(Self::$variant),)* _ => None }
+                }
+            }
+        )*
+
+        /// Every kind of fault.
+        pub const KIND_TABLE: &[KindRow] = &[$($(KindRow {
+            kind: $set(&[$type::$variant]),
+            names: &[$name $(, $alias)?],
+            usage: Usage::$usage,
+            stops: $stops,
+            description: $doc,
+        },)*)*];
+
+        /// The error for a name that [`is_service_kind`] rejects.
+        pub const NO_SERVICE_KIND: &str = concat!(
+            "a service has no such fault: expected \"none\", or some of default",
+            $($(choice!($usage $name),)*)*
+        );
+    };
+}
+
+table! {
+    /// A kind of fault, without parameters. Each kind has the same name in case files, in
+    /// `--faults` and in reports.
+    #[doc(alias = "nemesis")]
+    enum FaultKind in Faults::of {
+        Delay "delay", Default, stops: false,
+            "a message takes much longer than usual";
+        Loss "loss", Default, stops: false,
+            "a message is lost";
+        Duplicate "duplicate", Never, stops: false,
+            "a message arrives twice";
+        Reorder "reorder", Never, stops: false,
+            "a message is overtaken by later ones";
+        Corrupt "corrupt", Never, stops: false,
+            "a bit of a message flips, and the codec must reject it";
+        Cut "cut" | "partition", Default, stops: false,
+            "a partition drops messages in one or both directions";
+        SlowLink "slow_link", Default, stops: false,
+            "one link is slower for a while";
+        Crash "crash", Default, stops: true,
+            "a process crashes and restarts later; its writes survive";
+        Restart "restart", Default, stops: true,
+            "a process crashes and restarts at once";
+        CrashLoop "crash_loop", Default, stops: true,
+            "a process crashes repeatedly, soon after each start";
+        Pause "pause", Default, stops: false,
+            "a process is paused while its clocks keep running";
+        Retire "retire", Never, stops: true,
+            "a node is permanently lost";
+        PowerLoss "power_loss", Default, stops: true,
+            "nodes lose power, and may lose unsynced records";
+        TornWrite "torn_write", Never, stops: true,
+            "a power loss tears a write, and recovery discards the torn record";
+        BitRot "bit_rot", Never, stops: false,
+            "a starting node reads corrupt data, and retries or stays down";
+        FailedSync "failed_sync", Default, stops: true,
+            "a sync fails, which crashes the node";
+        FullDisk "full_disk", Default, stops: false,
+            "the disk is full until the heal";
+        SlowSync "slow_sync", Default, stops: false,
+            "syncs take longer for a while";
+        WallOffset "wall_offset", Default, stops: false,
+            "a wall clock is off from the start";
+        WallDrift "wall_drift", Default, stops: false,
+            "a wall clock runs fast or slow";
+        WallJump "wall_jump", Default, stops: false,
+            "a wall clock jumps, forward or back";
+        Rate "rate", Default, stops: false,
+            "a monotonic clock runs fast or slow, within the scenario's bound";
+        Retry "retry", Listed, stops: false,
+            "a client resends its request after a timeout";
+        DuplicateRequest "duplicate_request", Listed, stops: false,
+            "a client's request is sent twice";
+        ClientCrash "client_crash", RustDefault, stops: false,
+            "a client crashes during a call, whose outcome stays unknown";
+        Reboot "reboot", Listed, stops: true,
+            "a machine loses power, and its monotonic clock restarts from 0";
+    }
+
+    /// A kind of fault that only services and programs have.
+    enum ServiceKind in Faults::of_service {
+        Reset "reset", Listed, stops: false,
+            "one connection is reset or closed while both ends keep running";
+        HalfOpen "half_open", Listed, stops: false,
+            "one connection goes silent for good";
+        Dns "dns", Listed, stops: false,
+            "lookups of a machine's name are slow or fail";
+        NewAddress "new_address", Listed, stops: true,
+            "a machine restarts at another address";
+        EarlyCrash "early_crash", Listed, stops: true,
+            "a machine is killed during its first start";
+        Upgrade "upgrade", Listed, stops: true,
+            "a machine restarts with its other version";
+        ClockStep "clock_step", Listed, stops: false,
+            "a wall clock jumps by minutes or hours";
+    }
+}
+
+/// The kinds of faults of a system that lists none.
+pub const SYSTEM_DEFAULT: Faults = select(KIND_TABLE, Usage::Default, false);
+/// The kinds of faults of a service that lists none.
+pub const SERVICE_DEFAULT: Faults = select(KIND_TABLE, Usage::RustDefault, false);
+/// The kinds of faults that services and systems can list.
+pub const SERVICE_KINDS: Faults = select(KIND_TABLE, Usage::Listed, false);
+/// Those of them that end a process.
+pub const STOPPING: Faults = select(KIND_TABLE, Usage::Listed, true);
+
+const fn select(rows: &[KindRow], least: Usage, must_stop: bool) -> Faults {
+    let [row, rest @ ..] = rows else { return Faults::NONE };
+    let is_selected = row.usage as u8 >= least as u8 && (row.stops || !must_stop);
+    select(rest, least, must_stop).and(if is_selected { row.kind } else { Faults::NONE })
+}
+
+/// Returns whether a service has a kind of this name. `#[tribunal::test]` asks at compile time.
+pub const fn is_service_kind(name: &str) -> bool {
+    const fn equal(one: &[u8], other: &[u8]) -> bool {
+        match (one, other) {
+            ([a, one @ ..], [b, other @ ..]) => *a == *b && equal(one, other),
+            _ => one.len() == other.len(),
+        }
+    }
+    let mut rows = KIND_TABLE;
+    while let [row, later @ ..] = rows {
+        let mut names = row.names;
+        while let [first, rest @ ..] = names {
+            if equal(first.as_bytes(), name.as_bytes()) {
+                return !matches!(row.usage, Usage::Never);
+            }
+            names = rest;
+        }
+        rows = later;
+    }
+    false
+}
