@@ -14,6 +14,7 @@ use crate::kinds::{AIMED_KINDS, ALL_KINDS, NAME};
 use crate::options::{self, Options};
 use crate::protocol::{Attempt, Course, Detail, Opening, Ran, Request, Shown};
 use crate::scenario::anchors;
+use crate::scenario::config::Settings;
 use crate::scenario::event::RunData;
 use crate::scenario::faults::are_alone;
 use crate::scenario::timing::races_idle_timers;
@@ -212,7 +213,7 @@ impl Engine for Processes {
         let has_aim =
             !bounds.kinds.only(AIMED_KINDS).is_empty() || is_program && races_idle_timers(&parsed);
         // Unpaced clients would not wait for the scheduler's calls.
-        let is_unpaced = is_program && parsed.nodes.iter().any(|node| node.choices.unpaced);
+        let is_unpaced = is_program && Settings::of(&parsed.nodes).unpaced;
         if bounds.calls < MIN_SCHEDULED_CALLS || !has_aim || is_unpaced || are_alone(&parsed) {
             return None;
         }

@@ -8,7 +8,7 @@ use super::processes::{Processes, hash};
 use crate::evidence::{Answers, Fact, FinalOperation};
 use crate::protocol::{Attempt, Course, Detail, Ran, Request, Shown};
 use crate::scenario::ServiceCase;
-use crate::scenario::config::{CaseSettings, Config};
+use crate::scenario::config::{Config, Settings};
 use checkers::{Anomaly, Verdict};
 use world::Call;
 use world::parts::AnyKind;
@@ -23,7 +23,10 @@ impl Processes {
             return first;
         }
         let Some(case) = case_as_run(request, &first) else { return first };
-        let Some(wait) = CaseSettings::of(&case).extra_wait() else {
+        let Some(wait) = Settings::of(&case.nodes)
+            .extra_wait_s
+            .map(|it| std::time::Duration::from_secs(it.into()))
+        else {
             return first;
         };
         let control = self.control(request, case);

@@ -14,7 +14,6 @@ use crate::job::Job;
 use crate::protocol::Snapshots;
 use crate::protocol::{Attempt, Course};
 use crate::scenario::anchors::{self, Anchor};
-use crate::scenario::config::CaseSettings;
 use crate::scenario::timing::recovery_time;
 use crate::scenario::{ServiceCase, starts};
 use kernel::control;
@@ -162,7 +161,7 @@ impl State {
     pub(super) fn extra_wait(&mut self) -> Duration {
         let is_patient = self.is_attempt(Attempt::Patient);
         self.binding.is_patient = Some(is_patient);
-        let wait = self.case.as_ref().and_then(|case| CaseSettings::of(case).extra_wait());
+        let wait = self.settings().extra_wait_s.map(|it| Duration::from_secs(it.into()));
         wait.filter(|_| is_patient).unwrap_or_default()
     }
 

@@ -326,8 +326,7 @@ impl State {
     }
 
     pub(super) fn has_exact_calls(&self) -> bool {
-        let first = self.case.as_ref().and_then(|case| case.nodes.first());
-        first.is_some_and(|node| node.choices.exact_calls)
+        self.settings().exact_calls
     }
 
     /// Hands the case's calls to their clients.

@@ -497,7 +497,7 @@ impl Driver {
     /// Returns whether each operation waits for the time of its call.
     pub fn is_paced(&self) -> bool {
         let state = self.0.state();
-        state.case.as_ref().is_some_and(|case| !case.nodes.iter().any(|it| it.choices.unpaced))
+        state.case.is_some() && !state.settings().unpaced
     }
 
     /// Takes a client's next call. With `waits`, first waits for its time.

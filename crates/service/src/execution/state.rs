@@ -15,7 +15,7 @@ use super::setup::Setups;
 use super::trace::Trace;
 use crate::evidence::Fact;
 use crate::options::Options;
-use crate::scenario::config::CaseSettings;
+use crate::scenario::config::Settings;
 use crate::scenario::starts::{self, is_wrong_clock};
 use crate::scenario::timing::{FINISH_TIMEOUT, recovery_time};
 use crate::scenario::{Group, Name, ServiceCase, names, role};
@@ -339,9 +339,10 @@ impl State {
     }
 
     /// Returns the case's settings. The first run has those of the options.
-    pub(super) fn settings(&self) -> CaseSettings {
-        let own = CaseSettings { name_server: self.options.name_server, ..CaseSettings::default() };
-        self.case.as_ref().map_or(own, CaseSettings::of)
+    pub(super) fn settings(&self) -> Settings {
+        let (revision, name_server) = (Settings::REVISION, self.options.name_server);
+        let own = Settings { revision, name_server, ..Settings::default() };
+        self.case.as_ref().map_or(own, |case| Settings::of(&case.nodes))
     }
 
     /// Returns a client's machine id.

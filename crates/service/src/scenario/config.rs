@@ -1,13 +1,17 @@
 //! A machine's configuration in a case: its name, its thread preemptions, its `buggify` sites and
 //! its disk's behavior.
 
+mod settings;
+
+pub(crate) use settings::{Settings, anchors, inherit, set_anchors};
+
 use super::anchors::Anchor;
 use super::faults::ServiceFault;
 use super::{Service, ServiceCase};
 use node::{Rng, mix};
 use serde::{Deserialize, Serialize};
+use settings::SavedSettings;
 use std::fmt;
-use std::time::Duration;
 use world::parts::{DiskModel, IoError, Syscall};
 
 /// The salt that makes this module's random choices independent of other uses of the case's seed.
@@ -25,36 +29,9 @@ pub struct Config {
     pub(crate) name: Name,
     pub(crate) choices: Choices,
     pub(crate) faults: Vec<ServiceFault>,
-    /// Only the first machine's value counts.
-    pub(crate) case: CaseSettings,
-    /// The anchors of the whole case. Only the first machine's count.
-    pub(crate) anchors: Vec<Anchor>,
-}
-
-/// The settings of a whole case for which the exhaustive [`world::Case`] has no field.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub(crate) struct CaseSettings {
-    /// How much longer the machines get to recover if the final command lacks an answer. Without
-    /// this, the case does not check that they recover.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) extra_wait_s: Option<u32>,
-    /// Whether programs resolve names through DNS, and not through `/etc/hosts`.
-    #[serde(skip_serializing_if = "is_default")]
-    pub(crate) name_server: bool,
-    /// Whether a closure with two versions keeps its version when it crashes.
-    #[serde(skip_serializing_if = "is_default")]
-    pub(crate) pins_versions: bool,
-}
-
-impl CaseSettings {
-    pub(crate) fn of(case: &ServiceCase) -> Self {
-        case.nodes.first().map(|first| first.case).unwrap_or_default()
-    }
-
-    pub(crate) fn extra_wait(self) -> Option<Duration> {
-        self.extra_wait_s.map(|seconds| Duration::from_secs(seconds.into()))
-    }
+    // These and the private fields of `choices` store the [`Settings`] of the whole case.
+    case: SavedSettings,
+    anchors: Vec<Anchor>,
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
@@ -100,18 +77,12 @@ pub(crate) struct Choices {
     pub(crate) lost: Option<Vec<LostWrite>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) io_errors: Vec<PlacedError>,
-    /// Whether calls start at their exact times. In older cases they wait for the next millisecond
-    /// of their client's timer. Only the first machine's value counts.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) exact_calls: bool,
-    /// Whether client programs go at their own pace after their first call. Only the first
-    /// machine's value counts.
+    exact_calls: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) unpaced: bool,
-    /// Without this, the case's seed and faults apply from the first moment. Only the first
-    /// machine's value counts.
+    unpaced: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) start: Option<Start>,
+    start: Option<Start>,
 }
 
 /// The part of a run that several cases share: the machines start, and the client programs load.
@@ -165,7 +136,7 @@ enum Saved {
         #[serde(default, skip_serializing_if = "is_default")]
         faults: Vec<ServiceFault>,
         #[serde(default, skip_serializing_if = "is_default")]
-        case: CaseSettings,
+        case: SavedSettings,
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         anchors: Vec<Anchor>,
     },
@@ -277,7 +248,6 @@ pub(super) fn draw_choices(nodes: &mut [Config], seed: u64) {
     let (preempts, buggifies) = (rng.below(2) == 0, rng.below(4) > 0);
     let one_in = [4, 8, 16, 50, 200][rng.below(5) as usize];
     for Config { choices, .. } in nodes {
-        choices.exact_calls = true;
         choices.preempt_one_in = preempts.then_some(one_in);
         choices.buggify_seed = buggifies.then(|| rng.below(1 << 16) as u32);
     }

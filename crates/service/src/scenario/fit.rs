@@ -60,16 +60,10 @@ fn rearrange(case: &mut ServiceCase, sources: &[Option<usize>], names: &[Name]) 
         None => NodeId(position(node.index()).unwrap_or(0) as u16),
     });
     for (source, name) in sources.iter().zip(names) {
-        let config = source.map_or_else(|| name.clone().into(), |source| old[source].clone());
-        case.nodes.push(Config { name: name.clone(), ..config });
+        let mut config: Config =
+            source.map_or_else(|| name.clone().into(), |source| old[source].clone());
+        config.name = name.clone();
+        case.nodes.push(config);
     }
-    // The first machine also has the settings of the clients.
-    if let (Some(first), Some(Config { choices, case, anchors, .. })) =
-        (case.nodes.first_mut(), old.first())
-    {
-        first.choices.exact_calls = choices.exact_calls;
-        first.choices.unpaced = choices.unpaced;
-        first.choices.start = choices.start;
-        (first.case, first.anchors) = (*case, anchors.clone());
-    }
+    super::config::inherit(&mut case.nodes, &old);
 }

@@ -16,11 +16,12 @@ pub use config::{Config, Name};
 pub use spared::machine_kinds;
 
 use crate::evidence::{Fact, Ledger};
-use crate::kinds::KINDS;
+use crate::kinds::{KINDS, NAME_FAULTS};
 use crate::options::Options;
 use crate::sequence;
 use crate::workload::Workload;
 use checkers::{Anomaly, Verdict};
+use config::Settings;
 use explorer::Data;
 use explorer::engine::Traced;
 use explorer::scenario::{Candidates, Pass};
@@ -166,13 +167,10 @@ impl Scenario for Service {
         if left < usize::from(*self.group(name)?.count.start()) {
             return None;
         }
-        let (old, mut nodes) = (&nodes[0], nodes.to_vec());
-        nodes.remove(node.index());
-        if let Some(first) = nodes.first_mut() {
-            (first.choices.start, first.case) = (old.choices.start, old.case);
-            first.anchors = old.anchors.clone();
-        }
-        Some(nodes)
+        let mut rest = nodes.to_vec();
+        rest.remove(node.index());
+        config::inherit(&mut rest, nodes);
+        Some(rest)
     }
 
     fn role(&self, nodes: &[Config], node: NodeId) -> String {
@@ -190,6 +188,11 @@ impl Scenario for Service {
     }
 
     fn vary_case(&self, case: &mut ServiceCase) {
+        Settings::update(&mut case.nodes, |it| {
+            (it.revision, it.exact_calls) = (Settings::REVISION, true);
+            it.name_server = self.options.name_server || !self.faults.only(NAME_FAULTS).is_empty();
+            it.pins_versions = self.faults.includes(ServiceKind::Upgrade);
+        });
         let kinds = faults::choose(case, self);
         spared::retarget(case, self);
         if self.shares_starts() && !kinds.contains(&ServiceKind::EarlyCrash) {

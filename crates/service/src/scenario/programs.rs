@@ -4,6 +4,7 @@
 //! operations over long faults. In an unpaced case the clients start together and never wait, which
 //! gives the tightest races.
 
+use super::config::Settings;
 use super::timing::{length, moment, start};
 use super::{Service, ServiceCase, places, timing};
 use crate::options::ClientKind;
@@ -47,9 +48,7 @@ pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
     let lasting = case.faults.clone();
     places::draw(case, true);
     add_late_faults(case, late, service, rng);
-    if let Some(first) = case.nodes.first_mut().filter(|_| has_final) {
-        first.case.extra_wait_s = Some(EXTRA_WAIT_S);
-    }
+    Settings::update(&mut case.nodes, |it| it.extra_wait_s = has_final.then_some(EXTRA_WAIT_S));
     if options.fault_period.is_none() && rng.below(3) == 0 {
         add_long_outage(case, &lasting, service.idle_limit, rng);
     }
@@ -150,7 +149,7 @@ fn deal_calls(case: &mut ServiceCase, operations: u16, rng: &mut Rng) {
 
 /// Moves the calls and the faults into the time that the clients take without faults.
 fn unpace(case: &mut ServiceCase, from: Duration, took: Duration, rng: &mut Rng) {
-    case.nodes.iter_mut().take(1).for_each(|node| node.choices.unpaced = true);
+    Settings::update(&mut case.nodes, |it| it.unpaced = true);
     // That time was measured on the default network.
     let Network { fastest, slowest, .. } = Network::default();
     (case.network.fastest, case.network.slowest) = (fastest, slowest);

@@ -3,7 +3,7 @@
 //! A batch is a run of consecutive cases. Its start is a seed for the time in which the machines
 //! get ready and the clients load. A cold run takes the same steps without a fork.
 
-use super::config::{CaseSettings, Choices, Config, Start};
+use super::config::{Config, Settings, Start, set_anchors};
 use super::timing::{self, CALL_TIMEOUT};
 use super::{Service, ServiceCase, anchors};
 use node::{Rng, mix};
@@ -24,7 +24,7 @@ const LOAD_TIME: Duration = Duration::from_millis(2);
 
 /// Returns the shared start of a case, if it has one.
 pub(crate) fn of(case: &ServiceCase) -> Option<Start> {
-    case.nodes.first()?.choices.start
+    Settings::of(&case.nodes).start
 }
 
 /// Returns whether a fault makes a clock wrong from the start.
@@ -65,7 +65,7 @@ pub(super) fn draw(case: &mut ServiceCase, service: &Service) {
 pub(super) fn added(nodes: &[Config], service: &Service) -> Option<Vec<Config>> {
     let may_be_wrong =
         [FaultKind::WallOffset, FaultKind::WallDrift].map(|it| service.faults.has(it));
-    if nodes.first()?.choices.start.is_some()
+    if Settings::of(nodes).start.is_some()
         || super::faults::has_early_crash(nodes)
         || may_be_wrong.contains(&true) && !may_jump(nodes, service)
     {
@@ -80,9 +80,7 @@ fn set(nodes: &mut [Config], seed: Option<u64>, service: &Service) {
     let at = timing::setup_time(service).saturating_sub(LOAD_TIME);
     let start =
         u32::try_from(at.as_micros()).ok().map(|clients_at_us| Start { seed, clients_at_us });
-    if let Some(Config { choices, .. }) = nodes.first_mut() {
-        (choices.start, choices.exact_calls) = (start, true);
-    }
+    Settings::update(nodes, |it| (it.start, it.exact_calls) = (start, true));
 }
 
 /// Returns whether all wall clocks may jump. After a shared start, that is how they become wrong.
@@ -93,12 +91,9 @@ fn may_jump(nodes: &[Config], service: &Service) -> bool {
 /// Returns all that a run may know of its case during a shared start.
 pub(crate) fn prefix(case: &ServiceCase) -> Option<ServiceCase> {
     let start = of(case)?;
-    let node = |Config { name, choices, case, .. }: &Config| {
-        let Choices { disk, posix, exact_calls, start, .. } = *choices;
-        let choices = Choices { disk, posix, exact_calls, start, ..Choices::default() };
-        let case = CaseSettings { extra_wait_s: None, ..*case };
-        Config { choices, case, ..name.clone().into() }
-    };
+    let mut nodes = case.nodes.clone();
+    nodes.iter_mut().for_each(Config::remove_faults);
+    Settings::update(&mut nodes, |it| it.unpaced = false);
     Some(ServiceCase {
         version: case.version,
         scenario: String::new(),
@@ -109,7 +104,7 @@ pub(crate) fn prefix(case: &ServiceCase) -> Option<ServiceCase> {
         sync: Duration::ZERO,
         clients: Clients { give_up: CALL_TIMEOUT, ..case.clients.clone() },
         network: Network::default(),
-        nodes: case.nodes.iter().map(node).collect(),
+        nodes,
         calls: Vec::new(),
         faults: Vec::new(),
     })
@@ -119,7 +114,7 @@ pub(crate) fn prefix(case: &ServiceCase) -> Option<ServiceCase> {
 /// writes unless `with_losses` is set.
 pub(crate) fn settings(case: &ServiceCase, with_losses: bool) -> ServiceCase {
     let mut settings = ServiceCase { calls: Vec::new(), faults: Vec::new(), ..case.clone() };
-    settings.nodes.iter_mut().for_each(|node| node.anchors.clear());
+    set_anchors(&mut settings.nodes, Vec::new());
     for node in settings.nodes.iter_mut().filter(|_| !with_losses) {
         (node.choices.lost, node.choices.loss_seed) = (None, None);
     }
@@ -175,7 +170,9 @@ pub(crate) mod tests {
     /// Returns a case with a shared start, three calls, a wrong clock and a power loss.
     pub(crate) fn case() -> ServiceCase {
         let mut nodes = vec![Config::from(Name("server".into())); 3];
-        nodes[0].choices.start = Some(Start { seed: Some(8), clients_at_us: 50_000 });
+        Settings::update(&mut nodes, |it| {
+            it.start = Some(Start { seed: Some(8), clients_at_us: 50_000 })
+        });
         let call = |id: u32| {
             let (at, op) = (ms(100 + 100 * u64::from(id)), Data::Text(id.to_string()));
             Call { id, at, client: id as u16 % 2, to: NodeId(0), op }
@@ -215,7 +212,8 @@ pub(crate) mod tests {
             let choices = &mut case.nodes[0].choices;
             (choices.preempt_one_in, choices.buggify_seed) = (Some(4), Some(5));
             (choices.loss_seed, choices.lost) = (Some(6), Some(Vec::new()));
-            (choices.slow, choices.evict, choices.unpaced) = (true, true, true);
+            (choices.slow, choices.evict) = (true, true);
+            Settings::update(&mut case.nodes, |it| it.unpaced = true);
         });
         assert_eq!(prefix(&other).expect("it has a start"), prefix(&case()).expect("so has this"));
     }
@@ -224,9 +222,15 @@ pub(crate) mod tests {
     fn a_prefix_depends_on_the_start_and_the_machines() {
         let changes: [fn(&mut ServiceCase); 5] = [
             |case| {
-                case.nodes[0].choices.start = Some(Start { seed: Some(7), clients_at_us: 50_000 })
+                Settings::update(&mut case.nodes, |it| {
+                    it.start = Some(Start { seed: Some(7), clients_at_us: 50_000 })
+                })
             },
-            |case| case.nodes[0].choices.start = Some(Start { seed: Some(8), clients_at_us: 1 }),
+            |case| {
+                Settings::update(&mut case.nodes, |it| {
+                    it.start = Some(Start { seed: Some(8), clients_at_us: 1 })
+                })
+            },
             |case| case.nodes[1].choices.posix = true,
             |case| case.nodes.truncate(2),
             |case| case.clients.count = 3,
@@ -234,13 +238,18 @@ pub(crate) mod tests {
         for (index, change) in changes.into_iter().enumerate() {
             assert_ne!(prefix(&changed(change)), prefix(&case()), "change {index}");
         }
-        assert_eq!(prefix(&changed(|case| case.nodes[0].choices.start = None)), None);
+        assert_eq!(
+            prefix(&changed(|case| Settings::update(&mut case.nodes, |it| it.start = None))),
+            None
+        );
     }
 
     #[test]
     fn a_start_without_a_seed_has_that_of_its_case() {
         let own = changed(|case| {
-            case.nodes[0].choices.start = Some(Start { seed: None, clients_at_us: 0 });
+            Settings::update(&mut case.nodes, |it| {
+                it.start = Some(Start { seed: None, clients_at_us: 0 })
+            });
         });
         assert_eq!([case(), own].map(|it| prefix(&it).map(|it| it.seed.0)), [Some(8), Some(9)]);
     }

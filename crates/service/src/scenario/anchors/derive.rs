@@ -2,6 +2,7 @@
 
 use super::{Anchor, Effect, Event, Timeline};
 use crate::options::ClientKind;
+use crate::scenario::config::Settings;
 use crate::scenario::starts::is_wrong_clock;
 use crate::scenario::{Service, ServiceCase, anchors, starts};
 use std::cmp::Reverse;
@@ -40,9 +41,11 @@ pub(in crate::scenario) fn paced(
         ClientKind::Programs { may_pace: false, .. }
             | ClientKind::Programs { has_history: false, .. }
     );
-    let Some(first) = case.nodes.first_mut().filter(|_| can_wait) else { return case };
-    first.choices.exact_calls = true;
-    let was_unpaced = std::mem::take(&mut first.choices.unpaced);
+    if !can_wait {
+        return case;
+    }
+    let was_unpaced = Settings::of(&case.nodes).unpaced;
+    Settings::update(&mut case.nodes, |it| (it.exact_calls, it.unpaced) = (true, false));
     for call in &mut case.calls {
         let taken = run.insight().taken.get(&call.id);
         let late = taken.filter(|at| was_unpaced || **at > nanos(call.at) + LATE);
@@ -80,7 +83,7 @@ pub(in crate::scenario) fn anchored(
             case.faults[index].place = Place::At(Duration::from_nanos(at + 1).min(case.heal_at));
         }
     }
-    if fit != Fit::Syscalls && case.nodes.iter().all(|node| !node.choices.unpaced) {
+    if fit != Fit::Syscalls && !Settings::of(&case.nodes).unpaced {
         all.extend((0..case.calls.len()).filter_map(|index| of_call(&case, index, run)));
     }
     anchors::with(&case, all)

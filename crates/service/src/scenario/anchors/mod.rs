@@ -18,7 +18,7 @@ pub(super) use neighbors::neighbors;
 pub(super) use timeline::Timeline;
 pub(crate) use timeline::{Effect, Insight};
 
-use super::{ServiceCase, starts};
+use super::{ServiceCase, config, starts};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::time::Duration;
@@ -94,7 +94,7 @@ impl Anchor {
 
 /// Iterates over the anchors of a case that have an effect.
 pub(crate) fn of(case: &ServiceCase) -> impl Iterator<Item = &Anchor> {
-    case.nodes.iter().take(1).flat_map(|first| &first.anchors).filter(|it| it.is_live(case))
+    config::anchors(&case.nodes).iter().filter(|it| it.is_live(case))
 }
 
 /// Returns the anchor of a fault or a call.
@@ -104,10 +104,8 @@ pub(crate) fn find(case: &ServiceCase, part: Origin) -> Option<&Anchor> {
 
 /// Returns a case with these anchors.
 pub(super) fn with(case: &ServiceCase, anchors: impl IntoIterator<Item = Anchor>) -> ServiceCase {
-    let (mut case, anchors) = (case.clone(), anchors.into_iter().collect());
-    if let Some(first) = case.nodes.first_mut() {
-        first.anchors = anchors;
-    }
+    let mut case = case.clone();
+    config::set_anchors(&mut case.nodes, anchors.into_iter().collect());
     case
 }
 

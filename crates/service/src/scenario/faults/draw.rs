@@ -1,7 +1,7 @@
 //! Adds the faults that only services have to generated cases.
 
 use super::{Effect, ROLLOUT_PAUSE, ServiceFault};
-use crate::kinds::{NAME_FAULTS, pick};
+use crate::kinds::pick;
 use crate::options::ClientKind;
 use crate::scenario::timing::{self, moment};
 use crate::scenario::{Group, Service, ServiceCase};
@@ -60,11 +60,6 @@ fn victims(case: &ServiceCase, service: &Service, kind: ServiceKind) -> Vec<usiz
 
 /// Adds faults of these kinds to a case whose calls and times have been chosen.
 pub(in crate::scenario) fn draw(case: &mut ServiceCase, kinds: &[ServiceKind], service: &Service) {
-    if let Some(first) = case.nodes.first_mut() {
-        first.case.name_server =
-            service.options.name_server || !service.faults.only(NAME_FAULTS).is_empty();
-        first.case.pins_versions = service.faults.includes(ServiceKind::Upgrade);
-    }
     let mut drawer = Drawer { rng: Rng::new(mix(case.seed.0, !KEY)), case, service, id: FIRST_ID };
     // These two move the case's times, so they come first.
     let (first, rest): (Vec<_>, Vec<_>) =
