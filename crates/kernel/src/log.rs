@@ -108,6 +108,21 @@ pub(crate) fn preview(bytes: &[u8]) -> String {
 /// Describes a message. Of a binary protocol such as PostgreSQL's, this shows the text in it, and
 /// of Redis's the words without their lengths.
 pub(crate) fn preview_message(bytes: &[u8]) -> String {
+    preview_frames(bytes, false)
+}
+
+/// Returns the offsets of the 32-bit lengths in PostgreSQL's messages, or of one that comes first.
+fn length_offsets(bytes: &[u8]) -> Vec<usize> {
+    let (mut offsets, mut at) = (Vec::from_iter(bytes.starts_with(&[0, 0]).then_some(0)), 0);
+    while let Some(&[b'1'..=b'z', 0, a, b, c]) = bytes.get(at..at + 5) {
+        offsets.push(at + 1);
+        at += 1 + u32::from_be_bytes([0, a, b, c]) as usize;
+    }
+    offsets
+}
+
+/// Implements [`preview_message`]. With `keeps_lengths`, a length over 255 can appear as a letter.
+pub(crate) fn preview_frames(bytes: &[u8], keeps_lengths: bool) -> String {
     if let Some(rows) = postgres_rows(bytes) {
         return preview(&rows);
     }
@@ -125,7 +140,11 @@ pub(crate) fn preview_message(bytes: &[u8]) -> String {
     // A byte after three zeros is usually the end of a length.
     let unframed =
         |(at, byte): (usize, &u8)| if start[..at].ends_with(&[0; 3]) { 0 } else { *byte };
-    let start: Vec<u8> = start.iter().enumerate().map(unframed).collect();
+    let lengths = if keeps_lengths { Vec::new() } else { length_offsets(start) };
+    let mut start: Vec<u8> = start.iter().enumerate().map(unframed).collect();
+    for at in lengths {
+        start.get_mut(at..at + 4).unwrap_or_default().fill(0);
+    }
     let runs: Vec<_> = start.split(|byte| !matches!(byte, b' '..=b'~')).filter(is_text).collect();
     if runs.is_empty() { preview(bytes) } else { preview(&runs.join(&b' ')) }
 }
@@ -205,6 +224,11 @@ mod tests {
         assert_eq!(words(b"read\n"), "read");
         assert_eq!(words(b"*2\r\n$3\r\nGET\r\n$4\r\nkey7\r\n"), "GET");
         assert_eq!(words(&[0, 1, 2]), "");
+        for length in (32..100_000u32).step_by(7).map(u32::to_be_bytes) {
+            assert_eq!(words(&[b"Q", &length[..], b"SELECT id"].concat()), "SELECT id");
+        }
+        assert_eq!(words(b"\0\0\x01KSELECT id"), "SELECT id");
+        assert_eq!(preview_frames(b"Q\0\0\x01KSELECT id", true), "\"KSELECT id\"");
         assert_eq!(without_numbers("wal/000017.log"), "wal/#.log");
     }
 

@@ -70,6 +70,8 @@ pub enum Response {
     Signal(u64, usize),
     /// The thread is preempted before the call, for this many nanoseconds.
     Hold(u64),
+    /// The effect is a send, and its connection breaks. The fault's `ends` and `nth` are ignored.
+    Break(ConnectionFault),
 }
 
 /// A fault on one of a link's future packets.
@@ -110,6 +112,8 @@ pub(crate) struct Triggers {
     pub(crate) effects: Vec<Effect>,
     pub(crate) packets: Vec<PacketTrigger>,
     pub(crate) connections: Vec<ConnectionFault>,
+    /// The fault that a cue has placed on the send in progress.
+    pub(crate) at_send: Option<ConnectionFault>,
     /// Whether [`next_stop`](crate::next_stop) is to return early.
     pub(crate) is_interrupted: bool,
     /// When it returns at the latest.

@@ -85,6 +85,7 @@ impl Call<'_> {
 
     /// Logs an effect, and counts it against the cues.
     pub(super) fn note_effect(&mut self, label: impl FnOnce(&Self) -> String) -> SysResult<()> {
+        self.kernel.triggers.at_send = None;
         if !self.kernel.config.logs_effects || self.here == Id::TEST {
             return Ok(());
         }
@@ -102,6 +103,7 @@ impl Call<'_> {
                 Response::Signal(delay, number) => {
                     kernel.set_timer(kernel.now.saturating_add(delay), Event::Cue(number));
                 }
+                Response::Break(fault) => kernel.triggers.at_send = Some(fault),
                 Response::Hold(delay) => hold = Some(delay),
             }
         }
@@ -115,7 +117,7 @@ impl Call<'_> {
 
     /// Returns a text without the secrets in it.
     pub(super) fn masked(&self, mut text: String) -> String {
-        self.kernel.config.mask.into_iter().for_each(|mask| mask(&mut text));
+        self.kernel.config.label_mask.into_iter().for_each(|mask| mask(&mut text));
         text
     }
 

@@ -1,14 +1,16 @@
 //! Lets anchored faults, calls and preemptions happen once their events have.
 
 use super::agenda::Due;
+use super::service_faults::FIRST_STOP;
 use super::state::State;
 use crate::scenario::anchors::{self, Anchor, Effect, Insight, LONGEST_WAIT};
+use crate::scenario::faults;
 use checkers::Verdict;
 use explorer::Data;
 use kernel::{Cue, Response, control};
 use std::collections::BTreeSet;
 use world::parts::{Act, nanos};
-use world::{Call, Origin};
+use world::{Call, Edge, Origin};
 
 /// The stop that releases a call has this plus the call's id.
 pub(super) const FIRST_CALL_STOP: usize = 1 << 41;
@@ -37,6 +39,9 @@ impl State {
         let (number, due) = match places {
             Some(Origin::Call(id)) => (FIRST_CALL_STOP + id as usize, Due::Release(id)),
             _ if self.faults.are_over() => return,
+            Some(Origin::Fault(id)) if faults::find(case, id).is_some() => {
+                (FIRST_STOP + id as usize, Due::ServiceFault(id))
+            }
             _ => {
                 let is_it = |it: &world::Fault| Some(Origin::Fault(it.id)) == places;
                 let index = case.faults.iter().position(is_it).unwrap_or_default();
@@ -52,6 +57,12 @@ impl State {
             None => Response::Hold(delay),
             Some(_) if is_fault && delay == 0 => Response::Stop(event.edge, number),
             Some(_) => Response::Signal(delay, number),
+        };
+        let response = match (due, event.edge) {
+            (Due::ServiceFault(id), Edge::During) => {
+                self.arm_break(id).map_or(response, Response::Break)
+            }
+            _ => response,
         };
         let (machine, label, nth) = (event.machine, event.does, event.nth);
         control::arm_cue(Cue { machine, label, nth, response, is_fault });

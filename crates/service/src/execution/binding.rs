@@ -15,7 +15,7 @@ use crate::protocol::Snapshots;
 use crate::protocol::{Attempt, Course};
 use crate::scenario::anchors::{self, Anchor};
 use crate::scenario::timing::recovery_time;
-use crate::scenario::{ServiceCase, starts};
+use crate::scenario::{ServiceCase, faults, starts};
 use kernel::control;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -265,10 +265,11 @@ impl State {
             (None, Place::Effect { origin, .. }) => origin.is_some_and(is_ahead),
             (None, Place::Message(address)) => is_ahead(address.origin),
         };
-        // An anchor has also acted if it has held back a call that is due.
+        // An anchor has also acted if it has held back a call that is due, or a service's fault.
         let started = |case: &ServiceCase| {
-            let is_due = |part| {
-                case.calls.iter().any(|it| Origin::Call(it.id) == part && nanos(it.at) <= now)
+            let is_due = |part| match part {
+                Origin::Fault(id) => faults::find(case, id).is_some(),
+                _ => case.calls.iter().any(|it| Origin::Call(it.id) == part && nanos(it.at) <= now),
             };
             let has_acted = |it: &&Anchor| !is_ahead(it.since) || it.places.is_some_and(is_due);
             anchors::of(case).filter(has_acted).cloned().collect::<Vec<_>>()

@@ -12,6 +12,7 @@ use crate::job::{Job, Server};
 use crate::options::Options;
 use crate::protocol::{Detail, Ran, Shown};
 use crate::scenario::anchors::Insight;
+use crate::scenario::config::Settings;
 use crate::scenario::{FirstRun, Service, starts};
 use checkers::{Anomaly, Verdict};
 use explorer::{Expected, Outcome, Record};
@@ -231,7 +232,7 @@ fn configure(
     Job { case, options, detail, deadline, snapshots, .. }: &Job,
     shown: &Shown,
 ) -> Config {
-    let start = starts::of(case);
+    let (start, is_old) = (starts::of(case), Settings::of(&case.nodes).revision == 0);
     let (network, sync) = match options.client_kind.is_system() || start.is_some() {
         true => Default::default(),
         false => (case.network.clone(), case.sync),
@@ -247,6 +248,8 @@ fn configure(
         echo: shown.echo,
         strace: shown.strace.clone(),
         mask: Secrets::for_kernel(options),
+        label_mask: Secrets::for_kernel(options),
+        labels_have_lengths: is_old,
         unsimulated: options.unsimulated,
         ..Config::default()
     }

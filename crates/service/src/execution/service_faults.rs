@@ -3,6 +3,7 @@
 use super::agenda::Due;
 use super::state::{SharedRun, State, ip};
 use crate::evidence::Fact;
+use crate::scenario::anchors;
 use crate::scenario::event::EventData;
 use crate::scenario::faults::{self, Effect, ServiceFault};
 use checkers::Verdict;
@@ -90,8 +91,9 @@ impl State {
     pub(super) fn plan_service_faults(&mut self, call: Option<u32>) {
         let start = if call.is_some() { kernel::now() } else { 0 };
         for (_, ServiceFault { id, since_call, at, effect }) in self.service_faults() {
+            let anchor = self.case.as_ref().and_then(|it| anchors::find(it, Origin::Fault(id)));
             match effect {
-                _ if since_call != call => {}
+                _ if since_call != call || anchor.is_some() => {}
                 Effect::EarlyCrash { .. } => {}
                 // These must be in place before the call sends anything.
                 Effect::Break { .. } | Effect::Dns { .. } if call.is_some() && at.is_zero() => {
@@ -103,6 +105,15 @@ impl State {
                 }
             }
         }
+    }
+
+    /// Returns one of the case's faults on a connection, for a cue to inject.
+    pub(super) fn arm_break(&mut self, id: u32) -> Option<ConnectionFault> {
+        let (node, ServiceFault { effect, .. }) = faults::find(self.case.as_ref()?, id)?;
+        let Effect::Break { phase, nth, breakage } = effect else { return None };
+        let (kind, ends) = (effect.kind(), (self.kernel_id(node), None));
+        self.service.started.insert(id, Started { kind, is_scripted: false, has_hit: false });
+        Some(ConnectionFault { id, ends, hits_test: false, phase, nth, breakage })
     }
 
     /// Arms the early crashes of a machine that is starting for the first time.

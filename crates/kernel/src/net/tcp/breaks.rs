@@ -50,6 +50,12 @@ impl Kernel {
         sockets
     }
 
+    /// Returns the number of connections that programs have opened, and not closed.
+    pub(crate) fn held_connections(&self) -> usize {
+        let held = self.net.tcp.iter().filter(|socket| socket.common.file.is_some());
+        held.filter(|socket| socket.flow.is_some_and(|flow| flow.initiator)).count()
+    }
+
     /// Returns whether a fault has reset or closed a segment's connection.
     pub(in crate::net) fn is_broken(&self, segment: &Segment) -> bool {
         self.net
@@ -106,10 +112,12 @@ impl Kernel {
             Phase::Reply { .. } => !is_request,
             Phase::Accepted | Phase::Open => false,
         };
-        let Some(fault) = self.take_connection_fault(id, is_it) else { return };
-        let Phase::Reply { bytes } = fault.phase else {
+        let counted = self.take_connection_fault(id, is_it);
+        let Some(fault) = self.triggers.at_send.take().or(counted) else { return };
+        if is_request {
             return self.break_connection(id, &fault, " before a request arrives");
-        };
+        }
+        let bytes = if let Phase::Reply { bytes } = fault.phase { bytes } else { 0 };
         // Only bytes that would leave at once can be the last to arrive.
         let socket = &mut self.net.tcp[id];
         let room = socket.sender.window_end.saturating_sub(socket.sender.next) as usize;

@@ -5,7 +5,7 @@ use super::control::{self, Writer};
 use super::{Open, netlink, with_socket};
 use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
 use crate::id::FileId;
-use crate::log::{leading_words, preview_message};
+use crate::log::{leading_words, preview_frames};
 use crate::memory::{Addr, Buffers, Plain, Timespec, plain};
 use crate::net::options::{DEFAULT_BUFFER, Opt};
 use crate::net::{Address, Ancillary, Read, Socket};
@@ -99,7 +99,8 @@ fn fast_open(call: &mut Call<'_>, open: Open, to: &Address, wait: Wait) -> SysRe
 
 /// Describes a send for the label of its effect: its first words, and its destination.
 fn send_label(call: &Call<'_>, open: Open, payload: Payload<'_>, to: Option<&Address>) -> String {
-    let words = leading_words(&call.masked(preview_message(&payload.take(64).unwrap_or_default())));
+    let (start, config) = (payload.take(64).unwrap_or_default(), &call.kernel.config);
+    let words = leading_words(&call.masked(preview_frames(&start, config.labels_have_lengths)));
     // A word by itself is masked even if it is only a short piece of a secret.
     let words: Vec<_> = words.split(' ').map(|word| call.masked(word.to_owned())).collect();
     let words = words.join(" ");

@@ -4,7 +4,7 @@ use super::{Anchor, Effect, Event, Timeline};
 use crate::options::ClientKind;
 use crate::scenario::config::Settings;
 use crate::scenario::starts::is_wrong_clock;
-use crate::scenario::{Service, ServiceCase, anchors, starts};
+use crate::scenario::{Service, ServiceCase, anchors, faults, starts};
 use std::cmp::Reverse;
 use std::time::Duration;
 use world::parts::{STOPPING, nanos};
@@ -14,6 +14,9 @@ use world::{Call, Edge, Fault, FaultKind, Origin, Place};
 const HOLD: Duration = Duration::from_millis(5);
 /// Its length on a machine that may be paused.
 const LONG_HOLD: Duration = Duration::from_millis(50);
+
+/// The most messages at which one fault on a connection is tried.
+const MAX_SENDS: usize = 4;
 
 /// A call that a client takes this late has waited for something, in nanoseconds.
 const LATE: u64 = 1_000_000;
@@ -136,6 +139,36 @@ fn of_fault(case: &ServiceCase, fault: &Fault, run: &Timeline, fit: Fit) -> Opti
         }
         Place::At(_) | Place::Message(_) | Place::Call(_) => None,
     }
+}
+
+/// Returns variants of a case in which a fault on a connection has an anchor, the likeliest first:
+/// at the nearest messages of its machine, or else at its old time after the previous one.
+pub(in crate::scenario) fn anchored_breaks(
+    case: &ServiceCase,
+    id: u32,
+    run: &Timeline,
+) -> Vec<ServiceCase> {
+    let (part, fault) = (Origin::Fault(id), faults::find(case, id));
+    let fault = fault.filter(|(_, it)| matches!(it.effect, faults::Effect::Break { .. }));
+    let old = anchors::find(case, part);
+    let at = run.time(part).or_else(|| run.time(old?.since));
+    let Some(((victim, _), at)) = fault.zip(at) else { return Vec::new() };
+    let inbound = format!(" to {}", run.host(victim));
+    let mut sends: Vec<_> = run.effects(Origin::Boot(0), nanos(case.heal_at)).collect();
+    sends.retain(|it| {
+        it.label.starts_with("send") && (it.node == victim || it.label.ends_with(&inbound))
+    });
+    let previous = sends.iter().rfind(|it| it.at < at).map(|it| (*it, Edge::After, at - it.at));
+    sends.sort_by_key(|it| it.at.abs_diff(at));
+    let with = |(effect, edge, delay): (&Effect, Edge, u64)| {
+        let (since, delay) = (origin_of(case, effect, run)?, Duration::from_nanos(delay));
+        let event = Some(run.event(since, effect, edge));
+        let new = Anchor { places: Some(part), since, has_ended: false, delay, event };
+        let others = anchors::of(case).filter(|it| Some(*it) != old).cloned();
+        Some(anchors::with(case, others.chain([new])))
+    };
+    let nearest = sends.into_iter().take(MAX_SENDS).map(|it| (it, Edge::During, 0));
+    nearest.chain(previous).filter_map(with).collect()
 }
 
 /// Makes a call wait for the last of these before it: another call's start or end, a fault, or a

@@ -4,6 +4,7 @@
 //! the shrinker removes. "After the server's first reply since call 1" does not.
 //!
 //! - An anchored fault ignores its own place, which only records when it last struck.
+//! - A fault on a connection that is anchored *during* a send breaks the connection of that send.
 //! - An anchored call starts at its own time, or at its anchor's if that is later, up to a limit.
 //! - An anchor whose call or fault is no longer in the case has no effect.
 
@@ -12,13 +13,13 @@ mod drift;
 mod neighbors;
 mod timeline;
 
-pub(super) use derive::{Fit, anchored, holds, isolated, paced};
+pub(super) use derive::{Fit, anchored, anchored_breaks, holds, isolated, paced};
 pub(crate) use drift::{lost_anchors, witnesses};
 pub(super) use neighbors::neighbors;
 pub(super) use timeline::Timeline;
 pub(crate) use timeline::{Effect, Insight};
 
-use super::{ServiceCase, config, starts};
+use super::{ServiceCase, config, faults, starts};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::time::Duration;
@@ -73,7 +74,9 @@ impl Anchor {
         let call = |id| case.calls.iter().position(|call| call.id == id);
         let has = |origin| match origin {
             Origin::Call(id) => call(id).is_some() || id > FIRST_SCRIPTED,
-            Origin::Fault(id) => case.faults.iter().any(|fault| fault.id == id),
+            Origin::Fault(id) => {
+                case.faults.iter().any(|it| it.id == id) || faults::find(case, id).is_some()
+            }
             // A shared start does not know its case yet.
             Origin::Boot(_) => starts::of(case).is_none(),
             Origin::Heal => false,

@@ -3,11 +3,11 @@
 
 use super::derive::hold;
 use super::{Anchor, Effect, Timeline};
-use crate::scenario::faults::Effect as FaultEffect;
+use crate::scenario::faults::{self, Effect as FaultEffect, ServiceFault};
 use crate::scenario::starts::is_wrong_clock;
 use crate::scenario::{Config, Service, ServiceCase, anchors, timing};
 use std::time::Duration;
-use world::parts::nanos;
+use world::parts::{Phase, nanos};
 use world::{Edge, Origin, Place};
 
 /// A variant, with a description of its change.
@@ -29,6 +29,13 @@ pub(in crate::scenario) fn neighbors(
 ) -> Vec<Neighbor> {
     let mut lists = vec![Vec::from_iter(postponed(case, run))];
     lists.extend((0..case.faults.len()).map(|index| moved_faults(case, index, run)));
+    for (node, fault) in faults::all(&case.nodes) {
+        let moved = anchors::anchored_breaks(case, fault.id, run).into_iter();
+        lists.push(
+            moved.map(|it| (format!("fault {} hits another message", fault.id), it)).collect(),
+        );
+        lists.push(counted_breaks(case, node.index(), fault));
+    }
     lists.extend([
         service_faults(case),
         preemptions(case, run, service),
@@ -124,15 +131,40 @@ fn moved_anchors(case: &ServiceCase, anchor: &Anchor, run: &Timeline) -> Vec<Nei
     all
 }
 
+/// Moves a fault on a connection to each of the next replies and requests. Its own run lacks the
+/// messages that it has prevented, so they are known only by their counts.
+fn counted_breaks(case: &ServiceCase, node: usize, old: ServiceFault) -> Vec<Neighbor> {
+    let FaultEffect::Break { phase, breakage, .. } = old.effect else { return Vec::new() };
+    let others = anchors::of(case).filter(|it| it.places != Some(Origin::Fault(old.id)));
+    let case = anchors::with(case, others.cloned());
+    let reply = if let Phase::Reply { .. } = phase { phase } else { Phase::Reply { bytes: 0 } };
+    let mut phases = [("reply", reply), ("request", Phase::Request)];
+    phases.sort_by_key(|(_, other)| *other != phase);
+    let vary = |((name, phase), nth)| {
+        let mut case = case.clone();
+        let fault = case.nodes[node].faults.iter_mut().find(|it| it.id == old.id)?;
+        fault.effect = FaultEffect::Break { phase, nth, breakage };
+        Some((format!("fault {} moves to {name} {nth}", old.id), case))
+    };
+    phases.into_iter().flat_map(|it| (1..=4).map(move |nth| (it, nth))).filter_map(vary).collect()
+}
+
 fn service_faults(case: &ServiceCase) -> Vec<Neighbor> {
     let mut all = Vec::new();
     for (count, millis) in COUNTS.into_iter().zip(MILLISECONDS) {
         for (node, config) in case.nodes.iter().enumerate() {
             for index in 0..config.faults.len() {
+                if anchors::find(case, Origin::Fault(config.faults[index].id)).is_some() {
+                    continue;
+                }
                 let mut case = case.clone();
                 let fault = &mut case.nodes[node].faults[index];
                 let change = match &mut fault.effect {
-                    FaultEffect::Break { nth: nth @ 1.., .. }
+                    FaultEffect::Break {
+                        nth: nth @ 1..,
+                        phase: Phase::Accepted | Phase::Request | Phase::Reply { .. },
+                        ..
+                    }
                     | FaultEffect::EarlyCrash { change: nth @ 1.., .. } => {
                         *nth = nth.saturating_add_signed(count).max(1);
                         format!("{count:+} events")

@@ -136,6 +136,11 @@ pub(crate) fn all(nodes: &[Config]) -> Vec<(NodeId, ServiceFault)> {
     all
 }
 
+/// Returns the fault with an id, and its machine.
+pub(crate) fn find(case: &ServiceCase, id: u32) -> Option<(NodeId, ServiceFault)> {
+    all(&case.nodes).into_iter().find(|(_, fault)| fault.id == id)
+}
+
 /// Returns whether a machine crashes during its first start, which cases then cannot share.
 pub(super) fn has_early_crash(nodes: &[Config]) -> bool {
     all(nodes).iter().any(|(_, fault)| fault.effect.kind() == ServiceKind::EarlyCrash)

@@ -4,7 +4,7 @@ mod choices;
 mod quick;
 
 use super::anchors::{self, Anchor, Fit, Timeline};
-use super::{Service, ServiceCase, starts};
+use super::{Service, ServiceCase, faults, starts};
 use explorer::scenario::{Candidates, Pass};
 
 /// The most long preemptions to try in place of short ones.
@@ -42,6 +42,7 @@ pub(super) fn run(
             shrinker.hold_once();
             shrinker.anchor();
             shrinker.center_delays();
+            shrinker.anchor_breaks();
         }
     }
 }
@@ -92,6 +93,16 @@ impl Shrinker<'_> {
                 return;
             }
             tried.push(case);
+        }
+    }
+
+    /// Anchors the faults on connections.
+    fn anchor_breaks(&mut self) {
+        for (_, fault) in faults::all(&self.best.nodes) {
+            if anchors::find(&self.best, world::Origin::Fault(fault.id)).is_none() {
+                let variants = anchors::anchored_breaks(&self.best, fault.id, &self.timeline());
+                variants.into_iter().any(|case| self.offer(case));
+            }
         }
     }
 

@@ -100,6 +100,7 @@ impl Shrinker<'_> {
             // The removed part may have widened the time in which a fault causes the failure.
             self.center_delays();
         }
+        self.anchor_breaks();
         self.list_choices();
     }
 
