@@ -102,6 +102,29 @@ impl Check {
         })
     }
 
+    /// Returns whether the model has states in which a healthy system refuses a function.
+    pub fn may_refuse(&self, function: &str) -> bool {
+        let judge = self.against.model.or(self.against.checker);
+        let conditional: &[&str] = match judge.map_or("", |it| it.name) {
+            "cas-register" => &["cas"],
+            "queue" | "total-queue" => &["dequeue", "deq", "remove"],
+            "stack" => &["pop", "remove"],
+            "set" => &["remove"],
+            "bank" => &["transfer"],
+            name if name.ends_with("mutex") => &["acquire", "release"],
+            _ => &[],
+        };
+        conditional.contains(&function)
+    }
+
+    /// Returns whether the model requires a refusal of the last operation, which has this function.
+    /// In `text`, that operation succeeds. Only one without a result can be asked about that way.
+    pub fn must_refuse(&self, function: &str, text: &str) -> bool {
+        self.may_refuse(function)
+            && matches!(function, "cas" | "acquire" | "release")
+            && self.judge(text).is_ok_and(|it| it.verdict.is_violated())
+    }
+
     /// Checks a history under one reading of its keys.
     fn judge_once(&self, text: &str, pass: &Pass) -> Result<Judgement, Misread> {
         let (plan::Checked { assumptions, labels, .. }, finding) = match self.run(text, pass) {

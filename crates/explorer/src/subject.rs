@@ -188,6 +188,8 @@ pub trait Subject: Sync {
 /// The end of a test's report.
 #[derive(Clone, Debug, Default)]
 pub struct Summary {
+    /// What the listed faults did not reach. These lines come directly under the verdict.
+    pub gaps: Vec<String>,
     /// What the search covered, and what it did not.
     pub lines: Vec<String>,
     /// What no search of this subject covers. Only a verdict that holds needs these lines.

@@ -132,6 +132,7 @@ impl Conclusion<'_> {
     fn text(&self, verdict: &Verdict) -> Vec<String> {
         let Explored { report, replayed, unclaimed, caller, .. } = self.explored;
         let mut lines = self.headlines(verdict);
+        lines.extend(self.summary.gaps.iter().filter(|_| !verdict.is_violated()).cloned());
         lines.extend(self.failures());
         for case in
             replayed.iter().filter(|it| !self.failing_cases().any(|other| other.path == it.path))

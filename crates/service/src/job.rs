@@ -1,7 +1,7 @@
 //! A case as a fork server receives it, and that server's connection to the engine.
 
 use crate::options::Options;
-use crate::protocol::{Attempt, Course, Detail, Ran, Reply, Request, Snapshots};
+use crate::protocol::{Attempt, Course, Detail, Patience, Ran, Reply, Request, Snapshots};
 use crate::scenario::ServiceCase;
 use explorer::Outcome;
 use std::io;
@@ -67,11 +67,12 @@ impl Server {
 
 impl Job {
     fn new(case: ServiceCase, options: Options, request: &Request) -> Self {
-        let Request { course, attempt, detail, snapshots, .. } = *request;
+        let Request { course, detail, snapshots, .. } = *request;
+        let attempt = request.attempt.clone();
         // A long fault period needs more time, because more of the service's timers fire during it.
         // A scheduled case's length is not known yet. If it is too slow, it runs again as planned.
         let spans = match course {
-            _ if attempt == Attempt::Patient => MAX_DEADLINES.into(),
+            _ if attempt.patience != Patience::None => MAX_DEADLINES.into(),
             Course::Scheduled(..) => 1,
             _ => case.heal_at.as_secs() / VIRTUAL_TIME_PER_DEADLINE.as_secs(),
         };

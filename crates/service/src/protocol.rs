@@ -1,6 +1,7 @@
 //! The messages between the engine and its fork servers.
 
 use crate::evidence::Evidence;
+use crate::evidence::recovery::{Controls, Observed};
 use crate::scenario::anchors::Insight;
 use crate::scenario::event::Payloads;
 use explorer::engine::{Brief, Disk, Scheduled};
@@ -48,14 +49,23 @@ pub(crate) enum Course {
     Branched(u64, u64),
 }
 
-/// Which of a case's runs this is. See [`recovery`](super::recovery).
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub(crate) enum Attempt {
-    First,
-    /// The case has no faults, and those of a script do nothing.
-    Control,
+/// Which of a case's runs this is. See `engine::recovery`.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Attempt {
+    /// The kinds of scripted faults that do nothing. In a control, these are all.
+    pub(crate) omitted: Faults,
+    pub(crate) patience: Patience,
+}
+
+/// What a run does for a system that has not recovered at once.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub(crate) enum Patience {
+    #[default]
+    None,
     /// The final command starts after the case's extra wait.
-    Patient,
+    Waits,
+    /// The recovery phase goes on until the system is as well as in these controls.
+    Repeats(Box<Controls>),
 }
 
 /// The snapshots that a run leaves for later ones. Such a run may also start from one.
@@ -72,6 +82,7 @@ pub(crate) enum Snapshots {
 pub(crate) struct Ran {
     pub(crate) outcome: Outcome,
     pub(crate) evidence: Evidence,
+    pub(crate) observed: Observed,
     pub(crate) record: Record,
     pub(crate) payloads: Payloads,
     pub(crate) insight: Insight,
@@ -94,6 +105,7 @@ impl From<Outcome> for Ran {
         Self {
             outcome,
             evidence,
+            observed: Observed::default(),
             record,
             payloads,
             insight,

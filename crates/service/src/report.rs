@@ -105,7 +105,15 @@ impl Campaign<'_> {
             lines.push(format!("  unchecked  {kind:?} succeeded in 0 of {attempts} attempts"));
         }
         for (fact, count) in &totals.facts {
-            if let Some(what) = fact.assumption() {
+            if let Fact::UnclearFailure(function) = fact {
+                lines
+                    .push(format!("  unchecked  {}", self.describe_unclear(function, count.cases)));
+            } else if *fact == Fact::UnaskedRecovery {
+                lines.push(format!(
+                    "  unchecked  recovery in {}: add a `final`, or read $TRIBUNAL_PLAN in the client",
+                    plural(count.cases as usize, "case")
+                ));
+            } else if let Some(what) = fact.assumption() {
                 let scope = match count.cases {
                     0 => "the setup".to_owned(),
                     cases => plural(cases as usize, "case"),
@@ -178,8 +186,9 @@ impl Campaign<'_> {
             match fact {
                 Fact::Unreachable(what) | Fact::Warning(what) => warnings.push(what.clone()),
                 Fact::SlowRecovery => warnings.push(format!(
-                    "recovery was slow {cases}: final got its answers only after an extra wait. \
-                     If that is expected, set `recovery_time` in [workload]"
+                    "recovery was slow {cases}: final got its answers only when it was repeated, \
+                     so they were not checked. Make it retry, because a pooled connection may be \
+                     dead, or set `recovery_time` in [workload]"
                 )),
                 Fact::KeepsExiting(name) => warnings.push(format!(
                     "{name} still exited with errors after the faults had ended, {cases}"

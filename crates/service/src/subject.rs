@@ -219,6 +219,7 @@ impl Subject for Trials<'_> {
         let unchecked = campaign.reasons().into_iter().filter(is_shown).find_map(|it| it.seed);
         let seed = totals.facts.get(&Fact::Undecided).map(|count| count.seed).or(unchecked);
         Summary {
+            gaps: Vec::new(),
             lines,
             limits: campaign.limits(),
             warnings,

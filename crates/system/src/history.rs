@@ -16,6 +16,8 @@ pub(crate) struct History {
     pub(crate) entries: Vec<Entry>,
     /// The number of processes that each client has had.
     processes: BTreeMap<u16, u32>,
+    /// The number of entries before the requests that only decide recovery.
+    sealed: Option<usize>,
 }
 
 #[derive(Clone)]
@@ -68,14 +70,27 @@ impl History {
         verdict
     }
 
-    /// Attaches the history to the run, and returns its text.
-    pub(crate) fn attach(&self, driver: &Driver, check: Option<&Check>) -> String {
+    /// Records that later entries only decide recovery.
+    pub(crate) fn seal(&mut self) {
+        self.sealed = Some(self.entries.len());
+    }
+
+    pub(crate) fn drop_added(&mut self) {
+        self.entries.truncate(self.sealed.unwrap_or(usize::MAX));
+    }
+
+    pub(crate) fn text(&self, driver: &Driver) -> String {
         let line = |Entry { fields, client, .. }: &Entry| {
             let mut fields = fields.clone();
             fields["label"] = driver.client_name(*client).into();
             json::text(&fields) + "\n"
         };
-        let text: String = self.entries.iter().map(line).collect();
+        self.entries.iter().map(line).collect()
+    }
+
+    /// Attaches the history to the run, and returns its text.
+    pub(crate) fn attach(&self, driver: &Driver, check: Option<&Check>) -> String {
+        let text = self.text(driver);
         if !text.is_empty() {
             driver.keep_history(check.map_or("", |check| &check.flags), &text);
         }

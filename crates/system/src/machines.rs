@@ -8,7 +8,7 @@ use explorer::Verdict;
 use explorer::output::describe_output;
 use futures_util::future::join_all;
 use node::NodeId;
-use service::driver::Driver;
+use service::driver::{Driver, LIMIT};
 use service::{Machine, Trial};
 use std::cell::Cell;
 use std::process::Command;
@@ -131,9 +131,13 @@ impl<'a> Machines<'a> {
         containers.for_each(|member| self.driver.flush(member.id));
     }
 
-    /// Waits until all are ready again.
-    pub(crate) async fn recover(&self) {
-        join_all(self.members.iter().map(|member| self.await_ready(member))).await;
+    /// Waits until all are ready again. With `must_stay`, also until none fails at each start.
+    pub(crate) async fn recover(&self, must_stay: bool) {
+        let is_judged = |it: &&Member<'_>| {
+            must_stay || !self.driver.has_recovery_phase() || !self.driver.keeps_exiting(it.id)
+        };
+        join_all(self.members.iter().filter(is_judged).map(|member| self.await_ready(member)))
+            .await;
     }
 
     fn command(&self, member: &Member<'_>, script: &str) -> Command {
@@ -276,7 +280,12 @@ impl<'a> Machines<'a> {
         self.probe(member, ready.get() != self.driver.incarnation(*id)).await;
         if self.driver.keeps_exiting(*id) {
             let works = until(|| !self.driver.keeps_exiting(*id));
-            self.driver.await_ready(*id, works, "it fails soon after each start").await;
+            if self.driver.has_recovery_phase() && ready.get() > 0 {
+                // That phase decides whether the faults are to blame.
+                timeout(LIMIT, works).await.ok();
+            } else {
+                self.driver.await_ready(*id, works, "it fails soon after each start").await;
+            }
         }
         ready.set(self.driver.incarnation(*id));
         self.driver.note_ready(*id);

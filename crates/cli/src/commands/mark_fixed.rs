@@ -32,7 +32,7 @@ fn mark(mut case: cases::Opened<'_>) -> Result<u8, Failure> {
         if refits {
             case.saved.text = case.cases.refit(&case.saved)?;
         }
-        let Checked { replay, tables, .. } = case.check(false, 0)?;
+        let Checked { replay, tables, unchecked, .. } = case.check(false, 0)?;
         let verdict = &replay.outcome.verdict;
         if !verdict.holds() {
             print_line(format!("  verdict  {verdict}"))?;
@@ -44,6 +44,11 @@ fn mark(mut case: cases::Opened<'_>) -> Result<u8, Failure> {
             }
             print_line(format!("  replay   {}", repros::command(&["replay"], &path)))?;
             return Ok(if verdict.is_violated() { exit::VIOLATED } else { exit::UNKNOWN });
+        }
+        if let Some(why) = unchecked {
+            print_line(format!("  refused  {} is unchanged, because {why}", path.display()))?;
+            print_line(format!("  replay   {}", repros::command(&["replay"], &path)))?;
+            return Ok(exit::UNKNOWN);
         }
         let marked = repro::mark_fixed(&case.saved.text, replay.outcome.digest, &tables);
         case.saved.text = marked.map_err(Failure::bad_input)?;

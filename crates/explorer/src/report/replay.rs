@@ -60,11 +60,21 @@ pub struct Checked {
     pub drift: Option<String>,
     /// The tables that a repro of the case's own run would end with.
     pub tables: String,
+    /// Why the case's pass shows nothing.
+    #[serde(default)]
+    pub unchecked: Option<String>,
 }
 
 impl From<Replay> for Checked {
     fn from(replay: Replay) -> Self {
-        Self { replay, tried: 0, neighbor: None, drift: None, tables: String::new() }
+        Self {
+            replay,
+            tried: 0,
+            neighbor: None,
+            drift: None,
+            tables: String::new(),
+            unchecked: None,
+        }
     }
 }
 
@@ -155,6 +165,7 @@ pub(crate) fn check(
         }
     }
     notes.extend(drifted.iter().map(|how| format!("  note     {how}")));
+    notes.extend(run.unchecked.iter().map(|why| format!("  unchecked  {why}")));
     let verdict = &run.outcome.verdict;
     if repro.status == Status::Fixed && verdict.is_violated() && repro.predates_engine() {
         let note = "the case was saved under an earlier simulated kernel, which may have hidden \
@@ -191,7 +202,14 @@ pub(crate) fn check(
         outcome: run.outcome,
         events: run.record.events,
     };
-    Ok(Checked { replay, tried, neighbor, drift: drifted, tables: context.to_text() })
+    Ok(Checked {
+        replay,
+        tried,
+        neighbor,
+        drift: drifted,
+        tables: context.to_text(),
+        unchecked: run.unchecked,
+    })
 }
 
 /// Runs a case's neighbors until one has the saved failure. Returns their number, and that one with

@@ -129,6 +129,8 @@ pub struct Traced {
     pub drift: Vec<String>,
     /// The event before each fault that is placed by a time or a count, by the fault's name.
     pub witnesses: BTreeMap<String, String>,
+    /// Why its pass shows nothing, if the engine knows that.
+    pub unchecked: Option<String>,
     /// The engine's own data, for its other methods and its scenario.
     pub data: Rc<dyn Any>,
 }
@@ -136,7 +138,7 @@ pub struct Traced {
 impl From<(Outcome, Record)> for Traced {
     fn from((outcome, record): (Outcome, Record)) -> Self {
         let (meanings, drift, witnesses) = Default::default();
-        Self { outcome, record, meanings, drift, witnesses, data: Rc::new(()) }
+        Self { outcome, record, meanings, drift, witnesses, unchecked: None, data: Rc::new(()) }
     }
 }
 

@@ -161,7 +161,7 @@ pub fn run_in_process(name: &str, body: Body<'_>, path: &Path) -> Result<Verdict
     execution::hide_outputs(outputs());
     let shown = Shown { echo: true, strace: None, disk: None };
     let (options, course, detail) = (options::current(), Course::Planned, Detail::Outcome);
-    let (case, attempt) = (saved.case, Attempt::First);
+    let (case, attempt) = (saved.case, Attempt::default());
     let job = Job { case, options, course, attempt, detail, deadline: None, snapshots: None };
     Ok(execution::run(&|shared| body(Trial::on(shared)), job, shown, None).outcome.verdict)
 }
@@ -176,7 +176,7 @@ impl Ran {
         let meanings = payloads.iter().filter_map(|(index, it)| Some((*index, it.meaning()?)));
         let (meanings, witnesses) = (meanings.collect(), BTreeMap::new());
         let data = Rc::new(RunData { payloads, insight });
-        Traced { outcome, record, meanings, drift, witnesses, data }
+        Traced { outcome, record, meanings, drift, witnesses, unchecked: None, data }
     }
 
     fn into_judged(self) -> Judged {
@@ -299,7 +299,7 @@ impl Engine for Processes {
     fn trace(&self, _: &dyn AnyScenario, case: &str, purpose: Purpose) -> Traced {
         let variant = || self.run_variant(case, Course::Planned, Detail::Data);
         let has_programs = self.has_programs.load(Ordering::Relaxed);
-        let mut run = match purpose {
+        let ran = match purpose {
             Purpose::Contrast if self.trusts_snapshots() => {
                 self.run_variant(case, Course::Planned, Detail::Sources)
             }
@@ -308,8 +308,9 @@ impl Engine for Processes {
             Purpose::Shrinking => self.recorded(case, Detail::Data, variant),
             Purpose::Comparing if has_programs => self.run_cold(case, Detail::Calls),
             Purpose::Comparing => self.run_cold(case, Detail::Sources),
-        }
-        .into_traced();
+        };
+        let unchecked = (purpose == Purpose::StoryWithLogs).then(|| self.why_vacuous(case, &ran));
+        let mut run = Traced { unchecked: unchecked.flatten(), ..ran.into_traced() };
         if matches!(purpose, Purpose::Story | Purpose::StoryWithLogs)
             && let Ok(case) = toml::from_str(case)
         {

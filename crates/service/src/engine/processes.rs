@@ -1,7 +1,7 @@
 //! Sends runs to fork servers. It decides which may use snapshots, and remembers recent results.
 
 use super::Limits;
-use crate::evidence::{Answers, Fact, Ledger};
+use crate::evidence::{Fact, Ledger};
 use crate::job::{MAX_DEADLINES, REPORT_TIME};
 use crate::options::Options;
 use crate::protocol::{Attempt, Course, Detail, Ran, Reply, Request, Shown, Snapshots};
@@ -93,8 +93,8 @@ pub(super) struct Memory {
     inputs: Option<(u64, BTreeMap<String, String>)>,
     /// The latest variant that has failed. The next ones will probably be similar.
     failing: Option<ServiceCase>,
-    /// The answers in each control run.
-    pub(super) controls: BTreeMap<u64, Answers>,
+    /// The runs without faults.
+    pub(super) controls: BTreeMap<u64, Ran>,
 }
 
 pub(super) fn hash(case: &str) -> u64 {
@@ -151,7 +151,7 @@ impl Processes {
     /// Returns the request for a cold run.
     pub(super) fn request(&self, case: &str, course: Course, detail: Detail) -> Request {
         let (case, deadline, shown) = (case.to_owned(), self.limits.deadline, Shown::default());
-        let attempt = Attempt::First;
+        let attempt = Attempt::default();
         Request { case, course, attempt, deadline, detail, snapshots: None, logs: false, shown }
     }
 
@@ -314,7 +314,7 @@ impl Processes {
             request.snapshots = None;
             let pool = if is_loud { &self.pools.loud } else { &self.pools.quiet };
             let ran = ask(pool, &request).unwrap_or_else(|why| Outcome::unknown(why).into());
-            if is_planned && !ran.inputs.is_empty() && request.attempt != Attempt::Control {
+            if is_planned && !ran.inputs.is_empty() && request.attempt.omitted.is_empty() {
                 self.memory().inputs = Some((hash(&request.case), ran.inputs.clone()));
             }
             ran

@@ -1,15 +1,12 @@
 //! Decides what one case has checked, from what happened in it.
 //!
-//! The run and the body only report [`Event`]s. Every rule about a single case is in [`judge`], and
-//! every rule about a whole campaign in [`rules`](super::rules).
+//! The run and the body only report [`Event`]s. The rules about a whole campaign are in
+//! [`rules`](super::rules).
 
-use super::{Check, Checker, Checks, Evidence, Fact, FinalOperation, Hit};
+use super::{Check, Checker, Checks, Evidence, Fact, Hit};
 use node::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 use world::parts::{AnyKind, STOPPING};
-
-/// A command that exits sooner after its last send has not waited for a reply.
-const MIN_TIMEOUT: u64 = 500_000_000;
 
 const FINAL_ASSERTION: Check = Check::Assertion(Some(Checker::Final));
 
@@ -71,8 +68,6 @@ pub enum Event {
     Attempt { by: Role, kind: Option<String> },
     /// An operation succeeds.
     Success { by: Role, kind: String },
-    /// An operation of the final command ends.
-    FinalOperation { operation: FinalOperation, is_answered: bool },
     /// The checker has judged a result that could have been wrong, of an operation at these times.
     Judged { start: u64, end: u64 },
     /// An `always` assertion is evaluated, in this incarnation of its machine.
@@ -81,6 +76,10 @@ pub enum Event {
     Exit(Role),
     /// All machines are ready again after the heal.
     Recovered,
+    /// The requests that only decide recovery begin. Their events are no evidence.
+    Added,
+    /// A repeat of the final command has got its answers, and no check objects to them.
+    Confirmed,
     /// The body or the checker says that it could check nothing, for this reason.
     Unchecked(String),
 }
@@ -100,13 +99,10 @@ struct Judge<'a> {
     start: Option<(u64, Parts)>,
     /// When each kind of fault was first injected.
     faults: BTreeMap<Hit, u64>,
-    /// The commands that have sent a packet, and those that have read a reply.
+    /// The commands that have sent a packet.
     senders: BTreeSet<Role>,
-    receivers: BTreeSet<Role>,
-    /// When each command has last sent data, if it has read nothing since.
-    waiting_since: BTreeMap<Role, u64>,
-    /// Whether the final command has waited in vain for its last reply.
-    has_given_up: bool,
+    /// Whether the requests that only decide recovery have begun.
+    is_added: bool,
     /// For each command: each time at which it learned something from the machines, with the
     /// latest time that it then knew about.
     knowledge: BTreeMap<Role, Vec<(u64, u64)>>,
@@ -140,6 +136,12 @@ impl Role {
 impl<'a> Judge<'a> {
     fn add(&mut self, now: u64, event: &'a Event) {
         match event {
+            Event::Confirmed if !self.parts().clients || self.known_to_clients().is_some() => {
+                self.evidence.facts.retain(|fact| !matches!(fact, Fact::Unchecked(_)));
+                self.check(Check::Recovery, now, now);
+            }
+            Event::Added | Event::Confirmed => self.is_added = true,
+            _ if self.is_added => {}
             Event::Start(parts) => self.start = Some((now, *parts)),
             Event::Fault { kind, groups, .. } => {
                 for group in groups.iter().cloned().map(Some).chain([None]) {
@@ -148,12 +150,8 @@ impl<'a> Judge<'a> {
                 self.evidence.last_fault = now;
             }
             Event::Request(by) => _ = self.senders.insert(*by),
-            Event::Sent(by) => _ = self.waiting_since.insert(*by, now),
-            Event::Reply { to, sent } => {
-                self.waiting_since.remove(to);
-                self.receivers.insert(*to);
-                self.learn(*to, now, Some(*sent));
-            }
+            Event::Sent(_) => {}
+            Event::Reply { to, sent } => self.learn(*to, now, Some(*sent)),
             Event::FileSeen { by, writer, written } => {
                 // A command's notes are no newer than what it knew when it wrote them.
                 let about = match *writer {
@@ -172,21 +170,12 @@ impl<'a> Judge<'a> {
             Event::Success { by, kind } => {
                 self.operations.entry((kind, by.is_client())).or_default().1 += 1;
             }
-            Event::FinalOperation { operation, is_answered } => {
-                let answers = &mut self.evidence.answers;
-                match answers.binary_search_by(|(other, _)| other.cmp(operation)) {
-                    Ok(index) => answers[index].1 |= is_answered,
-                    Err(index) => answers.insert(index, (operation.clone(), *is_answered)),
-                }
-            }
             Event::Judged { start, end } => self.check(Check::History, *start, *end),
             Event::Assertion { by: Actor::Machine(node), id, incarnation } => {
                 self.machine_asserts(now, (*node, id), *incarnation);
             }
             Event::Assertion { by: Actor::Command(by), .. } => self.command_asserts(now, *by),
             Event::Exit(by) => {
-                let sent = self.waiting_since.get(by).filter(|_| *by == Role::Final);
-                self.has_given_up |= sent.is_some_and(|sent| now - sent >= MIN_TIMEOUT);
                 if let Some(at) = self.basis(*by).filter(|_| !self.parts().checker) {
                     self.check(Check::Exit(by.checker()), at, at);
                 }
@@ -282,12 +271,6 @@ impl<'a> Judge<'a> {
         } else if self.results.is_empty() {
             self.evidence.facts.insert(Fact::Unchecked(self.why_unchecked().to_owned()));
         }
-        // A final command without a history is one operation.
-        if self.evidence.answers.is_empty() && self.senders.contains(&Role::Final) {
-            let is_answered = self.receivers.contains(&Role::Final) && !self.has_given_up;
-            let request = FinalOperation { function: "a request".to_owned(), key: None };
-            self.evidence.answers.push((request, is_answered));
-        }
         // The clients' counts come last, so that no other command's successes stand for theirs.
         let operations = self.operations.iter().map(|((kind, _), it)| ((*kind).to_owned(), *it));
         let faults = self.faults.iter().map(|(hit, at)| (hit.clone(), self.checks_after(hit, *at)));
@@ -323,7 +306,8 @@ impl<'a> Judge<'a> {
         let mut checks: Checks = later.map(|(check, _)| *check).collect();
         // An earlier assertion that holds does not make up for a history that ends too soon.
         if self.results.contains_key(&Check::History) {
-            checks.retain(|check| [Check::History, FINAL_ASSERTION].contains(check));
+            checks
+                .retain(|check| [Check::History, FINAL_ASSERTION, Check::Recovery].contains(check));
         }
         checks
     }

@@ -2,9 +2,10 @@
 //!
 //! A case in which nothing fails may still have checked nothing. So every run returns its
 //! [`Evidence`], which `judge` derives from the run's events. `rules` decides from the totals
-//! whether the campaign holds.
+//! whether the campaign holds, and `recovery` whether a system has recovered.
 
 pub(crate) mod judge;
+pub(crate) mod recovery;
 pub(crate) mod rules;
 pub(crate) mod strays;
 
@@ -12,7 +13,6 @@ use checkers::Verdict;
 use explorer::engine::Counted;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use world::Seed;
@@ -33,34 +33,21 @@ pub(crate) struct Evidence {
     pub(crate) faults_end: u64,
     /// When the last fault was injected.
     pub(crate) last_fault: u64,
-    pub(crate) answers: Answers,
 }
-
-/// An operation of a system's final command.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
-pub struct FinalOperation {
-    /// Its `f` in the history.
-    pub function: String,
-    /// Its key, as messages show it.
-    pub key: Option<String>,
-}
-
-impl fmt::Display for FinalOperation {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.key {
-            Some(key) => write!(f, "{} of {key}", self.function),
-            None => f.write_str(&self.function),
-        }
-    }
-}
-
-/// The operations of a final command, and whether each has got an answer.
-pub(crate) type Answers = Vec<(FinalOperation, bool)>;
 
 impl Evidence {
-    /// Iterates over the operations of the final command that got no answer.
-    pub(crate) fn unanswered(&self) -> impl Iterator<Item = &FinalOperation> {
-        self.answers.iter().filter(|(_, is_answered)| !is_answered).map(|(it, _)| it)
+    /// Says why the pass of a saved case shows nothing. A shrunk case often has no result to check
+    /// even in a system that works, so this also looks at its run without faults.
+    pub(crate) fn why_vacuous(&self, control: impl FnOnce() -> Self) -> Option<String> {
+        let why = self.facts.iter().find_map(|fact| match fact {
+            Fact::Unchecked(why) if self.checks.is_empty() => Some(why),
+            _ => None,
+        })?;
+        let is_unclear = |it: &Fact| matches!(it, Fact::UnclearFailure(_));
+        let Self { checks, operations, .. } = control();
+        let succeeds = !operations.is_empty() && operations.values().all(|it| it.1 > 0);
+        (checks.is_empty() && !succeeds || self.facts.iter().any(is_unclear))
+            .then(|| format!("the case checked nothing: {why}"))
     }
 }
 
@@ -76,7 +63,8 @@ pub(crate) enum Check {
     Assertion(Option<Checker>),
     /// A command of the workload has exited with 0, after a machine had answered.
     Exit(Checker),
-    /// The machines were ready again after the heal, in a test that asks nothing else of them.
+    /// The machines were ready again after the heal, in a test that asks nothing else of them. Or
+    /// they have answered only a repeat of the final command.
     Recovery,
 }
 
@@ -107,8 +95,12 @@ pub enum Fact {
     Assumed(String),
     /// This call is not simulated, and failed with this error.
     Unsimulated(String, String),
-    /// The final command got its answers only after an extra wait.
+    /// The final command got its answers only when it was repeated, or after an extra wait.
     SlowRecovery,
+    /// An operation with this function failed, and nothing shows whether that is a refusal.
+    UnclearFailure(String),
+    /// No result shows that the system has recovered, and no command could ask it.
+    UnaskedRecovery,
     /// This machine's program kept failing and restarting after the heal.
     KeepsExiting(String),
     /// The checker skipped the results of this kind of operation.
@@ -196,11 +188,12 @@ impl Fact {
             | StrayWrite(text)
             | Unreachable(text)
             | KeepsExiting(text)
+            | UnclearFailure(text)
             | Duplicated(text)
             | Warning(text) => Some(text),
             SlowRecovery | UnjudgedHistory | Effect | ScriptedFault | Unanswered | IoError
             | DiskWrite | Traffic | Program | Closure | Ignored | Undecided | Drawn(_) | Hit(_)
-            | Available => None,
+            | Available | UnaskedRecovery => None,
         }
     }
 }

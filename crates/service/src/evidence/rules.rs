@@ -3,6 +3,7 @@
 //! These rules judge only whole campaigns. A replay, a shrunk case and a saved case keep their own
 //! verdicts.
 
+use super::recovery::MARK_ADVICE;
 use super::{Check, Count, Fact, Hit, Totals};
 use crate::evidence::strays::stray_warning;
 use crate::options::{ClientKind, Options};
@@ -65,6 +66,7 @@ impl Campaign<'_> {
     /// Returns every reason why the campaign does not hold, the most basic first.
     pub(crate) fn reasons(&self) -> Vec<Reason> {
         let mut reasons = Vec::from_iter(self.unjudged());
+        reasons.extend(self.unclear_failures());
         reasons.extend(self.nothing_checked());
         reasons.extend(self.idle_checker());
         reasons.extend(self.failed_operations());
@@ -104,6 +106,24 @@ impl Campaign<'_> {
             };
             self.unless_intended(name, *seed, text)
         })
+    }
+
+    /// Returns a reason if most cases end with a failure that may or may not be a refusal.
+    fn unclear_failures(&self) -> Option<Reason> {
+        self.totals.facts.iter().find_map(|(fact, count)| {
+            let Fact::UnclearFailure(function) = fact else { return None };
+            let text = self.describe_unclear(function, count.cases);
+            self.unless_intended(function, count.seed, text)
+                .filter(|_| self.is_most(count.cases, self.report.cases))
+        })
+    }
+
+    pub(crate) fn describe_unclear(&self, function: &str, cases: u64) -> String {
+        format!(
+            "in {cases} of {} cases {function:?} failed, and the runs without faults do not show \
+             whether that is a refusal or no recovery. {MARK_ADVICE}",
+            self.report.cases
+        )
     }
 
     /// Returns a reason if no case checked anything.
@@ -186,16 +206,18 @@ impl Campaign<'_> {
         reasons
     }
 
-    /// Returns the unchecked cases and the number of all, if the former are a clear majority: one
-    /// standard deviation above half. A script does the same in each case, so few are enough if all
-    /// agree.
+    /// Returns the unchecked cases and the number of all, if the former are a clear majority.
     fn mostly_unchecked(&self, hit: &Option<Hit>) -> Option<(Count, u64)> {
-        let (unchecked, all) = self.totals.unchecked(hit)?;
+        self.totals.unchecked(hit).filter(|(unchecked, all)| self.is_most(unchecked.cases, *all))
+    }
+
+    /// Returns whether some cases are one standard deviation above half of all. A script does the
+    /// same in each case, so few are enough if all agree.
+    fn is_most(&self, cases: u64, all: u64) -> bool {
         let is_scripted =
             self.options.client_kind.is_system() && self.totals.has(&Fact::ScriptedFault);
-        let is_always = is_scripted && unchecked.cases == self.report.cases;
-        let is_usual = all >= MIN_CASES && 2 * unchecked.cases > all + all.isqrt();
-        (is_always || is_usual).then_some((unchecked, all))
+        is_scripted && cases == self.report.cases
+            || all >= MIN_CASES && 2 * cases > all + all.isqrt()
     }
 
     /// Returns a reason if disk faults could not hit any of the service's files.

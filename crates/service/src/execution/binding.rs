@@ -12,7 +12,7 @@ use super::scheduler::Draft;
 use super::state::{SharedRun, State};
 use crate::job::Job;
 use crate::protocol::Snapshots;
-use crate::protocol::{Attempt, Course};
+use crate::protocol::{Attempt, Course, Patience};
 use crate::scenario::anchors::{self, Anchor};
 use crate::scenario::timing::recovery_time;
 use crate::scenario::{ServiceCase, faults, starts};
@@ -21,7 +21,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use world::parts::{Act, Links, nanos};
-use world::{Fault, Origin, Place};
+use world::{Fault, Faults, Origin, Place};
 
 /// A job, with the draft that the scheduler needs for it.
 #[derive(Clone)]
@@ -77,8 +77,8 @@ pub(super) struct Binding {
     /// The limit and the numbers of operations that client programs have been told.
     quotas: Option<(u16, Vec<u16>)>,
     /// What the body has been told about its [`Attempt`].
-    is_control: Option<bool>,
-    is_patient: Option<bool>,
+    omitted: Option<Faults>,
+    patience: Option<Patience>,
     /// The draft for a scheduler that has not started yet.
     pub(super) draft: Option<Draft>,
     /// Whether the case has chosen the writes that a power loss discards.
@@ -147,22 +147,19 @@ impl State {
         self.binding.quotas.insert((most, quotas)).1.clone()
     }
 
-    fn is_attempt(&self, attempt: Attempt) -> bool {
-        self.binding.order.as_ref().is_some_and(|order| order.lock().job.attempt == attempt)
+    fn attempt(&self) -> Attempt {
+        self.binding.order.as_ref().map(|it| it.lock().job.attempt.clone()).unwrap_or_default()
     }
 
-    /// Returns whether this is the case's control run.
-    pub(super) fn is_control(&mut self) -> bool {
-        let is_control = self.is_attempt(Attempt::Control);
-        *self.binding.is_control.insert(is_control)
+    /// Returns [`Attempt::omitted`].
+    pub(super) fn omitted(&mut self) -> Faults {
+        let omitted = self.attempt().omitted;
+        *self.binding.omitted.insert(omitted)
     }
 
-    /// Returns how much longer than usual this run waits before its final command.
-    pub(super) fn extra_wait(&mut self) -> Duration {
-        let is_patient = self.is_attempt(Attempt::Patient);
-        self.binding.is_patient = Some(is_patient);
-        let wait = self.settings().extra_wait_s.map(|it| Duration::from_secs(it.into()));
-        wait.filter(|_| is_patient).unwrap_or_default()
+    pub(super) fn patience(&mut self) -> Patience {
+        let patience = self.attempt().patience;
+        self.binding.patience.insert(patience).clone()
     }
 
     /// Returns whether the start is over, so that the case is bound or is about to be.
@@ -199,10 +196,9 @@ impl State {
         if self.binding.quotas.as_ref().is_some_and(|(most, told)| order.quotas(*most) != *told) {
             return false;
         }
-        let differs =
-            |told: Option<bool>, it| told.is_some_and(|is| is != (order.job.attempt == it));
-        if differs(self.binding.is_control, Attempt::Control)
-            || differs(self.binding.is_patient, Attempt::Patient)
+        let Attempt { omitted, patience } = &order.job.attempt;
+        if self.binding.omitted.is_some_and(|told| told != *omitted)
+            || self.binding.patience.as_ref().is_some_and(|told| told != patience)
         {
             return false;
         }

@@ -308,8 +308,7 @@ impl SharedRun {
         let node = state.client(call.client);
         let about = (call.id, text.clone());
         state.note(kind, node, Some(Origin::Call(call.id)), &about, || text);
-        let has_failed = kind != EventKind::Ok && !state.driven.refused.remove(&call.id);
-        state.check_availability(node, call.id, has_failed.then_some(&about.1));
+        state.check_availability(node, call.id, (kind != EventKind::Ok).then_some(&about.1));
         state.clients.record(call, process, number, what);
         state.reach(Origin::Call(call.id), true);
         next

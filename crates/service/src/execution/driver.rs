@@ -3,8 +3,9 @@
 
 pub use super::images::{Image, find_image, load_image};
 pub use super::proxy::{CallFault, Sent};
+pub use crate::evidence::Fact;
 pub use crate::evidence::judge::{Actor, Event, Parts, Role};
-pub use crate::evidence::{Fact, FinalOperation};
+pub use crate::evidence::recovery::{Asked, LIMIT, Response, WELL};
 pub use crate::kinds::LATENCY;
 pub use kernel::{DEFAULT_PATH, check_error_name, set_project_root};
 
@@ -47,7 +48,7 @@ pub(super) struct Driven {
     pub(super) supervised: BTreeMap<NodeId, Option<Vec<i32>>>,
     /// Those of them that must not exit with status 0.
     pub(super) never_succeed: BTreeSet<NodeId>,
-    /// While exits are watched, the machines that have failed.
+    /// While a case without a recovery phase watches exits, the machines that have failed.
     pub(super) watched: Option<BTreeSet<NodeId>>,
     /// How long the clients have taken in the first run.
     pub(super) calm_length: Duration,
@@ -67,8 +68,6 @@ pub(super) struct Driven {
     pub(super) history: Option<String>,
     /// The calls that a history's checker has cited.
     pub(super) cited: Vec<u32>,
-    /// The calls whose failure is an answer, such as a refused compare-and-set.
-    pub(super) refused: BTreeSet<u32>,
     /// Whether the clients do nothing, because the test has only a script.
     pub(super) hides_clients: bool,
     /// The container in which all commands of the workload run.
@@ -219,9 +218,12 @@ impl Driver {
     pub fn violate(&self, verdict: Verdict) {
         let mut state = self.0.state();
         // A script may check that its faults have an effect.
-        let is_control = state.is_control();
+        let lacks_faults = !state.omitted().is_empty();
         match state.case {
-            Some(_) if is_control => {}
+            Some(_) if state.recovery.counted.is_some() => {
+                state.recovery.observed.has_objection = true
+            }
+            Some(_) if lacks_faults => {}
             Some(_) => state.found(verdict),
             None => state.driven.failures.extend(verdict.anomaly().cloned()),
         }
@@ -229,7 +231,9 @@ impl Driver {
 
     /// Adds to the case's evidence.
     pub fn add_fact(&self, fact: Fact) {
-        self.0.add_fact(fact);
+        if !self.is_added() {
+            self.0.add_fact(fact);
+        }
     }
 
     /// Reports something that has happened at a time.
@@ -255,16 +259,10 @@ impl Driver {
         self.0.state().actor(node, kernel::now())
     }
 
-    /// Returns whether a command has read a machine's reply since this time.
-    pub fn has_reply(&self, command: Role, since: Duration) -> bool {
-        self.observe_commands();
-        self.0.state().collector.has_contact(command, nanos(since), true)
-    }
-
     /// Returns whether a command has used the network since this time.
     pub fn has_contact(&self, command: Role, since: Duration) -> bool {
         self.observe_commands();
-        self.0.state().collector.has_contact(command, nanos(since), false)
+        self.0.state().collector.has_contact(command, nanos(since))
     }
 
     /// Attaches a history to the run, with the flags that check it.
@@ -284,7 +282,9 @@ impl Driver {
 
     /// Counts a mark.
     pub fn mark(&self, label: String) {
-        *self.0.state().marks.entry(label).or_default() += 1;
+        if !self.is_added() {
+            *self.0.state().marks.entry(label).or_default() += 1;
+        }
     }
 
     /// Adds a line to the story.
@@ -339,6 +339,11 @@ impl Driver {
         let request = self.read_from(client, PLAN).await;
         self.0.state().driven.reads_plan |= client.is_some();
         request
+    }
+
+    /// Returns whether a client has read the plan.
+    pub fn reads_plan(&self) -> bool {
+        self.0.state().driven.reads_plan
     }
 
     /// Adds the line for a call of a client that has no history to the story.
@@ -462,17 +467,6 @@ impl Driver {
         self.0.await_recovery(!has_loaded).await;
     }
 
-    /// Returns whether this run shows what the case does without any faults, even scripted ones.
-    pub fn is_control(&self) -> bool {
-        self.0.state().is_control()
-    }
-
-    /// Gives the machines this time to recover, and the case's extra wait if this run has that.
-    pub async fn allow_recovery(&self, time: Duration) {
-        let extra = self.0.state().extra_wait();
-        self.0.recover_until(kernel::now() + nanos(time + extra)).await;
-    }
-
     /// Lets the machines idle, and returns for how long they could do so within [`IDLE_CALLS`].
     async fn idle_limit(&self) -> Duration {
         const SAMPLE: Duration = Duration::from_secs(2);
@@ -523,11 +517,6 @@ impl Driver {
         let client = client.unwrap_or_else(|| self.0.state().clients.count());
         let call = Call { id, at: Duration::ZERO, client, to: NodeId(0), op: Data::Text(text) };
         Operation { number: self.0.begin(&call, client.into(), &workload()), call, turn }
-    }
-
-    /// Records that an operation which is about to fail has got an answer.
-    pub fn note_refusal(&self, operation: &Operation) {
-        self.0.state().driven.refused.insert(operation.id());
     }
 
     /// Leaves the clients out of stories.

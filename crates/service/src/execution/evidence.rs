@@ -2,11 +2,12 @@
 
 use super::state::State;
 use crate::evidence::judge::{Actor, Event, Role, judge};
+use crate::evidence::recovery::Asked;
 use crate::evidence::{Evidence, Fact};
 use crate::options::ClientKind;
 use kernel::control;
 use node::NodeId;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use world::parts::{AnyKind, STOPPING};
 use world::{EventKind, FaultKind, Faults};
 
@@ -17,6 +18,8 @@ pub(super) struct Collector {
     events: Vec<(u64, Event)>,
     /// The commands that have run on the body's machine, each with its start.
     pub(super) own_commands: Vec<(u64, Role)>,
+    /// When each command has last read a reply, and whose.
+    pub(super) repliers: BTreeMap<Role, (u64, NodeId)>,
     /// The start of each operation, and its kind if that is known.
     operations: Vec<(u64, Option<String>)>,
     /// The number of times that a closure has started as a node.
@@ -69,13 +72,18 @@ impl Collector {
         self.respond(start, kernel::now());
     }
 
-    /// Returns whether a command has read a reply, or else sent a packet or seen a
-    /// machine's file, since this time.
-    pub(super) fn has_contact(&self, command: Role, since: u64, needs_reply: bool) -> bool {
+    /// Returns all that a command has sent since this time, as one operation.
+    pub(super) fn traffic(&self, command: Role, since: u64) -> Option<Asked> {
+        let events: Vec<_> = self.events.iter().filter(|(at, _)| *at >= since).collect();
+        Asked::of_traffic(&events, command, kernel::now())
+    }
+
+    /// Returns whether a command has used the network or seen a machine's file since this time.
+    pub(super) fn has_contact(&self, command: Role, since: u64) -> bool {
         self.events.iter().rev().take_while(|(at, _)| *at >= since).any(|(_, event)| match *event {
-            Event::Reply { to, .. } => to == command,
-            Event::Request(by) => by == command && !needs_reply,
-            Event::FileSeen { by, writer: Actor::Machine(_), .. } => by == command && !needs_reply,
+            Event::Reply { to: by, .. }
+            | Event::Request(by)
+            | Event::FileSeen { by, writer: Actor::Machine(_), .. } => by == command,
             _ => false,
         })
     }
@@ -143,6 +151,7 @@ impl State {
                 && it.message.bytes.start < read.message.bytes.end
         });
         if let Some(send) = send.filter(|it| it.address.from.index() < self.machines.len()) {
+            self.collector.repliers.insert(to, (read.at, send.address.from));
             self.collector.report(read.at, Event::Reply { to, sent: send.at });
         }
     }

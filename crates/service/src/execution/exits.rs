@@ -4,10 +4,12 @@ use super::machine::Code;
 use super::readiness::ready_timeout;
 use super::state::{SharedRun, State};
 use crate::evidence::Fact;
+use crate::evidence::recovery::LateExit;
 use checkers::{Anomaly, Verdict};
 use explorer::output::{cause, gist, quote};
 use kernel::control;
 use node::NodeId;
+use std::time::Duration;
 use world::EventKind;
 use world::parts::nanos;
 
@@ -96,10 +98,22 @@ impl SharedRun {
             return state.found(Verdict::violated("progress", "not ready", text));
         }
         let text = format!("exits: {why}");
+        if !is_listed && !state.has_faults() {
+            let (at, group) =
+                (Duration::from_nanos(kernel::now()), state.names[id.index()].0.clone());
+            state.recovery.exits.push(LateExit {
+                at,
+                name: name.clone(),
+                group,
+                status,
+                text: why,
+            });
+        }
         state.note(EventKind::Mark, id, None, &text, || text.clone());
         state.set_down(id);
         let is_late = may_exit && is_failure && !state.has_faults();
-        let exited = &mut state.machines[id.index()];
+        let (throttle, exited) = (state.recovery.throttle, &mut state.machines[id.index()]);
+        exited.watched_exits += u32::from(throttle.is_some());
         let was_stable = kernel::now() >= exited.started_at + STABLE_TIME;
         exited.has_failed = may_exit && is_failure && !was_stable;
         exited.quick_failures = if exited.has_failed { exited.quick_failures + 1 } else { 0 };
@@ -109,7 +123,9 @@ impl SharedRun {
         // Each start costs real time, so a program that keeps failing is restarted less often.
         let failures =
             if may_exit { exited.quick_failures } else { exited.crash_loop.map_or(0, |it| it.1) };
-        let delay = RESTART_DELAY << (failures / 2).min(6);
+        // So is any that keeps exiting while it is only watched.
+        let watched = throttle.map_or(0, |it| (4 * exited.watched_exits / it).min(7));
+        let delay = RESTART_DELAY << (failures / 2).min(6).max(watched);
         if exited.late_failures == MANY_FAILURES {
             state.collector.add(Fact::KeepsExiting(name));
         }
@@ -141,7 +157,7 @@ impl SharedRun {
 
 impl State {
     /// Counts an exit. Returns a violation if the node has kept failing for as long as it may take
-    /// to get ready, although all faults have ended.
+    /// to get ready, although all faults have ended. A recovery phase decides that by itself.
     fn crash_loop(&mut self, node: NodeId, is_failure: bool, why: &str) -> Option<Verdict> {
         let (name, now, has_faults) = (self.name(node), kernel::now(), self.has_faults());
         let machine = &mut self.machines[node.index()];
@@ -152,7 +168,8 @@ impl State {
         let (since, count) = machine.crash_loop.get_or_insert((now, 0));
         *count += 1;
         let text = format!("{name} keeps exiting, {count} times since the faults ended: {why}");
-        let is_over = now - *since >= nanos(ready_timeout(&self.options));
+        let is_over = now - *since >= nanos(ready_timeout(&self.options))
+            && self.settings().watch_s.is_none();
         is_over.then(|| Verdict::violated("progress", "not ready", text))
     }
 

@@ -63,6 +63,8 @@ pub(super) struct Machine {
     pub(super) quick_failures: u32,
     /// The number of its processes that have failed since all faults ended.
     pub(super) late_failures: u32,
+    /// The number of its exits during the recovery phase's watch.
+    pub(super) watched_exits: u32,
     /// When its processes began to fail soon after each start, without a fault, and how many have.
     pub(super) crash_loop: Option<(u64, u32)>,
     /// When its process should have recovered from its last restart, pause or disk fault.
@@ -214,6 +216,7 @@ impl State {
             has_failed: false,
             quick_failures: 0,
             late_failures: 0,
+            watched_exits: 0,
             crash_loop: None,
             ready_at: 0,
             startup_time: nanos(self.options.time_to_start()),

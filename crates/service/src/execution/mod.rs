@@ -17,6 +17,7 @@
 //! - `exits`: the end of a node's process
 //! - `jobs`: commands that run to their end
 //! - `driver`, `supervision`: the controls for a trial from a `tribunal.toml`
+//! - `recovery`: watches a system and asks it again after the heal
 //! - `setup`: disks that are prepared once for all cases
 //! - `readiness`: waits for a port, a command or a line of output
 //! - `scheduler`: chooses the calls and faults of a scheduled case while it runs
@@ -58,6 +59,7 @@ mod probes;
 mod programs;
 mod proxy;
 mod readiness;
+mod recovery;
 mod repeats;
 mod run;
 mod scheduler;

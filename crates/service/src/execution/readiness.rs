@@ -4,6 +4,7 @@ use super::jobs::show;
 use super::machine::Code;
 use super::script::Watcher;
 use super::state::SharedRun;
+use crate::evidence::recovery::LIMIT;
 use crate::options::Options;
 use checkers::Verdict;
 use explorer::output::{describe_output, quote};
@@ -104,7 +105,7 @@ impl SharedRun {
     /// `explain` returns.
     async fn await_within<T>(
         &self,
-        limit: Duration,
+        mut limit: Duration,
         node: NodeId,
         ready: impl Future<Output = T>,
         explain: impl FnOnce() -> String,
@@ -116,6 +117,9 @@ impl SharedRun {
         loop {
             let is_calm = {
                 let state = self.state();
+                if state.faults.healed && state.settings().watch_s.is_some() {
+                    limit = limit.max(LIMIT);
+                }
                 state.case.is_none() || state.faults.healed || state.is_starting
             };
             match timeout(limit, &mut ready).await {

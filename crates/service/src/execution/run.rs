@@ -216,6 +216,7 @@ fn run_unmasked(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>)
     Ran {
         outcome,
         evidence,
+        observed: std::mem::take(&mut state.recovery.observed),
         record,
         payloads,
         insight,
@@ -258,6 +259,7 @@ fn configure(
 /// Returns the outcome of a run whose body has ended with `verdict`.
 fn conclude(state: &mut State, verdict: Verdict, stacks: bool) -> Outcome {
     state.catch_up();
+    state.clients.operations = state.recovery.counted.unwrap_or(state.clients.operations);
     state.add_stray_writes();
     state.add_assumptions();
     state.trace.preemptions = control::preemptions();

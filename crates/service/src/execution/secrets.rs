@@ -4,7 +4,7 @@
 //! then a value may have been escaped, split into lines or packets, or cut off. So this looks for
 //! pieces of it, and compares texts without their escapes and whitespace.
 
-use crate::evidence::{Fact, FinalOperation};
+use crate::evidence::Fact;
 use crate::options::{self, Options};
 use crate::protocol::Ran;
 use checkers::{Anomaly, Verdict};
@@ -183,7 +183,10 @@ impl Secrets {
         *map = std::mem::take(map).into_iter().map(|(key, it)| (self.masked(key), it)).collect();
     }
 
-    pub(super) fn mask_run(&self, Ran { outcome, evidence, record, inputs, .. }: &mut Ran) {
+    pub(super) fn mask_run(
+        &self,
+        Ran { outcome, evidence, observed, record, inputs, .. }: &mut Ran,
+    ) {
         match &mut outcome.verdict {
             Verdict::Holds => {}
             Verdict::Unknown(why) => self.mask(why),
@@ -193,9 +196,8 @@ impl Secrets {
         outcome.marks.iter_mut().for_each(|(mark, _)| self.mask(mark.to_mut()));
         self.mask_facts(&mut evidence.facts);
         self.mask_keys(&mut evidence.operations);
-        for (FinalOperation { function, key }, _) in &mut evidence.answers {
-            key.iter_mut().chain([function]).for_each(|text| self.mask(text));
-        }
+        let exits = observed.exits.iter_mut().map(|exit| &mut exit.text);
+        exits.chain(observed.required.iter_mut().map(|it| &mut it.1)).for_each(|it| self.mask(it));
         self.mask_keys(inputs);
         for event in &mut record.events {
             let original = event.text.clone();

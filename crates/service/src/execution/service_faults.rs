@@ -3,6 +3,7 @@
 use super::agenda::Due;
 use super::state::{SharedRun, State, ip};
 use crate::evidence::Fact;
+use crate::evidence::recovery::{Asked, Response};
 use crate::scenario::anchors;
 use crate::scenario::event::EventData;
 use crate::scenario::faults::{self, Effect, ServiceFault};
@@ -320,17 +321,24 @@ impl State {
 
     /// Judges the end of an operation, if the test requires answers under all the faults so far.
     pub(super) fn check_availability(&mut self, client: NodeId, call: u32, failure: Option<&str>) {
-        let required = self.options.available_kinds();
+        let (required, asked) = (self.options.available_kinds(), self.recovery.ending.take());
+        let failure = failure.filter(|_| asked.iter().all(|it| it.response != Response::Answered));
         let Some(case) = self.case.as_ref().filter(|_| !required.is_empty()) else { return };
         let kinds = self.service.injected.and(self.faults.plan.effects()).and(case.network.fates());
         let is_disturbed = case.nodes.iter().any(|it| it.choices.slow)
             || self.collector.facts.contains(&Fact::IoError);
         // A test need not wait for its servers' first start.
         let is_starting = kinds.is_empty() && self.clients.operations.1 == 0;
-        if is_disturbed || is_starting || !kinds.without(required).is_empty() {
+        if is_disturbed
+            || is_starting
+            || self.recovery.counted.is_some()
+            || !kinds.without(required).is_empty()
+        {
             return;
         }
-        self.collector.facts.extend((!kinds.is_empty()).then_some(Fact::Available));
+        self.collector
+            .facts
+            .extend((!kinds.is_empty() && failure.is_none()).then_some(Fact::Available));
         if let Some(why) = failure {
             let (kinds, required) = (kinds.list(", "), required.list(","));
             let text = format!(
@@ -338,7 +346,10 @@ impl State {
                  the faults so far are: {kinds}\n  {why}",
                 self.name(client)
             );
-            self.found(Verdict::violated("availability", "failed operation", text));
+            match asked.filter(Asked::is_fail) {
+                Some(asked) => self.recovery.observed.required.push((asked, text)),
+                None => self.found(Verdict::violated("availability", "failed operation", text)),
+            }
         }
     }
 }

@@ -8,6 +8,7 @@ use super::clients::Clients;
 use super::driver::Driven;
 use super::evidence::Collector;
 use super::machine::Machine;
+use super::recovery::Recovery;
 use super::scheduler::Decisions;
 use super::script::Script;
 use super::service_faults::ServiceFaults;
@@ -74,6 +75,7 @@ pub(super) struct State {
     /// Whether the run has ended because of a mistake in the test.
     pub(super) is_refused: bool,
     pub(super) driven: Driven,
+    pub(super) recovery: Recovery,
     /// The disk to export, and its files once they are known.
     pub(super) export: Option<(Disk, Option<Image>)>,
     /// The tasks that wait for a change, each with its machine.
@@ -121,6 +123,7 @@ impl SharedRun {
             is_starting: case.and_then(starts::of).is_some() || options.client_kind.is_system(),
             is_refused: false,
             driven: Driven::default(),
+            recovery: Recovery::default(),
             export: None,
             waiting: Vec::new(),
         };

@@ -56,12 +56,6 @@ impl Driver {
         }
     }
 
-    /// Lets the machines run for a while. A machine that fails twice meanwhile fails the case.
-    pub async fn watch_exits(&self, time: Duration) {
-        self.0.state().driven.watched = Some(Default::default());
-        self.0.recover_until(kernel::now() + nanos(time)).await;
-    }
-
     /// Limits the generated faults on a machine's group.
     pub fn limit_faults(&self, node: NodeId, kinds: Faults) {
         self.0.limit_faults(node, kinds);

@@ -7,6 +7,7 @@
 use super::config::Settings;
 use super::timing::{length, moment, start};
 use super::{Service, ServiceCase, places, timing};
+use crate::evidence::recovery::{LIMIT, WELL};
 use crate::options::ClientKind;
 use node::{Rng, mix};
 use std::time::Duration;
@@ -19,8 +20,8 @@ const KEY: u64 = u64::from_be_bytes(*b"programs");
 const MIN_OUTAGE: Duration = Duration::from_secs(10);
 const MAX_OUTAGE: Duration = Duration::from_secs(150);
 
-/// The time that a system gets to recover, besides the usual wait.
-const EXTRA_WAIT_S: u32 = 300;
+/// A watch that no restart calls for may cost this fraction of a long outage.
+const WATCH_DIVISOR: u32 = 20;
 
 /// One in this many cases has a slow machine.
 const SLOW_ONE_IN: u64 = 6;
@@ -48,7 +49,9 @@ pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
     let lasting = case.faults.clone();
     places::draw(case, true);
     add_late_faults(case, late, service, rng);
-    Settings::update(&mut case.nodes, |it| it.extra_wait_s = has_final.then_some(EXTRA_WAIT_S));
+    let times =
+        [LIMIT, WELL.min(service.idle_limit / WATCH_DIVISOR)].map(|it| Some(it.as_secs() as u32));
+    Settings::update(&mut case.nodes, |it| [it.extra_wait_s, it.watch_s] = times);
     if options.fault_period.is_none() && rng.below(3) == 0 {
         add_long_outage(case, &lasting, service.idle_limit, rng);
     }

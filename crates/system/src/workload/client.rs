@@ -1,7 +1,7 @@
 //! Follows one client program, and records its operations.
 
 use super::turns::Turns;
-use super::{HISTORY, Run, answers, name_of};
+use super::{HISTORY, Run, name_of};
 use crate::history::Entry;
 use crate::json;
 use explorer::output::one_line;
@@ -90,7 +90,7 @@ impl<'a> Client<'a> {
             () = turns.crash() => None,
         };
         for open in std::mem::take(&mut self.open).into_values() {
-            self.report_final(&open.fields, false);
+            run.note_response(self.role, &open.fields, open.start, &Value::Null);
             driver.end(open.operation, Err(Failure::Info("the client has exited".into())));
         }
         if let Some(whole) = whole {
@@ -137,6 +137,7 @@ impl<'a> Client<'a> {
                     call,
                     source,
                 }),
+                Err(_) if self.run.driver.is_added() => {}
                 Err(why) => {
                     self.run
                         .driver
@@ -205,14 +206,6 @@ impl<'a> Client<'a> {
         self.open.insert(process, Open { operation, line, fields, start });
     }
 
-    /// Reports the end of the operation with this invocation, if it is the final command's.
-    fn report_final(&self, fields: &Value, is_answered: bool) {
-        if self.role == Role::Final {
-            let operation = answers::operation(fields);
-            self.run.driver.report(Event::FinalOperation { operation, is_answered });
-        }
-    }
-
     fn complete(&self, open: Open, kind: &str, fields: &mut Value) -> Result<(), String> {
         for name in ["f", "key"] {
             if let (None, Some(value)) = (fields.get(name), open.fields.get(name)) {
@@ -223,22 +216,10 @@ impl<'a> Client<'a> {
         if kind == "ok" && open.fields["admin"] == true {
             driver.report(Event::Success { by: self.role, kind: json::word(&open.fields["f"]) });
         }
-        let is_refused = kind == "fail"
-            && answers::is_refusal(fields)
-            && driver.has_reply(self.role, open.start);
-        let is_judged = self.role == Role::Final && self.run.workload.check.is_some();
-        if is_refused
-            && is_judged
-            && answers::hides_loss(fields, &self.run.history.borrow().entries)
-        {
-            return Err("a key that was written is missing, but the checker ignores a \"fail\": \
-                        record a missing key as \"ok\" with the value null"
-                .into());
+        if !fields["refused"].is_null() && !fields["refused"].is_boolean() {
+            return Err(r#"expected true or false for "refused""#.into());
         }
-        self.report_final(&open.fields, kind == "ok" || is_refused);
-        if is_refused {
-            driver.note_refusal(&open.operation);
-        }
+        self.run.note_response(self.role, &open.fields, open.start, fields);
         let result = match kind {
             "ok" => Ok(fields
                 .get("value")

@@ -1,9 +1,9 @@
 //! The trial of machines and client programs.
 
-mod answers;
 mod client;
 mod http;
 mod proxy;
+mod recovery;
 mod script;
 pub(crate) mod template;
 mod turns;
@@ -16,10 +16,10 @@ use crate::shell;
 use client::Client;
 use explorer::output::{describe_output, did_not_load, error_line, gist};
 use explorer::{Anomaly, Verdict};
-use futures_util::future::{join_all, join3};
+use futures_util::future::{FutureExt as _, join_all, join3};
 use service::Trial;
-use service::driver::{Driver, Event, Fact, PLAN, Parts, Role};
-use std::cell::RefCell;
+use service::driver::{Driver, Event, Fact, LIMIT, PLAN, Parts, Role};
+use std::cell::{Cell, RefCell};
 use std::process::Command;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -28,9 +28,6 @@ use turns::Turns;
 pub(crate) const HISTORY: &str = "/dev/tribunal/history.jsonl";
 /// The file to which `fault` writes its arguments.
 pub(crate) const COMMANDS: &str = "/dev/tribunal/faults";
-
-/// How long a test without a workload watches its machines after they have recovered.
-const WATCH_TIME: Duration = Duration::from_secs(30);
 
 /// The state that the commands of one run share.
 struct Run<'a> {
@@ -44,6 +41,8 @@ struct Run<'a> {
     /// The entrypoint of the workload's image.
     entrypoint: Option<Command>,
     history: RefCell<History>,
+    /// A number that no line of the plan has had.
+    fresh_line: Cell<u32>,
 }
 
 /// Runs the body of the trial.
@@ -63,8 +62,19 @@ pub(crate) async fn run(
         driver.refuse("[workload] needs the key `run`: its image has no command".into()).await
     }
     let (history, template) = Default::default();
-    let run =
-        Run { file, workload, trial, driver, machines, assertions, template, entrypoint, history };
+    let fresh_line = Cell::new((workload.clients() * workload.operations(file)).into());
+    let run = Run {
+        file,
+        workload,
+        trial,
+        driver,
+        machines,
+        assertions,
+        template,
+        entrypoint,
+        history,
+        fresh_line,
+    };
     if let Some(name) = &workload.template {
         run.start_template(name.get_ref()).await;
     }
@@ -96,35 +106,44 @@ pub(crate) async fn run(
         quotas = faults => quotas,
         never = machines.watch_upgrades(), if has_upgrade => never,
     };
-    machines.recover().await;
-    driver.report(Event::Recovered);
-    if workload.r#final.is_some() || has_template {
-        driver.allow_recovery(workload.recovery_time.map(|it| it.0).unwrap_or_default()).await;
-    }
-    if workload.is_idle() && workload.r#final.is_none() {
-        driver.watch_exits(workload.recovery_time.map_or(WATCH_TIME, |it| it.0)).await;
-        machines.recover().await;
-    }
+    machines.recover(true).await;
+    let wait = workload.recovery_time.filter(|_| workload.r#final.is_some() || has_template);
+    driver.allow_recovery(wait.map(|it| it.0).unwrap_or_default()).await;
     if has_template {
         run.finish_template().await;
     }
-    if let Some(last) = &workload.r#final {
-        run.exec(Role::Final, Some(last.get_ref()), quotas.iter().sum()).await;
+    let (operations, began) = (quotas.iter().sum(), driver.now());
+    match &workload.r#final {
+        // It may wait forever for the work of clients that a control does not have.
+        Some(_) if operations == 0 && driver.is_control() => {
+            driver.round(Role::Final, run.ask(Role::Final, 0, LIMIT)).await
+        }
+        Some(last) => {
+            let command = run.exec(Role::Final, Some(last.get_ref()), operations);
+            driver.round(Role::Final, command.map(|()| true)).await;
+        }
+        None => {}
     }
     let history = run.history.borrow().clone();
-    match &workload.check {
+    let verdict = match &workload.check {
         _ if history.entries.is_empty() => Verdict::Holds,
         Some(check) => history.judge(driver, check).await,
         None => {
             driver.add_fact(Fact::UnjudgedHistory);
             Verdict::Holds
         }
+    };
+    let is_control = driver.is_control();
+    if is_control || verdict.holds() {
+        run.check_recovery(operations, driver.now() - began).await;
     }
+    if is_control { Verdict::Holds } else { verdict }
 }
 
 /// A failure can end the run before the history is checked.
 impl Drop for Run<'_> {
     fn drop(&mut self) {
+        self.history.get_mut().drop_added();
         self.history.get_mut().attach(self.driver, self.workload.check.as_ref());
     }
 }
@@ -217,14 +236,19 @@ impl Run<'_> {
         shell::with_variables(command, self.file, env, &self.driver.project(), true)
     }
 
-    /// Runs a command of the workload, and judges its exit status.
-    async fn exec(&self, role: Role, script: Option<&str>, operations: u16) {
+    /// Returns that command with the variables of its role.
+    fn command_of(&self, role: Role, script: Option<&str>, operations: u16) -> Command {
         let mut command = self.command(script);
         command.env("TRIBUNAL_HISTORY", HISTORY);
         command.env("TRIBUNAL_OPERATIONS", operations.to_string()).env("TRIBUNAL_PLAN", PLAN);
         let index = role.client().unwrap_or(self.workload.clients());
         command.env("TRIBUNAL_CLIENT", index.to_string());
+        command
+    }
 
+    /// Runs a command of the workload, and judges its exit status.
+    async fn exec(&self, role: Role, script: Option<&str>, operations: u16) {
+        let command = self.command_of(role, script, operations);
         let (driver, start) = (self.driver, self.driver.now());
         let turns = Turns::new(self, role, operations);
         let output = loop {

@@ -8,7 +8,7 @@ use node::{Rng, mix};
 use service::Machine;
 use service::driver::{Event, Role};
 use std::time::Duration;
-use world::parts::nanos;
+use world::parts::{AnyKind, nanos};
 
 /// The directory of the command.
 pub(super) const DIRECTORY: &str = "/dev/tribunal/bin";
@@ -30,6 +30,19 @@ const MAX_TIME: Duration = Duration::from_secs(20 * 366 * 24 * 60 * 60);
 fn time(text: &str) -> Result<Duration, String> {
     let time = humantime::parse_duration(text).ok().filter(|time| *time <= MAX_TIME);
     time.ok_or_else(|| format!("{text:?} is not a time of up to 20 years, such as 200ms or 2h"))
+}
+
+/// Returns the kind of fault that a verb injects.
+fn kind_of(verb: &str) -> Option<AnyKind> {
+    let name = match verb {
+        "restart" | "wipe" | "early-crash" => "crash",
+        "isolate" | "partition-one-way" => "cut",
+        "hold" => "delay",
+        "reset-next-reply" => "reset",
+        "rollback" => "upgrade",
+        _ => verb,
+    };
+    name.replace('-', "_").parse().ok()
 }
 
 impl Run<'_> {
@@ -54,6 +67,10 @@ impl Run<'_> {
         let machine = |name| Ok::<_, String>(&self.member(name)?.machine);
         match line.splitn(3, ' ').collect::<Vec<_>>()[..] {
             _ if self.driver.is_control() => {}
+            ["restart", name] if self.driver.is_stopped(self.member(name)?.id) => {
+                machine(name)?.restart()
+            }
+            [verb, ..] if kind_of(verb).is_some_and(|kind| self.driver.omits(kind)) => {}
             ["heal"] => self.driver.end_scripted_faults(),
             ["crash", name] => machine(name)?.crash(),
             ["power-loss", name] => machine(name)?.cut_power(),

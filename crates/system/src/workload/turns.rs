@@ -30,13 +30,32 @@ pub(super) struct Turns<'a> {
     pub(super) has_copy: Cell<bool>,
     /// The fault that is about to kill the client, and its time.
     crash: Cell<Option<(Duration, CallFault)>>,
+    /// If its operations are no calls of the case: the time after which it is killed.
+    limit: Option<Duration>,
 }
 
 impl<'a> Turns<'a> {
     pub(super) fn new(run: &'a Run<'a>, role: Role, operations: u16) -> Self {
         let (taken, ready, first, reads_plan, repeat, has_copy, crash) = Default::default();
         let (client, count) = (role.client(), role.client().map_or(0, |_| operations));
-        Self { run, client, count, taken, ready, first, reads_plan, repeat, has_copy, crash }
+        Self {
+            run,
+            client,
+            count,
+            taken,
+            ready,
+            first,
+            reads_plan,
+            repeat,
+            has_copy,
+            crash,
+            limit: None,
+        }
+    }
+
+    /// Gives the command fresh lines of the plan, and a time limit.
+    pub(super) fn added(self, limit: Duration) -> Self {
+        Self { limit: Some(limit), ..self }
     }
 
     /// Takes the next call, and returns its id. With `waits`, first waits for its time.
@@ -45,6 +64,7 @@ impl<'a> Turns<'a> {
         self.ready.take().into_iter().for_each(|unused| driver.skip(unused));
         let client = self.client.filter(|_| nth < self.count)?;
         let id = match driver.seed() {
+            _ if self.limit.is_some() => Some(self.run.fresh_line.get()),
             // The first run has no case.
             None => {
                 Some(u32::from(nth) * u32::from(self.run.workload.clients()) + u32::from(client))
@@ -54,6 +74,7 @@ impl<'a> Turns<'a> {
                 self.ready.borrow().as_ref().map(Turn::id)
             }
         };
+        self.run.fresh_line.update(|fresh| fresh.max(id.unwrap_or(0) + 1));
         self.taken.set(nth + 1);
         self.repeat.take();
         for fault in id.into_iter().flat_map(|id| driver.faults_of(id)) {
@@ -75,8 +96,11 @@ impl<'a> Turns<'a> {
         self.repeat.borrow().clone()
     }
 
-    /// Waits until a fault kills the client.
+    /// Waits until a fault or its time limit kills the client.
     pub(super) async fn crash(&self) {
+        if let Some(limit) = self.limit {
+            return tokio::time::sleep(limit).await;
+        }
         let driver = self.run.driver;
         loop {
             // The task that sets this also polls this future afterwards.

@@ -107,13 +107,12 @@ fn other_commands_neither_add_to_the_clients_successes_nor_cancel_them() {
 }
 
 #[test]
-fn one_answer_is_enough_for_an_operation_of_final() {
-    let read = |key: &str| FinalOperation { function: "read".into(), key: Some(key.into()) };
-    let ends = [("1", false), ("1", true), ("2", false)];
-    let ends =
-        ends.map(|(key, is_answered)| Event::FinalOperation { operation: read(key), is_answered });
-    assert_eq!(judge_all(&ends).unanswered().collect::<Vec<_>>(), [&read("2")]);
-    assert_eq!(judge_all(&[Event::Request(Role::Final)]).unanswered().count(), 1);
+fn added_requests_show_nothing_but_recovery() {
+    let mut events = vec![Event::Start(CLIENTS), reply(CLIENT, 1), fault(FaultKind::Crash)];
+    events.extend([Event::Added, reply(Role::Final, 4), Event::Exit(Role::Final)]);
+    assert_eq!(judge_all(&events).checks, Checks::new());
+    events.push(Event::Confirmed);
+    assert_eq!(judge_all(&events).checks, Checks::from([Check::Recovery]));
 }
 
 /// Generates the events of a case in which `final` has done nothing yet.
