@@ -57,6 +57,9 @@ pub struct Options {
     /// The names and values of the shell's variables that a system gets.
     #[doc(hidden)]
     pub variables: &'static [(&'static str, &'static str)],
+    /// Further values to mask, with their names.
+    #[doc(hidden)]
+    pub secrets: &'static [(&'static str, &'static str)],
     /// The host names of a system's machines, which are no secret even if a variable has them.
     #[doc(hidden)]
     pub hosts: &'static [&'static str],

@@ -4,7 +4,7 @@ use crate::evidence::rules::{Campaign, Reason};
 use crate::evidence::{Count, Entries, Fact, Totals};
 use crate::execution::mask_signature;
 use crate::report;
-use crate::scenario::Service;
+use crate::scenario::{SHARED_KINDS, Service};
 use explorer::page::Inside;
 use explorer::subject::{Cases, Checked, Error, Export, OnEngine, SavedCase, Subject, Summary};
 use explorer::{
@@ -46,7 +46,12 @@ impl<'a> Trials<'a> {
     }
 
     fn campaign<'b>(&self, report: &'b Report, totals: &'b Totals) -> Campaign<'b> {
-        Campaign { report, totals, options: self.service.options, kinds: self.service.faults }
+        let Service { options, faults, groups, .. } = self.service;
+        let reach = |name: &String| {
+            (name.clone(), self.service.faults_on(name).and(faults.only(SHARED_KINDS)))
+        };
+        let reach = groups.iter().map(|group| reach(&group.name)).collect();
+        Campaign { report, totals, options: *options, kinds: *faults, reach }
     }
 
     /// Makes a campaign without a failure unknown, for the reasons that `rules` returns.
@@ -218,14 +223,17 @@ impl Subject for Trials<'_> {
         let is_shown = |reason: &Reason| report.vacuous.contains(&reason.text);
         let unchecked = campaign.reasons().into_iter().filter(is_shown).find_map(|it| it.seed);
         let seed = totals.facts.get(&Fact::Undecided).map(|count| count.seed).or(unchecked);
+        let gaps = [self.service.gaps.clone(), Vec::from_iter(campaign.undelivered())].concat();
+        let mut evidence = campaign.json();
+        evidence["unreached"] = gaps.clone().into();
         Summary {
-            gaps: Vec::new(),
+            gaps: gaps.iter().map(|gap| format!("  unreached  {gap}")).collect(),
             lines,
             limits: campaign.limits(),
             warnings,
             seed: seed.map(SeedToken::from),
             first_run: self.service.first_run.failures.clone(),
-            evidence: Some(campaign.json()),
+            evidence: Some(evidence),
         }
     }
 }

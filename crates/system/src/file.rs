@@ -395,11 +395,6 @@ impl Group {
     pub(crate) fn is_job(&self) -> bool {
         self.job == Some(true)
     }
-
-    /// Returns whether it gets only the faults that stock servers survive.
-    pub(crate) fn is_sheltered(&self) -> bool {
-        self.is_stock && self.faults.is_none()
-    }
 }
 
 impl Workload {

@@ -8,6 +8,8 @@
 //! - `containers`: the images of the machines and of the workload
 //! - `shell`: commands and their environment
 //! - `machines`: setup, start and readiness
+//! - `reach`: what the listed faults cannot hit
+//! - `secrets`: the values to mask
 //! - `workload`: client programs
 //! - `history`, `assertions`: what programs report
 //! - `json`: JSON that keeps every number exact
@@ -24,6 +26,8 @@ mod history;
 mod json;
 mod machines;
 mod maelstrom;
+mod reach;
+mod secrets;
 mod shell;
 mod test;
 mod validate;

@@ -27,7 +27,7 @@ const STARTUP_TIME: Duration = Duration::from_secs(1);
 const JOB_ATTEMPTS: u32 = 60;
 
 /// The kinds of faults that stock servers do not survive.
-const HARSH: Faults = Faults::of(&[
+pub(crate) const HARSH: Faults = Faults::of(&[
     FaultKind::PowerLoss,
     FaultKind::Reboot,
     FaultKind::CrashLoop,
@@ -234,7 +234,10 @@ impl<'a> Machines<'a> {
             .await
             .unwrap_or(Some(format!("is still running after {limit:?}")));
         match (failure.map(|how| format!("the job {name} {how}")), self.driver.seed()) {
-            (None, _) => member.ready.set(1),
+            (None, _) => {
+                self.driver.note_ready(member.id);
+                member.ready.set(1);
+            }
             (Some(why), None) => self.driver.refuse(why).await,
             // It has succeeded in the first run.
             (Some(why), Some(_)) => {

@@ -2,11 +2,11 @@
 
 use crate::assertions::{self, Assertions};
 use crate::file::{Expected, File};
-use crate::{containers, maelstrom, shell, validate, workload};
+use crate::{containers, maelstrom, reach, secrets, shell, validate, workload};
 use explorer::subject::{Error, Subject};
 use explorer::{Budget, CaseOptions, Verdict, signature};
 use runner::Settings;
-use service::driver::{Driver, Fact, mask_signature, set_project_root};
+use service::driver::{Driver, Fact, mask_signature, masked, set_project_root};
 use service::{ClientKind, Limits, NAME_FAULTS, Options, Trial, Trials};
 use std::collections::BTreeSet;
 use std::io;
@@ -50,6 +50,8 @@ fn options(file: &File) -> Options {
     let secrets = file.passed.iter().chain(&file.composed.secrets);
     let variables = secrets.map(|(name, value)| (leak(name), leak(value)));
     options.variables = variables.collect::<Vec<_>>().leak();
+    let unlisted = secrets::unlisted(file).into_iter().map(|(name, it)| (leak(&name), leak(&it)));
+    options.secrets = unlisted.collect::<Vec<_>>().leak();
     let hashed = file.composed.hashed.iter().map(|(name, value)| (leak(name), leak(value)));
     options.hashed = hashed.collect::<Vec<_>>().leak();
     options.notes = file.composed.notes.iter().map(leak).collect::<Vec<_>>().leak();
@@ -120,10 +122,10 @@ impl runner::Test for Test {
 
     fn build(&self) -> Result<(), Error> {
         let builds = self.file.iter().flat_map(|file| &file.composed.builds);
-        let built = builds
-            .into_iter()
-            .try_for_each(|it| it.run(&mut |line| runner::print(&format!("  build    {line}"))));
-        built.map_err(|error| Error::Invalid(format!("{}: {error}", self.name)))
+        let built = builds.into_iter().try_for_each(|it| {
+            it.run(&mut |line| runner::print(&format!("  build    {}", masked(line))))
+        });
+        built.map_err(|error| Error::Invalid(masked(&format!("{}: {error}", self.name))))
     }
 
     fn with_subject(
@@ -151,6 +153,7 @@ impl runner::Test for Test {
             None => file.calls.map_or(40, |calls| calls.0),
         };
         service.faults = chosen.unwrap_or(file.all_faults());
+        service.gaps = reach::gaps(file, &service, chosen.unwrap_or(file.default_faults()));
         if file.expected != Expected::Holds {
             service.expected = explorer::Expected::Violated;
         }

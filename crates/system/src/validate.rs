@@ -14,7 +14,7 @@ use std::path::Path;
 use toml::Spanned;
 use world::Faults;
 use world::case::MAX_NODES;
-use world::parts::ServiceKind;
+use world::parts::{STOPPING, ServiceKind};
 
 /// The answer to a Compose file.
 const COMPOSE: &str =
@@ -65,6 +65,7 @@ fn parse(
         pass_variables(&mut file)?;
         compose(&mut file)?;
         containers::describe(&mut file)?;
+        limit_jobs(&mut file)?;
         if file.workload.is_none() && file.maelstrom.is_none() && file.compose.is_some() {
             file.workload = Some(Workload::default());
         }
@@ -76,6 +77,20 @@ fn parse(
         let line = text.lines().nth(index).unwrap_or_default();
         Error::Invalid(format!("{name}:{}: {message}\n    │ {line:.200}", index + 1))
     })
+}
+
+/// A job ends before the other faults begin, so each kind that stops it means an early crash.
+fn limit_jobs(file: &mut File) -> Result<(), Mistake> {
+    for (name, group) in file.machines.iter_mut().filter(|(_, group)| group.is_job()) {
+        match group.faults.filter(|kinds| !kinds.is_empty()) {
+            Some(kinds) if kinds.only(STOPPING).is_empty() => {
+                return mistake(name, "a job can only be killed: write `faults = \"early_crash\"`");
+            }
+            Some(_) => group.faults = Some(Faults::NONE.with(ServiceKind::EarlyCrash)),
+            None => {}
+        }
+    }
+    Ok(())
 }
 
 /// Reads the shell's variables that the file passes on.
@@ -241,13 +256,8 @@ fn check_machines(file: &File) -> Result<(), Mistake> {
             let advice = if group.is_service { ": rename the service, or `skip` it" } else { "" };
             return mistake(key, format!("the host name {name:?} is reserved{advice}"));
         }
-        if group.is_job()
-            && (group.ready.is_some() || group.faults.is_some() || group.prepare.is_some())
-        {
-            return mistake(
-                key,
-                "a job runs once, to its end: it has no `ready`, `faults` or `prepare`",
-            );
+        if group.is_job() && (group.ready.is_some() || group.prepare.is_some()) {
+            return mistake(key, "a job runs once, to its end: it has no `ready` or `prepare`");
         }
         for number in 1..=group.count() {
             let host = if group.count() == 1 { name.clone() } else { format!("{name}-{number}") };

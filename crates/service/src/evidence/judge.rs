@@ -138,6 +138,8 @@ impl<'a> Judge<'a> {
         match event {
             Event::Confirmed if !self.parts().clients || self.known_to_clients().is_some() => {
                 self.evidence.facts.retain(|fact| !matches!(fact, Fact::Unchecked(_)));
+                self.operations
+                    .retain(|(_, is_clients), (_, successes)| *is_clients || *successes > 0);
                 self.check(Check::Recovery, now, now);
             }
             Event::Added | Event::Confirmed => self.is_added = true,

@@ -8,7 +8,7 @@ use super::{Check, Count, Fact, Hit, Totals};
 use crate::evidence::strays::stray_warning;
 use crate::options::{ClientKind, Options};
 use explorer::Report;
-use world::parts::ServiceKind;
+use world::parts::{STOPPING, ServiceKind};
 use world::{FaultKind, Faults, Seed};
 
 /// The fewest cases with a fault, and attempts at an operation, that allow a conclusion.
@@ -60,12 +60,15 @@ pub(crate) struct Campaign<'a> {
     pub(crate) options: Options,
     /// The kinds of faults that it may generate.
     pub(crate) kinds: Faults,
+    /// Each group of machines, with those of the kinds that can hit it.
+    pub(crate) reach: Vec<(String, Faults)>,
 }
 
 impl Campaign<'_> {
     /// Returns every reason why the campaign does not hold, the most basic first.
     pub(crate) fn reasons(&self) -> Vec<Reason> {
         let mut reasons = Vec::from_iter(self.unjudged());
+        reasons.extend(self.unreachable().map(Reason::from));
         reasons.extend(self.unclear_failures());
         reasons.extend(self.nothing_checked());
         reasons.extend(self.idle_checker());
@@ -106,6 +109,29 @@ impl Campaign<'_> {
             };
             self.unless_intended(name, *seed, text)
         })
+    }
+
+    /// Returns a reason if the test lists faults, and none can hit any machine.
+    fn unreachable(&self) -> Option<String> {
+        let is_spared = self.reach.iter().all(|(_, kinds)| kinds.is_empty());
+        (is_spared && !self.kinds.is_empty() && !self.totals.has(&Fact::ScriptedFault))
+            .then(|| format!("no listed fault can reach any machine: {}", self.kinds.list(", ")))
+    }
+
+    /// Names the groups of a system that no case has stopped, although a listed kind could have.
+    pub(crate) fn undelivered(&self) -> Option<String> {
+        let stopped: Vec<_> =
+            self.totals.checks.keys().flatten().flat_map(|it| &it.group).collect();
+        let kinds = STOPPING.without(Faults::NONE.with(ServiceKind::Upgrade));
+        let groups = self
+            .reach
+            .iter()
+            .filter(|it| !it.1.only(kinds).is_empty() && !stopped.contains(&&it.0));
+        let names: Vec<_> = groups.map(|(name, _)| name.as_str()).collect();
+        (self.options.client_kind.is_program()
+            && self.report.cases > self.report.unknown + 1
+            && !names.is_empty())
+        .then(|| format!("no case has stopped {}: run more `seeds`", names.join(", ")))
     }
 
     /// Returns a reason if most cases end with a failure that may or may not be a refusal.
@@ -278,7 +304,7 @@ impl Campaign<'_> {
 
     /// Returns a reason if the test is about faults that only services have, and none took effect.
     fn missed_service_faults(&self) -> Option<String> {
-        let Self { report, totals, options, kinds } = self;
+        let Self { report, totals, options, kinds, .. } = self;
         let has_hit = |kind: &ServiceKind| totals.has(&Fact::Hit(*kind));
         let is_wanted =
             |kind: &&ServiceKind| kinds.includes(**kind) || totals.has(&Fact::Drawn(**kind));

@@ -266,7 +266,8 @@ impl SharedRun {
         let listens = self.await_listener(node).await;
         let check = self.state().container(node).and_then(|it| command_of(&it.health_check));
         match check {
-            Some(command) => self.await_command(node, &command).await,
+            // Compose has filled in its variables, which may be secrets.
+            Some(command) => self.await_success(node, &command, "its health check").await,
             None if listens => self.state().note_ready(node),
             None => return false,
         }

@@ -3,6 +3,7 @@
 
 pub use super::images::{Image, find_image, load_image};
 pub use super::proxy::{CallFault, Sent};
+pub use super::secrets::masked;
 pub use crate::evidence::Fact;
 pub use crate::evidence::judge::{Actor, Event, Parts, Role};
 pub use crate::evidence::recovery::{Asked, LIMIT, Response, WELL};

@@ -179,6 +179,11 @@ impl State {
         let is_service =
             self.options.client_kind.is_system() && self.machines[node.index()].container.is_some();
         let hint = match (&self.machines[node.index()].code, status) {
+            _ if self.driven.supervised.contains_key(&node)
+                && !self.driven.never_succeed.contains(&node) =>
+            {
+                ""
+            }
             (Some(Code::Program(_)), Some(0)) if is_service => {
                 " (a one-off task needs `job = true`)"
             }

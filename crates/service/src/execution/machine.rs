@@ -53,6 +53,8 @@ pub(super) struct Machine {
     pub(super) stopping: Option<Stopping>,
     /// Whether a generated crash waits until its latest restart is over.
     pub(super) is_sheltered: bool,
+    /// Whether its job is running, once one has started.
+    pub(super) is_job_running: Option<bool>,
     pub(super) up: bool,
     pub(super) incarnation: u32,
     /// When its latest process has started.
@@ -210,6 +212,7 @@ impl State {
             grace: None,
             stopping: None,
             is_sheltered: false,
+            is_job_running: None,
             up: false,
             incarnation: 0,
             started_at: 0,

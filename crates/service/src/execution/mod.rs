@@ -25,7 +25,7 @@
 //! - `preemptions`: of the nodes' and clients' threads
 //! - `limits`: shared statics, and writes outside the disks
 //! - `evidence`: the events from which a case's evidence is derived
-//! - `secrets`: masks the values of `pass_env`
+//! - `secrets`: masks secrets
 //! - `panics`: the panic hook
 //! - `probes`: `mark` and `buggify`
 //! - `logs`: the service's own `tracing` events

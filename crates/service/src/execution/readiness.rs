@@ -51,6 +51,11 @@ impl SharedRun {
     }
 
     pub(crate) async fn await_command(&self, node: NodeId, command: &Command) {
+        self.await_success(node, command, &show(command)).await;
+    }
+
+    /// Repeats a command until it succeeds. Messages call it `name`.
+    pub(super) async fn await_success(&self, node: NodeId, command: &Command, name: &str) {
         let failure = Cell::new(None);
         let succeeds = async {
             let (mut interval, longest) = COMMAND_INTERVALS;
@@ -64,8 +69,8 @@ impl SharedRun {
             }
         };
         let explain = || match failure.take() {
-            Some(output) => format!("{} ends with {}", show(command), describe_output(&output)),
-            None => format!("{} does not end", show(command)),
+            Some(output) => format!("{name} ends with {}", describe_output(&output)),
+            None => format!("{name} does not end"),
         };
         self.await_ready(node, succeeds, explain).await;
     }

@@ -123,6 +123,7 @@ fn first_run(
             idle_limit: state.driven.idle_limit,
             reads_plan: state.driven.reads_plan,
             faults: Faults::NONE,
+            gaps: Vec::new(),
             calls: 0,
             expected: Expected::Holds,
             runs_programs,
@@ -141,7 +142,7 @@ fn first_run(
 /// Runs a case and judges it. If the job leaves snapshots, this returns in a fork of the process
 /// for each further job that `server` has for them.
 pub(crate) fn run(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>) -> Ran {
-    let has_secrets = !job.options.variables.is_empty();
+    let has_secrets = Secrets::for_kernel(&job.options).is_some();
     let mut ran = run_unmasked(body, job, shown, server);
     if has_secrets {
         SECRETS.mask_run(&mut ran);
@@ -249,7 +250,11 @@ fn configure(
         echo: shown.echo,
         strace: shown.strace.clone(),
         mask: Secrets::for_kernel(options),
-        label_mask: Secrets::for_kernel(options),
+        label_mask: if is_old {
+            Secrets::for_old_labels(options)
+        } else {
+            Secrets::for_kernel(options)
+        },
         labels_have_lengths: is_old,
         unsimulated: options.unsimulated,
         ..Config::default()

@@ -1,4 +1,4 @@
-//! Masks the values of `pass_env` in everything that leaves a run.
+//! Masks secrets, such as the values of `pass_env`, in everything that leaves a run.
 //!
 //! A run is judged on its real texts, and its results are masked before any report quotes them. By
 //! then a value may have been escaped, split into lines or packets, or cut off. So this looks for
@@ -22,6 +22,15 @@ const UNIQUE_LEN: usize = 12;
 
 /// The secrets of this process's trial.
 pub(super) static SECRETS: LazyLock<Secrets> = LazyLock::new(|| Secrets::new(&options::current()));
+
+/// Those that the labels in older cases lack.
+static LISTED: LazyLock<Secrets> =
+    LazyLock::new(|| Secrets::new(&Options { secrets: &[], ..options::current() }));
+
+/// Returns a text without the secrets of this process's trial.
+pub fn masked(text: &str) -> String {
+    SECRETS.masked(text)
+}
 
 /// Masks a signature as a run with these options would, which leaves the checker's name as it is.
 pub fn mask_signature(options: &Options, signature: &str) -> String {
@@ -108,13 +117,22 @@ fn decode(text: &str) -> Vec<(u8, Range<usize>)> {
 
 impl Secrets {
     fn new(options: &Options) -> Self {
-        let values = options.variables.iter().filter_map(|(name, value)| Secret::new(name, value));
+        let values = options
+            .variables
+            .iter()
+            .chain(options.secrets)
+            .filter_map(|(name, value)| Secret::new(name, value));
         Self { values: values.collect(), hosts: options.hosts }
     }
 
     /// Returns [`Config::mask`](kernel::Config::mask).
     pub(super) fn for_kernel(options: &Options) -> Option<fn(&mut String)> {
-        (!options.variables.is_empty()).then_some(|text| SECRETS.mask(text))
+        (options.variables.len() + options.secrets.len() > 0).then_some(|text| SECRETS.mask(text))
+    }
+
+    /// Returns the mask for the labels of an older case.
+    pub(super) fn for_old_labels(options: &Options) -> Option<fn(&mut String)> {
+        (!options.variables.is_empty()).then_some(|text| LISTED.mask(text))
     }
 
     /// Replaces each secret in a text by its variable's name.

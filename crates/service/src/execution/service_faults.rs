@@ -159,7 +159,7 @@ impl State {
         self.service
             .started
             .insert(id, Started { kind: effect.kind(), is_scripted, has_hit: false });
-        let mut down = Duration::ZERO;
+        let (mut down, is_job) = (Duration::ZERO, machine.is_job_running == Some(true));
         match effect {
             // The kernel logs when these two take effect.
             Effect::Break { phase, nth, breakage } => {
@@ -184,6 +184,7 @@ impl State {
                     until,
                 });
             }
+            Effect::EarlyCrash { .. } if is_job => machine.is_job_running = Some(false),
             Effect::EarlyCrash { .. } if machine.was_ready || !machine.up => return,
             Effect::EarlyCrash { loses_power, .. } => {
                 machine.power = loses_power.then_some(Loss::Part)
@@ -204,7 +205,7 @@ impl State {
         let restarts = effect.kind() != ServiceKind::ClockStep;
         self.note_hit(id, kernel::now(), Some(node).filter(|_| restarts));
         // A machine that is down keeps its planned start.
-        if restarts && self.is_up(node) {
+        if restarts && (is_job || self.is_up(node)) {
             let (origin, host) =
                 (self.faults.origins.add(origin), &mut self.machines[node.index()].host);
             (host.paused, host.boot) = (None, origin);
@@ -281,7 +282,9 @@ impl State {
     pub(super) fn note_ready(&mut self, node: NodeId) {
         let machine = &mut self.machines[node.index()];
         // The start that prepares a container's disk does not count.
-        let is_preparing = machine.code.is_none() && machine.container.is_some();
+        let is_preparing = machine.code.is_none()
+            && machine.container.is_some()
+            && machine.is_job_running.is_none();
         if is_preparing || std::mem::replace(&mut machine.was_ready, true) || self.case.is_some() {
             return;
         }

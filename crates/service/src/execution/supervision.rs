@@ -140,15 +140,23 @@ impl Driver {
         command
     }
 
-    /// Runs a command to its end as a machine's program, which is not restarted.
+    /// Runs a command to its end as a machine's program. It starts again if a fault kills it.
     pub async fn run_once(&self, node: NodeId, command: &Command) -> Output {
-        let (machine, program) = {
-            let state = self.0.state();
-            (state.kernel_id(node), state.program(node, command).as_init())
-        };
-        let output = self.0.run_job(machine, &program, false).await;
-        control::crash(machine);
-        output
+        loop {
+            let (machine, program) = {
+                let mut state = self.0.state();
+                state.machines[node.index()].started_at = kernel::now();
+                if state.machines[node.index()].is_job_running.replace(true).is_none() {
+                    state.plan_early_crashes(node);
+                }
+                (state.kernel_id(node), state.program(node, command).as_init())
+            };
+            let output = self.0.run_job(machine, &program, false).await;
+            control::crash(machine);
+            if self.0.state().machines[node.index()].is_job_running.replace(false) == Some(true) {
+                return output;
+            }
+        }
     }
 
     /// Like `Machine::exec`, without a line in the story. Returns `None` if the machine is down.

@@ -13,7 +13,7 @@ pub(crate) mod starts;
 pub(crate) mod timing;
 
 pub use config::{Config, Name};
-pub use spared::machine_kinds;
+pub use spared::{SHARED_KINDS, machine_kinds};
 
 use crate::evidence::{Fact, Ledger};
 use crate::kinds::{KINDS, NAME_FAULTS};
@@ -96,6 +96,8 @@ pub struct Service {
     pub(crate) reads_plan: bool,
     /// The kinds of faults to inject.
     pub faults: Faults,
+    /// What those cannot reach, as lines for the report.
+    pub gaps: Vec<String>,
     /// The maximum number of calls in a case.
     pub calls: u16,
     /// The verdict that the campaign should reach.

@@ -9,7 +9,7 @@ use world::{FaultKind, Faults, Kind};
 const KEY: u64 = u64::from_be_bytes(*b"retarget");
 
 /// The kinds of faults that hit packets or calls, and so cannot be chosen for one machine.
-const SHARED: Faults = Faults::of(&[
+pub const SHARED_KINDS: Faults = Faults::of(&[
     FaultKind::Delay,
     FaultKind::Loss,
     FaultKind::Retry,
@@ -23,11 +23,22 @@ const SHARED: Faults = Faults::of(&[
 /// Names a kind that it cannot have.
 pub fn machine_kinds(kinds: Faults) -> Result<Faults, String> {
     // `default` has some of them.
-    let kinds =
-        if kinds.only(SYSTEM_DEFAULT) == SYSTEM_DEFAULT { kinds.without(SHARED) } else { kinds };
-    match kinds.only(SHARED).iter().next() {
+    let kinds = if kinds.only(SYSTEM_DEFAULT) == SYSTEM_DEFAULT {
+        kinds.without(SHARED_KINDS)
+    } else {
+        kinds
+    };
+    match kinds.only(SHARED_KINDS).iter().next() {
         Some(kind) => Err(format!("{kind} hits no single machine: list it in the test's `faults`")),
         None => Ok(kinds),
+    }
+}
+
+impl Service {
+    /// Returns the kinds of faults that can hit a group's machines.
+    pub fn faults_on(&self, name: &str) -> Faults {
+        let group = self.groups.iter().find(|group| group.name == name);
+        self.faults.only(group.and_then(|group| group.faults).unwrap_or(self.faults))
     }
 }
 

@@ -3,6 +3,7 @@
 //! That resolves anchors, variables, `env_file`, `extends` and short forms. The result has secrets,
 //! so it is never saved.
 
+use crate::secrets;
 use explorer::output::one_line;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -21,6 +22,8 @@ pub(crate) struct Config {
     /// The directory at which relative paths start.
     pub(crate) directory: PathBuf,
     pub(crate) warnings: Vec<String>,
+    /// The secrets from `.env` and `env_file`, with their names.
+    pub(crate) secrets: Vec<(String, String)>,
 }
 
 /// Reads and merges Compose files, or reads their canonical form from one JSON file.
@@ -34,7 +37,11 @@ pub(crate) fn read(files: &[PathBuf], passed: &BTreeMap<String, String>) -> Resu
         [file] if file.extension().is_some_and(|it| it == "json") => {
             (std::fs::read(file).map_err(|error| unreadable(file, error))?, Vec::new())
         }
-        _ => convert(files, passed)?,
+        _ => convert(files, passed).map_err(|why| {
+            let all = find_secrets(files, &Value::Null).into_iter().chain(passed.clone());
+            all.filter(|it| it.1.len() >= 6)
+                .fold(why, |why, (name, it)| why.replace(&it, &format!("${name}")))
+        })?,
     };
     let text = history::text::decode(json);
     let mut document: Value = serde_json::from_str(text.trim_start_matches('\u{feff}'))
@@ -44,7 +51,25 @@ pub(crate) fn read(files: &[PathBuf], passed: &BTreeMap<String, String>) -> Resu
     }
     unescape(&mut document);
     let directory = std::path::absolute(first).map_err(|error| unreadable(first, error))?;
-    Ok(Config { document, directory: directory.with_file_name(""), warnings })
+    let secrets = find_secrets(files, &document);
+    Ok(Config { document, directory: directory.with_file_name(""), warnings, secrets })
+}
+
+/// Returns the secrets in `.env` and in the services' variables. The canonical form does not say
+/// which variables are from an `env_file`, so only the values that the files spell out are public.
+fn find_secrets(files: &[PathBuf], document: &Value) -> Vec<(String, String)> {
+    let read = |path: &PathBuf| history::text::decode(std::fs::read(path).unwrap_or_default());
+    let (public, dotenv): (String, _) =
+        (files.iter().map(read).collect(), read(&files[0].with_file_name(".env")));
+    let services = document["services"].as_object().into_iter().flat_map(|all| all.values());
+    let variables = services.filter_map(|service| service["environment"].as_object()).flatten();
+    let variables = variables.filter_map(|(name, value)| Some((&**name, value.as_str()?)));
+    let all = variables.chain(secrets::assignments(&dotenv));
+    let mut all: Vec<_> = all.flat_map(|(name, value)| secrets::of_variable(name, value)).collect();
+    all.retain(|(_, value)| !public.contains(value));
+    all.sort();
+    all.dedup();
+    all
 }
 
 /// Returns the canonical form, and a warning for each variable that is not set.

@@ -21,6 +21,11 @@ pub(crate) struct Composed {
     /// The settings of which a saved case has hashes.
     pub(crate) hashed: BTreeMap<String, String>,
     pub(crate) warnings: Vec<String>,
+    pub(crate) skipped: Vec<String>,
+    /// The volumes that are on no machine's disk, each with the servers that may write it.
+    pub(crate) diskless: Vec<(String, String)>,
+    /// The secrets from `.env` and `env_file`, with their names.
+    pub(crate) private: Vec<(String, String)>,
     /// The lines for the report.
     pub(crate) notes: Vec<String>,
 }
@@ -68,6 +73,8 @@ pub(crate) fn apply(file: &mut File) -> Result<(), Mistake> {
     }
     let client = of_workload.map(|name| read(name.get_ref())).transpose()?;
 
+    let skipped =
+        file.machines.keys().map(|it| it.get_ref().clone()).filter(|it| is_skipped(it)).collect();
     file.machines.retain(|_, group| !group.is_skipped());
     for (name, service) in &services {
         let group = file.machines.entry(Spanned::new(key.span(), name.clone())).or_default();
@@ -89,12 +96,13 @@ pub(crate) fn apply(file: &mut File) -> Result<(), Mistake> {
         workload.container = Some(container(client, is_shared, |_| false));
     }
     file.composed = summarize(file, &services, client.as_ref(), &writers);
+    (file.composed.skipped, file.composed.private) = (skipped, config.secrets);
     file.composed.warnings.extend(config.warnings);
     Ok(())
 }
 
 /// Returns a service's name as a key of TOML.
-fn table_name(name: &str) -> String {
+pub(crate) fn table_name(name: &str) -> String {
     if name.contains('.') { format!("{name:?}") } else { name.to_owned() }
 }
 
@@ -206,29 +214,10 @@ fn summarize(
         let list = Vec::from_iter(ignored).join(", ");
         composed.notes.push(format!("these parts of the Compose file have no effect: {list}"));
     }
-    let needed = services.values().flat_map(|it| it.needs.keys());
-    let missing: BTreeSet<_> = needed.filter(|it| !services.contains_key(*it)).collect();
-    composed
-        .notes
-        .extend(missing.iter().map(|it| format!("{it} is skipped, although others depend on it")));
-    let stock = file.machines.iter().filter(|(_, it)| it.is_sheltered() && !it.is_job());
-    let stock: Vec<_> = stock.map(|(name, _)| name.get_ref().as_str()).collect();
-    if !stock.is_empty() {
-        composed.notes.push(format!(
-            "services without `build:` get no power loss, no disk error and no crash while they \
-             start, unless they list their own `faults`: {}",
-            stock.join(", ")
-        ));
-    }
-    let shared = writers.iter().filter(|(_, all)| all.len() > 1).map(|(source, _)| {
+    for (source, all) in writers.iter().filter(|(_, all)| all.len() > 1) {
         let inside = std::path::Path::new(source).strip_prefix(crate::shell::project());
-        inside.map_or((*source).to_owned(), |path| format!("./{}", path.display()))
-    });
-    if let shared @ [_, ..] = &shared.collect::<Vec<_>>()[..] {
-        let list = shared.join(", ");
-        composed
-            .notes
-            .push(format!("no fault hits the volumes that several servers may write: {list}"));
+        let name = inside.map_or((*source).to_owned(), |path| format!("./{}", path.display()));
+        composed.diskless.push((name, Vec::from_iter(all.iter().map(|it| it.as_str())).join(", ")));
     }
     composed
 }

@@ -1,0 +1,62 @@
+//! Finds the machines and volumes that a listed kind of fault cannot reach, and says why.
+
+use crate::compose::table_name;
+use crate::file::{File, Group};
+use service::Service;
+use service::scenario::SHARED_KINDS;
+use world::parts::ServiceKind;
+use world::{FaultKind, Faults};
+
+/// The kinds of faults that hit a disk.
+const DISK: Faults = Faults::of(&[
+    FaultKind::PowerLoss,
+    FaultKind::Reboot,
+    FaultKind::FailedSync,
+    FaultKind::FullDisk,
+    FaultKind::SlowSync,
+]);
+
+/// Returns a line for each gap. `listed` are the kinds of the whole test.
+pub(crate) fn gaps(file: &File, service: &Service, listed: Faults) -> Vec<String> {
+    let listed = listed.without(SHARED_KINDS.with(ServiceKind::Upgrade));
+    let machines = file.machines.iter().map(|(name, group)| (name.get_ref(), group));
+    let mut gaps: Vec<_> = machines
+        .filter_map(|(name, it)| of_machine(name, it, listed, service.faults_on(name)))
+        .collect();
+    let disk = service.faults.only(DISK);
+    for (volume, writers) in file.composed.diskless.iter().filter(|_| !disk.is_empty()) {
+        gaps.push(format!(
+            "the volume {volume} gets no {}, because several servers may write it ({writers}): \
+             mount it with `:ro` in all but one",
+            disk.list(", ")
+        ));
+    }
+    gaps.extend(file.composed.skipped.iter().map(|name| {
+        format!("{name} is skipped: remove `skip = true` from [machines.{}]", table_name(name))
+    }));
+    gaps
+}
+
+fn of_machine(name: &str, group: &Group, listed: Faults, reached: Faults) -> Option<String> {
+    let (missing, mut wanted) =
+        (listed.without(reached), listed.and(reached).without(SHARED_KINDS));
+    let why = match group.faults {
+        // An early crash is the only fault that a job can get.
+        _ if group.is_job() && !reached.is_empty() => return None,
+        _ if group.is_job() => {
+            wanted = Faults::NONE.with(ServiceKind::EarlyCrash);
+            "it is a job"
+        }
+        Some(_) => "it has its own list",
+        None if group.is_stock && missing.without(crate::machines::HARSH).is_empty() => {
+            "it has no `build:`"
+        }
+        None => "it has the template's commands",
+    };
+    let (kinds, wanted, table) = (missing.list(", "), wanted.list(","), table_name(name));
+    (!missing.is_empty()).then(|| {
+        format!(
+            "{name} gets no {kinds}, because {why}: set `faults = {wanted:?}` in [machines.{table}]"
+        )
+    })
+}
