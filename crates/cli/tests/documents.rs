@@ -19,6 +19,23 @@ use std::process::Command;
 
 const README: &str = include_str!("../../../README.md");
 
+#[test]
+fn the_manual_has_the_table_of_faults() {
+    use world::parts::{KIND_TABLE, KindRow, Usage};
+    let mut table = "| kind | by default | effect |\n|---|---|---|\n".to_owned();
+    for KindRow { names, usage, description, .. } in KIND_TABLE {
+        let default = match usage {
+            Usage::Never => continue,
+            Usage::Listed => "no",
+            Usage::RustDefault => "in Rust",
+            Usage::Default => "yes",
+        };
+        table += &format!("| `{}` | {default} | {description} |\n", names.join("`, `"));
+    }
+    let page = include_str!("../../../docs/reference/services.md");
+    assert!(page.contains(&format!("{table}\n")), "put this in services.md:\n{table}");
+}
+
 /// The README's Rust example must match a test file exactly, so that `cargo test` compiles and runs
 /// it.
 #[test]

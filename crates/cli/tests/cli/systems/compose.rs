@@ -27,13 +27,13 @@ esac
 "#;
 
 /// Returns a service whose command is a script.
-fn service(script: &str, mut keys: Value) -> Value {
+pub(super) fn service(script: &str, mut keys: Value) -> Value {
     keys["image"] = IMAGE.into();
     keys["command"] = json!([script.replace('$', "$$")]);
     keys
 }
 
-fn project(document: Value, keys: &str) -> Project {
+pub(super) fn project(document: Value, keys: &str) -> Project {
     let file = format!("compose = 'compose.json'\nseeds = 2\nshrink = false\n{keys}");
     let project = Project::new(&file).with("compose.json", document.to_string());
     let settings = json!({"Entrypoint": ["/start"], "Cmd": ["exec sleep 1d"]});

@@ -41,15 +41,6 @@ fn only_the_listed_statuses_restart_a_machine() {
 
 #[test]
 #[ignore = "slow"]
-fn a_machine_that_keeps_exiting_ends_the_case() {
-    let worker = "[machines.worker]\nrestart = true\nready = 'true'\n\
-        run = 'until [ -e /tmp/poison ]; do sleep 1; done; echo poisoned; exit 1'";
-    let project = Project::of_machines(worker, "checked", "final = 'touch /tmp/poison; sleep 600'");
-    project.expect("test", 1, &["worker keeps exiting", "│ poisoned"]);
-}
-
-#[test]
-#[ignore = "slow"]
 fn an_alias_stands_for_an_outside_service() {
     let project = Project::of_server("'ok 1'", "ask read && checked", "");
     project.edit("client.sh", "/dev/tcp/db/", "/dev/tcp/api.example.com/");

@@ -17,6 +17,8 @@ mod images;
 mod machines;
 mod maelstrom;
 mod mistakes;
+mod reach;
+mod recovery;
 mod reports;
 mod saved;
 mod secrets;
