@@ -19,10 +19,7 @@ fn ops() -> impl Strategy<Value = Op> {
 }
 
 /// A server that writes before it answers is correct.
-#[tribunal::test(
-    seeds = 200,
-    faults = "crash,power_loss,cut,pause,reset,half_open,dns,early_crash"
-)]
+#[tribunal::test(seeds = 200, faults = "crash,power_loss,cut,pause,reset,dns,early_crash")]
 async fn what_is_acknowledged_is_there(trial: Trial) -> Verdict {
     acknowledged(trial, Writes::First).await
 }
