@@ -237,8 +237,8 @@ check_turmoil() {
     -e 's/path.try_exists()?/fs::exists(\&path)/' -e 's/File::open(folder)?.sync_all()/fs::sync_dir(folder)/' \
     -e 's/fs::rename(&copy, &path)?;/& let log = fs::OpenOptions::new().append(true).open(\&path)?;/' \
     -e '/^\/\/!/d' src/lib.rs > ported.rs
-  # The port has none of these four faults.
-  sed -i "s/seeds = 200/seeds = $CASES/; s/,reset,half_open,dns,early_crash//" tests/trial.rs
+  # The port has none of these three faults.
+  sed -i "s/seeds = 200/seeds = $CASES/; s/,reset,dns,early_crash//" tests/trial.rs
   cargo test --no-run --test trial --test turmoil
 
   ours=$(seconds trial)

@@ -56,7 +56,7 @@ fn of_machine(name: &str, group: &Group, listed: Faults, reached: Faults) -> Opt
     let (kinds, wanted, table) = (missing.list(", "), wanted.list(","), table_name(name));
     (!missing.is_empty()).then(|| {
         format!(
-            "{name} gets no {kinds}, because {why}: set `faults = {wanted:?}` in [machines.{table}]"
+            "{name} gets no {kinds}, because {why}. If it should survive that, set `faults = {wanted:?}` in [machines.{table}]"
         )
     })
 }

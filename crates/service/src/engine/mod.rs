@@ -309,11 +309,10 @@ impl Engine for Processes {
             Purpose::Comparing if has_programs => self.run_cold(case, Detail::Calls),
             Purpose::Comparing => self.run_cold(case, Detail::Sources),
         };
-        let unchecked = (purpose == Purpose::StoryWithLogs).then(|| self.why_vacuous(case, &ran));
+        let is_story = matches!(purpose, Purpose::Story | Purpose::StoryWithLogs);
+        let unchecked = is_story.then(|| self.why_vacuous(case, &ran));
         let mut run = Traced { unchecked: unchecked.flatten(), ..ran.into_traced() };
-        if matches!(purpose, Purpose::Story | Purpose::StoryWithLogs)
-            && let Ok(case) = toml::from_str(case)
-        {
+        if is_story && let Ok(case) = toml::from_str(case) {
             run.drift.splice(..0, anchors::lost_anchors(&case, &run));
             run.witnesses = anchors::witnesses(&case, &run);
         }

@@ -137,9 +137,17 @@ impl Processes {
     pub(super) fn why_vacuous(&self, text: &str, ran: &Ran) -> Option<String> {
         let case: ServiceCase = toml::from_str(text).ok()?;
         let request = self.request(text, Course::Planned, Detail::Outcome);
-        let evidence = Some(&ran.evidence)
-            .filter(|_| ran.outcome.verdict.holds() && ran.outcome.operations.0 > 0);
-        evidence?.why_vacuous(|| self.control(&request, case).evidence)
+        if !ran.outcome.verdict.holds() || ran.outcome.operations.0 == 0 {
+            return None;
+        }
+        let control = || self.control(&request, case.clone());
+        let mut broken = ran.observed.broken().into_iter();
+        let broken = broken.find(|it| {
+            !self.options.allow_unchecked.contains(it) && control().observed.broken().contains(it)
+        });
+        let broken =
+            broken.map(|it| format!("the case checked nothing: {it} fails even without faults"));
+        broken.or_else(|| ran.evidence.why_vacuous(|| control().evidence))
     }
 }
 

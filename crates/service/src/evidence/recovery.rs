@@ -210,6 +210,12 @@ impl Observed {
         found
     }
 
+    /// Returns the functions that have neither succeeded nor been refused.
+    pub(crate) fn broken(&self) -> BTreeSet<&str> {
+        let all = self.workload.iter().chain(self.rounds.iter().flatten()).map(|it| &*it.function);
+        all.filter(|it| self.all(it).all(|it| !it.is_answered() && !it.is_fail())).collect()
+    }
+
     /// Returns the health of the worst operation in the rounds.
     pub(crate) fn health(&self, controls: &Controls) -> Health {
         self.unanswered(controls).iter().map(|it| it.0).max().unwrap_or(Health::Healthy)

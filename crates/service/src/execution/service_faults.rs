@@ -288,9 +288,11 @@ impl State {
         if is_preparing || std::mem::replace(&mut machine.was_ready, true) || self.case.is_some() {
             return;
         }
-        let since = machine.started_at;
+        // A job mostly changes the disks of other machines, so only its time says how far it is.
+        let (since, is_job) = (machine.started_at, machine.is_job_running.is_some());
         self.catch_up();
-        let own = self.trace.events.iter().filter(|it| it.node == node && it.at >= since);
+        let own =
+            self.trace.events.iter().filter(|it| it.node == node && it.at >= since && !is_job);
         let changes = own.filter(
             |it| matches!(it.data, Some(EventData::Syscall(call)) if call != Syscall::Send),
         );

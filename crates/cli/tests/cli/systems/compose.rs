@@ -128,7 +128,7 @@ fn a_stock_service_gets_only_the_faults_that_it_survives() {
         json!({"services": {"db": service(script, json!({}))}}),
         "faults = 'crash,power_loss'\nfault_period = '2s'\nworkload.recovery_time = '1s'",
     );
-    project.expect("test --seeds 20", 0, &["only recovery in", "no power loss", "`faults`: db"]);
+    project.expect("test --seeds 20", 0, &["only recovery in", "db gets no", "[machines.db]"]);
     project.edit(
         "tribunal.toml",
         "seeds = 2",
@@ -218,6 +218,32 @@ fn a_service_that_fails_late_is_found_without_a_workload() {
     }
     let once = service("true", json!({"restart": "on-failure"}));
     project(json!({"services": {"app": once}}), "").expect("test", 2, &["job = true"]);
+}
+
+#[test]
+fn secrets_from_dotenv_reach_no_output() {
+    let keys = json!({
+        "environment": {"DATABASE": "postgres://shop:made-up-1@db/shop", "API_KEY": "made-up-2"},
+        "healthcheck": {"test": ["CMD-SHELL", "[ ! -e /data/broken ] # made-up-3"]},
+        "secrets": [{"source": "login"}],
+    });
+    let script = ". /run/secrets/login; echo $DATABASE $API_KEY and $PASSWORD here
+        mkdir /data/lock || : >/data/broken; exec sleep 1d";
+    let document = json!({"services": {"web": service(script, keys)}, "secrets": {"login": {"file": "login"}}});
+    let project = project(document, "faults = 'crash'").with("login", "PASSWORD=made-up-4\n");
+    let project =
+        project.with("compose.yaml", "").with("bin/docker", DOCKER).with("target/docker.log", "");
+    fs::set_permissions(project.path("bin/docker"), fs::Permissions::from_mode(0o755))
+        .expect("a mode");
+    project.edit("tribunal.toml", "compose.json", "compose.yaml");
+    let Ran { out, err, .. } =
+        run(project.command("test").env("PATH", project.path("bin"))).exits(1);
+    assert!(out.contains("shop:$DATABASE@db/shop $API_KEY and $"), "{out}");
+    let saved =
+        ["tests", "target/tribunal/view"].into_iter().flat_map(|it| files(&project.path(it)));
+    for text in saved.map(|path| fs::read_to_string(path).expect("a text")).chain([out, err]) {
+        assert!(!text.contains("made-up"), "{text}");
+    }
 }
 
 #[test]

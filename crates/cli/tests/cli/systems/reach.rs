@@ -15,8 +15,8 @@ fn each_gap_is_named_directly_under_the_verdict() {
     let expected = [
         "HOLDS",
         "backup gets no power_loss, because it has its own list",
-        "seed gets no crash, power_loss, because it is a job: set `faults = \"early_crash\"`",
-        "no `build:`: set `faults = \"crash,power_loss\"` in [machines.web]",
+        "it is a job. If it should survive that, set `faults = \"early_crash\"`",
+        "set `faults = \"crash,power_loss\"` in [machines.web]",
         "the volume data gets no power_loss",
         "admin is skipped",
     ];
