@@ -21,7 +21,7 @@ pub const LIMIT: Duration = Duration::from_secs(300);
 const MIN_TIMEOUT: u64 = 500_000_000;
 
 pub(crate) const MARK_ADVICE: &str =
-    "Add `\"refused\": true` to a `fail` that a healthy system may give, and `false` to others";
+    "If a healthy system may fail this way, add `\"refused\": true` to the entry, or else `false`";
 
 /// How an operation has ended, from worst to best. An error is known by its fingerprint.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default, Serialize, Deserialize)]

@@ -112,6 +112,7 @@ impl SharedRun {
         state.note(EventKind::Mark, id, None, &text, || text.clone());
         state.set_down(id);
         let is_late = may_exit && is_failure && !state.has_faults();
+        let most = if state.settings().watch_s.is_some() && !state.has_faults() { 8 } else { 6 };
         let (throttle, exited) = (state.recovery.throttle, &mut state.machines[id.index()]);
         exited.watched_exits += u32::from(throttle.is_some());
         let was_stable = kernel::now() >= exited.started_at + STABLE_TIME;
@@ -125,7 +126,7 @@ impl SharedRun {
             if may_exit { exited.quick_failures } else { exited.crash_loop.map_or(0, |it| it.1) };
         // So is any that keeps exiting while it is only watched.
         let watched = throttle.map_or(0, |it| (4 * exited.watched_exits / it).min(7));
-        let delay = RESTART_DELAY << (failures / 2).min(6).max(watched);
+        let delay = RESTART_DELAY << (failures / 2).min(most).max(watched);
         if exited.late_failures == MANY_FAILURES {
             state.collector.add(Fact::KeepsExiting(name));
         }
