@@ -128,6 +128,19 @@ impl Check {
     /// Checks a history under one reading of its keys.
     fn judge_once(&self, text: &str, pass: &Pass) -> Result<Judgement, Misread> {
         let (plan::Checked { assumptions, labels, .. }, finding) = match self.run(text, pass) {
+            Ok(Err(misread)) if is_unfinished_drain(text, misread.line) => {
+                let checked =
+                    Err("a drain has no result, so it may have taken anything".to_owned());
+                let (operations, unjudged, assumptions, cited) = Default::default();
+                return Ok(Judgement {
+                    verdict: Verdict::Holds,
+                    checked,
+                    operations,
+                    unjudged,
+                    assumptions,
+                    cited,
+                });
+            }
             Ok(judged) => judged?,
             Err(refused) => unreachable!("`new` accepted the flags: {}", refused.message),
         };
@@ -159,6 +172,12 @@ impl Check {
         let (operations, unjudged) = functions(text, pass)?;
         Ok(Judgement { verdict, checked, operations, unjudged, assumptions, cited })
     }
+}
+
+/// Returns whether a line ends a drain with an unknown outcome, which any fault can cause.
+fn is_unfinished_drain(text: &str, number: usize) -> bool {
+    let line = read(Format::Json, text).flatten().find(|line| line.line == number);
+    line.is_some_and(|line| line.f == "drain" && line.kind == Kind::Info)
 }
 
 /// Returns whether a history's last drain did not complete.

@@ -47,6 +47,14 @@ fn a_wrong_result_of_a_repeat_is_neither_a_violation_nor_evidence() {
 }
 
 #[test]
+fn a_drain_without_a_result_is_judged_by_its_repeats() {
+    let answer = "'info' if is_restarted else 'ok ' + value.replace('null', '[1]')";
+    let keys = format!("check = '--checker total-queue'\n{RESTART}\n{FINAL}");
+    let project = Project::of_server(answer, "[ $1 ] && call drain || call enqueue 1", &keys);
+    project.expect("test", 1, &["progress / no recovery / drain"]);
+}
+
+#[test]
 fn without_final_a_client_gets_fresh_lines() {
     register("'info'", "").expect("test", 1, &["a client gets no answer to read"]);
     let project = register("'info'", "");
