@@ -48,6 +48,11 @@ impl PidNamespace {
         self.entrypoint().filter(|_| !self.has_init)
     }
 
+    /// Returns the id of the entrypoint, if the runtime's init is PID 1.
+    pub(crate) fn child_of_init(self) -> Option<Pid> {
+        self.entrypoint().filter(|_| self.has_init)
+    }
+
     /// Converts a program's argument. Zero and negative values are left as they are.
     pub(crate) fn global(self, id: i32) -> Pid {
         if (1 + Pid::from(self.has_init)..=Self::LOCAL).contains(&id) { self.base | id } else { id }

@@ -5,7 +5,7 @@ mod process;
 
 use super::inode::ProcLink;
 use crate::credentials::Ownership;
-use crate::id::{Id, Pid, local_pid};
+use crate::id::{INIT, Id, Pid, local_pid};
 use crate::state::Kernel;
 
 /// The length of the clock tick in which `/proc` counts time, in nanoseconds.
@@ -34,7 +34,10 @@ impl Kernel {
     /// Returns the owner of a generated entry: the user of its process, or else root.
     pub(super) fn entry_owner(&self, here: Id, path: &str) -> Ownership {
         let id = path.split('/').nth(2).and_then(|name| name.parse().ok());
-        let of = id.map(|id| self.credentials_of(self.machines[here.0].pids.global(id)));
+        let pids = self.machines[here.0].pids;
+        let pid =
+            id.map(|id| pids.child_of_init().filter(|_| id == INIT).unwrap_or(pids.global(id)));
+        let of = pid.map(|pid| self.credentials_of(pid));
         of.map_or_else(Ownership::default, |it| Ownership {
             user: it.user.effective,
             group: it.group.effective,
@@ -44,7 +47,9 @@ impl Kernel {
     /// Generates the entry at an absolute path, for the process `caller`.
     pub(super) fn generate(&mut self, here: Id, caller: Pid, path: &str) -> Option<Node> {
         let names: Vec<&str> = path.split('/').skip(1).collect();
+        let child = self.machines[here.0].pids.child_of_init();
         match names[..] {
+            ["proc", "1", ref rest @ ..] if child.is_some() => self.init_entry(child?, rest),
             ["proc", "self"] => Some(Node::Symlink(local_pid(caller).to_string().into())),
             ["proc", "thread-self"] => {
                 let tid = self.programs.find(self.programs.caller?)?.tid;
@@ -62,7 +67,7 @@ impl Kernel {
                 let own = self.programs.processes.iter().filter(|(_, it)| it.machine == here);
                 let names = machine::names_in(path).into_iter().chain(["self", "thread-self"]);
                 let ids = own.map(|(pid, _)| local_pid(*pid).to_string());
-                Some(directory(names.map(str::to_owned).chain(ids)))
+                Some(directory(names.chain(child.map(|_| "1")).map(str::to_owned).chain(ids)))
             }
             ["proc" | "sys", ..] => self.machine_entry(here, path),
             _ => None,

@@ -117,6 +117,36 @@ impl Kernel {
         })
     }
 
+    /// Generates an entry for the runtime's init, which is not a process here, from its child.
+    pub(super) fn init_entry(&mut self, child: Pid, path: &[&str]) -> Option<Node> {
+        const PATH: &str = "/sbin/docker-init";
+        let Process { image, started, .. } = self.programs.processes.get(&child)?;
+        Some(match *path {
+            ["task"] => directory([1]),
+            ["task", "1", ref rest @ ..] => return self.init_entry(child, rest),
+            ["comm"] => text("docker-init\n"),
+            ["exe"] => Node::Symlink(PATH.into()),
+            ["cmdline"] => joined(&[&[PATH.into(), "--".into()], &image.arguments[..]].concat()),
+            ["fd"] => directory(0..3),
+            // The child may have redirected its own streams.
+            ["fd", fd] => {
+                let (inode, _) = *self.fs.standard_streams().get(fd.parse::<usize>().ok()?)?;
+                Node::Link(ProcLink::Inode(inode))
+            }
+            ["stat"] => text(format!(
+                "1 (docker-init) S 0 1 1 0 -1 0 0 0 0 0 0 0 0 0 20 0 1 0 {} 268435456 4096{}\n",
+                started / TICK,
+                " 0".repeat(28)
+            )),
+            ["status"] => text(format!(
+                "Name:\tdocker-init\nState:\tS (sleeping)\nTgid:\t1\nPid:\t1\nPPid:\t0\n{}\
+                 Threads:\t1\n",
+                describe_credentials(self.credentials_of(child)).0
+            )),
+            _ => return self.process_entry(child, None, path),
+        })
+    }
+
     /// Returns the name of a thread, or else that of its process.
     pub(in crate::fs) fn name(&self, process: &Process, thread: Option<ThreadId>) -> String {
         let task =

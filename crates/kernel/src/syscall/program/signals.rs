@@ -49,6 +49,11 @@ pub(crate) fn sigaltstack(call: &mut Call<'_>, new: Addr, old: Addr) -> SysResul
 }
 
 pub(crate) fn kill(call: &mut Call<'_>, id: Pid, signal: i32) -> SysResult {
+    if let Some(child) = call.pids().child_of_init().filter(|_| id == INIT) {
+        // The runtime's init cannot catch the first two, and handles the third itself.
+        let is_dropped = [libc::SIGKILL, libc::SIGSTOP, libc::SIGCHLD].contains(&signal);
+        return kill(call, child, if is_dropped { 0 } else { signal });
+    }
     let (sender, here) = (call.pid(), call.here);
     let group = if id == 0 { call.process().group } else { id.wrapping_neg() };
     let id = call.process_of(id).unwrap_or(id);
