@@ -1,6 +1,7 @@
 //! The clocks that a process can read and set timers on.
 
 use crate::id::{Id, Pid, ThreadId};
+use crate::memory::SECOND;
 use crate::state::Kernel;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -22,8 +23,15 @@ impl Kernel {
         }
     }
 
+    /// Returns the nanoseconds that [`Config::date`](crate::Config::date) adds to each wall clock.
+    pub(crate) fn date_shift(&self) -> i64 {
+        let nanos = |date: u64| i64::try_from(date.saturating_mul(SECOND)).unwrap_or(i64::MAX);
+        self.config.date.map_or(0, |date| nanos(date) - world::Clock::default().wall(0) as i64)
+    }
+
     /// Replaces a machine's clocks. Timers for a time on its wall clock follow that clock.
-    pub(crate) fn set_clock(&mut self, machine: Id, clock: world::Clock) {
+    pub(crate) fn set_clock(&mut self, machine: Id, mut clock: world::Clock) {
+        clock.wall_offset_nanos = clock.wall_offset_nanos.saturating_add(self.date_shift());
         let old = std::mem::replace(&mut self.machines[machine.0].clock, clock);
         let new = &self.machines[machine.0].clock;
         let steps = old.wall_offset_nanos != new.wall_offset_nanos;

@@ -63,7 +63,10 @@ impl File {
         let count = self.len().saturating_sub(offset).min(limit);
         match (&self.host, &self.mirror) {
             _ if count == 0 => Ok(Vec::new()),
-            (Some(path), _) => host::read(path, offset, count).map_err(errno),
+            (Some(path), _) => {
+                crate::os::note_progress();
+                host::read(path, offset, count).map_err(errno)
+            }
             (_, Some(Mirror { memory, writable: true, .. })) => Ok(memory.read(offset, count)),
             _ => Ok(self.pages.read(offset, count)),
         }

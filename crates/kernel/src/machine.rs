@@ -10,7 +10,7 @@ use world::Clock;
 
 /// A machine's initial uptime, in nanoseconds. It is large, so that a program can subtract a
 /// duration from `Instant::now()` without underflow.
-const UPTIME: u64 = 1_000_000_000_000_000;
+pub(crate) const UPTIME: u64 = 1_000_000_000_000_000;
 
 pub(crate) struct Machine {
     id: Id,

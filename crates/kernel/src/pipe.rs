@@ -95,6 +95,14 @@ impl Kernel {
         })
     }
 
+    /// Returns the read end of a pipe whose writer never writes or closes.
+    pub(crate) fn open_idle_pipe(&mut self, machine: Id) -> FileId {
+        let pipe = self.descriptors.pipes.len();
+        self.descriptors.pipes.push(Pipe { max_pages: DEFAULT_PAGES, ..Pipe::default() });
+        self.add_end(machine, pipe, libc::O_WRONLY);
+        self.add_end(machine, pipe, libc::O_RDONLY)
+    }
+
     /// Opens the pipe behind an inode, and returns a file without a descriptor.
     pub(crate) fn open_fifo(
         &mut self,

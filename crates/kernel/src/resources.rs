@@ -30,6 +30,7 @@ pub(crate) struct Resources {
     pub(crate) dumpable: bool,
     pub(crate) no_huge_pages: bool,
     pub(crate) no_new_privileges: bool,
+    pub(crate) seccomp_mode: u8,
     pub(crate) keeps_capabilities: bool,
     /// Whether it is a subreaper: the parent of its descendants once theirs has ended.
     pub(crate) adopts_orphans: bool,
@@ -53,6 +54,7 @@ impl Default for Resources {
             dumpable: true,
             no_huge_pages: false,
             no_new_privileges: false,
+            seccomp_mode: 0,
             keeps_capabilities: false,
             adopts_orphans: false,
             personality: 0,

@@ -109,6 +109,8 @@ pub(crate) struct Thread {
 
 #[derive(Default)]
 pub(crate) struct Scheduler {
+    /// The nanoseconds in which no thread could run, since they last counted as progress.
+    idle: u64,
     pub(crate) threads: Vec<Thread>,
     ready: VecDeque<ThreadId>,
     /// The waiting threads, in the order in which they blocked.
@@ -260,7 +262,14 @@ impl Kernel {
                 self.scheduler.last_readied = None;
                 return self.scheduler.ready.remove(position);
             }
-            self.now = self.now.max(self.next_timer()?);
+            let idle = self.next_timer()?.saturating_sub(self.now);
+            self.now += idle;
+            // Only idle time is progress, because spinning on a clock advances that clock too.
+            self.scheduler.idle += idle;
+            if self.scheduler.idle >= crate::memory::SECOND {
+                self.scheduler.idle = 0;
+                crate::os::note_progress();
+            }
         }
     }
 

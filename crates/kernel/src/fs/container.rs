@@ -13,6 +13,7 @@ use crate::net::dns;
 use crate::state::Kernel;
 use node::{Map, Set};
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::path::PathBuf;
 
 /// The files that the runtime writes at each start.
@@ -68,6 +69,10 @@ pub struct Container {
     pub is_read_only: bool,
     /// Whether an init of the runtime is PID 1, and the entrypoint PID 2.
     pub has_init: bool,
+    /// Further entries of `/etc/hosts`.
+    pub hosts: Vec<(String, IpAddr)>,
+    /// Whether the entrypoint's standard input stays open and empty, so that reads block.
+    pub keeps_stdin_open: bool,
 }
 
 /// A mount in a container.
@@ -79,6 +84,8 @@ pub struct Volume {
     pub storage: Storage,
     /// What it starts with.
     pub contents: Contents,
+    /// The mode and the owner of [`Contents::Bytes`]. By default, every user may read the file.
+    pub access: Option<(u32, Ownership)>,
     /// Whether writes fail with `EROFS`.
     pub is_read_only: bool,
 }
@@ -90,7 +97,7 @@ pub enum Contents {
     Image,
     /// A file or directory of the host, which never changes.
     Host(PathBuf),
-    /// These bytes, as a file that every user may read.
+    /// These bytes, as a file.
     Bytes(Vec<u8>),
 }
 
@@ -120,7 +127,7 @@ pub(crate) struct Containers {
 /// A container whose file system exists.
 #[derive(Clone)]
 pub(crate) struct Mounted {
-    spec: Container,
+    pub(crate) spec: Container,
     /// The machine on whose disk it is.
     machine: Option<Id>,
     pub(super) root: Ino,
@@ -212,9 +219,11 @@ impl Kernel {
         let own = machine.map(|id| &self.machines[id.0]);
         let name = &spec.hostname;
         let address = own.map(|machine| format!("{}\t{name}\n", machine.ip)).unwrap_or_default();
+        let extra = spec.hosts.iter().map(|(name, ip)| format!("{ip}\t{name}\n"));
+        let hosts: String = extra.chain([address]).collect();
         let texts = [
             format!("{name}\n"),
-            format!("127.0.0.1\tlocalhost\n::1\tlocalhost ip6-localhost ip6-loopback\n{address}"),
+            format!("127.0.0.1\tlocalhost\n::1\tlocalhost ip6-localhost ip6-loopback\n{hosts}"),
             format!("nameserver {}\noptions ndots:0\n", dns::SERVER.ip()),
         ];
         let (mounts, fs) = (mounts.clone(), &mut self.fs);

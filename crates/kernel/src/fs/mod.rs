@@ -118,7 +118,7 @@ impl IndexMut<Ino> for FileSystem {
 }
 
 impl FileSystem {
-    pub(crate) fn new(seed: u64) -> Self {
+    pub(crate) fn new(seed: u64, date: Option<u64>) -> Self {
         let mut fs = Self {
             seed,
             inodes: Vec::new(),
@@ -144,7 +144,7 @@ impl FileSystem {
         let root = Directory { lower, is_root: true, ..Directory::default() };
         fs.allocate(Body::Directory(root), Mount::Overlay, 0o755, LONG_AGO);
         fs.mount_points = fs.mount(ROOT, "tribunal", Mount::Overlay, 0o755);
-        fs.mount_system();
+        fs.mount_system(date);
         fs
     }
 

@@ -5,6 +5,8 @@ use super::{Body, Device, FileSystem, LONG_AGO, Mount, ROOT};
 use crate::disk::Write;
 use crate::file::File;
 use crate::id::{Id, Ino, Slot};
+use crate::machine::UPTIME;
+use crate::memory::SECOND;
 use crate::state::Kernel;
 use std::os::unix::ffi::OsStrExt as _;
 
@@ -82,14 +84,16 @@ const UNMODELLED: &str = "cmdline diskstats environ fdinfo hostname io limits ne
 const LISTED_DESCRIPTORS: i32 = 4096;
 
 impl FileSystem {
-    pub(super) fn mount_system(&mut self) {
+    pub(super) fn mount_system(&mut self, date: Option<u64>) {
         for (path, device) in DEVICES {
             self.add_system(path, Body::Device(device), 0o666);
         }
         for (path, target) in LINKS {
             self.add_system(path, Body::Symlink(target.into()), 0o777);
         }
+        let boot = date.map(|date| format!("btime {}", date.saturating_sub(UPTIME / SECOND)));
         for (path, text) in FILES {
+            let text = boot.as_ref().map_or(text.into(), |it| text.replace("btime 1766225600", it));
             let mut file = File::default();
             file.apply(&Write::Data { offset: 0, bytes: text.into() });
             self.add_system(path, Body::File(file), 0o444);

@@ -75,9 +75,16 @@ impl Kernel {
             }
             "/etc/hosts" => {
                 let listed = if has_server { here.0..here.0 + 1 } else { 0..self.machines.len() };
-                let hosts = self.machines[listed].iter().map(|it| {
-                    let aliases: String = it.aliases.iter().map(|it| format!(" {it}")).collect();
-                    format!("{} {}{aliases}\n", it.ip, it.name)
+                let hosts = listed.filter_map(|id| {
+                    // A name that replicas share is left to the name server.
+                    let is_listed = |name: &&str| {
+                        let named = self.machines_named(name);
+                        if has_server { named == [Id(id)] } else { named.contains(&Id(id)) }
+                    };
+                    let machine = &self.machines[id];
+                    let names = [&machine.name].into_iter().chain(&machine.aliases);
+                    let names: Vec<_> = names.map(String::as_str).filter(is_listed).collect();
+                    (!names.is_empty()).then(|| format!("{} {}\n", machine.ip, names.join(" ")))
                 });
                 file(format!("127.0.0.1 localhost\n{}", hosts.collect::<String>()))
             }
@@ -223,6 +230,9 @@ impl FileSystem {
     /// Records a file as a program's input, if its contents come from the host. An image is one
     /// input as a whole.
     pub(crate) fn note_input(&mut self, inode: Ino) {
+        if self[inode].mount != Mount::System {
+            crate::os::note_progress();
+        }
         if !self[inode].is_from_image
             && let Ok(file) = self[inode].file()
             && let Some(host) = file.host_path().map(Path::to_owned)

@@ -25,7 +25,13 @@ impl FileSystem {
             _ if mount == Mount::System => {
                 self.allocate(Body::directory(None), mount, 0o1777, LONG_AGO)
             }
-            Contents::Bytes(bytes) => self.allocate(file(&bytes[..]), mount, 0o444, LONG_AGO),
+            Contents::Bytes(bytes) => {
+                let inode = self.allocate(file(&bytes[..]), mount, 0o444, LONG_AGO);
+                if let Some((mode, owner)) = volume.access {
+                    (self[inode].mode, self[inode].owner) = (mode & 0o7777, owner);
+                }
+                inode
+            }
             Contents::Host(host) => {
                 let host = self.host_path(host).canonicalize().map_err(errno)?;
                 // No entry has such a name, because it contains a slash.

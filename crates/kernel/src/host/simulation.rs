@@ -4,7 +4,7 @@ use super::snapshot::Paused;
 use super::threads::{Locked, RUNNING, Routine, SIMULATION, run_first};
 use super::{interpose, stacks};
 use crate::id::ThreadId;
-use crate::os::{OUT_OF_TIME, is_out_of_time, raw};
+use crate::os::{HAS_PROGRESSED, OUT_OF_TIME, is_out_of_time, raw};
 use crate::state::{Config, Kernel};
 use libc::c_void;
 use std::fmt;
@@ -16,6 +16,8 @@ use std::time::{Duration, Instant};
 /// The time that the running thread is given to make a system call after the deadline has passed.
 /// If it makes none, it counts as stuck.
 const GRACE: Duration = Duration::from_secs(1);
+/// How often [`Config::extends_deadline`] renews the deadline.
+const MAX_RENEWALS: u32 = 15;
 
 /// The reason why a simulation stopped early. It marks a limit of the simulation, and does not
 /// prove a bug in the code under test.
@@ -104,7 +106,8 @@ pub fn simulate_with_snapshots<T: Send>(
     // to be parked for good.
     let thread = unsafe { spawn(&mut main) }?;
     let mut deadline = config.deadline;
-    let end = watch(&mut deadline, on_offer).map_err(|reason| describe(reason, deadline));
+    let end = watch(&mut deadline, config.extends_deadline, on_offer)
+        .map_err(|reason| describe(reason, deadline));
     if end.is_ok() {
         // SAFETY: the thread is joinable, and nothing else joins it.
         unsafe { libc::pthread_join(thread, std::ptr::null_mut()) };
@@ -137,6 +140,7 @@ pub(super) fn prepare(config: &Config) {
     #[cfg(not(target_arch = "x86_64"))]
     let _ = config;
     OUT_OF_TIME.store(false, Ordering::Relaxed);
+    HAS_PROGRESSED.store(false, Ordering::Relaxed);
 }
 
 /// Looks up the C functions that threads outside a simulation call while it runs.
@@ -212,15 +216,22 @@ pub(super) fn halt(simulation: Locked, reason: Reason) -> ! {
 #[expect(clippy::disallowed_methods, reason = "the deadline is in real time")]
 fn watch(
     deadline: &mut Option<Duration>,
+    extends: bool,
     on_offer: &mut dyn FnMut(&mut Paused),
 ) -> Result<(), Reason> {
     let wait = |time| {
         let waited = HAS_EVENT.wait_timeout_while(lock(&EVENT), time, |event| event.is_none());
         waited.unwrap_or_else(PoisonError::into_inner).0.take()
     };
-    let mut started = Instant::now();
+    let (mut started, mut period, mut renewals) = (Instant::now(), *deadline, 0);
     loop {
         let event = wait(deadline.map_or(Duration::MAX, |it| it.saturating_sub(started.elapsed())));
+        let may_renew = event.is_none() && extends && renewals < MAX_RENEWALS;
+        if may_renew && HAS_PROGRESSED.swap(false, Ordering::Relaxed) {
+            renewals += 1;
+            *deadline = period.map(|period| period.saturating_mul(1 + renewals));
+            continue;
+        }
         let event = event.or_else(|| {
             OUT_OF_TIME.store(true, Ordering::Relaxed);
             wait(GRACE)
@@ -234,6 +245,7 @@ fn watch(
         }
         if let Some(renewed) = paused.resume() {
             (*deadline, started) = (Some(renewed), Instant::now());
+            (period, renewals) = (*deadline, 0);
         }
     }
 }

@@ -1,9 +1,8 @@
 //! Resolves the machines' names: for closures directly, and for programs through a name server.
 //!
-//! As under Docker, each machine reaches the server at 127.0.0.11. It answers over UDP only, which
-//! is enough because no answer is long.
+//! As under Docker, each machine reaches the server at 127.0.0.11. It answers over UDP and TCP.
 
-use crate::id::Id;
+use crate::id::{Id, Pid};
 use crate::log::Activity;
 use crate::state::Kernel;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -19,6 +18,7 @@ const TTL: u32 = 5;
 const HEADER_LEN: usize = 12;
 const TYPE_A: u16 = 1;
 const TYPE_PTR: u16 = 12;
+const TYPE_ANY: u16 = 255;
 
 /// A fault on the lookups of one machine's names.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -43,52 +43,110 @@ pub(crate) enum LookupError {
 }
 
 impl Kernel {
-    /// Looks up a name for a machine. Returns the time that a fault adds, and the result.
+    pub(super) fn is_name_server(&self, address: SocketAddr) -> bool {
+        address == SERVER && (self.net.has_name_server || !self.fs.containers.is_empty())
+    }
+
+    /// Returns the machines that a name stands for. Containers hide the harness's own machines.
+    pub(crate) fn machines_named(&self, name: &str) -> Vec<Id> {
+        let all = (0..self.machines.len()).map(Id);
+        let mut named: Vec<_> = all.filter(|id| self.machines[id.0].has_name(name)).collect();
+        let is_container = |id: &Id| self.machines[id.0].pids.entrypoint().is_some();
+        let is_client = |id: &Id| self.machines[id.0].name.starts_with("client-");
+        if named.iter().any(is_container) {
+            named.retain(|id| is_container(id) || *id != Id::TEST && !is_client(id));
+        }
+        named
+    }
+
+    /// Looks up a name for a closure. Returns the time that a fault adds, and the result.
     pub(crate) fn look_up(
         &mut self,
         asker: Id,
         name: &str,
     ) -> (u64, Result<Ipv4Addr, LookupError>) {
+        let (delay, result) = self.look_up_all(asker, false, name);
+        (delay, result.map(|all| all[0]))
+    }
+
+    /// Like [`look_up`](Self::look_up), but returns the addresses of all running replicas, or else
+    /// that of the first machine whose name is not hidden.
+    fn look_up_all(
+        &mut self,
+        asker: Id,
+        is_in_container: bool,
+        name: &str,
+    ) -> (u64, Result<Vec<Ipv4Addr>, LookupError>) {
         let name = name.strip_suffix('.').unwrap_or(name);
-        if name == "localhost" {
-            return (0, Ok(Ipv4Addr::LOCALHOST));
+        if name.eq_ignore_ascii_case("localhost") {
+            return (0, Ok(vec![Ipv4Addr::LOCALHOST]));
         }
-        let Some(id) = self.machines.iter().position(|it| it.has_name(name)) else {
-            return (0, Err(LookupError::NoSuchName));
+        let mut named = self.machines_named(name);
+        let (vanished, faults): (Vec<_>, Vec<_>) = named
+            .iter()
+            .filter_map(|id| self.name_fault(asker, *id))
+            .partition(|fault| fault.effect == LookupFault::Vanish);
+        let is_hidden = |id: &Id| {
+            let mut processes = self.programs.processes.values();
+            self.net.hidden_while_down.contains(id)
+                && !processes.any(|it| it.machine == *id && it.status.is_none())
         };
-        let machine = &self.machines[id];
-        let fault = self.net.name_faults.iter().rfind(|fault| {
-            (fault.machine == Id(id) && asker != Id(id) && self.now < fault.until)
-                && (fault.hits_test || asker != Id::TEST)
-                && (fault.effect != LookupFault::Vanish || !machine.is_up)
-        });
-        let Some(&NameFault { id, effect, .. }) = fault else { return (0, Ok(machine.ip)) };
+        named.retain(|id| !(is_in_container && is_hidden(id)));
+        named.retain(|id| vanished.iter().all(|fault| fault.machine != *id));
+        let running = named.iter().filter(|id| !is_hidden(id)).map(|id| &self.machines[id.0]);
+        let all: Vec<_> = running
+            .filter(|it| it.is_up && (self.net.has_name_server || it.pids.entrypoint().is_some()))
+            .map(|it| it.ip)
+            .collect();
+        let result = match named.first() {
+            None => Err(LookupError::NoSuchName),
+            Some(first) if all.is_empty() => Ok(vec![self.machines[first.0].ip]),
+            Some(_) => Ok(all),
+        };
+        let fault = faults.iter().max_by_key(|fault| fault.effect == LookupFault::Fail);
+        let fault = fault.or(vanished.first().filter(|_| named.is_empty()));
+        let Some(&NameFault { id, effect, .. }) = fault else { return (0, result) };
         let (delay, result, what) = match effect {
-            LookupFault::Slow(by) => (nanos(by), Ok(machine.ip), format!("takes {by:?}")),
+            LookupFault::Slow(by) => (nanos(by), result, format!("takes {by:?}")),
             LookupFault::Fail => (0, Err(LookupError::ServerFailure), "fails".to_owned()),
-            LookupFault::Vanish => {
-                (0, Err(LookupError::NoSuchName), "finds no such name".to_owned())
-            }
+            LookupFault::Vanish => (0, result, "finds no such name".to_owned()),
         };
         self.record(asker, Activity::Lookup(id), None, format!("lookup of {name} {what}"), &[]);
         (delay, result)
     }
 
-    /// Returns the name server's reply to a query, and the time that it takes. A malformed query
-    /// gets none.
-    pub(super) fn answer_query(&mut self, asker: Id, query: &[u8]) -> Option<(u64, Vec<u8>)> {
-        let (name, kind, len) = parse_question(query)?;
-        let (delay, result) = match name.strip_suffix(".in-addr.arpa") {
-            Some(reversed) => {
-                (0, self.name_of(reversed).map(|it| (TYPE_PTR, vec![encode_name(it)])))
-            }
+    /// Returns the latest fault that affects a lookup of one machine's names.
+    fn name_fault(&self, asker: Id, machine: Id) -> Option<NameFault> {
+        self.net.name_faults.iter().copied().rfind(|fault| {
+            (fault.machine == machine && asker != machine && self.now < fault.until)
+                && (fault.hits_test || asker != Id::TEST)
+                && (fault.effect != LookupFault::Vanish || !self.machines[machine.0].is_up)
+        })
+    }
+
+    /// Returns the name server's reply to a process's query, and the time that it takes. A
+    /// malformed query gets none.
+    pub(super) fn answer_query(
+        &mut self,
+        asker: Id,
+        pid: Option<Pid>,
+        query: &[u8],
+    ) -> Option<(u64, Vec<u8>)> {
+        let (name, asked, len) = parse_question(query)?;
+        let is_in_container = pid.is_some_and(|pid| self.credentials_of(pid).container.is_some());
+        let (wants, key) = (|kind| asked == kind || asked == TYPE_ANY, name.to_ascii_lowercase());
+        let (kind, delay, result) = match key.strip_suffix(".in-addr.arpa") {
+            Some(reversed) => (TYPE_PTR, 0, self.name_of(reversed).map(|it| vec![encode_name(it)])),
             None => {
-                let (delay, result) = self.look_up(asker, &name);
-                (delay, result.map(|ip| (TYPE_A, self.replicas(&name, ip))))
+                let (delay, result) = self.look_up_all(asker, is_in_container, &name);
+                // The AAAA query that accompanies each A query must not take a turn.
+                let rotate =
+                    |all| if wants(TYPE_A) { self.rotate(asker, key, all) } else { vec![] };
+                (TYPE_A, delay, result.map(rotate))
             }
         };
         let code = result.as_ref().err().map_or(0, |error| *error as u8);
-        let records = result.ok().filter(|(has, _)| *has == kind).unwrap_or_default().1;
+        let records = result.ok().filter(|_| wants(kind)).unwrap_or_default();
         // An authoritative reply from a server that offers recursion, with the query's own wish.
         let flags = [0x84 | query[2] & 1, 0x80 | code];
         let counts = [0, 1, 0, records.len() as u8, 0, 0, 0, 0];
@@ -104,17 +162,11 @@ impl Kernel {
         Some((LATENCY.saturating_add(delay), reply))
     }
 
-    /// Returns the addresses of the running containers that share a name, in rotating order, or
-    /// else only that of the first machine with the name.
-    fn replicas(&mut self, name: &str, first: Ipv4Addr) -> Vec<Vec<u8>> {
+    /// Returns the records for a name's addresses, in an order that rotates for each asker.
+    fn rotate(&mut self, asker: Id, name: String, mut all: Vec<Ipv4Addr>) -> Vec<Vec<u8>> {
         /// More addresses might not fit in a reply.
         const MAX_RECORDS: usize = 16;
-        let running = self.machines.iter().filter(|it| it.is_up && it.pids.entrypoint().is_some());
-        let mut all: Vec<_> = running.filter(|it| it.has_name(name)).map(|it| it.ip).collect();
-        if all.is_empty() {
-            all.push(first);
-        }
-        let turn = self.net.rotations.entry(name.to_owned()).or_default();
+        let turn = self.net.rotations.entry((asker, name)).or_insert(asker.0);
         *turn = (*turn + 1) % all.len();
         all.rotate_left(*turn);
         all.iter().take(MAX_RECORDS).map(|ip| ip.octets().to_vec()).collect()

@@ -38,8 +38,10 @@ pub(crate) struct Net {
     pub(crate) has_unbounded_udp: bool,
     /// Whether programs find the other machines through the name server, and not in `/etc/hosts`.
     pub(crate) has_name_server: bool,
-    /// The position of the address that came first in the last reply for each name.
-    rotations: Map<String, usize>,
+    /// The machines whose names containers find only while they run.
+    pub(crate) hidden_while_down: Set<Id>,
+    /// The position of the address that came first in the last reply for each asker and name.
+    rotations: Map<(Id, String), usize>,
     pub(crate) name_faults: Vec<dns::NameFault>,
     pub(crate) closings: Vec<Closing>,
     /// The links that hold their packets back, with those packets.
@@ -74,6 +76,8 @@ pub(crate) enum Event {
     /// A TCP socket retransmits, probes a closed window, or ends a lingering state.
     Timeout(usize),
     Keepalive(usize),
+    /// The name server replies on a TCP socket.
+    NameReply(usize, Vec<u8>),
 }
 
 impl Kernel {
@@ -82,6 +86,7 @@ impl Kernel {
             Event::Arrival(packet) => self.deliver(packet),
             Event::Timeout(socket) => self.on_tcp_timeout(socket),
             Event::Keepalive(socket) => self.on_keepalive(socket),
+            Event::NameReply(socket, reply) => self.send_name_reply(socket, &reply),
         }
         self.flush_loopback();
     }

@@ -1,6 +1,5 @@
 //! UDP sockets. Between machines, a datagram can be lost, duplicated, delayed and reordered.
 
-use super::dns;
 use super::inet::{Binding, ETHERNET_MTU, LOOPBACK_MTU, Route, is_broadcast, is_group, overlap};
 use super::link::{Body, Packet};
 use super::options::{DEFAULT_BUFFER, Opt};
@@ -337,9 +336,10 @@ impl Kernel {
 
     pub(super) fn on_datagram(&mut self, from: Id, here: Id, datagram: Datagram) {
         let ip = datagram.to.ip();
-        let has_server = self.net.has_name_server || !self.fs.containers.is_empty();
-        if datagram.to == dns::SERVER && has_server {
-            let Some((time, bytes)) = self.answer_query(here, &datagram.bytes) else { return };
+        if self.is_name_server(datagram.to) {
+            let asker = self.find_udp(here, datagram.from, datagram.to);
+            let pid = asker.map(|id| self.net.udp[id].common.pid);
+            let Some((time, bytes)) = self.answer_query(here, pid, &datagram.bytes) else { return };
             let body =
                 Body::Udp(Datagram { from: datagram.to, to: datagram.from, bytes, ..datagram });
             return self

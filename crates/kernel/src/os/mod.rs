@@ -15,6 +15,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 /// Whether the current simulation's deadline has passed, in real time.
 pub(crate) static OUT_OF_TIME: AtomicBool = AtomicBool::new(false);
 
+/// Whether the current simulation has made progress since its deadline was last set.
+pub(crate) static HAS_PROGRESSED: AtomicBool = AtomicBool::new(false);
+
+/// Notes work that a spinning program would not do.
+pub(crate) fn note_progress() {
+    HAS_PROGRESSED.store(true, Ordering::Relaxed);
+}
+
 pub(crate) fn is_out_of_time() -> bool {
     OUT_OF_TIME.load(Ordering::Relaxed)
 }

@@ -38,6 +38,7 @@ impl Kernel {
         if text.is_empty() {
             return;
         }
+        crate::os::note_progress();
         if self.config.echo {
             // Without a mask this must not allocate. Closures share the heap, and some depend on
             // addresses.

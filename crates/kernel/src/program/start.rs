@@ -175,7 +175,7 @@ impl Kernel {
 
     fn load_process(&mut self, here: Id, program: &Program, init: Option<Pid>) -> SysResult<Pid> {
         let streams = program.streams.iter().map(|fd| self.descriptors.resolve(*fd));
-        let streams = streams.collect::<SysResult<Vec<_>>>()?;
+        let mut streams = streams.collect::<SysResult<Vec<_>>>()?;
         let pid = init.map_or_else(|| self.next_id(here), Ok)?;
         self.descriptors.current = Some(pid);
         program.credentials.iter().for_each(|it| self.set_credentials(pid, it.clone()));
@@ -206,6 +206,11 @@ impl Kernel {
         let is_init = self.machines[here.0].pids.init() == Some(pid);
         self.programs.processes.insert(pid, Process { is_init, is_loading: true, ..process });
         self.programs.add_task(thread, Task { name, ..Task::new(pid, pid, real, registers) });
+        let keeps_stdin_open =
+            init.and(self.container()).is_some_and(|it| it.spec.keeps_stdin_open);
+        if keeps_stdin_open && streams.is_empty() {
+            streams.push(self.open_idle_pipe(here));
+        }
         for file in &streams {
             self.descriptors.duplicate(*file, here, 0, false);
         }

@@ -25,7 +25,7 @@ const KINDS: [(Option<i32>, &str); 7] = [
         Some(ENOSYS),
         "139:sysfs 154:modify_ldt 179:quotactl 207:io_destroy 208:io_getevents 209:io_submit \
          210:io_cancel 248:add_key 249:request_key 250:keyctl 256:migrate_pages 279:move_pages \
-         310:process_vm_readv 311:process_vm_writev 312:kcmp 317:seccomp 329:pkey_mprotect \
+         310:process_vm_readv 311:process_vm_writev 312:kcmp 329:pkey_mprotect \
          331:pkey_free 333:io_pgetevents 426:io_uring_enter 427:io_uring_register \
          443:quotactl_fd 444:landlock_create_ruleset 445:landlock_add_rule \
          446:landlock_restrict_self 447:memfd_secret 450:set_mempolicy_home_node",

@@ -160,8 +160,8 @@ tables! {
         PR_GET_NAME 16 Modelled, "It reads the name.";
         PR_GET_ENDIAN 19 Fails(EINVAL), "It is for other processors.";
         PR_SET_ENDIAN 20 Fails(EINVAL), "It is for other processors.";
-        PR_GET_SECCOMP 21 Fails(EINVAL), "The kernel has no seccomp.";
-        PR_SET_SECCOMP 22 Fails(EINVAL), "The kernel has no seccomp.";
+        PR_GET_SECCOMP 21 Stored, "It reads the mode.";
+        PR_SET_SECCOMP 22 Stored, "A filter is accepted but not enforced. Strict mode fails.";
         PR_CAPBSET_READ 23 Modelled, "The bounding set is full, or that of Docker.";
         PR_CAPBSET_DROP 24 Modelled, "It needs `CAP_SETPCAP`.";
         PR_GET_TSC 25 Modelled, "The time-stamp counter is readable.";

@@ -15,6 +15,7 @@ mod privileges;
 mod process;
 mod program;
 mod sched;
+mod seccomp;
 mod signals;
 mod sockets;
 mod special;

@@ -1,7 +1,7 @@
 //! Calls about the process and its machine. Every machine has two cores and 8 GiB of memory.
 
 use super::flags::*;
-use super::{Call, users};
+use super::{Call, seccomp, users};
 use crate::errno::{Stop, SysResult, fail, unsupported};
 use crate::id::{Id, Pid};
 use crate::machine::Purpose;
@@ -121,6 +121,8 @@ pub(super) fn prctl(call: &mut Call<'_>, option: i32, argument: usize, extra: us
         (PR_SET_THP_DISABLE, _) => call.resources().no_huge_pages = argument != 0,
         (PR_GET_NO_NEW_PRIVS, _) => return Ok(resources.no_new_privileges.into()),
         (PR_SET_NO_NEW_PRIVS, 1) => call.resources().no_new_privileges = true,
+        (PR_GET_SECCOMP, _) => return Ok(resources.seccomp_mode.into()),
+        (PR_SET_SECCOMP, 2) => return seccomp::install(call, Addr(extra)),
         (PR_GET_TSC, _) => put(call, 1)?,
         (PR_SET_TSC, 1) | (PR_SET_TIMING, 0) => {}
         (PR_SET_TSC, 2) => return PRCTL.unsupported(option, "with PR_TSC_SIGSEGV"),

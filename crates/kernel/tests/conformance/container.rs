@@ -75,6 +75,7 @@ fn simulated(root: &Path, command: &Command) -> String {
         path: path.to_owned(),
         storage: Storage::Disk,
         contents: kernel::Contents::Image,
+        access: None,
         is_read_only,
     });
     let container = Container {
@@ -84,6 +85,8 @@ fn simulated(root: &Path, command: &Command) -> String {
         hostname: "server".into(),
         is_read_only: false,
         has_init: false,
+        hosts: Vec::new(),
+        keeps_stdin_open: false,
     };
     let deadline = Some(Duration::from_secs(120));
     let seen = kernel::simulate(Config { deadline, ..Config::default() }, || {

@@ -42,6 +42,9 @@ impl Kernel {
     }
 
     fn on_syn(&mut self, here: Id, flow: Flow, window_end: u64) {
+        if self.is_name_server(flow.local) {
+            return self.accept_resolver(here, flow, window_end);
+        }
         let Some(listener) = self.find_listener(here, flow) else {
             let port = (here, flow.local.port());
             let listens =
@@ -204,6 +207,7 @@ impl Kernel {
         } else if !new.is_empty() && self.net.tcp[id].is_readable() {
             self.notify(file, READABLE);
         }
+        self.serve_queries(id);
     }
 
     fn on_fin(&mut self, id: usize) {

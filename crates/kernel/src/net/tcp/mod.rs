@@ -7,6 +7,7 @@
 mod breaks;
 mod info;
 mod input;
+mod name_server;
 mod output;
 mod timers;
 
@@ -84,6 +85,8 @@ pub(super) struct Tcp {
     backlog: usize,
     /// The listener that created this socket.
     listener: Option<usize>,
+    /// The number of replies that it has yet to send, if it is the name server's.
+    owed_replies: Option<u32>,
 }
 
 /// The outgoing stream. Sequence numbers start at 0, and the FIN takes one.
@@ -153,6 +156,7 @@ impl Tcp {
             pending: VecDeque::new(),
             backlog: 0,
             listener: None,
+            owed_replies: None,
         }
     }
 
