@@ -17,7 +17,7 @@ check_lint() {
     examples/{redis-payments,postgres-transfers}/*/*.rs tests/service-search/tests/*/main.rs \
     examples/job-queues/apalis/adapter.rs tests/coverage/trials.rs
   shellcheck .ci/run ci/check ci/*.sh tests/images/{,*/}*.sh crates/image/tests/tool.sh \
-    examples/{workflows,deposits,python-workers,recipes,findings,job-queues/kit}/*.sh
+    examples/{workflows,deposits,python-workers,recipes,findings,job-queues/kit}/*.sh tests/like-docker/*.sh
   shellcheck --severity error --shell bash tests/verdicts/*/*.sh tests/outages/*.sh
   # The older directories cannot be reformatted, because their saved cases depend on their text.
   local saved=(tests/saved-systems/{no-recovery,reset,statement})
@@ -27,14 +27,14 @@ check_lint() {
   local programs=(examples/{own-programs,deposits,python-workers,maelstrom} tests/{antithesis,etcd,syscalls} ci/*.py)
   # The adapters' types need their libraries, so the check `libraries` covers those.
   local tools=$target/python others=(examples/{recipes,job-queues,locks,findings,orders}) directory
-  others+=(tests/images crates/system/src/compose "${saved[@]}")
+  others+=(tests/{images,like-docker} crates/system/src/compose "${saved[@]}")
   install_linters
   "$tools/bin/ruff" check --no-cache --config ci/ruff.toml "${programs[@]}" "${others[@]}"
   "$tools/bin/ruff" format --no-cache --config ci/ruff.toml --check "${programs[@]}" "${others[@]}"
   "$tools/bin/mypy" --strict --follow-untyped-imports --cache-dir "$tools/mypy" "${programs[@]}"
   "$tools/bin/ruff" check --no-cache --config ci/ruff.toml tests/{verdicts,outages}
   "$tools/bin/ruff" format --no-cache --config ci/ruff.toml --check tests/{verdicts,outages}
-  for directory in examples/{job-queues/kit,locks/kit,findings,orders} tests/outages \
+  for directory in examples/{job-queues/kit,locks/kit,findings,orders} tests/{like-docker,outages} \
     tests/images/{systems,python} crates/system/src/compose "${saved[@]}"; do
     "$tools/bin/mypy" --strict --cache-dir "$tools/mypy" "$directory"
   done
@@ -111,17 +111,23 @@ check_postgres() {
     --test stack -- commits_survive --nocapture
 }
 
-# The directories of tests/saved-systems, with the program that `cargo test` has built.
-check_saved() {
-  [ "$(uname -m)" = x86_64 ] || skip 'needs x86-64'
-  need /usr/lib/postgresql /usr/bin/node /usr/bin/python3 busybox
-  cargo build --bin tribunal
-  has_compose() { { docker compose version || docker-compose version; } 2>&1 | grep 'Compose version'; }
+has_compose() { { docker compose version || docker-compose version; } 2>&1 | grep 'Compose version'; }
+
+# Puts Compose on the PATH, if it is missing and micromamba is there to get it.
+find_compose() {
   if ! has_compose && type -P micromamba >/dev/null; then
     # shellcheck source=/dev/null
     source ci/programs.sh
     PATH=$(release docker-compose):$PATH # Debian 12 has only version 1
   fi
+}
+
+# The directories of tests/saved-systems, with the program that `cargo test` has built.
+check_saved() {
+  [ "$(uname -m)" = x86_64 ] || skip 'needs x86-64'
+  need /usr/lib/postgresql /usr/bin/node /usr/bin/python3 busybox
+  cargo build --bin tribunal
+  find_compose
   export TRIBUNAL_CACHE=$work/cache
   cp -R tests/saved-systems "$work"
   cd "$work/saved-systems"
@@ -136,6 +142,16 @@ check_saved() {
       finds "$target/debug/tribunal" replay --once "$case"
     done
   done
+}
+
+# Usage: ci/check like-docker [PROJECT]...
+check_like_docker() {
+  [ "$(uname -m)" = x86_64 ] || skip 'needs x86-64'
+  need python3 busybox
+  find_compose
+  has_compose >/dev/null || skip 'needs Docker Compose 2 or micromamba'
+  cargo build --bin tribunal
+  python3 -B tests/like-docker/run.py simulate --tribunal "$target/debug/tribunal" "$@"
 }
 
 check_workflows() { python3 -B tests/workflows.py; }

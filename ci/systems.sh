@@ -54,16 +54,37 @@ check_tutorial() {
   TUTORIALS_WITH_STACK=1 cargo test --locked --test documents -- --ignored tutorials_print
 }
 
-# Follows docs/tutorials/compose.md. Its public images are stand-ins from tests/images, in a private
-# store. Building them needs root.
-check_compose() {
-  [ "$(id -u)" = 0 ] || skip "building the images needs root"
-  provision apt-get install buildah mmdebstrap podman python3-pip skopeo
-  need buildah micromamba mmdebstrap pip podman skopeo
+# Starts and selects a private Docker engine with the image store $1, until the check ends.
+start_docker() {
+  [ "$(id -u)" = 0 ] || skip "a Docker engine needs root"
+  provision apt-get install iproute2 iptables procps
+  need apt-get ip iptables micromamba pkill
   # shellcheck source=/dev/null
   source ci/programs.sh
-  local compose image
-  compose=$(release docker-compose)/docker-compose # Debian 12 has only version 1
+  PATH=$(release docker-compose):$PATH # Debian 12 has only version 1
+  trap '"$root/ci/docker.sh" stop "$work/docker"; rm -rf "$work"' EXIT
+  ci/docker.sh start "$work/docker" "$1"
+  # shellcheck source=/dev/null
+  source "$work/docker/env"
+}
+
+# Usage: ci/check docker [PROJECT]...
+# Runs the projects of tests/like-docker on a real engine.
+check_docker() {
+  provision apt-get install busybox-static python3
+  need busybox python3
+  start_docker classic
+  python3 -B tests/like-docker/run.py docker "$@"
+}
+
+# Usage: ci/check compose [classic|containerd]
+# Follows docs/tutorials/compose.md on a private Docker engine with this image store. The public
+# images are stand-ins from tests/images.
+check_compose() {
+  local image
+  provision apt-get install buildah mmdebstrap python3-pip skopeo
+  need buildah mmdebstrap pip skopeo
+  start_docker "${1:-classic}"
 
   export BUILDAH_ISOLATION=chroot TRIBUNAL_CACHE=$work/cache
   export CONTAINERS_STORAGE_CONF=$work/storage.conf CONTAINERS_REGISTRIES_CONF=$work/registries.conf
@@ -73,15 +94,8 @@ check_compose() {
   printf '[[registry]]\nprefix = "*.io"\nblocked = true\n' >"$CONTAINERS_REGISTRIES_CONF"
   tests/images/build.sh "$work/images" pip postgres redis
   for image in pip=python:3.12-slim postgres=postgres:17 redis=redis:7; do
-    buildah tag "localhost/tribunal-test-${image%=*}" "${image#*=}"
+    ci/docker.sh load "$work/docker" "containers-storage:localhost/tribunal-test-${image%=*}" "${image#*=}"
   done
-
-  # Tribunal prefers docker, which has its own store, so the test gets a PATH without it.
-  mkdir "$work/bin"
-  ln -s /usr/bin/* "$work/bin"
-  rm -f "$work"/bin/docker*
-  ln -s "$compose" "$work/bin"
-  export CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_RUNNER="env PATH=$work/bin:/usr/sbin"
   TUTORIALS_WITH_IMAGES=1 cargo test --locked --test documents -- --ignored tutorials_print
 }
 

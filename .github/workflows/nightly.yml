@@ -35,7 +35,7 @@ jobs:
         check: [engines, mutants, observe, page, platforms, msrv, policy, packages, documents,
           tokio, syscalls, like-linux, power-cut, programs, stack, known-bugs, systems, tutorial,
           compose, images, recipes, libraries, snapshots, crates, stores, fuzz-canary, search,
-          aimed, power, benchmarks, turmoil, stateright, coverage]
+          aimed, power, benchmarks, turmoil, stateright, coverage, docker]
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -45,13 +45,13 @@ jobs:
           rustup toolchain install "$TOOLCHAIN" --profile minimal --component clippy,rustfmt
           rustup default "$TOOLCHAIN"
       - name: Install micromamba
-        if: contains(fromJSON('["known-bugs", "recipes", "libraries", "compose"]'), matrix.check)
+        if: contains(fromJSON('["known-bugs", "recipes", "libraries", "compose", "docker"]'), matrix.check)
         run: |
           conda create --yes --prefix "$HOME/mamba" --override-channels -c conda-forge micromamba
           echo "$HOME/mamba/bin" >>"$GITHUB_PATH"
-      # These need Debian 12's packages, and two of them build images, which needs privileges.
+      # These need Debian 12's packages, and privileges to build images or to run an engine.
       - name: Run the check on Debian
-        if: contains(fromJSON('["libraries", "images", "compose"]'), matrix.check)
+        if: contains(fromJSON('["libraries", "images", "compose", "docker"]'), matrix.check)
         env:
           CHECK: ${{ matrix.check }}
         run: |
@@ -60,7 +60,7 @@ jobs:
             'git config --global safe.directory /checkout && rustup component add clippy &&
              PATH=$PATH:/mamba/bin ci/check --install "$CHECK"'
       - name: Run the check
-        if: ${{ !contains(fromJSON('["libraries", "images", "compose"]'), matrix.check) }}
+        if: ${{ !contains(fromJSON('["libraries", "images", "compose", "docker"]'), matrix.check) }}
         env:
           CHECK: ${{ matrix.check }}
           AS_ROOT: ${{ matrix.check == 'power-cut' && 'sudo' || '' }}
