@@ -4,7 +4,7 @@ use crate::archive::{open_regular, read_document};
 use crate::cache::Image;
 use crate::error::{Error, Result, bail, escape};
 use crate::tree::{Kind, Tree};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The credentials and home directory of a container's first process.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -39,6 +39,15 @@ impl Image {
         others.insert(gid);
         let home = field(5).unwrap_or("/").to_owned();
         Ok(Account { user: uid, group: gid, groups: others.into_iter().collect(), home })
+    }
+
+    /// Returns the id of each group in `/etc/group`, if the image has that file.
+    pub fn groups(&self, tree: &Tree) -> Result<BTreeMap<String, u32>, Error> {
+        let mut groups = BTreeMap::new();
+        for (id, row) in rows(&read(tree, "/etc/group")?) {
+            groups.entry(row[0].to_owned()).or_insert(id);
+        }
+        Ok(groups)
     }
 }
 

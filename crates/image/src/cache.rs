@@ -13,7 +13,7 @@
 
 use crate::archive::{Archive, Location, open_regular};
 use crate::compression::{BUFFER_BYTES, decompress, is_compressed};
-use crate::config::Config;
+use crate::config::{Config, HealthTimes};
 use crate::digest::Digest;
 use crate::error::{Error, Result, bail, escape};
 use crate::layer::{self, Entry, Totals};
@@ -93,6 +93,8 @@ struct Name {
     /// A value that changes with the contents of a source that is slow to read.
     version: String,
     registry_digest: Option<String>,
+    /// The settings that the identity does not cover. Earlier releases did not store them.
+    health_times: Option<HealthTimes>,
 }
 
 impl Image {
@@ -244,6 +246,14 @@ impl Cache {
             .is_some_and(|it| it.layers.iter().all(|it| layer::read_complete(it).is_some()))
     }
 
+    /// Returns whether a source's last image is complete, and has that source's health times.
+    fn is_current(&self, name: &Name) -> bool {
+        let matches = |config: Config| {
+            name.health_times.map_or(config.health_check.is_none(), |it| it == config.health_times)
+        };
+        self.image(&name.id).is_some_and(|it| matches(it.config)) && self.has(&name.id)
+    }
+
     fn open_lock(&self) -> Result<File> {
         let path = self.directory("lock");
         File::create(&path).map_err(Error::at(&path))
@@ -309,12 +319,14 @@ impl Load<'_> {
     /// Returns the source's last image, if the source has not changed and the image is complete.
     fn unchanged(&self, version: &str) -> Option<Digest> {
         let known = self.known.as_ref()?;
-        (known.version == version && self.cache.has(&known.id)).then(|| known.id.clone())
+        (known.version == version && self.cache.is_current(known)).then(|| known.id.clone())
     }
 
     fn finish(&mut self, id: Digest, version: String, digest: Option<String>) -> Result<Image> {
         let Some(image) = self.cache.image(&id) else { bail!("the cache was just emptied") };
-        let name = Name { name: self.name.clone(), id, version, registry_digest: digest };
+        let health_times = Some(image.config.health_times);
+        let name =
+            Name { name: self.name.clone(), id, version, registry_digest: digest, health_times };
         if self.known.as_ref() != Some(&name) {
             // The image is usable without its name, and the cache may be read-only.
             _ = self.write_json(&self.file.clone(), &name);
@@ -357,8 +369,13 @@ impl Load<'_> {
         let stored = if may_pull { tools.locate(name)? } else { tools.locate_built(name)? };
         if let Some(stored) = stored {
             // Other names may stand for the same image.
-            let mut known = self.cache.names()?.into_iter().filter(|it| it.version == stored.id);
-            let id = match known.find(|it| self.cache.has(&it.id)).map(|it| it.id) {
+            let version = stored.version();
+            let mut known = self
+                .cache
+                .names()?
+                .into_iter()
+                .filter(|it| it.version == version || it.version == stored.id);
+            let id = match known.find(|it| self.cache.is_current(it)).map(|it| it.id) {
                 Some(id) => id,
                 None => {
                     let file = self.temporary("archive")?;
@@ -366,12 +383,13 @@ impl Load<'_> {
                     self.import(&Archive::scan(open_regular(&file)?)?, None, tools.progress)?
                 }
             };
-            return self.finish(id, stored.id.clone(), stored.registry_digest(name));
+            return self.finish(id, version, stored.registry_digest(name));
         }
         // Without an engine, the cache is the local store.
-        if let Some(known) = self.known.as_ref().filter(|known| self.cache.has(&known.id)) {
-            let digest = known.registry_digest.clone();
-            return self.finish(known.id.clone(), known.version.clone(), digest);
+        if let Some(known) = self.known.as_ref().filter(|known| self.cache.has(&known.id))
+            && let Some(image) = self.cache.image(&known.id)
+        {
+            return Ok(Image { registry_digest: known.registry_digest.clone(), ..image });
         }
         if !may_pull {
             bail!("it has not been built: `tribunal test` builds it, unless it has --no-build");
@@ -394,7 +412,12 @@ impl Load<'_> {
         let manifest::Contents { config, diff_ids, layers } = manifest::select(archive, tag)?;
         let record = Record { diff_ids, config };
         let id = record.id();
+        let file = self.cache.directory("records").join(id.hex());
         if self.cache.has(&id) {
+            if self.cache.image(&id).is_some_and(|it| it.config != record.config) {
+                // Only the health times differ, and the cache may be read-only.
+                _ = self.write_json(&file, &record);
+            }
             return Ok(id);
         }
         // This takes the lock, so that `clear` cannot remove a layer that is reused below.
@@ -416,13 +439,15 @@ impl Load<'_> {
             indexes.push((path, entries));
         }
         tree::merge(&indexes)?;
-        self.write_json(&self.cache.directory("records").join(id.hex()), &record)?;
+        self.write_json(&file, &record)?;
         Ok(id)
     }
 }
 
 /// Renames a layer into place, unless another command has done so, and returns its index.
 fn install(temporary: &Path, path: &Path) -> Result<Vec<Entry>> {
+    // After a power loss, a file could otherwise have its full length, but only zeros.
+    sync_files(temporary).map_err(Error::at(temporary))?;
     let mut result = fs::rename(temporary, path);
     if result.is_err() && layer::read_complete(path).is_none() {
         _ = fs::rename(path, temporary.with_extension(path.file_name().unwrap_or_default()));
@@ -431,6 +456,18 @@ fn install(temporary: &Path, path: &Path) -> Result<Vec<Entry>> {
     _ = fs::remove_dir_all(temporary);
     let error = result.err().unwrap_or_else(|| io::ErrorKind::NotFound.into());
     layer::read_index(path).ok_or_else(|| Error::at(path)(error))
+}
+
+/// Makes a directory's files durable. One `syncfs` is much faster than an `fsync` for each.
+#[cfg(target_os = "linux")]
+fn sync_files(directory: &Path) -> io::Result<()> {
+    Ok(rustix::fs::syncfs(File::open(directory)?)?)
+}
+
+#[cfg(not(target_os = "linux"))]
+fn sync_files(directory: &Path) -> io::Result<()> {
+    let open = |path| File::options().read(true).write(cfg!(windows)).open(path);
+    fs::read_dir(directory)?.try_for_each(|file| open(file?.path())?.sync_all())
 }
 
 /// Returns a version of a compressed file: its size, its time, and its end, which has a checksum.

@@ -5,8 +5,9 @@ use crate::error::{Result, bail};
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
-/// The settings with which an image runs. They are part of its identity.
+/// The settings with which an image runs. All but `health_times` are part of its identity.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 pub struct Config {
     /// `ENTRYPOINT`.
@@ -21,12 +22,30 @@ pub struct Config {
     pub variables: Vec<(String, String)>,
     /// The program and arguments of `HEALTHCHECK`.
     pub health_check: Option<Vec<String>>,
+    /// The options of `HEALTHCHECK`.
+    #[serde(default)]
+    pub health_times: HealthTimes,
     /// `VOLUME`, as sorted absolute paths.
     pub volumes: Vec<String>,
     /// The TCP ports of `EXPOSE`, sorted.
     pub tcp_ports: Vec<u16>,
     /// `STOPSIGNAL` as it was written, such as `SIGINT`, `INT` or `2`.
     pub stop_signal: Option<String>,
+}
+
+/// The timing of a health check. Zero means that a field is not set.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+pub struct HealthTimes {
+    /// The time between two checks.
+    pub interval: Duration,
+    /// The time after which a check fails.
+    pub timeout: Duration,
+    /// The time after a start in which failures do not count.
+    pub start_period: Duration,
+    /// The time between two checks in that period.
+    pub start_interval: Duration,
+    /// How many failures in a row make a container unhealthy.
+    pub retries: u32,
 }
 
 /// An image's configuration document. Tools write `null` for any field that is not set.
@@ -58,10 +77,15 @@ pub(crate) struct Settings {
     stop_signal: Option<String>,
 }
 
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct HealthCheck {
     test: Option<Vec<String>>,
+    interval: Option<i64>,
+    timeout: Option<i64>,
+    start_period: Option<i64>,
+    start_interval: Option<i64>,
+    retries: Option<i64>,
 }
 
 impl Settings {
@@ -69,7 +93,16 @@ impl Settings {
     pub(crate) fn normalise(self) -> Result<Config> {
         let shell = self.shell.filter(|shell| !shell.is_empty());
         let shell = shell.unwrap_or_else(|| vec!["/bin/sh".into(), "-c".into()]);
-        let test = self.healthcheck.and_then(|check| check.test).unwrap_or_default();
+        let check = self.healthcheck.unwrap_or_default();
+        let time = |ns: Option<i64>| Duration::from_nanos(ns.unwrap_or(0).try_into().unwrap_or(0));
+        let health_times = HealthTimes {
+            interval: time(check.interval),
+            timeout: time(check.timeout),
+            start_period: time(check.start_period),
+            start_interval: time(check.start_interval),
+            retries: check.retries.unwrap_or(0).try_into().unwrap_or(0),
+        };
+        let test = check.test.unwrap_or_default();
         let health_check = match test.split_first() {
             Some((kind, rest @ [_, ..])) if kind == "CMD" => Some(rest.to_vec()),
             Some((kind, rest @ [_, ..])) if kind == "CMD-SHELL" => Some([&shell, rest].concat()),
@@ -94,6 +127,7 @@ impl Settings {
             directory: clean(&self.working_dir.unwrap_or_default()),
             variables,
             health_check,
+            health_times,
             volumes: BTreeSet::from_iter(volumes).into_iter().collect(),
             tcp_ports: BTreeSet::from_iter(ports).into_iter().collect(),
             stop_signal: self.stop_signal.filter(|signal| !signal.is_empty()),

@@ -6,6 +6,7 @@
 
 mod account;
 mod archive;
+mod build;
 mod cache;
 mod compression;
 mod config;
@@ -19,9 +20,9 @@ mod tools;
 mod tree;
 
 pub use account::Account;
+pub use build::Build;
 pub use cache::{Cache, Image, Listing};
-pub use config::Config;
+pub use config::{Config, HealthTimes};
 pub use error::Error;
 pub use source::Source;
-pub use tools::Build;
 pub use tree::{Kind, Node, Tree};

@@ -1,84 +1,55 @@
-//! Gets or builds an image through the user's tools, which have their credentials and caches.
+//! Gets an image through the user's tools, which have their credentials and caches.
 
+use crate::config::Settings;
+use crate::digest::Digest;
 use crate::error::{Error, Result, bail, escape};
 use crate::manifest::PLATFORM;
 use crate::source::{qualify, repository};
 use serde::Deserialize;
+use serde_json::{Value, json};
 use std::ffi::OsStr;
 use std::fs::File;
-use std::io::{self, BufRead, BufReader, ErrorKind};
-use std::path::{Path, PathBuf};
+use std::io::{self, BufRead, BufReader, ErrorKind, Write};
+use std::path::Path;
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
-
-const BUILDERS: [&str; 3] = ["docker", "podman", "buildah"];
 
 /// An image in the store of docker or podman, as `image inspect` describes it.
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub(crate) struct Stored {
     pub(crate) id: String,
     os: String,
     architecture: String,
     repo_digests: Option<Vec<String>>,
+    #[serde(default, rename = "RootFS")]
+    root: Value,
+    #[serde(default)]
+    config: Value,
     #[serde(skip)]
     pub(crate) engine: &'static str,
 }
 
 impl Stored {
+    /// Returns a value that changes with the layers and the settings. Docker's id also covers
+    /// attestations, which differ in each build. Podman's `Config` lacks the health check.
+    pub(crate) fn version(&self) -> String {
+        match (
+            self.engine,
+            &self.root["Layers"],
+            Settings::deserialize(&self.config).map(Settings::normalise),
+        ) {
+            ("docker", Value::Array(layers), Ok(Ok(config))) if !layers.is_empty() => {
+                Digest::of(json!([layers, config]).to_string()).to_string()
+            }
+            _ => self.id.clone(),
+        }
+    }
+
     /// Returns the reference by digest, preferably in the repository that `name` is in.
     pub(crate) fn registry_digest(&self, name: &str) -> Option<String> {
         let place = |name| repository(name).map(qualify);
         let valid = || self.repo_digests.iter().flatten().filter(|it| repository(it).is_ok());
         valid().find(|it| place(it.as_str()) == place(name)).or_else(|| valid().next()).cloned()
-    }
-}
-
-/// The recipe of an image.
-#[derive(Clone, Debug)]
-pub struct Build {
-    /// The names that the image gets.
-    pub names: Vec<String>,
-    /// The directory with its files.
-    pub context: PathBuf,
-    /// Options that `docker build`, `podman build` and `buildah build` share, such as `--file=x`.
-    pub options: Vec<String>,
-}
-
-impl Build {
-    /// Builds the image with the first tool that works. The tool's output is reported as progress
-    /// if the build fails or takes a while.
-    #[expect(clippy::disallowed_methods, reason = "progress depends on real time")]
-    pub fn run(&self, progress: &mut dyn FnMut(&str)) -> Result<(), Error> {
-        const QUIET_TIME: Duration = Duration::from_secs(10);
-        self.names.iter().try_for_each(|name| repository(name).map(drop))?;
-        let tools = Tools { path: None, progress, failures: String::new() };
-        let works = |tool: &&str| output(tools.command(tool, &["version"])).is_ok();
-        let Some(tool) = BUILDERS.into_iter().find(works) else {
-            bail!("`build` needs docker with its daemon, podman or buildah: install one of them");
-        };
-        let mut build = tools.command(tool, &["build", "--platform", PLATFORM]);
-        build.args(self.names.iter().flat_map(|name| ["--tag", name]));
-        if tool != "docker" {
-            // Only Docker's format has a health check.
-            build.args(["--format", "docker", "--layers"]);
-        }
-        build.args(&self.options).arg(&self.context);
-
-        progress(&format!("{} with {tool}", self.names.join(", ")));
-        let (began, mut held) = (Instant::now(), Vec::new());
-        let mut hold = |line: &str| {
-            held.push(line.to_owned());
-            if began.elapsed() > QUIET_TIME {
-                held.drain(..).for_each(|line| progress(&line));
-            }
-        };
-        let built =
-            Tools { path: None, progress: &mut hold, failures: String::new() }.follow(build);
-        built.map_err(|error| {
-            held.iter().for_each(|line| progress(line));
-            Error(format!("`{tool} build` failed: {error}"))
-        })
     }
 }
 
@@ -116,7 +87,7 @@ impl Tools<'_> {
             let name = if engine == "podman" { &qualify(name) } else { name };
             (self.progress)(&format!("pulling {name} with {engine}"));
             let pull = self.command(engine, &["pull", "--platform", PLATFORM, name]);
-            self.follow(pull).map_err(|error| self.failed(engine, "pull", &error))?;
+            follow(pull, "", self.progress).map_err(|error| self.failed(engine, "pull", &error))?;
             let described = output(self.command(engine, &["image", "inspect", name]));
             let described = described.map_err(|it| self.failed(engine, "image inspect", &it))?;
             return parse(engine, &described).map(Some);
@@ -133,9 +104,8 @@ impl Tools<'_> {
         }
         let arguments = ["inspect", "--type", "image", "--format", "{{.FromImageID}}", name];
         let id = output(self.command("buildah", &arguments)).ok().map(|id| escape(id.trim_ascii()));
-        let (os, architecture, repo_digests) = Default::default();
         let id = id.filter(|id| repository(id).is_ok());
-        Ok(id.map(|id| Stored { id, os, architecture, repo_digests, engine: "buildah" }))
+        Ok(id.map(|id| Stored { id, engine: "buildah", ..Stored::default() }))
     }
 
     /// Saves an image by its id, because its name may have moved since `locate`.
@@ -171,23 +141,7 @@ impl Tools<'_> {
         let arguments = ["--override-os", "linux", "--override-arch", "amd64", "copy", &from];
         let mut copy = self.command("skopeo", &arguments);
         copy.arg([OsStr::new("dir:"), directory.as_os_str()].join(OsStr::new("")));
-        self.follow(copy).map_err(|error| self.failed("skopeo", "copy", &error))
-    }
-
-    /// Runs a command, and reports each line of its output as progress.
-    fn follow(&mut self, mut command: Command) -> io::Result<()> {
-        let (reader, writer) = io::pipe()?;
-        let mut child = command.stdout(writer.try_clone()?).stderr(writer).spawn()?;
-        drop(command); // It holds the pipe open.
-        let mut last = String::new();
-        for line in BufReader::new(reader).split(b'\n').map_while(Result::ok) {
-            if !line.trim_ascii().is_empty() {
-                last = escape(line.trim_ascii());
-                (self.progress)(&last);
-            }
-        }
-        let status = child.wait()?;
-        if status.success() { Ok(()) } else { Err(io::Error::other(format!("{last} ({status})"))) }
+        follow(copy, "", self.progress).map_err(|error| self.failed("skopeo", "copy", &error))
     }
 
     fn failed(&self, tool: &str, verb: &str, error: &io::Error) -> Error {
@@ -195,8 +149,31 @@ impl Tools<'_> {
     }
 }
 
+/// Runs a command that first reads `input`, and reports each line of its output as progress.
+pub(crate) fn follow(
+    mut command: Command,
+    input: &str,
+    progress: &mut dyn FnMut(&str),
+) -> io::Result<()> {
+    let (reader, writer) = io::pipe()?;
+    command.stdin(Stdio::piped()).stdout(writer.try_clone()?).stderr(writer);
+    let mut child = command.spawn()?;
+    drop(command); // It holds the pipe open.
+    // If the command ends early, its own error is the one to report.
+    _ = child.stdin.take().map(|mut stdin| stdin.write_all(input.as_bytes()));
+    let mut last = String::new();
+    for line in BufReader::new(reader).split(b'\n').map_while(Result::ok) {
+        if !line.trim_ascii().is_empty() {
+            last = escape(line.trim_ascii());
+            progress(&last);
+        }
+    }
+    let status = child.wait()?;
+    if status.success() { Ok(()) } else { Err(io::Error::other(format!("{last} ({status})"))) }
+}
+
 /// Runs a command, and returns its standard output.
-fn output(mut command: Command) -> io::Result<Vec<u8>> {
+pub(crate) fn output(mut command: Command) -> io::Result<Vec<u8>> {
     let output = command.output()?;
     if output.status.success() {
         return Ok(output.stdout);

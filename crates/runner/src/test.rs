@@ -42,11 +42,11 @@ pub trait Test {
     /// Returns the test's own settings, with those of the environment applied.
     fn settings(&self) -> Settings;
 
-    /// Builds what the test runs. Only a search does this, so that a replay runs the same code.
+    /// Builds what the test runs. If that `is_optional`, a missing builder is only a warning.
     ///
     /// # Errors
     /// If the build fails.
-    fn build(&self) -> Result<(), Error> {
+    fn build(&self, _is_optional: bool) -> Result<(), Error> {
         Ok(())
     }
 
@@ -157,11 +157,14 @@ fn serve_request(test: &dyn Test) -> io::Result<()> {
 }
 
 fn respond(test: &dyn Test, request: &Request, host: &Host) -> Result<Response, Error> {
+    if matches!(request, Request::Build) {
+        return test.build(true).map(|()| Response::Built);
+    }
     let mut settings = test.settings();
     if let Request::Search(search) = request {
         settings.apply(search);
         if !search.no_build {
-            test.build()?;
+            test.build(false)?;
         }
     }
     let loud = settings.seed.is_some() && matches!(request, Request::Search(_));
@@ -188,6 +191,7 @@ fn respond(test: &dyn Test, request: &Request, host: &Host) -> Result<Response, 
                 let shrunk = ticking(TICK, report, || cases.shrink(case, effort));
                 shrunk.map(|exhibit| Response::Shrunk(exhibit.map(Box::new)))
             }
+            Request::Build => unreachable!("a build needs no subject"),
             Request::Refit(case) => cases.refit(case).map(Response::Text),
             Request::Why(case) => {
                 let report =

@@ -91,6 +91,8 @@ pub enum Request {
     Why(SavedCase),
     /// [`Cases::export`]
     Export(SavedCase, Export),
+    /// [`TestProgram::build_images`]
+    Build,
 }
 
 /// Settings that override those of the test and of the environment.
@@ -170,6 +172,8 @@ pub enum Response {
     Explained(Option<Box<Why>>),
     /// A refitted case, or the description of an export.
     Text(String),
+    /// The images are built, or there is no builder.
+    Built,
     /// The request has failed.
     Failed(Error),
 }
@@ -272,6 +276,15 @@ impl TestProgram {
             Response::Searched(searched) => Ok(*searched),
             _ => Err(self.mismatch()),
         }
+    }
+
+    /// Builds the images of a system, if there is a builder. The test programs of earlier releases
+    /// do not know this request, but a system's test program is always the running one.
+    ///
+    /// # Errors
+    /// If a build fails.
+    pub fn build_images(&self) -> Result<(), Error> {
+        self.ask(&Request::Build, &AtomicBool::new(false), &|_| {}).map(drop)
     }
 
     fn ask(

@@ -189,9 +189,12 @@ fn from_compose(path: &Path) -> Result<u8, Failure> {
         print_line(explorer::printable(&format!("  skipped  {service}: {why}")))?;
     }
     print_line(format!("  client   fill in {}, to check results", draft.files[1].0.display()))?;
-    print_line(
-        "  ignore   list target in .gitignore, and target and tests/repros in .dockerignore",
-    )?;
+    let [test, client] =
+        [0, 1].map(|it| draft.files[it].0.file_name().unwrap_or_default().display());
+    print_line("  ignore   list target in .gitignore")?;
+    print_line(format!(
+        "           list target, tests/repros, {test} and {client} in .dockerignore"
+    ))?;
     let words = ["test", &file];
     print_line(format!(
         "  next     {}",

@@ -16,12 +16,18 @@ pub(crate) struct Arguments {
     /// The saved cases: their paths, or prefixes of their file names
     #[arg(required = true, value_name = "REPRO")]
     repros: Vec<String>,
+    /// Do not build the images of the Compose file's services first
+    #[arg(long)]
+    no_build: bool,
 }
 
 pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
     // All cases are opened first, so that a mistyped name changes no file.
     let cases = arguments.repros.iter().map(|repro| cases::open(registry, repro));
     let cases = cases.collect::<Result<Vec<_>, _>>()?;
+    if !arguments.no_build {
+        cases::build_images(&cases)?;
+    }
     cases.into_iter().try_fold(exit::HOLDS, |worst, case| Ok(exit::worse(worst, mark(case)?)))
 }
 
@@ -37,11 +43,6 @@ fn mark(mut case: cases::Opened<'_>) -> Result<u8, Failure> {
         if !verdict.holds() {
             print_line(format!("  verdict  {verdict}"))?;
             print_line(format!("  refused  {} does not pass, so it is unchanged", path.display()))?;
-            if original.contains("the image of ") {
-                print_line(
-                    "  note     only `test` builds images, so a fix may not be in them yet",
-                )?;
-            }
             print_line(format!("  replay   {}", repros::command(&["replay"], &path)))?;
             return Ok(if verdict.is_violated() { exit::VIOLATED } else { exit::UNKNOWN });
         }

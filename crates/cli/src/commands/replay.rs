@@ -39,10 +39,16 @@ pub(crate) struct Arguments {
     /// Use the container images that the case has recorded, not those that their names mean now
     #[arg(long)]
     pinned: bool,
+    /// Do not build the images of the Compose file's services first
+    #[arg(long)]
+    no_build: bool,
 }
 
 pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Failure> {
     let mut case = cases::open_with(registry, &arguments.repro, arguments.pinned)?;
+    if !arguments.no_build && !arguments.pinned {
+        cases::build_images(std::slice::from_ref(&case))?;
+    }
     let replay = if arguments.once { case.replay(true)? } else { case.reproduce(false)? };
     let path = &case.saved.path;
     if let Some(machine) = &arguments.log {

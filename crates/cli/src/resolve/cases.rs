@@ -10,6 +10,7 @@ use explorer::page::folder::Folder;
 use explorer::repro::{self, Header};
 use explorer::subject::{Cases, Checked, MAX_NEIGHBORS, OnEngine, SavedCase};
 use explorer::{CaseOptions, Replay, unclaimed};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use worker::test_program::TestProgram;
 
@@ -85,6 +86,14 @@ pub(crate) fn test_of(
         })?;
     let missing = Failure::bad_input(unclaimed::describe(path, name));
     tests::build(&package, name, &flags(&package)?, missing)
+}
+
+/// Builds the images of the cases' systems, so that the cases run the current code.
+pub(crate) fn build_images(cases: &[Opened<'_>]) -> Result<(), Failure> {
+    for file in BTreeSet::from_iter(cases.iter().flat_map(|case| &case.system)) {
+        systems::open(file)?.build_images()?;
+    }
+    Ok(())
 }
 
 impl Opened<'_> {

@@ -24,6 +24,7 @@ fn users_come_from_the_images_files() {
     assert_eq!(find("7"), Ok(account(7, 0, &[0], "/")));
     assert_eq!(find("7:8"), Ok(account(7, 8, &[8], "/")));
     assert_eq!(find(":staff"), Ok(account(0, 50, &[50], "/root")));
+    assert_eq!(image.groups(&image.files().unwrap()).unwrap()["staff"], 50);
     assert_fails(find("nobody"), "/etc/passwd has no entry for `nobody`");
     assert_fails(find("4294967295"), "/etc/passwd has no entry");
     assert_fails(find("app:none"), "/etc/group has no entry for `none`");

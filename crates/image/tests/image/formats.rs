@@ -117,6 +117,10 @@ fn settings_are_normalised() {
         directory: "/app".into(),
         variables: vec![("B".into(), "x=y".into()), ("A".into(), "2".into())],
         health_check: Some(strings(&["/bin/sh", "-c", "a | b"])),
+        health_times: image::HealthTimes {
+            interval: std::time::Duration::from_nanos(5),
+            ..Default::default()
+        },
         volumes: strings(&["/data", "/logs"]),
         tcp_ports: vec![80, 443],
         stop_signal: Some("SIGINT".into()),

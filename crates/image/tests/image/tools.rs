@@ -25,6 +25,8 @@ fn store(fixture: &Fixture, store: &str, image: &Builder) -> String {
     let id = digest(image.document.to_string());
     let described = json!([{
         "Id": id, "Os": "linux", "Architecture": image.document["architecture"],
+        "RootFS": {"Layers": image.document["rootfs"]["diff_ids"]},
+        "Config": image.document["config"],
         "RepoDigests": ["mirror.test/app@sha256:11", "app@sha256:22"],
     }]);
     fs::write(fixture.path(&format!("{store}.json")), described.to_string()).unwrap();
@@ -58,6 +60,39 @@ fn docker_pulls_and_saves_only_when_needed() {
     let rebuilt = store(&fixture, "docker", &image_of([Layer::new().file("new", "1")]));
     assert_eq!(listing(fixture.load("app:1")), ["/new = 1"]);
     assert_eq!(calls(&fixture), [inspect, &format!("docker save {rebuilt}")]);
+}
+
+#[test]
+fn a_new_id_alone_is_not_saved() {
+    let (fixture, mut image) = (with_tools(&["docker"]), sample());
+    let (id, first) = (store(&fixture, "docker", &image), fixture.load("app").unwrap());
+    image.document["created"] = "later".into();
+    assert_ne!(store(&fixture, "docker", &image), id);
+    assert_eq!(fixture.load_with_progress("app"), (Ok(first), vec![]));
+}
+
+#[test]
+fn health_times_are_refreshed_under_the_same_id() {
+    let (fixture, mut image) = (with_tools(&["docker"]), sample());
+    let mut load = |retries: u32| {
+        image.document["config"] =
+            json!({"Healthcheck": {"Test": ["CMD", "x"], "Retries": retries}});
+        store(&fixture, "docker", &image);
+        let loaded = fixture.load("app").unwrap();
+        assert_eq!(loaded.config.health_times.retries, retries);
+        loaded.id
+    };
+    let id = load(1);
+    assert_eq!(load(2), id);
+    // Earlier releases did not write the field.
+    for directory in ["images/names", "images/records"] {
+        for file in fs::read_dir(fixture.cache.path().join(directory)).unwrap().flatten() {
+            let text = fs::read_to_string(file.path()).unwrap();
+            fs::write(file.path(), text.replace("health_times", "unknown")).unwrap();
+        }
+    }
+    assert_eq!(fixture.cache.find(&id).unwrap().unwrap().config.health_times.retries, 0);
+    assert_eq!(load(2), id);
 }
 
 #[test]
