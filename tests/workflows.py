@@ -152,10 +152,11 @@ class Check(unittest.TestCase):
         shutil.copytree(ROOT / "ci", root / "ci")
         subprocess.run(["git", "init", "--quiet", root], check=True)
         (root / "ci/.gitignore").write_text("*")
-        functions = (f"check_{it}() {{ {bodies.get(it, 'true')}; }}\n" for it in checks("gate"))
+        names = (it.replace("-", "_") for it in checks("gate"))
+        functions = (f"check_{it}() {{ {bodies.get(it, 'true')}; }}\n" for it in names)
         (root / "ci/gate.sh").write_text("".join(functions))
         done = check(*arguments, root=root)
-        return done.returncode, dict(re.findall(r"^(\w+) +\d+ s  (.*)$", done.stderr, re.M))
+        return done.returncode, dict(re.findall(r"^([\w-]+) +\d+ s  (.*)$", done.stderr, re.M))
 
     def test_a_failure_fails_the_tier_and_the_other_checks_still_run(self) -> None:
         code, results = self.gate("gate", lint="false; true", test="exit 77", surface="touch new")

@@ -1,6 +1,6 @@
 //! The API for machines that are container images.
 
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;
 
 /// A container image, and the settings that override its own, as the flags of `docker run` do.
@@ -33,6 +33,9 @@ pub struct Container {
     pub(crate) has_init: bool,
     pub(crate) exposes_ports: bool,
     pub(crate) label: Option<String>,
+    pub(crate) hosts: Vec<(String, IpAddr)>,
+    pub(crate) groups: Vec<String>,
+    pub(crate) keeps_stdin_open: bool,
 }
 
 fn strings(words: impl IntoIterator<Item: Into<String>>) -> Option<Vec<String>> {
@@ -103,6 +106,22 @@ impl Container {
         Self { address: Some(address), ..self }
     }
 
+    /// Adds a line to its `/etc/hosts`.
+    pub fn host(mut self, name: impl Into<String>, address: IpAddr) -> Self {
+        self.hosts.push((name.into(), address));
+        self
+    }
+
+    /// Adds its user to further groups, by their names or numbers.
+    pub fn groups(self, groups: impl IntoIterator<Item: Into<String>>) -> Self {
+        Self { groups: strings(groups).unwrap_or_default(), ..self }
+    }
+
+    /// Makes the entrypoint's standard input stay open, so that a read blocks.
+    pub fn open_stdin(self) -> Self {
+        Self { keeps_stdin_open: true, ..self }
+    }
+
     /// Makes its root read-only, apart from its mounts.
     pub fn read_only(self) -> Self {
         Self { is_read_only: true, ..self }
@@ -131,6 +150,8 @@ pub struct Mount {
     pub(crate) path: String,
     pub(crate) host: Option<PathBuf>,
     pub(crate) bytes: Option<Vec<u8>>,
+    /// A file's mode, user and group.
+    pub(crate) access: Option<[u32; 3]>,
     pub(crate) is_memory: bool,
     /// Its name among containers, and whether this one has it on its disk.
     pub(crate) shared: Option<(String, bool)>,
@@ -152,6 +173,11 @@ impl Mount {
     /// Creates a read-only file with these contents.
     pub fn file(path: impl Into<String>, bytes: impl Into<Vec<u8>>) -> Self {
         Self { bytes: Some(bytes.into()), ..Self::volume(path).read_only() }
+    }
+
+    /// Sets the mode and the owner of a [`file`](Self::file).
+    pub fn access(self, mode: u32, user: u32, group: u32) -> Self {
+        Self { access: Some([mode, user, group]), ..self }
     }
 
     /// Creates a directory that is empty at each start.

@@ -39,6 +39,7 @@ mod execution;
 mod execution;
 mod job;
 mod kinds;
+pub mod lifecycle;
 mod options;
 mod protocol;
 mod report;

@@ -69,6 +69,15 @@ pub struct Options {
     /// What the report should say about a system's configuration.
     #[doc(hidden)]
     pub notes: &'static [&'static str],
+    /// When the wall clocks start, in seconds since 1970.
+    #[doc(hidden)]
+    pub date: Option<u64>,
+    /// Whether a service has a dependency that only has to start.
+    #[doc(hidden)]
+    pub has_plain_dependency: bool,
+    /// Whether the first run goes on while it makes progress, and the cases' deadline follows it.
+    #[doc(hidden)]
+    pub adapts_deadline: bool,
     /// Whether a system's machines only run, without clients or a script.
     #[doc(hidden)]
     pub has_no_workload: bool,

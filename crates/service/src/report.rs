@@ -108,6 +108,8 @@ impl Campaign<'_> {
             if let Fact::UnclearFailure(function) = fact {
                 lines
                     .push(format!("  unchecked  {}", self.describe_unclear(function, count.cases)));
+            } else if let Fact::Note(text) = fact {
+                lines.push(format!("  note     {text}"));
             } else if *fact == Fact::UnaskedRecovery {
                 lines.push(format!(
                     "  unchecked  recovery in {}: add a `final`, or read $TRIBUNAL_PLAN in the client",

@@ -1,6 +1,6 @@
 //! The format of a `tribunal.toml`. `docs/reference/tribunal-toml.md` describes each key.
 
-use crate::compose::Composed;
+use crate::compose::{Composed, Managed};
 use crate::maelstrom::{Kind, Topology};
 use check::Check;
 use serde::de::Error as _;
@@ -8,7 +8,8 @@ use serde::{Deserialize, Deserializer};
 use service::{Container, DiskModel};
 use std::collections::BTreeMap;
 use std::num::NonZero;
-use std::time::Duration;
+use std::sync::atomic::AtomicU16;
+use std::time::{Duration, UNIX_EPOCH};
 use toml::Spanned;
 use world::case::MAX_NODES;
 use world::parts::{SYSTEM_DEFAULT, ServiceKind, parse_kinds};
@@ -45,6 +46,8 @@ pub(crate) struct File {
     pub(crate) finish_timeout: Option<Time>,
     pub(crate) startup_time: Option<Time>,
     pub(crate) deadline_s: Option<NonZero<u32>>,
+    #[serde(default, deserialize_with = "date")]
+    pub(crate) date: Option<u64>,
     #[serde(default)]
     pub(crate) disk: DiskModel,
     #[serde(default)]
@@ -163,6 +166,11 @@ pub(crate) struct Group {
     pub(crate) is_service: bool,
     #[serde(skip)]
     pub(crate) is_stock: bool,
+    #[serde(skip)]
+    pub(crate) managed: Managed,
+    /// The number of its machines that have been ready in the first run.
+    #[serde(skip)]
+    pub(crate) ready_count: AtomicU16,
     /// Whether its program runs once, to its end.
     pub(crate) job: Option<bool>,
     pub(crate) files: Option<Spanned<String>>,
@@ -295,6 +303,22 @@ impl<'de> Deserialize<'de> for Time {
     }
 }
 
+/// Reads a day or a moment in UTC, as seconds since 1970.
+fn date<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<u64>, D::Error> {
+    let text = match toml::Value::deserialize(deserializer)? {
+        toml::Value::String(text) => text,
+        toml::Value::Datetime(date) => date.to_string(),
+        _ => String::new(),
+    };
+    let parse =
+        |suffix| humantime_serde::re::humantime::parse_rfc3339_weak(&format!("{text}{suffix}"));
+    let time = parse("").or(parse("T00:00:00")).ok().filter(|_| ("2000".."2200").contains(&&*text));
+    let seconds = time.and_then(|time| time.duration_since(UNIX_EPOCH).ok()).map(|it| it.as_secs());
+    seconds.map(Some).ok_or_else(|| {
+        D::Error::custom("expected a date from 2000 to 2199, such as \"2027-03-01\"")
+    })
+}
+
 fn faults<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Faults>, D::Error> {
     #[derive(Deserialize)]
     #[serde(untagged, expecting = "expected kinds of faults, such as \"crash,partition\"")]
@@ -386,6 +410,11 @@ impl File {
 impl Group {
     pub(crate) fn count(&self) -> u16 {
         self.count.map_or(1, |count| count.0)
+    }
+
+    /// Returns the name of its machines, given that of its table.
+    pub(crate) fn host<'a>(&'a self, table: &'a str) -> &'a str {
+        self.managed.renamed.as_deref().unwrap_or(table)
     }
 
     pub(crate) fn is_skipped(&self) -> bool {

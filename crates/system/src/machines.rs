@@ -1,17 +1,18 @@
 //! Prepares and starts a system's machines, and waits until they are ready.
 
+mod order;
+
 use crate::assertions::Assertions;
 use crate::file::{File, Group, Ready, Restart};
 use crate::shell;
 use crate::workload::template;
-use explorer::Verdict;
-use explorer::output::describe_output;
 use futures_util::future::join_all;
 use node::NodeId;
 use service::driver::{Driver, LIMIT};
 use service::{Machine, Trial};
 use std::cell::Cell;
 use std::process::Command;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 use toml::Spanned;
@@ -22,9 +23,6 @@ use world::{FaultKind, Faults};
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// How long a machine without `ready` gets, unless the file has a `startup_time`.
 const STARTUP_TIME: Duration = Duration::from_secs(1);
-
-/// How often a job with `restart` is tried.
-const JOB_ATTEMPTS: u32 = 60;
 
 /// The kinds of faults that stock servers do not survive.
 pub(crate) const HARSH: Faults = Faults::of(&[
@@ -61,6 +59,8 @@ pub(crate) struct Member<'a> {
     ready: Cell<u32>,
     /// Whether its container has a port or a health check, which stands for `ready`.
     has_health: Cell<bool>,
+    /// When its dependencies have let it start.
+    started: Cell<Option<Duration>>,
     /// How long its first start has taken.
     pub(crate) startup: Cell<Duration>,
 }
@@ -76,13 +76,17 @@ impl<'a> Machines<'a> {
         let mut members = Vec::new();
         for (name, group) in &file.machines {
             let (group_name, count) = (name.get_ref(), group.count());
-            for (number, machine) in (1..).zip(trial.nodes(group_name, count..=count)) {
+            for (number, machine) in (1..).zip(trial.nodes(group.host(group_name), count..=count)) {
                 let id = driver.id(&machine);
                 let mut aliases: Vec<_> =
                     group.aliases.iter().map(|it| it.get_ref().clone()).collect();
                 // A group of one has the plain name, as if it had no `count`.
                 if group.count.is_some() && count == 1 {
                     aliases.insert(0, format!("{group_name}-1"));
+                }
+                let is_managed = group.is_service && driver.follows_docker();
+                if is_managed {
+                    aliases.extend(group.managed.names[usize::from(number - 1)].iter().cloned());
                 }
                 for alias in &aliases {
                     machine.add_alias(alias);
@@ -91,7 +95,11 @@ impl<'a> Machines<'a> {
                     }
                 }
                 group.container.iter().for_each(|container| machine.use_container(container));
+                if is_managed {
+                    driver.manage(id, group.managed.rules.clone());
+                }
                 members.push(Member {
+                    started: Cell::default(),
                     aliases,
                     group_name,
                     group,
@@ -120,7 +128,11 @@ impl<'a> Machines<'a> {
             all.prepare(unprepared.remove(next)).await;
         }
         assertions.forget_setups();
-        join_all(all.members.iter().map(|member| all.run(member))).await;
+        join_all(all.members.iter().map(async |member| {
+            all.run(member).await;
+            member.group.ready_count.fetch_add(1, Ordering::Relaxed);
+        }))
+        .await;
         all.flush();
         all
     }
@@ -188,7 +200,7 @@ impl<'a> Machines<'a> {
 
     async fn run(&self, member: &Member<'_>) {
         let Member { group, machine, .. } = member;
-        until(|| self.members.iter().all(|it| !member.needs(it) || it.ready.get() > 0)).await;
+        self.await_dependencies(member).await;
         if group.is_job() {
             return self.run_job(member).await;
         }
@@ -209,41 +221,8 @@ impl<'a> Machines<'a> {
             Some(new) => machine.run_versions(old, self.command(member, new.get_ref())),
             None => machine.run(old),
         }
-        self.await_ready(member).await;
+        self.await_first_start(member).await;
         member.startup.set(self.driver.uptime(member.id));
-    }
-
-    /// Runs a job until it succeeds, or may not be tried again.
-    async fn run_job(&self, member: &Member<'_>) {
-        let may_retry =
-            matches!(member.group.restart, Some(Restart::Any(true) | Restart::OnFailure));
-        let (command, name) = (self.main_command(member).await, self.driver.name(member.id));
-        let attempts = async {
-            for attempt in 1.. {
-                let output = self.driver.run_once(member.id, &command).await;
-                if output.status.success() || !may_retry || attempt == JOB_ATTEMPTS {
-                    return (!output.status.success())
-                        .then(|| format!("ends with {}", describe_output(&output)));
-                }
-                sleep(Duration::from_secs(1)).await;
-            }
-            None
-        };
-        let limit = self.file.finish_timeout();
-        let failure = timeout(limit, attempts)
-            .await
-            .unwrap_or(Some(format!("is still running after {limit:?}")));
-        match (failure.map(|how| format!("the job {name} {how}")), self.driver.seed()) {
-            (None, _) => {
-                self.driver.note_ready(member.id);
-                member.ready.set(1);
-            }
-            (Some(why), None) => self.driver.refuse(why).await,
-            // It has succeeded in the first run.
-            (Some(why), Some(_)) => {
-                self.driver.violate(Verdict::violated("service", "job failed", why))
-            }
-        }
     }
 
     /// Tells each rolling upgrade when it may go on to its next machine.
@@ -280,9 +259,13 @@ impl<'a> Machines<'a> {
             return;
         }
         until(|| !self.driver.is_stopping(*id)).await;
-        self.probe(member, ready.get() != self.driver.incarnation(*id)).await;
+        tokio::select! {
+            biased;
+            () = self.driver.finished(*id), if self.driver.status(*id).is_some() => return ready.set(1),
+            () = self.probe(member, ready.get() != self.driver.incarnation(*id)) => {}
+        }
         if self.driver.keeps_exiting(*id) {
-            let works = until(|| !self.driver.keeps_exiting(*id));
+            let works = self.driver.poll(|| !self.driver.keeps_exiting(*id));
             if self.driver.has_recovery_phase() && ready.get() > 0 {
                 // That phase decides whether the faults are to blame.
                 timeout(LIMIT, works).await.ok();
@@ -307,7 +290,7 @@ impl<'a> Machines<'a> {
                 machine.wait_for_port(text.trim().parse().unwrap_or_default()).await;
             }
             Some(Ready::Command(word)) if word == "setup_complete" => {
-                let is_set_up = until(|| self.assertions.is_set_up(*id, incarnation()));
+                let is_set_up = self.driver.poll(|| self.assertions.is_set_up(*id, incarnation()));
                 self.driver.await_ready(*id, is_set_up, "it has not called `setup_complete`").await;
             }
             Some(Ready::Command(it)) => machine.wait_for_command(self.command(member, it)).await,
@@ -336,9 +319,14 @@ impl Member<'_> {
                 driver.shelter(self.id);
                 usual.without(HARSH)
             }
+            None if self.group.managed.has_fixed_address => usual,
             None => return,
         };
-        driver.limit_faults(self.id, kinds);
+        let moves = Faults::NONE.with(ServiceKind::NewAddress);
+        driver.limit_faults(
+            self.id,
+            if self.group.managed.has_fixed_address { kinds.without(moves) } else { kinds },
+        );
     }
 
     fn needs(&self, other: &Self) -> bool {

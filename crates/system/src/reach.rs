@@ -20,9 +20,8 @@ const DISK: Faults = Faults::of(&[
 pub(crate) fn gaps(file: &File, service: &Service, listed: Faults) -> Vec<String> {
     let listed = listed.without(SHARED_KINDS.with(ServiceKind::Upgrade));
     let machines = file.machines.iter().map(|(name, group)| (name.get_ref(), group));
-    let mut gaps: Vec<_> = machines
-        .filter_map(|(name, it)| of_machine(name, it, listed, service.faults_on(name)))
-        .collect();
+    let mut gaps: Vec<_> =
+        machines.filter_map(|(name, it)| of_machine(name, it, listed, service)).collect();
     let disk = service.faults.only(DISK);
     for (volume, writers) in file.composed.diskless.iter().filter(|_| !disk.is_empty()) {
         gaps.push(format!(
@@ -34,13 +33,34 @@ pub(crate) fn gaps(file: &File, service: &Service, listed: Faults) -> Vec<String
     gaps.extend(file.composed.skipped.iter().map(|name| {
         format!("{name} is skipped: remove `skip = true` from [machines.{}]", table_name(name))
     }));
+    gaps.extend(file.composed.unread.iter().map(|path| {
+        format!(
+            "{} is not read, although `docker compose` would: list it in `compose`",
+            path.display()
+        )
+    }));
     gaps
 }
 
-fn of_machine(name: &str, group: &Group, listed: Faults, reached: Faults) -> Option<String> {
+fn of_machine(name: &str, group: &Group, listed: Faults, service: &Service) -> Option<String> {
+    let (reached, is_task) = (
+        service.faults_on(group.host(name)),
+        service.is_spared(group.host(name)) && group.managed.rules.may_finish,
+    );
     let (missing, mut wanted) =
         (listed.without(reached), listed.and(reached).without(SHARED_KINDS));
+    let fixed = Faults::NONE.with(ServiceKind::NewAddress);
     let why = match group.faults {
+        _ if group.managed.has_fixed_address && missing == fixed => {
+            return Some(format!("{name} gets no new_address, because it has an `ipv4_address`"));
+        }
+        None if is_task && !group.is_job() && !missing.is_empty() => {
+            return Some(format!(
+                "{name} gets no faults, because it is a one-off task. To interrupt it, set \
+                 `job = true` and `faults = \"early_crash\"` in [machines.{}]",
+                table_name(name)
+            ));
+        }
         // An early crash is the only fault that a job can get.
         _ if group.is_job() && !reached.is_empty() => return None,
         _ if group.is_job() => {
@@ -48,7 +68,7 @@ fn of_machine(name: &str, group: &Group, listed: Faults, reached: Faults) -> Opt
             "it is a job"
         }
         Some(_) => "it has its own list",
-        None if group.is_stock && missing.without(crate::machines::HARSH).is_empty() => {
+        None if group.is_stock && missing.without(crate::machines::HARSH.and(fixed)).is_empty() => {
             "it has no `build:`"
         }
         None => "it has the template's commands",

@@ -1,9 +1,10 @@
 //! A `tribunal.toml` as a test of the runner.
 
 use crate::assertions::{self, Assertions};
+use crate::compose::Condition;
 use crate::file::{Expected, File};
 use crate::{containers, maelstrom, reach, secrets, shell, validate, workload};
-use explorer::subject::{Error, Subject};
+use explorer::subject::{Error, Subject, ticking};
 use explorer::{Budget, CaseOptions, Verdict, signature};
 use runner::Settings;
 use service::driver::{Driver, Fact, mask_signature, masked, set_project_root};
@@ -11,8 +12,12 @@ use service::{ClientKind, Limits, NAME_FAULTS, Options, Trial, Trials};
 use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use worker::test_program::Role;
+
+/// The time between two messages about a long first run.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
 /// If this process was started as the test program of a system, plays that role and exits. Its
 /// first argument is then the name of a file in the current directory.
@@ -60,7 +65,12 @@ fn options(file: &File) -> Options {
     let hosts = file.machines.keys().chain(aliases).map(|name| leak(name.get_ref()));
     options.hosts = hosts.collect::<Vec<_>>().leak();
     options.available_during = file.available_during.map_or("", |kinds| leak(&kinds.list(",")));
-    options.name_server = file.name_server || !file.all_faults().only(NAME_FAULTS).is_empty();
+    (options.date, options.adapts_deadline) = (file.date, file.deadline_s.is_none());
+    let mut conditions = file.machines.values().flat_map(|group| group.managed.conditions.values());
+    options.has_plain_dependency = conditions.any(|it| *it == Condition::Started);
+    options.name_server = file.name_server
+        || file.compose.is_some()
+        || !file.all_faults().only(NAME_FAULTS).is_empty();
     options.client_kind =
         file.workload.as_ref().map_or(ClientKind::Maelstrom, |it| ClientKind::Programs {
             operations: it.operations(file),
@@ -70,6 +80,23 @@ fn options(file: &File) -> Options {
             has_final: it.r#final.is_some(),
         });
     options
+}
+
+/// Prints which machines of the first run are ready.
+fn show_start(name: &str, file: &File, tick: u64) {
+    let list = |(is_ready, label)| {
+        let groups = file
+            .machines
+            .iter()
+            .filter(|(_, it)| (it.ready_count.load(Ordering::Relaxed) >= it.count()) == is_ready);
+        let names: Vec<_> = groups.map(|(name, _)| name.get_ref().as_str()).collect();
+        if names.is_empty() { String::new() } else { format!(" · {label}: {}", names.join(", ")) }
+    };
+    let lists = [(true, "ready"), (false, "starting")].map(list).concat();
+    runner::print(&format!(
+        "{name}: first run, {} s so far{lists}",
+        tick * PROGRESS_INTERVAL.as_secs()
+    ));
 }
 
 async fn body(file: &File, trial: Trial) -> Verdict {
@@ -120,11 +147,10 @@ impl runner::Test for Test {
         }
     }
 
-    fn build(&self) -> Result<(), Error> {
-        let builds = self.file.iter().flat_map(|file| &file.composed.builds);
-        let built = builds.into_iter().try_for_each(|it| {
-            it.run(&mut |line| runner::print(&format!("  build    {}", masked(line))))
-        });
+    fn build(&self, is_optional: bool) -> Result<(), Error> {
+        let Ok(file) = &self.file else { return Ok(()) };
+        let progress = &mut |line: &str| runner::print(&format!("  build    {}", masked(line)));
+        let built = file.composed.builds.run(&file.passed, is_optional, progress);
         built.map_err(|error| Error::Invalid(masked(&format!("{}: {error}", self.name))))
     }
 
@@ -146,7 +172,11 @@ impl runner::Test for Test {
         let unlisted_faults = file.unlisted_faults().filter(|_| chosen.is_none());
         let limits =
             Limits { deadline, loud, strace: runner::overrides::strace(), unlisted_faults };
-        let declared = service::campaign(&self.name, &|trial| Box::pin(body(file, trial)), limits);
+        let declared = ticking(
+            PROGRESS_INTERVAL,
+            |tick| show_start(&self.name, file, tick),
+            || service::campaign(&self.name, &|trial| Box::pin(body(file, trial)), limits),
+        );
         let (mut service, engine) = declared?;
         service.calls = match &file.workload {
             Some(it) => it.clients() * it.operations(file),

@@ -229,32 +229,29 @@ fn check_template(name: &Spanned<String>, workload: &Workload) -> Result<(), Mis
     }
 }
 
+/// Returns whether the machines of a group would have a name that the harness uses.
+pub(crate) fn is_reserved(name: &str, is_numbered: bool) -> bool {
+    let lower = name.to_ascii_lowercase();
+    let is_client = lower.strip_prefix("client-").is_some_and(|it| it.parse::<u16>().is_ok());
+    ["localhost", "test"].contains(&&*lower) || is_client || lower == "client" && is_numbered
+}
+
 fn check_machines(file: &File) -> Result<(), Mistake> {
     let mut hosts = BTreeSet::new();
     for (key, group) in &file.machines {
-        let name = key.get_ref();
-        let is_allowed = |c: char| c.is_ascii_alphanumeric() || "-_".contains(c);
-        let is_valid = match group.is_service {
-            true => {
-                name.chars().all(|c| is_allowed(c) || c == '.')
-                    && name.contains(char::is_alphabetic)
-            }
-            false => name.starts_with(char::is_alphabetic) && name.chars().all(is_allowed),
-        };
+        let name = &group.host(key.get_ref()).to_owned();
+        let is_allowed =
+            |c: char| c.is_ascii_alphanumeric() || "-_".contains(c) || c == '.' && group.is_service;
+        let is_valid = name.chars().all(is_allowed)
+            && (group.is_service || name.starts_with(char::is_alphabetic));
         if !is_valid || name.len() > 60 {
             return mistake(
                 key,
                 "expected a host name: an ASCII letter, then letters, digits or -",
             );
         }
-        let lower = name.to_ascii_lowercase();
-        let is_client = lower.strip_prefix("client-").is_some_and(|it| it.parse::<u16>().is_ok());
-        if ["localhost", "test"].contains(&&*lower)
-            || is_client
-            || lower == "client" && group.count.is_some()
-        {
-            let advice = if group.is_service { ": rename the service, or `skip` it" } else { "" };
-            return mistake(key, format!("the host name {name:?} is reserved{advice}"));
+        if is_reserved(name, group.count.is_some()) {
+            return mistake(key, format!("the host name {name:?} is reserved"));
         }
         if group.is_job() && (group.ready.is_some() || group.prepare.is_some()) {
             return mistake(key, "a job runs once, to its end: it has no `ready` or `prepare`");

@@ -76,11 +76,7 @@ impl Kernel {
             "/etc/hosts" => {
                 let listed = if has_server { here.0..here.0 + 1 } else { 0..self.machines.len() };
                 let hosts = listed.filter_map(|id| {
-                    // A name that replicas share is left to the name server.
-                    let is_listed = |name: &&str| {
-                        let named = self.machines_named(name);
-                        if has_server { named == [Id(id)] } else { named.contains(&Id(id)) }
-                    };
+                    let is_listed = |name: &&str| self.machines_named(name).contains(&Id(id));
                     let machine = &self.machines[id];
                     let names = [&machine.name].into_iter().chain(&machine.aliases);
                     let names: Vec<_> = names.map(String::as_str).filter(is_listed).collect();

@@ -18,7 +18,6 @@ const TTL: u32 = 5;
 const HEADER_LEN: usize = 12;
 const TYPE_A: u16 = 1;
 const TYPE_PTR: u16 = 12;
-const TYPE_ANY: u16 = 255;
 
 /// A fault on the lookups of one machine's names.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -95,7 +94,7 @@ impl Kernel {
         named.retain(|id| vanished.iter().all(|fault| fault.machine != *id));
         let running = named.iter().filter(|id| !is_hidden(id)).map(|id| &self.machines[id.0]);
         let all: Vec<_> = running
-            .filter(|it| it.is_up && (self.net.has_name_server || it.pids.entrypoint().is_some()))
+            .filter(|it| it.is_up && it.pids.entrypoint().is_some())
             .map(|it| it.ip)
             .collect();
         let result = match named.first() {
@@ -134,19 +133,22 @@ impl Kernel {
     ) -> Option<(u64, Vec<u8>)> {
         let (name, asked, len) = parse_question(query)?;
         let is_in_container = pid.is_some_and(|pid| self.credentials_of(pid).container.is_some());
-        let (wants, key) = (|kind| asked == kind || asked == TYPE_ANY, name.to_ascii_lowercase());
+        let key = name.to_ascii_lowercase();
         let (kind, delay, result) = match key.strip_suffix(".in-addr.arpa") {
             Some(reversed) => (TYPE_PTR, 0, self.name_of(reversed).map(|it| vec![encode_name(it)])),
             None => {
                 let (delay, result) = self.look_up_all(asker, is_in_container, &name);
                 // The AAAA query that accompanies each A query must not take a turn.
-                let rotate =
-                    |all| if wants(TYPE_A) { self.rotate(asker, key, all) } else { vec![] };
+                let rotate = |all| match asked {
+                    _ if self.config.is_old_case => self.rotate(Id::TEST, name, all),
+                    TYPE_A => self.rotate(asker, key, all),
+                    _ => Vec::new(),
+                };
                 (TYPE_A, delay, result.map(rotate))
             }
         };
         let code = result.as_ref().err().map_or(0, |error| *error as u8);
-        let records = result.ok().filter(|_| wants(kind)).unwrap_or_default();
+        let records = result.ok().filter(|_| asked == kind).unwrap_or_default();
         // An authoritative reply from a server that offers recursion, with the query's own wish.
         let flags = [0x84 | query[2] & 1, 0x80 | code];
         let counts = [0, 1, 0, records.len() as u8, 0, 0, 0, 0];

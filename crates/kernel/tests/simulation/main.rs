@@ -49,41 +49,6 @@ fn the_date_outlasts_a_change_of_clocks() {
 }
 
 #[isolated::test]
-fn replicas_rotate_over_tcp_and_vanish_singly() {
-    use std::io::{Read as _, Write as _};
-    let firsts = kernel::simulate(seeded(0), || {
-        control::start_name_server();
-        for index in 0..3 {
-            let machine = control::machine([10, 1, 0, index].into(), &format!("web-{index}"));
-            control::add_alias(machine, "web");
-            let (effect, until) = (world::parts::LookupFault::Vanish, u64::MAX);
-            control::add_name_fault(kernel::NameFault {
-                id: 0,
-                machine,
-                hits_test: true,
-                effect,
-                until,
-            });
-            if index > 0 {
-                kernel::start(machine, || sleep(HOUR));
-            }
-        }
-        // The types are A and ANY, and each follows a query for AAAA.
-        [1, 255].map(|kind| {
-            let query =
-                |kind| [&b"\0\x15id\0\0\0\x01\0\0\0\0\0\0\x03WEB\0"[..], &[0, kind, 0, 1]].concat();
-            let mut stream = std::net::TcpStream::connect("127.0.0.11:53").unwrap();
-            stream.write_all(&[query(28), query(kind)].concat()).unwrap();
-            stream.shutdown(std::net::Shutdown::Write).unwrap();
-            let mut replies = Vec::new();
-            stream.read_to_end(&mut replies).unwrap();
-            replies[2 * query(kind).len() + 15]
-        })
-    });
-    assert_eq!(firsts, Ok([2, 1]));
-}
-
-#[isolated::test]
 fn time_is_virtual() {
     let took = kernel::simulate(seeded(0), || {
         let start = Instant::now();

@@ -43,6 +43,8 @@ pub use crate::scenario::Service;
 
 /// How long a debugger's process waits for the disks to be prepared.
 const SETUP_TIME: Duration = Duration::from_secs(3600);
+/// A case may take this many times as long as the first run, because its machines start again.
+const FIRST_RUNS_PER_CASE: u64 = 8;
 /// The dynamic linker's index, which changes whenever any library is installed.
 const LINKER_CACHE: &str = "/etc/ld.so.cache";
 
@@ -72,14 +74,21 @@ pub struct Limits {
 pub fn campaign(
     name: &str,
     body: Body<'_>,
-    limits: Limits,
+    mut limits: Limits,
 ) -> Result<(Service, Arc<dyn Engine>), Error> {
     // A released command line changes the directory later.
     let test = TestProgram { package: std::env::current_dir().ok(), ..TestProgram::own(name) };
     let mode = Mode::from_env().map_err(Error::Unsupported)?;
     execution::hide_outputs(outputs());
+    #[expect(clippy::disallowed_methods, reason = "deadlines are in real time")]
+    let began = std::time::Instant::now();
     let mut service = declare(name, body, options::current(), &limits)
         .map_err(|why| Error::NotStarted(format!("{name}: {why}")))?;
+    if service.options.adapts_deadline {
+        limits.deadline = limits
+            .deadline
+            .max(Duration::from_secs(FIRST_RUNS_PER_CASE * began.elapsed().as_secs()));
+    }
     for group in &mut service.groups {
         group.faults = group.faults.or(limits.unlisted_faults);
     }

@@ -1,7 +1,7 @@
 //! Sends runs to fork servers. It decides which may use snapshots, and remembers recent results.
 
 use super::Limits;
-use crate::evidence::{Fact, Ledger};
+use crate::evidence::{Fact, Ledger, suspects};
 use crate::job::{MAX_DEADLINES, REPORT_TIME};
 use crate::options::Options;
 use crate::protocol::{Attempt, Course, Detail, Ran, Reply, Request, Shown, Snapshots};
@@ -289,7 +289,12 @@ impl Processes {
     }
 
     pub(super) fn run(&self, request: Request) -> Ran {
-        let ran = self.check_recovery(&request, self.run_once(request.clone()));
+        let mut ran = self.check_recovery(&request, self.run_once(request.clone()));
+        if let Verdict::Violated(Anomaly { message, .. }) | Verdict::Unknown(message) =
+            &mut ran.outcome.verdict
+        {
+            *message += &suspects(&ran.evidence.facts);
+        }
         self.memory().has_failed |= ran.outcome.verdict.is_violated();
         ran
     }

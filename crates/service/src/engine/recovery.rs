@@ -67,7 +67,7 @@ impl Processes {
             return failed(first, "without faults", why);
         }
         controls.with_calls = control.observed;
-        first.outcome.verdict = first.observed.availability(&controls);
+        first.outcome.verdict = first.observed.early_verdict(&controls);
         let is_over = !first.outcome.verdict.holds() || first.observed.is_explained(&controls);
         let mut ran = if is_over { first } else { self.insist(request, case, &first, &controls) };
         ran.evidence.facts.extend(ran.observed.undecided(&controls));
@@ -121,6 +121,7 @@ impl Processes {
     /// Returns the run of a case without its faults.
     fn control(&self, request: &Request, mut case: ServiceCase) -> Ran {
         case.nodes.iter_mut().for_each(Config::remove_faults);
+        Settings::update(&mut case.nodes, |it| it.eager = false);
         let request = without(request, case, ALL_KINDS);
         let key = hash(&request.case);
         if let Some(known) = self.memory().controls.get(&key) {

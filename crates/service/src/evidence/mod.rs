@@ -117,6 +117,10 @@ pub enum Fact {
     Drawn(ServiceKind),
     /// Such a fault took effect.
     Hit(ServiceKind),
+    /// The report should say this.
+    Note(String),
+    /// A failure of this run may be due to this.
+    Suspect(String),
     /// The report should give this warning.
     Warning(String),
     /// An operation ended under faults that must not make it fail.
@@ -190,12 +194,23 @@ impl Fact {
             | KeepsExiting(text)
             | UnclearFailure(text)
             | Duplicated(text)
+            | Note(text)
+            | Suspect(text)
             | Warning(text) => Some(text),
             SlowRecovery | UnjudgedHistory | Effect | ScriptedFault | Unanswered | IoError
             | DiskWrite | Traffic | Program | Closure | Ignored | Undecided | Drawn(_) | Hit(_)
             | Available | UnaskedRecovery => None,
         }
     }
+}
+
+/// Returns the lines to add to the message of a run that has failed with these facts.
+pub(crate) fn suspects(facts: &BTreeSet<Fact>) -> String {
+    let line = |fact: &Fact| match fact {
+        Fact::Suspect(text) => format!("\n  note     {text}"),
+        _ => String::new(),
+    };
+    facts.iter().map(line).collect()
 }
 
 /// A number of cases, and the seed of the first.

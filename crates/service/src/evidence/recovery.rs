@@ -59,6 +59,7 @@ pub struct Asked {
 /// An exit of a machine's program after the heal, with a status that `restart` does not list.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct LateExit {
+    /// When the program starts again.
     pub(crate) at: Duration,
     pub(crate) name: String,
     pub(crate) group: String,
@@ -74,6 +75,8 @@ pub(crate) struct Observed {
     pub(crate) rounds: Vec<Vec<Asked>>,
     /// The recent exits, if they had not stopped by the end of the watch.
     pub(crate) exits: Vec<LateExit>,
+    /// The groups that have ended as one-off tasks, each with its failure if a fault came before.
+    pub(crate) finished: Vec<(String, Option<Anomaly>)>,
     /// The `fail`s that violate `available_during` unless they are refusals, each with its message.
     pub(crate) required: Vec<(Asked, String)>,
     /// Whether a check has rejected the results of an added round.
@@ -229,7 +232,9 @@ impl Observed {
     /// Returns whether no further control is needed.
     pub(crate) fn is_settled(&self, controls: &Controls) -> bool {
         let is_refusal = |it: &(Asked, _)| controls.assess_call(&it.0) == Health::Healthy;
-        self.is_explained(controls) && self.required.iter().all(is_refusal)
+        self.is_explained(controls)
+            && self.required.iter().all(is_refusal)
+            && self.false_task(controls).is_none()
     }
 
     /// Returns the pause before another round, if one is needed. The last one began at `elapsed`.
@@ -272,8 +277,20 @@ impl Observed {
         Verdict::Violated(Anomaly { place: function.clone().into(), ..anomaly })
     }
 
-    /// Judges the `fail`s under `available_during`.
-    pub(crate) fn availability(&self, controls: &Controls) -> Verdict {
+    /// Returns the failure of a machine that has ended for good, but does not without faults.
+    fn false_task(&self, controls: &Controls) -> Option<&Anomaly> {
+        let tasks = || controls.both().into_iter().flat_map(|it| &it.finished);
+        self.finished
+            .iter()
+            .filter(|it| tasks().all(|task| task.0 != it.0))
+            .find_map(|it| it.1.as_ref())
+    }
+
+    /// Judges what more time cannot change: final exits, and the `fail`s under `available_during`.
+    pub(crate) fn early_verdict(&self, controls: &Controls) -> Verdict {
+        if let Some(failure) = self.false_task(controls) {
+            return Verdict::Violated(failure.clone());
+        }
         let outage = self.required.iter().find(|it| controls.assess_call(&it.0) == Health::Outage);
         outage.map_or(Verdict::Holds, |(_, text)| {
             Verdict::violated(

@@ -384,9 +384,9 @@ impl Cluster for State {
         let cause = self.faults.origins.get(origin);
         self.set_down(node);
         self.binding.has_lost_power |= self.machines[node.index()].power.is_some();
-        let machine = &mut self.machines[node.index()];
+        let (grace, machine) = (self.grace(node, cause), &mut self.machines[node.index()]);
         machine.scripted.is_paused = false;
-        let grace = machine.grace.filter(|_| matches!(machine.code, Some(Code::Program(_))));
+        let grace = grace.filter(|_| matches!(machine.code, Some(Code::Program(_))));
         let action = match (machine.id, machine.power.take()) {
             (id, None) => grace
                 .map_or(MachineAction::Crash(id), |grace| MachineAction::Terminate { node, grace }),

@@ -3,17 +3,20 @@
 use super::images::{Image, await_image};
 use super::state::{SharedRun, State};
 use crate::container::{Container, Mount};
+use crate::evidence::Fact;
+use crate::lifecycle::HealthTimes;
 use checkers::Verdict;
 use explorer::output::describe_output;
-use kernel::{ContainerId, Contents, Program, Storage, Volume, control};
+use kernel::{ContainerId, Contents, Ownership, Program, Storage, Volume, control};
 use node::NodeId;
 use std::future::poll_fn;
+use std::net::SocketAddr;
 use std::path::Path;
 use std::pin::pin;
 use std::process::Command;
 use std::task::Poll;
 use std::time::Duration;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 /// How long a container that exposes a port gets to listen, unless `startup_time` is longer.
 const LISTEN_TIME: Duration = Duration::from_secs(10);
@@ -39,7 +42,8 @@ const SIGNALS: [(&str, i32); 11] = [
 #[derive(Clone)]
 pub(super) struct Contained {
     id: ContainerId,
-    image: &'static Image,
+    pub(super) image: &'static Image,
+    groups: Vec<u32>,
     hostname: String,
     /// The entrypoint and the command.
     arguments: Vec<String>,
@@ -59,15 +63,18 @@ fn command_of(words: &[String]) -> Option<Command> {
     Some(command)
 }
 
-fn volume_of(Mount { path, host, bytes, is_memory, shared, is_read_only }: Mount) -> Volume {
+fn volume_of(
+    Mount { path, host, bytes, is_memory, shared, is_read_only, access }: Mount,
+) -> Volume {
     let storage = match shared {
         Some((name, true)) => Storage::Published(name),
         Some((name, false)) => Storage::Shared(name),
         None if is_memory => Storage::Memory,
         None => Storage::Disk,
     };
+    let access = access.map(|[mode, user, group]| (mode, Ownership { user, group }));
     let contents = host.map(Contents::Host).or(bytes.map(Contents::Bytes));
-    Volume { path, storage, contents: contents.unwrap_or(Contents::Image), is_read_only }
+    Volume { path, storage, contents: contents.unwrap_or(Contents::Image), is_read_only, access }
 }
 
 impl Contained {
@@ -101,7 +108,13 @@ impl Contained {
             hostname: hostname.clone(),
             is_read_only: own.is_read_only,
             has_init: own.has_init,
+            hosts: own.hosts,
+            keeps_stdin_open: own.keeps_stdin_open,
         };
+        let added = own.groups.iter().map(|name| {
+            let known = image.group_ids.get(name).copied().or(name.parse().ok());
+            known.ok_or(format!("its image has no group {name:?}"))
+        });
         Ok(Self {
             stop_signal: stop_signal
                 .ok_or(format!("the stop signal {signal:?} is not supported"))?,
@@ -115,6 +128,7 @@ impl Contained {
                 .collect(),
             variables: [defaults.variables, own.variables].concat(),
             health_check: own.health_check.or(defaults.health_check).unwrap_or_default(),
+            groups: [&image.groups[..], &added.collect::<Result<Vec<_>, _>>()?].concat(),
             image,
             hostname,
             directory,
@@ -135,8 +149,8 @@ impl Contained {
         }
         let inside = command.get_current_dir().unwrap_or(".".as_ref());
         merged.current_dir(Path::new(&self.directory).join(inside));
-        let Image { home, user, groups, .. } = self.image;
-        Program::new(&merged, home.as_ref()).in_container(self.id, *user, groups)
+        let Image { home, user, .. } = self.image;
+        Program::new(&merged, home.as_ref()).in_container(self.id, *user, &self.groups)
     }
 
     /// Returns the entrypoint with its command, unless both are empty.
@@ -165,6 +179,15 @@ impl State {
         let has_failed = self.wrong.is_some();
         assert!(machine.container.is_some() || has_failed, "{name}: call `use_container` first");
         machine.container.as_mut()
+    }
+
+    pub(super) fn health_check(&self, node: NodeId) -> Option<Command> {
+        command_of(&self.machines[node.index()].container.as_ref()?.health_check)
+    }
+
+    /// Returns the times of a Compose service's health check.
+    pub(super) fn health_times(&self, node: NodeId) -> Option<HealthTimes> {
+        self.health_check(node).and(Some(self.machines[node.index()].life.as_ref()?.rules.health))
     }
 
     /// Returns the entrypoint of a machine's container. If there is none, the run ends.
@@ -235,23 +258,49 @@ impl SharedRun {
         self.end_step(machine, step, began);
     }
 
-    /// Waits until a container that exposes a port listens on any. Returns whether it does.
-    pub(super) async fn await_listener(&self, node: NodeId) -> bool {
+    /// Waits until a container listens: on a port of its Compose file, or else on any if its image
+    /// exposes one. Returns whether it does. `is_only_sign` says that the test has no `ready`.
+    pub(super) async fn await_listener(&self, node: NodeId, is_only_sign: bool) -> bool {
         let Some(container) = self.state().container(node).cloned() else { return false };
-        let machine = self.state().kernel_id(node);
-        let listening = async {
-            while control::listeners(machine).iter().all(|it| it.ip().is_loopback()) {
-                sleep(super::readiness::PORT_INTERVAL).await;
-            }
+        let (machine, ports, is_preparing) = {
+            let machine = &self.state().machines[node.index()];
+            let ports = machine.life.as_ref().map(|life| life.rules.ports.clone());
+            (machine.id, ports.unwrap_or_default(), machine.code.is_none())
         };
-        let listens = match container.listens {
+        let counts = |it: &SocketAddr| {
+            !it.ip().is_loopback()
+                && (ports.is_empty() || ports.iter().any(|range| range.contains(&it.port())))
+        };
+        let listening = self.poll(|| control::listeners(machine).iter().any(counts));
+        let explain = || {
+            let ports: Vec<_> = ports.iter().map(|range| range.start().to_string()).collect();
+            let port = if ports.is_empty() {
+                "any port".to_owned()
+            } else {
+                format!("port {}", ports.join(" or "))
+            };
+            let open = control::listeners(machine).into_iter().map(|it| format!(", only on {it}"));
+            format!("it does not listen on {port}{}", open.take(1).collect::<String>())
+        };
+        // A first start that is stopped too early leaves half of its files.
+        let must_listen =
+            !ports.is_empty() || is_preparing && is_only_sign && container.health_check.is_empty();
+        let listens = match container.listens.or(must_listen.then_some(true)) {
             Some(true) => {
-                self.await_ready(node, listening, || "it does not listen again".into()).await;
+                self.await_ready(node, listening, explain).await;
                 true
             }
             None => {
                 let limit = self.options().startup_time.unwrap_or_default().max(LISTEN_TIME);
-                timeout(limit, listening).await.is_ok()
+                let (listens, mut state) = (timeout(limit, listening).await.is_ok(), self.state());
+                if !listens && container.health_check.is_empty() {
+                    let name = state.name(node);
+                    state.collector.add(Fact::Note(format!(
+                        "{name} opened no port within {limit:?}, so its recovery is unchecked, \
+                         apart from exits. If it is a server, set `ready` to its port"
+                    )));
+                }
+                listens
             }
             Some(false) => false,
         };
@@ -263,11 +312,12 @@ impl SharedRun {
 
     /// Waits for a container's port and its health check. Returns whether it has either.
     pub(crate) async fn await_health(&self, node: NodeId) -> bool {
-        let listens = self.await_listener(node).await;
-        let check = self.state().container(node).and_then(|it| command_of(&it.health_check));
+        let listens = self.await_listener(node, self.options().client_kind.is_system()).await;
+        let check = self.state().health_check(node);
+        let times = self.state().health_times(node);
         match check {
             // Compose has filled in its variables, which may be secrets.
-            Some(command) => self.await_success(node, &command, "its health check").await,
+            Some(command) => self.await_success(node, &command, "its health check", times).await,
             None if listens => self.state().note_ready(node),
             None => return false,
         }

@@ -63,6 +63,7 @@ pub(super) struct Driven {
     pub(super) setup_end: Option<u64>,
     /// How long the machines can idle at an acceptable cost, as measured in the first run.
     pub(super) idle_limit: Duration,
+    pub(super) varies_starts: bool,
     /// Whether a client has read the plan.
     pub(super) reads_plan: bool,
     /// The text of [`Tag::History`](world::parts::Tag::History).
@@ -208,6 +209,11 @@ impl Driver {
     /// Undoes the scripted faults.
     pub fn end_scripted_faults(&self) {
         self.0.end_scripted_faults();
+    }
+
+    /// Creates another file through which programs report.
+    pub fn add_report_file(&self, path: &'static str) {
+        control::add_report_file(path);
     }
 
     /// Creates an executable script below `/dev`.

@@ -183,6 +183,8 @@ impl State {
         facts.extend(self.collector.facts.iter().cloned());
         facts.extend(self.unreachable_listener().map(Fact::Unreachable));
         facts.extend(control::fallbacks().into_iter().map(|call| Fact::Fallback(call.to_owned())));
+        let filter = || Fact::Note("a seccomp filter was accepted, but is not enforced".to_owned());
+        facts.extend(control::has_seccomp_filter().then(filter));
         facts.extend((!effects.is_empty()).then_some(Fact::Effect));
         evidence
     }

@@ -5,6 +5,7 @@ use super::readiness::ready_timeout;
 use super::state::{SharedRun, State};
 use crate::evidence::Fact;
 use crate::evidence::recovery::LateExit;
+use crate::lifecycle::Status;
 use checkers::{Anomaly, Verdict};
 use explorer::output::{cause, gist, quote};
 use kernel::control;
@@ -62,15 +63,25 @@ impl SharedRun {
         let machine = state.machines[id.index()].id;
         let name = state.name(id);
         let is_listed = |codes: &Vec<i32>| status.is_some_and(|status| codes.contains(&status));
-        let may_exit =
-            state.driven.supervised.get(&id).is_some_and(|it| it.as_ref().is_none_or(is_listed))
-                && !(status == Some(0) && state.driven.never_succeed.contains(&id));
+        let next = state.machines[id.index()].note_exit(status == Some(0));
+        let may_exit = match next {
+            Some(next) => matches!(next, Status::Restarting(_)),
+            None => {
+                state.driven.supervised.get(&id).is_some_and(|it| it.as_ref().is_none_or(is_listed))
+                    && !(status == Some(0) && state.driven.never_succeed.contains(&id))
+            }
+        };
         // With these statuses, the shell could not start the program. No restart will help.
         if may_exit && matches!(status, Some(126 | 127)) {
             return state.found(Verdict::Unknown(format!("{name} cannot start: it exits {why}")));
         }
         if !may_exit && !control::was_refused(machine) {
-            let text = format!("{name} exited unexpectedly: {why}");
+            let text = match next {
+                Some(Status::Failed(restarts @ 1..)) => {
+                    format!("{name} stays down after its {restarts} restarts: it exits {why}")
+                }
+                _ => format!("{name} exited unexpectedly: {why}"),
+            };
             let is_program = matches!(state.machines[id.index()].code, Some(Code::Program(_)));
             let is_awaited = match state.options.client_kind.is_system() {
                 false => is_program || state.awaits_readiness > 0,
@@ -78,13 +89,15 @@ impl SharedRun {
             };
             let place = format!("{}, {kind}", state.names[id.index()].0);
             let place = place.trim_end_matches([',', ' ']).to_owned().into();
+            let failure = Anomaly { place, ..Anomaly::new("service", "ended", text.clone()) };
+            let is_task = next == Some(Status::Finished)
+                && state.machines[id.index()].life.iter().any(|life| life.rules.may_finish)
+                && state.machines.iter().filter(|it| !it.is_finished()).count() > 1;
             return match state.case {
+                _ if is_task => state.finish(id, failure),
                 // The body might wait for it forever, and never start its clients.
                 None if is_awaited => state.found(Verdict::Unknown(text)),
-                _ => state.found(Verdict::Violated(Anomaly {
-                    place,
-                    ..Anomaly::new("service", "ended", text)
-                })),
+                _ => state.found(Verdict::Violated(failure)),
             };
         }
         // A list names the statuses with which the program is meant to end.
@@ -98,17 +111,6 @@ impl SharedRun {
             return state.found(Verdict::violated("progress", "not ready", text));
         }
         let text = format!("exits: {why}");
-        if !is_listed && !state.has_faults() {
-            let (at, group) =
-                (Duration::from_nanos(kernel::now()), state.names[id.index()].0.clone());
-            state.recovery.exits.push(LateExit {
-                at,
-                name: name.clone(),
-                group,
-                status,
-                text: why,
-            });
-        }
         state.note(EventKind::Mark, id, None, &text, || text.clone());
         state.set_down(id);
         let is_late = may_exit && is_failure && !state.has_faults();
@@ -126,9 +128,17 @@ impl SharedRun {
             if may_exit { exited.quick_failures } else { exited.crash_loop.map_or(0, |it| it.1) };
         // So is any that keeps exiting while it is only watched.
         let watched = throttle.map_or(0, |it| (4 * exited.watched_exits / it).min(7));
-        let delay = RESTART_DELAY << (failures / 2).min(most).max(watched);
+        let delay = match next {
+            Some(Status::Restarting(delay)) => nanos(delay),
+            _ => RESTART_DELAY << (failures / 2).min(most).max(watched),
+        };
         if exited.late_failures == MANY_FAILURES {
-            state.collector.add(Fact::KeepsExiting(name));
+            state.collector.add(Fact::KeepsExiting(name.clone()));
+        }
+        if !is_listed && !state.has_faults() {
+            let (at, group) =
+                (Duration::from_nanos(kernel::now() + delay), state.names[id.index()].0.clone());
+            state.recovery.exits.push(LateExit { at, name, group, status, text: why });
         }
         drop(state);
         let shared = self.clone();
@@ -216,6 +226,10 @@ impl State {
     /// Returns whether a machine's program has failed, and has not worked since.
     pub(super) fn keeps_exiting(&self, node: NodeId) -> bool {
         let machine = &self.machines[node.index()];
-        machine.has_failed && (!machine.up || kernel::now() < machine.started_at + STABLE_TIME)
+        let is_restarting =
+            machine.life.iter().any(|it| matches!(it.status, Status::Restarting(_)));
+        is_restarting
+            || machine.has_failed
+                && (!machine.up || kernel::now() < machine.started_at + STABLE_TIME)
     }
 }

@@ -5,6 +5,7 @@
 //! they fork.
 
 use crate::container::Container;
+use crate::lifecycle::HealthTimes;
 use crate::protocol::ImageName;
 use kernel::{ImageNode, Ownership};
 use std::collections::BTreeMap;
@@ -18,6 +19,8 @@ pub struct Image {
     pub(super) files: &'static [ImageNode],
     pub(super) user: Ownership,
     pub(super) groups: Vec<u32>,
+    pub(super) group_ids: BTreeMap<String, u32>,
+    pub(super) health: HealthTimes,
     pub(super) home: String,
     /// Its own settings, of which a [`Container`] can override each.
     pub(super) defaults: Container,
@@ -114,7 +117,7 @@ mod cache {
 
 #[cfg(feature = "images")]
 mod cache {
-    use super::{Container, Image, ImageName, ImageNode, Ownership};
+    use super::{Container, HealthTimes, Image, ImageName, ImageNode, Ownership};
     use crate::container::Mount;
     use image::{Cache, Config, Error, Kind, Node, Source};
     use kernel::ImageEntry;
@@ -167,7 +170,11 @@ mod cache {
         let account = image.account(&tree, user.unwrap_or(&image.config.user))?;
         let Config { entrypoint, command, directory, variables, health_check, stop_signal, .. } =
             image.config.clone();
+        let image::HealthTimes { interval, timeout, start_period, start_interval, retries } =
+            image.config.health_times;
         Ok(Image {
+            health: HealthTimes { interval, timeout, start_period, start_interval, retries },
+            group_ids: image.groups(&tree)?,
             has_shell: tree.resolve(b"/bin/sh").is_some(),
             files: tree.nodes.into_iter().map(convert_node).collect::<Vec<_>>().leak(),
             user: Ownership { user: account.user, group: account.group },

@@ -8,6 +8,7 @@ use super::programs::Stopping;
 use super::script::Scripted;
 use super::state::{SharedRun, State, ip};
 use crate::evidence::Fact;
+use crate::lifecycle::{Lifecycle, Status};
 use crate::scenario::role;
 use crate::workload::Life;
 use kernel::{Loss, Program, control};
@@ -35,6 +36,9 @@ pub(super) struct Machine {
     pub(super) next_ip: Option<Ipv4Addr>,
     pub(super) folder: PathBuf,
     pub(super) container: Option<Contained>,
+    pub(super) life: Option<Lifecycle>,
+    /// Whether a stop begins with its signal, if the fault decides that.
+    pub(super) is_stop_planned: Option<bool>,
     pub(super) code: Option<Code>,
     /// Whether that is its container's entrypoint, so that only PID 1 is asked to stop.
     pub(super) runs_entrypoint: bool,
@@ -107,6 +111,24 @@ impl Machine {
         (self.is_sheltered && self.up && self.incarnation > 1 && kernel::now() < end).then_some(end)
     }
 
+    pub(super) fn note_start(&mut self) {
+        self.started_at = kernel::now();
+        if let Some(life) = &mut self.life {
+            life.start();
+            control::hide_name_while_down(self.id);
+        }
+    }
+
+    /// Tells its life cycle of an exit, and returns what follows.
+    pub(super) fn note_exit(&mut self, is_success: bool) -> Option<Status> {
+        self.life.as_mut()?.exit(Duration::from_nanos(kernel::now() - self.started_at), is_success)
+    }
+
+    pub(super) fn is_finished(&self) -> bool {
+        self.code.is_none()
+            && self.life.as_ref().is_some_and(|life| life.status == Status::Finished)
+    }
+
     /// Returns whether the process is running, or the machine has no code to run.
     pub(super) fn is_started(&self) -> bool {
         self.up || self.code.is_none()
@@ -145,7 +167,7 @@ impl SharedRun {
             machine.host.start();
             machine.host.busy = busy;
             machine.incarnation += 1;
-            machine.started_at = kernel::now();
+            machine.note_start();
             if machine.incarnation > 1 || self.options().startup_time.is_some() {
                 machine.allow_startup();
             }
@@ -202,6 +224,8 @@ impl State {
             ip: ip(node),
             next_ip: None,
             container: None,
+            life: None,
+            is_stop_planned: None,
             code: None,
             runs_entrypoint: false,
             upgrade: None,

@@ -14,11 +14,13 @@
 //! - `attempts`: retries and duplicates of a request
 //! - `programs`: unmodified executables as nodes
 //! - `images`, `containers`: the trial's images, and the machines that run in them
+//! - `services`: the life cycle of a Compose service
 //! - `exits`: the end of a node's process
 //! - `jobs`: commands that run to their end
 //! - `driver`, `supervision`: the controls for a trial from a `tribunal.toml`
 //! - `recovery`: watches a system and asks it again after the heal
 //! - `setup`: disks that are prepared once for all cases
+//! - `start_logs`: explains a first run that has failed
 //! - `readiness`: waits for a port, a command or a line of output
 //! - `scheduler`: chooses the calls and faults of a scheduled case while it runs
 //! - `script`: the faults and calls that the test's body asks for
@@ -66,8 +68,10 @@ mod scheduler;
 mod script;
 mod secrets;
 mod service_faults;
+mod services;
 mod setup;
 mod snapshots;
+mod start_logs;
 mod state;
 mod supervision;
 mod trace;

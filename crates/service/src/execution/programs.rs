@@ -77,7 +77,7 @@ impl SharedRun {
         const CRASHES: [i32; 6] = [101, 132, 134, 135, 136, 139];
         let (machine, was_asked) = {
             let machine = &self.state().machines[id.index()];
-            (machine.id, machine.grace.is_some() && !machine.up)
+            (machine.id, (machine.grace.is_some() || machine.stopping.is_some()) && !machine.up)
         };
         let status = status.unwrap_or_default();
         let is_orderly = was_asked && (!CRASHES.contains(&status) || control::was_refused(machine));

@@ -5,6 +5,7 @@ use super::machine::Code;
 use super::script::Watcher;
 use super::state::SharedRun;
 use crate::evidence::recovery::LIMIT;
+use crate::lifecycle::HealthTimes;
 use crate::options::Options;
 use checkers::Verdict;
 use explorer::output::{describe_output, quote};
@@ -20,8 +21,9 @@ use tokio::time::{sleep, timeout};
 
 /// How long a machine may take to get ready, unless `startup_time` is longer.
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
-/// The time between two looks at a machine's ports.
-pub(super) const PORT_INTERVAL: Duration = Duration::from_millis(5);
+/// The time between two looks at a machine, and the fraction of a long wait to which it grows.
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
+const POLL_DIVISOR: u32 = 50;
 /// The first and the longest time between two runs of a command. Each run costs real time.
 const COMMAND_INTERVALS: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(5));
 /// How long one run of that command may take.
@@ -32,13 +34,20 @@ pub(super) fn ready_timeout(options: &Options) -> Duration {
 }
 
 impl SharedRun {
+    /// Polls a condition until it is true.
+    pub(super) async fn poll(&self, is_done: impl Fn() -> bool) {
+        let (mut waited, slows_down) = (Duration::ZERO, self.state().settings().revision > 0);
+        while !is_done() {
+            let interval =
+                if slows_down { POLL_INTERVAL.max(waited / POLL_DIVISOR) } else { POLL_INTERVAL };
+            sleep(interval).await;
+            waited += interval;
+        }
+    }
+
     pub(crate) async fn await_port(&self, node: NodeId, port: u16) {
         let machine = self.state().machines[node.index()].id;
-        let listens = async {
-            while control::listeners(machine).iter().all(|address| address.port() != port) {
-                sleep(PORT_INTERVAL).await;
-            }
-        };
+        let listens = self.poll(|| control::listeners(machine).iter().any(|it| it.port() == port));
         let explain = || {
             let open: Vec<_> =
                 control::listeners(machine).iter().map(ToString::to_string).collect();
@@ -51,17 +60,24 @@ impl SharedRun {
     }
 
     pub(crate) async fn await_command(&self, node: NodeId, command: &Command) {
-        self.await_success(node, command, &show(command)).await;
+        self.await_success(node, command, &show(command), None).await;
     }
 
     /// Repeats a command until it succeeds. Messages call it `name`.
-    pub(super) async fn await_success(&self, node: NodeId, command: &Command, name: &str) {
+    pub(super) async fn await_success(
+        &self,
+        node: NodeId,
+        command: &Command,
+        name: &str,
+        times: Option<HealthTimes>,
+    ) {
         let failure = Cell::new(None);
+        let limit = times.map_or(COMMAND_TIMEOUT, |times| times.timeout);
         let succeeds = async {
             let (mut interval, longest) = COMMAND_INTERVALS;
             loop {
                 sleep(interval).await;
-                match timeout(COMMAND_TIMEOUT, self.exec_on(node, command, true)).await {
+                match timeout(limit, self.exec_on(node, command, true)).await {
                     Ok(Ok(output)) if output.status.success() => return,
                     result => failure.set(result.ok().and_then(Result::ok)),
                 }
@@ -70,7 +86,7 @@ impl SharedRun {
         };
         let explain = || match failure.take() {
             Some(output) => format!("{name} ends with {}", describe_output(&output)),
-            None => format!("{name} does not end"),
+            None => format!("{name} does not end within {limit:?}"),
         };
         self.await_ready(node, succeeds, explain).await;
     }
@@ -103,7 +119,8 @@ impl SharedRun {
         ready: impl Future<Output = T>,
         explain: impl FnOnce() -> String,
     ) -> T {
-        self.await_within(ready_timeout(self.options()), node, ready, explain).await
+        let own = self.state().health_times(node).map(HealthTimes::limit).unwrap_or_default();
+        self.await_within(ready_timeout(self.options()).max(own), node, ready, explain).await
     }
 
     /// Waits for `ready`. If that takes longer than `limit` without faults, ends the run with what
@@ -156,6 +173,9 @@ impl SharedRun {
                 false => state.case.is_none() || state.is_starting,
             };
             let verdict = match is_mistake {
+                true if is_system => Verdict::Unknown(
+                    text + "\n  If it needs longer, set `startup_time`. `ready` sets what to wait for",
+                ),
                 true => Verdict::Unknown(text),
                 false => Verdict::violated("progress", "not ready", text),
             };

@@ -93,7 +93,9 @@ impl Driver {
                 let state = &mut *self.0.state();
                 let mut supervised = state.driven.supervised.keys();
                 let may_loop = supervised.any(|it| state.machines[it.index()].incarnation > 1);
-                let well = if may_loop || is_idle {
+                let may_finish =
+                    state.machines.iter().flat_map(|it| &it.life).any(|it| it.rules.may_finish);
+                let well = if may_loop || is_idle || is_control && may_finish {
                     time.unwrap_or(WELL)
                 } else if is_control || !state.service.injected.is_empty() {
                     Duration::from_secs(usual.into())

@@ -20,6 +20,7 @@ use kernel::{Config, control};
 use std::future::poll_fn;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::pin;
+use std::sync::OnceLock;
 use std::task::Poll;
 use std::time::Duration;
 use tokio::runtime::Builder;
@@ -41,8 +42,12 @@ pub(crate) fn declare(
     deadline: Option<Duration>,
     strace: Option<&str>,
 ) -> Result<Service, String> {
-    let declared = first_run(name, body, options, deadline, strace);
-    let mut service = declared.map_err(|why| SECRETS.masked(why))?;
+    let run = OnceLock::new();
+    let mut service = first_run(name, body, options, deadline, strace, &run).map_err(|why| {
+        let state =
+            run.get().and_then(SharedRun::try_state).filter(|_| options.client_kind.is_system());
+        SECRETS.masked(why + &state.map(|state| state.explain_start(name)).unwrap_or_default())
+    })?;
     let FirstRun { failures, facts, marks } = &mut service.first_run;
     failures.iter_mut().for_each(|failure| SECRETS.mask_anomaly(failure));
     marks.iter_mut().for_each(|mark| SECRETS.mask(mark));
@@ -56,21 +61,31 @@ fn first_run(
     options: Options,
     deadline: Option<Duration>,
     strace: Option<&str>,
+    run: &OnceLock<SharedRun>,
 ) -> Result<Service, String> {
     let (strace, unsimulated) = (strace.map(str::to_owned), options.unsimulated);
     for (call, error) in unsimulated {
         kernel::check_error_name(error).map_err(|why| format!("`unsimulated`, {call}: {why}"))?;
     }
     let mask = Secrets::for_kernel(&options);
-    let config =
-        Config { deadline, strace, mask, unsimulated, snapshots: true, ..Config::default() };
+    let config = Config {
+        deadline,
+        strace,
+        mask,
+        unsimulated,
+        snapshots: true,
+        date: options.date,
+        extends_deadline: options.adapts_deadline,
+        ..Config::default()
+    };
     let simulation = || {
-        let shared = SharedRun::new(None, options);
+        let shared = run.get_or_init(|| SharedRun::new(None, options)).clone();
         let verdict = play(&shared, body, |shared| {
             let state = shared.state();
             state.clients.workload.is_some() || matches!(state.wrong, Some(Verdict::Unknown(_)))
         });
         let mut state = shared.state();
+        state.catch_up();
         state.add_assumptions();
         // The first case also lists the calls that only clients provoke. But a failure of this run
         // may be the consequence of one.
@@ -97,7 +112,7 @@ fn first_run(
         state.clients.workload = Some(workload.ok_or_else(|| failure.to_string())?);
     }
     failures.extend(state.wrong.iter().chain([&verdict]).filter_map(Verdict::anomaly).cloned());
-    let facts = std::mem::take(&mut state.collector.facts);
+    let facts = state.collector.facts.clone();
     let runs_programs = facts.contains(&Fact::Program);
     let first_run = FirstRun { failures, facts, marks: state.marks.keys().cloned().collect() };
     setup::keep(&mut state);
@@ -123,6 +138,7 @@ fn first_run(
             idle_limit: state.driven.idle_limit,
             reads_plan: state.driven.reads_plan,
             faults: Faults::NONE,
+            varies_starts: state.driven.varies_starts,
             gaps: Vec::new(),
             calls: 0,
             expected: Expected::Holds,
@@ -255,7 +271,8 @@ fn configure(
         } else {
             Secrets::for_kernel(options)
         },
-        labels_have_lengths: is_old,
+        is_old_case: is_old,
+        date: Settings::of(&case.nodes).date,
         unsimulated: options.unsimulated,
         ..Config::default()
     }

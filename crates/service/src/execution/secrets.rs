@@ -214,6 +214,7 @@ impl Secrets {
         outcome.marks.iter_mut().for_each(|(mark, _)| self.mask(mark.to_mut()));
         self.mask_facts(&mut evidence.facts);
         self.mask_keys(&mut evidence.operations);
+        observed.finished.iter_mut().flat_map(|it| &mut it.1).for_each(|it| self.mask_anomaly(it));
         let exits = observed.exits.iter_mut().map(|exit| &mut exit.text);
         exits.chain(observed.required.iter_mut().map(|it| &mut it.1)).for_each(|it| self.mask(it));
         self.mask_keys(inputs);

@@ -209,12 +209,12 @@ impl State {
             let (origin, host) =
                 (self.faults.origins.add(origin), &mut self.machines[node.index()].host);
             (host.paused, host.boot) = (None, origin);
-            // An early crash gives no warning.
-            let grace = self.machines[node.index()]
-                .grace
-                .take_if(|_| effect.kind() == ServiceKind::EarlyCrash);
+            // An early crash gives no warning, and a deployment always does.
+            let machine = &mut self.machines[node.index()];
+            machine.is_stop_planned =
+                Some(machine.grace.is_some() && effect.kind() != ServiceKind::EarlyCrash);
             self.kill(node, origin);
-            grace.into_iter().for_each(|grace| self.machines[node.index()].grace = Some(grace));
+            self.machines[node.index()].is_stop_planned = None;
             boot_later(self, node, down);
         }
     }

@@ -17,6 +17,11 @@ use world::Faults;
 use world::parts::{ServiceKind, nanos};
 
 impl Driver {
+    /// Polls a condition until it is true, less often the longer that takes.
+    pub async fn poll(&self, is_done: impl Fn() -> bool) {
+        self.0.poll(is_done).await;
+    }
+
     /// Returns how often a machine has started.
     pub fn incarnation(&self, node: NodeId) -> u32 {
         self.0.state().machines.get(node.index()).map_or(0, |it| it.incarnation)
@@ -145,7 +150,7 @@ impl Driver {
         loop {
             let (machine, program) = {
                 let mut state = self.0.state();
-                state.machines[node.index()].started_at = kernel::now();
+                state.machines[node.index()].note_start();
                 if state.machines[node.index()].is_job_running.replace(true).is_none() {
                     state.plan_early_crashes(node);
                 }
@@ -153,7 +158,9 @@ impl Driver {
             };
             let output = self.0.run_job(machine, &program, false).await;
             control::crash(machine);
-            if self.0.state().machines[node.index()].is_job_running.replace(false) == Some(true) {
+            let machine = &mut self.0.state().machines[node.index()];
+            if machine.is_job_running.replace(false) == Some(true) {
+                machine.note_exit(output.status.success());
                 return output;
             }
         }
@@ -186,7 +193,7 @@ impl Driver {
 
     /// Like [`await_health`](Self::await_health), without the health check.
     pub async fn await_listener(&self, node: NodeId) {
-        self.0.await_listener(node).await;
+        self.0.await_listener(node, false).await;
     }
 
     /// Makes all changes to a machine's disk durable.
@@ -196,6 +203,7 @@ impl Driver {
 
     /// Returns whether programs resolve names through DNS.
     pub fn has_name_server(&self) -> bool {
-        self.0.state().settings().name_server
+        let state = self.0.state();
+        state.settings().name_server || state.machines.iter().all(|it| it.container.is_some())
     }
 }

@@ -94,6 +94,8 @@ pub struct Service {
     pub(crate) idle_limit: Duration,
     /// Whether those programs read their operations from the plan.
     pub(crate) reads_plan: bool,
+    /// Whether its start has a random choice.
+    pub(crate) varies_starts: bool,
     /// The kinds of faults to inject.
     pub faults: Faults,
     /// What those cannot reach, as lines for the report.
@@ -193,6 +195,7 @@ impl Scenario for Service {
         Settings::update(&mut case.nodes, |it| {
             (it.revision, it.exact_calls) = (Settings::REVISION, true);
             it.name_server = self.options.name_server || !self.faults.only(NAME_FAULTS).is_empty();
+            (it.date, it.eager) = (self.options.date, starts::is_eager(case.seed, self));
             it.pins_versions = self.faults.includes(ServiceKind::Upgrade);
         });
         let kinds = faults::choose(case, self);

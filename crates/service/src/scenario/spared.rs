@@ -35,6 +35,11 @@ pub fn machine_kinds(kinds: Faults) -> Result<Faults, String> {
 }
 
 impl Service {
+    /// Returns whether a group's machines allow no kind of fault at all.
+    pub fn is_spared(&self, name: &str) -> bool {
+        self.groups.iter().any(|group| group.name == name && group.faults == Some(Faults::NONE))
+    }
+
     /// Returns the kinds of faults that can hit a group's machines.
     pub fn faults_on(&self, name: &str) -> Faults {
         let group = self.groups.iter().find(|group| group.name == name);

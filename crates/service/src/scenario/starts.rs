@@ -16,6 +16,8 @@ const KEY: u64 = u64::from_be_bytes(*b"startups");
 
 /// One in this many cases has a start of its own, so that starts stay tested.
 const OWN_START_ONE_IN: u64 = 16;
+/// One in this many cases does not wait for plain dependencies.
+const EAGER_ONE_IN: u64 = 8;
 /// A clock's rate cannot change during a run. One in this many cases keeps a wrong rate, and so
 /// needs a start of its own too.
 const WRONG_RATE_ONE_IN: u64 = 4;
@@ -43,6 +45,11 @@ impl Service {
     }
 }
 
+/// Returns whether a new case does not wait for plain dependencies. It needs a start of its own.
+pub(super) fn is_eager(Seed(seed): Seed, service: &Service) -> bool {
+    service.options.has_plain_dependency && Rng::new(mix(seed, !KEY)).below(EAGER_ONE_IN) == 0
+}
+
 /// Gives a new case the start of its batch, unless it is to have its own.
 pub(super) fn draw(case: &mut ServiceCase, service: &Service) {
     let rng = &mut Rng::new(mix(case.seed.0, KEY));
@@ -51,7 +58,9 @@ pub(super) fn draw(case: &mut ServiceCase, service: &Service) {
         true => keeps_rate,
         false => is_wrong_clock(fault) && !may_jump(&case.nodes, service),
     };
-    if rng.below(OWN_START_ONE_IN) == 0 || case.faults.iter().any(is_early) {
+    let one_in = if service.varies_starts { 2 } else { OWN_START_ONE_IN };
+    if rng.below(one_in) == 0 || Settings::of(&case.nodes).eager || case.faults.iter().any(is_early)
+    {
         return;
     }
     case.faults.retain(|fault| !is_wrong_rate(fault));

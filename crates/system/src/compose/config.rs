@@ -10,7 +10,8 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
-const TOOLS: [&[&str]; 3] = [&["docker", "compose"], &["docker-compose"], &["podman", "compose"]];
+pub(super) const TOOLS: [&[&str]; 3] =
+    [&["docker", "compose"], &["docker-compose"], &["podman", "compose"]];
 
 /// The shell's variables that a tool needs. Any other could change the file unnoticed.
 const VARIABLES: [&str; 4] = ["PATH", "HOME", "DOCKER_CONFIG", "XDG_RUNTIME_DIR"];
@@ -22,12 +23,26 @@ pub(crate) struct Config {
     /// The directory at which relative paths start.
     pub(crate) directory: PathBuf,
     pub(crate) warnings: Vec<String>,
+    pub(crate) dotenv: BTreeMap<String, String>,
     /// The secrets from `.env` and `env_file`, with their names.
     pub(crate) secrets: Vec<(String, String)>,
 }
 
+/// Returns the override file that `docker compose` would read beside a file.
+pub(super) fn override_of(file: &Path) -> Option<PathBuf> {
+    ["override.yaml", "override.yml"]
+        .map(|it| file.with_extension(it))
+        .into_iter()
+        .find(|it| it.is_file())
+}
+
 /// Reads and merges Compose files, or reads their canonical form from one JSON file.
-pub(crate) fn read(files: &[PathBuf], passed: &BTreeMap<String, String>) -> Result<Config, String> {
+/// `flags` are those of `docker compose`.
+pub(crate) fn read(
+    files: &[PathBuf],
+    passed: &BTreeMap<String, String>,
+    flags: &[&str],
+) -> Result<Config, String> {
     let first = files.first().ok_or("expected a Compose file, such as \"compose.yaml\"")?;
     let unreadable = |file: &Path, error| format!("{}: {error}", file.display());
     for file in files {
@@ -37,7 +52,7 @@ pub(crate) fn read(files: &[PathBuf], passed: &BTreeMap<String, String>) -> Resu
         [file] if file.extension().is_some_and(|it| it == "json") => {
             (std::fs::read(file).map_err(|error| unreadable(file, error))?, Vec::new())
         }
-        _ => convert(files, passed).map_err(|why| {
+        _ => convert(files, passed, flags).map_err(|why| {
             let all = find_secrets(files, &Value::Null).into_iter().chain(passed.clone());
             all.filter(|it| it.1.len() >= 6)
                 .fold(why, |why, (name, it)| why.replace(&it, &format!("${name}")))
@@ -52,19 +67,29 @@ pub(crate) fn read(files: &[PathBuf], passed: &BTreeMap<String, String>) -> Resu
     unescape(&mut document);
     let directory = std::path::absolute(first).map_err(|error| unreadable(first, error))?;
     let secrets = find_secrets(files, &document);
-    Ok(Config { document, directory: directory.with_file_name(""), warnings, secrets })
+    let directory = directory.with_file_name("");
+    super::mounts::spell_out(&mut document["services"], &directory);
+    Ok(Config { document, directory, warnings, dotenv: dotenv(first), secrets })
+}
+
+fn text_of(path: &PathBuf) -> String {
+    history::text::decode(std::fs::read(path).unwrap_or_default())
+}
+
+/// Returns the variables of the `.env` beside a file.
+fn dotenv(file: &Path) -> BTreeMap<String, String> {
+    let text = text_of(&file.with_file_name(".env"));
+    secrets::assignments(&text).into_iter().map(|(name, it)| (name.into(), it.into())).collect()
 }
 
 /// Returns the secrets in `.env` and in the services' variables. The canonical form does not say
 /// which variables are from an `env_file`, so only the values that the files spell out are public.
 fn find_secrets(files: &[PathBuf], document: &Value) -> Vec<(String, String)> {
-    let read = |path: &PathBuf| history::text::decode(std::fs::read(path).unwrap_or_default());
-    let (public, dotenv): (String, _) =
-        (files.iter().map(read).collect(), read(&files[0].with_file_name(".env")));
+    let (public, dotenv): (String, _) = (files.iter().map(text_of).collect(), dotenv(&files[0]));
     let services = document["services"].as_object().into_iter().flat_map(|all| all.values());
     let variables = services.filter_map(|service| service["environment"].as_object()).flatten();
     let variables = variables.filter_map(|(name, value)| Some((&**name, value.as_str()?)));
-    let all = variables.chain(secrets::assignments(&dotenv));
+    let all = variables.chain(dotenv.iter().map(|(name, it)| (&**name, &**it)));
     let mut all: Vec<_> = all.flat_map(|(name, value)| secrets::of_variable(name, value)).collect();
     all.retain(|(_, value)| !public.contains(value));
     all.sort();
@@ -76,6 +101,7 @@ fn find_secrets(files: &[PathBuf], document: &Value) -> Vec<(String, String)> {
 fn convert(
     files: &[PathBuf],
     passed: &BTreeMap<String, String>,
+    others: &[&str],
 ) -> Result<(Vec<u8>, Vec<String>), String> {
     for tool in TOOLS {
         let run = |configure: &dyn Fn(&mut Command) -> &mut Command| {
@@ -85,7 +111,8 @@ fn convert(
             configure(&mut command).output()
         };
         let flags = || files.iter().flat_map(|file| ["--file".as_ref(), file.as_os_str()]);
-        let converted = run(&|it| it.args(flags()).args(["config", "--format", "json"]));
+        let converted =
+            run(&|it| it.args(flags()).args(others).args(["config", "--format", "json"]));
         let Ok(Output { status, stdout, stderr }) = converted else { continue };
         let stderr = String::from_utf8_lossy(&stderr).replace('\\', "");
         if status.success() {

@@ -1,6 +1,6 @@
 //! Writes a first `tribunal.toml` for a Compose file, as `tribunal init --compose` does.
 
-use super::{config, service, table_name};
+use super::{Condition, config, service, table_name};
 use explorer::output::one_line;
 use explorer::subject::Error;
 use std::collections::BTreeMap;
@@ -33,18 +33,28 @@ pub struct Draft {
 pub fn draft(path: &Path) -> Result<Draft, Error> {
     let files = find(path)?;
     let invalid = |why| Error::Invalid(format!("{}: {why}", files[0].display()));
-    let config = config::read(&files, &BTreeMap::new()).map_err(invalid)?;
+    let config = config::read(&files, &BTreeMap::new(), &[]).map_err(invalid)?;
     let names = files.iter().filter_map(|file| file.file_name()?.to_str());
     let compose = match names.map(toml::Value::from).collect::<Vec<_>>() {
         names if names.len() == 1 => names[0].clone(),
         names => names.into(),
     };
+    // A certificate from today is not valid at the start of today.
+    #[expect(
+        clippy::disallowed_methods,
+        clippy::disallowed_types,
+        reason = "no case depends on the real date"
+    )]
+    let tomorrow = std::time::SystemTime::now() + std::time::Duration::from_secs(24 * 60 * 60);
+    let tomorrow = humantime_serde::re::humantime::format_rfc3339(tomorrow).to_string();
     let mut text = format!(
         "# `tribunal test` runs these services on a simulated network, disk and clock.\n\
+         date = \"{tomorrow:.10}\" # when that clock starts\n\
          compose = {compose}\nfaults = \"crash,power_loss,partition\"\nseeds = 20\n"
     );
     let secrets = config.document["secrets"].as_object().into_iter().flatten();
     let variables = secrets.filter_map(|(_, secret)| secret["environment"].as_str());
+    let variables = variables.filter(|name| !config.dotenv.contains_key(*name));
     let passed: BTreeMap<_, _> = variables.map(|name| (name.to_owned(), String::new())).collect();
     if !passed.is_empty() {
         text +=
@@ -59,13 +69,13 @@ pub fn draft(path: &Path) -> Result<Draft, Error> {
                     service.image.rsplit('/').next().and_then(|it| it.split([':', '@']).next());
                 if repository.is_some_and(|it| DATABASES.contains(&it))
                     && keys["entrypoint"].is_null()
-                    && !service.needs.values().any(|is_job| *is_job)
+                    && !service.needs.values().any(|it| *it == Condition::Completed)
                 {
                     text += &format!(
                         "{table}prepare = true # runs its first start once for all cases\n"
                     );
                 } else if let Some(port) = keys["ports"][0]["target"].as_u64() {
-                    server = server.max(Some((service.build.is_some(), format!("{name}:{port}"))));
+                    server = server.max(Some((service.is_built, format!("{name}:{port}"))));
                 }
                 services.push(name.clone());
             }
@@ -103,6 +113,6 @@ fn find(path: &Path) -> Result<Vec<PathBuf>, Error> {
     let missing =
         || format!("{}: expected a Compose file, or a directory with compose.yaml", path.display());
     let file = file.ok_or_else(|| Error::File(missing()))?;
-    let overrides = ["override.yaml", "override.yml"].map(|it| file.with_extension(it));
-    Ok([file].into_iter().chain(overrides.into_iter().find(|it| it.is_file())).collect())
+    let other = config::override_of(&file);
+    Ok([file].into_iter().chain(other).collect())
 }

@@ -1,22 +1,50 @@
 //! Makes a machine of each service in a Compose file.
 
+pub(crate) mod build;
 mod config;
 pub(crate) mod draft;
+mod mounts;
 mod service;
 
 use crate::file::{Count, File, Group, Restart, Time, WorkloadImage};
-use crate::validate::{Mistake, mistake};
+use crate::validate::{Mistake, is_reserved, mistake};
 use ::service::Container;
-use image::Build;
+use ::service::lifecycle::{Policy, Rules};
+use serde_json::Value;
 use service::Service;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use toml::Spanned;
 
+/// What a service waits for before it starts.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Condition {
+    Started,
+    Healthy,
+    Completed,
+}
+
+/// The settings of a service for which a machine's table has no key.
+#[derive(Default)]
+pub(crate) struct Managed {
+    pub(crate) rules: Rules,
+    /// The entries of `after` that stem from `depends_on`.
+    pub(crate) conditions: BTreeMap<String, Condition>,
+    /// The name of its machines, if that is not the service's.
+    pub(crate) renamed: Option<String>,
+    /// The further names of each replica.
+    pub(crate) names: Vec<Vec<String>>,
+    pub(crate) has_fixed_address: bool,
+    /// The sources of the volumes that it may write.
+    pub(crate) volumes: BTreeSet<String>,
+}
+
 /// What a Compose file contributes besides the machines.
 #[derive(Default)]
 pub(crate) struct Composed {
-    pub(crate) builds: Vec<Build>,
+    pub(crate) builds: build::Plan,
+    /// The override file that `compose` does not list.
+    pub(crate) unread: Option<PathBuf>,
     pub(crate) secrets: BTreeMap<String, String>,
     /// The settings of which a saved case has hashes.
     pub(crate) hashed: BTreeMap<String, String>,
@@ -43,17 +71,32 @@ pub(crate) fn apply(file: &mut File) -> Result<(), Mistake> {
             .map_or(Ok(()), |name| mistake(&name, "a service's image needs `compose`"));
     };
     let paths: Vec<PathBuf> = key.get_ref().all().iter().map(PathBuf::from).collect();
-    let config = config::read(&paths, &file.passed).or_else(|why| mistake(&key, why))?;
-    let names: Vec<_> =
-        config.document["services"].as_object().into_iter().flatten().map(|it| it.0).collect();
-    let tables = file.machines.iter().filter(|(_, it)| it.run.is_none() && it.image.is_none());
-    if let Some(name) =
-        tables.map(|it| it.0).chain(&of_workload).find(|it| !names.contains(&it.get_ref()))
+    let read = |flags: &[&str]| {
+        config::read(&paths, &file.passed, flags).or_else(|why| mistake(&key, why))
+    };
+    let mut config = read(&[])?;
+    let active: Vec<_> = config.document["services"]
+        .as_object()
+        .into_iter()
+        .flatten()
+        .map(|it| it.0.clone())
+        .collect();
+    // A profile keeps `docker compose up` from starting the workload's service.
+    if of_workload.iter().any(|name| !active.contains(name.get_ref())) {
+        config = read(&["--profile", "*"])?;
+    }
+    let tables = file
+        .machines
+        .iter()
+        .filter(|(_, it)| it.run.is_none() && it.image.is_none() && !it.is_skipped());
+    let skipped = file.machines.iter().filter(|(_, it)| it.is_skipped()).map(|it| it.0);
+    let missing =
+        skipped.chain(&of_workload).find(|it| config.document["services"][it.get_ref()].is_null());
+    if let Some(name) = tables.map(|it| it.0).find(|it| !active.contains(it.get_ref())).or(missing)
     {
-        let names: Vec<_> = names.iter().map(|it| it.as_str()).collect();
         return mistake(
             name,
-            format!("there is no such service: expected one of {}", names.join(", ")),
+            format!("there is no such service: expected one of {}", active.join(", ")),
         );
     }
     let read = |name: &str| {
@@ -65,13 +108,13 @@ pub(crate) fn apply(file: &mut File) -> Result<(), Mistake> {
     };
     let is_skipped = |name: &str| file.machines.get(name).is_some_and(Group::is_skipped);
     let mut services = BTreeMap::new();
-    for name in names.into_iter().filter(|name| !is_skipped(name)) {
+    for name in active.iter().filter(|name| !is_skipped(name)) {
         services.extend(Some((name.clone(), read(name)?)).filter(|(_, it)| it.replicas != Some(0)));
     }
     if services.is_empty() {
         return mistake(&key, "no service is left to run");
     }
-    let client = of_workload.map(|name| read(name.get_ref())).transpose()?;
+    let client = of_workload.as_ref().map(|name| read(name.get_ref())).transpose()?;
 
     let skipped =
         file.machines.keys().map(|it| it.get_ref().clone()).filter(|it| is_skipped(it)).collect();
@@ -79,6 +122,9 @@ pub(crate) fn apply(file: &mut File) -> Result<(), Mistake> {
     for (name, service) in &services {
         let group = file.machines.entry(Spanned::new(key.span(), name.clone())).or_default();
         merge(group, name, service, &services, &key)?;
+        add_names(group, name, &config.document, &services);
+        let written = service.volumes.iter().filter(|it| it.is_writer && !it.source.is_empty());
+        group.managed.volumes = written.map(|it| it.source.clone()).collect();
     }
     let writers = writers(file, &services);
     let counted = services.iter().map(|(name, it)| (it, file.machines[name.as_str()].count()));
@@ -95,9 +141,19 @@ pub(crate) fn apply(file: &mut File) -> Result<(), Mistake> {
     if let Some((workload, client)) = file.workload.as_mut().zip(client.as_ref()) {
         workload.container = Some(container(client, is_shared, |_| false));
     }
-    file.composed = summarize(file, &services, client.as_ref(), &writers);
+    file.composed = summarize(&services, client.as_ref(), &writers);
     (file.composed.skipped, file.composed.private) = (skipped, config.secrets);
     file.composed.warnings.extend(config.warnings);
+    file.composed.unread = config::override_of(&paths[0])
+        .filter(|it| paths.iter().all(|listed| listed.file_name() != it.file_name()));
+    let used = services.into_keys().filter(|name| file.machines[name.as_str()].image.is_none());
+    let services = used.chain(of_workload.map(Spanned::into_inner)).collect();
+    file.composed.builds = build::Plan {
+        files: paths,
+        directory: config.directory,
+        document: config.document,
+        services,
+    };
     Ok(())
 }
 
@@ -116,7 +172,7 @@ fn merge<T>(
 ) -> Result<(), Mistake> {
     let spanned = |text: &str| Spanned::new(at.span(), text.to_owned());
     group.is_service = true;
-    group.is_stock = service.build.is_none();
+    group.is_stock = !service.is_built;
     if let Some(replicas @ 2..) = service.replicas.filter(|_| group.count.is_none()) {
         let too_many = |why| mistake(at, format!("the replicas of {name}: {why}"));
         group.count = Some(Count::new(replicas).or_else(too_many)?);
@@ -134,17 +190,77 @@ fn merge<T>(
     };
     aliases.retain(|alias| group.aliases.iter().all(|own| own.get_ref() != alias));
     group.aliases.extend(aliases.iter().map(|alias| spanned(alias)));
-    group
-        .after
-        .extend(service.needs.keys().filter(|it| all.contains_key(*it)).map(|it| spanned(it)));
-    group.job.get_or_insert(all.values().any(|other| other.needs.get(name) == Some(&true)));
-    group.restart.get_or_insert(match &*service.restart {
-        "" | "no" | "none" => Restart::Any(false),
-        policy if policy.starts_with("on-failure") => Restart::OnFailure,
-        _ => Restart::Any(true),
+    for (other, condition) in service.needs.iter().filter(|it| all.contains_key(it.0)) {
+        if !group.after.contains(&spanned(other)) {
+            group.after.push(spanned(other));
+            group.managed.conditions.insert(other.clone(), *condition);
+        }
+    }
+    let policy = service.rules.restart.unwrap_or_default();
+    group.managed.has_fixed_address = service.address.is_some();
+    group.managed.rules = Rules {
+        restart: group.restart.is_none().then_some(policy),
+        may_finish: policy != Policy::Always
+            && group.job.is_none()
+            && group.ready.is_none()
+            && service.rules.ports.is_empty(),
+        mixes_stops: group.stop_grace.is_none(),
+        // The machine's own `ready` replaces them.
+        ports: service.rules.ports.iter().filter(|_| group.ready.is_none()).cloned().collect(),
+        health: service.rules.health,
+    };
+    group.job.get_or_insert(
+        all.values().any(|other| other.needs.get(name) == Some(&Condition::Completed)),
+    );
+    group.restart.get_or_insert(match policy {
+        Policy::Never => Restart::Any(false),
+        Policy::OnFailure(_) => Restart::OnFailure,
+        Policy::Always => Restart::Any(true),
     });
     group.stop_grace = group.stop_grace.or(service.stop_grace.map(Time));
     Ok(())
+}
+
+/// Adds the names that Docker gives a service's containers. Its machines get another name if its
+/// own is not a valid one, or is taken.
+fn add_names(group: &mut Group, name: &str, document: &Value, all: &BTreeMap<String, Service>) {
+    let is_replica = |other: &str| {
+        other
+            .rsplit_once('-')
+            .is_some_and(|it| it.0 == name && it.1.parse().is_ok_and(|n: u16| n <= group.count()))
+    };
+    let clashes = |other: &String| {
+        group.count.is_some() && is_replica(other)
+            || **other < *name && other.eq_ignore_ascii_case(name)
+    };
+    if is_reserved(name, group.count.is_some())
+        || name.len() > 60
+        || !name.contains(char::is_alphabetic)
+        || all.keys().any(clashes)
+    {
+        let hash = name.bytes().fold(0, |hash, byte| node::mix(hash, byte.into())) >> 48;
+        group.managed.renamed = Some(if name.len() > 50 {
+            format!("{name:.50}_{hash:x}")
+        } else {
+            format!("{name}_service")
+        });
+    }
+    let (project, keys) =
+        (document["name"].as_str().unwrap_or("tribunal"), &document["services"][name]);
+    let networks = keys["networks"].as_object().into_iter().flat_map(|all| all.keys());
+    let networks: Vec<_> =
+        networks.filter_map(|key| document["networks"][key]["name"].as_str()).collect();
+    // A link adds that name even to a container that has another.
+    let is_numbered = keys["container_name"].is_null()
+        || all.values().flat_map(|it| &it.links).any(|link| link.1 == name);
+    for number in 1..=group.count() {
+        let container = is_numbered.then(|| format!("{project}-{name}-{number}"));
+        let own: Vec<_> = container.into_iter().chain([name.to_owned()]).collect();
+        let plain = own.iter().chain(group.aliases.iter().map(Spanned::get_ref));
+        let qualified =
+            plain.flat_map(|it| networks.iter().map(move |network| format!("{it}.{network}")));
+        group.managed.names.push(qualified.chain(own.clone()).collect());
+    }
 }
 
 /// Returns the servers that may write each volume, once for each replica. Jobs do not count.
@@ -155,7 +271,7 @@ fn writers<'a>(
     let mut writers = BTreeMap::<_, Vec<_>>::new();
     for (name, service) in services {
         let group = &file.machines[name.as_str()];
-        let own = service.volumes.iter().filter(|it| !it.is_read_only && !it.source.is_empty());
+        let own = service.volumes.iter().filter(|it| it.is_writer && !it.source.is_empty());
         for source in own.map(|it| it.source.as_str()).collect::<BTreeSet<_>>() {
             let count = if group.is_job() { 0 } else { group.count().into() };
             writers.entry(source).or_default().extend(std::iter::repeat_n(name, count));
@@ -183,23 +299,11 @@ fn container(
 }
 
 fn summarize(
-    file: &File,
     services: &BTreeMap<String, Service>,
     client: Option<&Service>,
     writers: &BTreeMap<&str, Vec<&String>>,
 ) -> Composed {
     let mut composed = Composed::default();
-    let has_own_image = |name: &str| file.machines[name].image.is_some();
-    let built =
-        services.iter().filter(|(name, _)| !has_own_image(name)).map(|(_, it)| it).chain(client);
-    for build in built.filter_map(|it| it.build.clone()) {
-        let mut all = composed.builds.iter_mut();
-        match all.find(|it| it.context == build.context && it.options == build.options) {
-            Some(same) if same.names.contains(&build.names[0]) => {}
-            Some(same) => same.names.extend(build.names),
-            None => composed.builds.push(build),
-        }
-    }
     for (name, service) in services {
         composed.secrets.extend(service.secrets.clone());
         let hashed = service.hashed.iter();

@@ -1,13 +1,15 @@
 //! The keys of one service. Each is applied, listed as ignored, or refused.
 
+use super::Condition;
 use super::config::Config;
-use image::Build;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
+use service::lifecycle::{HealthTimes, Policy, Rules, STOP_GRACE};
 use service::{Container, Mount};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
+use std::ops::RangeInclusive;
 use std::path::Path;
 use std::time::Duration;
 
@@ -15,35 +17,32 @@ use std::time::Duration;
 const IGNORED: &str = "\
     annotations attach blkio_config cap_add cap_drop cgroup cgroup_parent cpu_count cpu_percent \
     cpu_period cpu_quota cpu_rt_period cpu_rt_runtime cpu_shares cpus cpuset develop dns dns_opt \
-    dns_search domainname extra_hosts group_add isolation labels logging mac_address \
+    dns_search domainname isolation labels logging mac_address \
     mem_limit mem_reservation mem_swappiness memswap_limit oom_kill_disable oom_score_adj \
-    pids_limit pull_policy security_opt shm_size stdin_open storage_opt sysctls tty ulimits \
+    pids_limit pull_policy security_opt shm_size storage_opt sysctls ulimits \
     userns_mode deploy.endpoint_mode deploy.labels deploy.mode deploy.placement deploy.resources \
-    deploy.rollback_config deploy.update_config build.cache_from build.cache_to build.labels \
-    build.platforms build.shm_size build.tags build.ulimits";
+    deploy.rollback_config deploy.update_config";
 
 /// The starts of the names of the one platform that can run.
 const PLATFORMS: [&str; 4] = ["linux/amd64", "linux/x86_64", "amd64", "x86_64"];
 
-/// How long Docker lets a container stop.
-const STOP_GRACE: Duration = Duration::from_secs(10);
+/// The address of the host, at which nothing answers.
+const GATEWAY: &str = "172.17.0.1";
 
 #[derive(Default)]
 pub(crate) struct Service {
     /// Its settings, apart from its volumes.
     pub(crate) container: Container,
     pub(crate) image: String,
-    pub(crate) build: Option<Build>,
+    pub(crate) is_built: bool,
     pub(crate) volumes: Vec<Volume>,
     pub(crate) replicas: Option<u16>,
     pub(crate) aliases: BTreeSet<String>,
     pub(crate) address: Option<Ipv4Addr>,
     /// The names that it uses for other services, each with that service.
     pub(crate) links: Vec<(String, String)>,
-    /// The services that it needs, and whether each must have ended.
-    pub(crate) needs: BTreeMap<String, bool>,
-    /// Its restart policy, which is empty if it has none.
-    pub(crate) restart: String,
+    pub(crate) needs: BTreeMap<String, Condition>,
+    pub(crate) rules: Rules,
     pub(crate) stop_grace: Option<Duration>,
     /// The settings of which a saved case has hashes.
     pub(crate) hashed: BTreeMap<String, String>,
@@ -56,7 +55,8 @@ pub(crate) struct Volume {
     pub(crate) mount: Mount,
     /// The name of the volume, or the host's path.
     pub(crate) source: String,
-    pub(crate) is_read_only: bool,
+    /// Whether the volume may be on this service's disk.
+    pub(crate) is_writer: bool,
 }
 
 #[derive(Deserialize)]
@@ -66,6 +66,9 @@ struct VolumeEntry {
     target: String,
     #[serde(default)]
     read_only: bool,
+    /// Whether the service only inherits this mount, so that it does not count as a writer.
+    #[serde(default)]
+    is_implied: bool,
     #[serde(default)]
     volume: BTreeMap<String, Value>,
     #[serde(default)]
@@ -96,7 +99,31 @@ fn typed<T: DeserializeOwned>(value: &Value) -> Result<T, String> {
 
 fn fields(value: &Value) -> Result<impl Iterator<Item = (String, Value)>, String> {
     let all = typed::<BTreeMap<String, Value>>(value)?.into_iter();
-    Ok(all.filter(|(key, value)| !value.is_null() && !key.starts_with("x-")))
+    Ok(all.filter(|(key, value)| {
+        !value.is_null() && (*value != json!({}) || key == "build") && !key.starts_with("x-")
+    }))
+}
+
+fn duration(value: &Value) -> Result<Duration, String> {
+    humantime_serde::re::humantime::parse_duration(&typed::<String>(value)?)
+        .map_err(|error| error.to_string())
+}
+
+/// Parses a restart policy such as `on-failure:3`.
+fn policy(text: &str) -> Policy {
+    match text.split_once(':').unwrap_or((text, "")) {
+        ("" | "no" | "none", _) => Policy::Never,
+        ("on-failure", limit) => Policy::OnFailure(limit.parse().unwrap_or(0)),
+        _ => Policy::Always,
+    }
+}
+
+/// Returns the container's ports in an entry of `ports` or `expose`, if they are for TCP.
+fn tcp_ports(entry: &Value) -> Option<RangeInclusive<u16>> {
+    let text = crate::json::word(entry.get("target").unwrap_or(entry));
+    let text = text.trim_end_matches("/tcp");
+    let (first, last) = text.split_once('-').unwrap_or((text, text));
+    (entry["protocol"] != "udp").then_some(first.parse().ok()?..=last.parse().ok()?)
 }
 
 /// Reads a service. The error names the key that cannot work.
@@ -105,9 +132,6 @@ pub(crate) fn read(
     name: &str,
     passed: &BTreeMap<String, String>,
 ) -> Result<Service, String> {
-    if ["test", "localhost"].contains(&name) {
-        return Err("its name is reserved".into());
-    }
     let mut keys = config.document["services"][name].clone();
     // Another service may build its image.
     let all = config.document["services"].as_object().into_iter().flat_map(|it| it.values());
@@ -159,13 +183,14 @@ impl Reader<'_> {
     fn apply(&mut self, key: &str, value: &Value) -> Result<(), String> {
         match key {
             "image" | "profiles" => {}
-            "build" => self.build(value)?,
+            "build" => self.service.is_built = true,
             "command" => self.set_to::<Vec<String>>(value, Container::command)?,
             "entrypoint" if *value == json!([""]) => self.set(|it| it.entrypoint([""; 0])),
             "entrypoint" => self.set_to::<Vec<String>>(value, Container::entrypoint)?,
             "user" => self.set_to::<String>(value, Container::user)?,
             "working_dir" => self.set_to::<String>(value, Container::current_dir)?,
-            "init" | "read_only" | "privileged" if *value == false => {}
+            "init" | "read_only" | "privileged" | "tty" | "stdin_open" if *value == false => {}
+            "tty" | "stdin_open" => self.set(Container::open_stdin),
             "init" => self.set(Container::init),
             "read_only" => self.set(Container::read_only),
             "environment" => {
@@ -182,18 +207,40 @@ impl Reader<'_> {
             "healthcheck" => self.health_check(value)?,
             "depends_on" => {
                 for (name, how) in typed::<BTreeMap<String, Value>>(value)? {
-                    let is_job = how["condition"] == "service_completed_successfully";
-                    self.service.needs.insert(name, is_job);
+                    let condition = match how["condition"].as_str() {
+                        Some("service_completed_successfully") => Condition::Completed,
+                        Some("service_healthy") if how["required"] != false => Condition::Healthy,
+                        _ => Condition::Started,
+                    };
+                    self.service.needs.insert(name, condition);
                 }
             }
-            "restart" => self.service.restart = typed(value)?,
+            // `deploy` comes first, and has priority.
+            "restart" => {
+                _ = self.service.rules.restart.get_or_insert(policy(&typed::<String>(value)?))
+            }
             "deploy.restart_policy" => {
-                self.service.restart = value["condition"].as_str().unwrap_or("any").into();
+                let (condition, limit) =
+                    (value["condition"].as_str().unwrap_or("any"), &value["max_attempts"]);
+                self.service.rules.restart = Some(policy(&format!("{condition}:{limit}")));
             }
             "ports" | "expose" => {
-                let is_udp = |port: &Value| port.to_string().contains("udp");
-                if !typed::<Vec<Value>>(value)?.iter().all(is_udp) {
+                for range in typed::<Vec<Value>>(value)?.iter().filter_map(tcp_ports) {
+                    self.service.rules.ports.push(range);
                     self.set(Container::expose);
+                }
+            }
+            "group_add" => {
+                let groups = typed::<Vec<Value>>(value)?;
+                self.set(|it| it.groups(groups.iter().map(crate::json::word)));
+            }
+            "extra_hosts" => {
+                for entry in typed::<Vec<String>>(value)? {
+                    let (name, address) = entry.split_once(['=', ':']).unwrap_or_default();
+                    let address =
+                        address.replace("host-gateway", GATEWAY).trim_matches(['[', ']']).parse();
+                    let address = address.or(Err("expected a name and an address"))?;
+                    self.set(|it| it.host(name, address));
                 }
             }
             "scale" | "deploy.replicas" => self.service.replicas = Some(typed(value)?),
@@ -205,10 +252,7 @@ impl Reader<'_> {
                 self.service.stop_grace.get_or_insert(STOP_GRACE);
                 self.set_to::<String>(value, Container::stop_signal)?;
             }
-            "stop_grace_period" => {
-                let time = humantime_serde::re::humantime::parse_duration(&typed::<String>(value)?);
-                self.service.stop_grace = Some(time.map_err(|error| error.to_string())?);
-            }
+            "stop_grace_period" => self.service.stop_grace = Some(duration(value)?),
             "container_name" => _ = self.service.aliases.insert(typed(value)?),
             "hostname" => {
                 self.service.aliases.extend(Some(typed(value)?).filter(|it| it != "localhost"));
@@ -237,6 +281,12 @@ impl Reader<'_> {
                     .any(|it| value.as_str().is_some_and(|own| own.starts_with(it))) => {}
             "platform" => return Err("only linux/amd64 can run".into()),
             "privileged" | "devices" | "gpus" => return Err("a simulation has no devices".into()),
+            "network_mode" if *value == "bridge" => {
+                _ = self.service.ignored.insert("separate networks".into())
+            }
+            "ipc" if ["host", "private", "shareable"].iter().any(|it| value == it) => {
+                _ = self.service.ignored.insert(key.into())
+            }
             "network_mode" | "pid" | "ipc" | "uts" => {
                 return Err("each machine has a network and processes of its own".into());
             }
@@ -248,52 +298,17 @@ impl Reader<'_> {
         Ok(())
     }
 
-    fn build(&mut self, value: &Value) -> Result<(), String> {
-        let context = value["context"].as_str().unwrap_or(".");
-        let is_remote = context.contains("://") || context.starts_with("git@");
-        let context = if is_remote { context.into() } else { self.config.directory.join(context) };
-        let mut options = Vec::new();
-        for (key, value) in fields(value)? {
-            let pairs = |flag: &str| -> Result<Vec<String>, String> {
-                let all = typed::<BTreeMap<String, Option<String>>>(&value)?.into_iter();
-                Ok(all.filter_map(|(name, it)| Some(format!("{flag}={name}={}", it?))).collect())
-            };
-            match &*key {
-                "context" => {}
-                "dockerfile" if is_remote => {
-                    options.push(format!("--file={}", typed::<String>(&value)?))
-                }
-                "dockerfile" => {
-                    options.push(format!(
-                        "--file={}",
-                        context.join(typed::<String>(&value)?).display()
-                    ));
-                }
-                "args" => options.extend(pairs("--build-arg")?),
-                "additional_contexts" => options.extend(pairs("--build-context")?),
-                "target" | "network" => {
-                    options.push(format!("--{key}={}", typed::<String>(&value)?))
-                }
-                "no_cache" | "pull" => {}
-                _ if IGNORED.split(' ').any(|it| it.strip_prefix("build.") == Some(&key)) => {
-                    self.service.ignored.insert(format!("build.{key}"));
-                }
-                _ => {
-                    return Err(format!(
-                        "`{key}` is not supported: build the image yourself, and name it in `image`"
-                    ));
-                }
-            }
-        }
-        self.service.build =
-            Some(Build { names: vec![self.service.image.clone()], context, options });
-        Ok(())
-    }
-
     fn health_check(&mut self, value: &Value) -> Result<(), String> {
-        if fields(value)?.any(|(key, _)| key != "test" && key != "disable") {
-            self.service.ignored.insert("the timing of health checks".into());
-        }
+        let time = |key: &str| {
+            if value[key].is_null() { Ok(Duration::ZERO) } else { duration(&value[key]) }
+        };
+        self.service.rules.health = HealthTimes {
+            interval: time("interval")?,
+            timeout: time("timeout")?,
+            start_period: time("start_period")?,
+            start_interval: time("start_interval")?,
+            retries: typed::<Option<u32>>(&value["retries"])?.unwrap_or(0),
+        };
         let test = typed::<Option<Vec<String>>>(&value["test"])?.unwrap_or_default();
         let words = match &test[..] {
             _ if value["disable"] == true => Vec::new(),
@@ -328,7 +343,7 @@ impl Reader<'_> {
     }
 
     fn volume(&mut self, entry: VolumeEntry) -> Result<(), String> {
-        let VolumeEntry { r#type, source, target, read_only, volume, tmpfs } = entry;
+        let VolumeEntry { r#type, source, target, read_only, is_implied, volume, tmpfs } = entry;
         let source = source.unwrap_or_default();
         let host = self.config.directory.join(&source);
         let is_below = |paths: &[&str]| paths.iter().any(|it| host.starts_with(it));
@@ -377,14 +392,17 @@ impl Reader<'_> {
             other => return Err(format!("a mount of the type {other:?} is not supported")),
         };
         let mount = if read_only { mount.read_only() } else { mount };
-        self.service.volumes.push(Volume { mount, source, is_read_only: read_only });
+        self.service.volumes.push(Volume { mount, source, is_writer: !read_only && !is_implied });
         Ok(())
     }
 
     /// Mounts an entry of `secrets` or `configs`, as `kind` says.
     fn file(&mut self, kind: &str, entry: FileEntry) -> Result<(), String> {
         let FileEntry { source, target, options } = entry;
-        self.service.ignored.extend(options.keys().map(|key| format!("{kind}.{key}")));
+        let number = |key, radix| match options.get(key)? {
+            Value::String(text) => u32::from_str_radix(text, radix).ok(),
+            other => typed(other).ok(),
+        };
         let (definition, is_secret) = (&self.config.document[kind][&source], kind == "secrets");
         let text = |key: &str| definition[key].as_str();
         let bytes = match (text("file"), text("environment"), text("content")) {
@@ -393,8 +411,15 @@ impl Reader<'_> {
             (_, Some(name), _) if self.passed.contains_key(name) => {
                 self.passed[name].clone().into()
             }
+            (_, Some(name), _) if self.config.dotenv.contains_key(name) => {
+                self.config.dotenv[name].clone().into()
+            }
             (_, _, Some(content)) => content.into(),
-            (_, Some(name), _) => return Err(format!("{source} needs `pass_env = [{name:?}]`")),
+            (_, Some(name), _) => {
+                return Err(format!(
+                    "{source} needs a value in `.env`, or `pass_env = [{name:?}]`"
+                ));
+            }
             _ => return Err(format!("{source} is external, so its value is unknown")),
         };
         let path = Path::new(if is_secret { "/run/secrets" } else { "/" })
@@ -407,7 +432,16 @@ impl Reader<'_> {
         // A config's file keeps its mode, because it may be a script.
         let mount = match text("file").filter(|_| !is_secret) {
             Some(file) => Mount::bind(self.config.directory.join(file), path.to_string_lossy()),
-            None => Mount::file(path.to_string_lossy(), bytes),
+            // Compose ignores the mode and the owner of a file that it mounts.
+            None if text("file").is_some() => Mount::file(path.to_string_lossy(), bytes),
+            None => {
+                let [user, group] = ["uid", "gid"].map(|key| number(key, 10).unwrap_or(0));
+                Mount::file(path.to_string_lossy(), bytes).access(
+                    number("mode", 8).unwrap_or(0o444),
+                    user,
+                    group,
+                )
+            }
         };
         self.set(|it| it.mount(mount.read_only()));
         Ok(())

@@ -14,7 +14,7 @@ use world::parts::{AnyKind, nanos};
 pub(super) const DIRECTORY: &str = "/dev/tribunal/bin";
 
 const USAGE: &str = "expected heal, or one of these verbs with its arguments:
-    crash, power-loss, restart, pause, resume, isolate, rejoin: MACHINE
+    crash, kill, stop, power-loss, restart, pause, resume, isolate, rejoin: MACHINE
     new-address, wipe, wait-ready: MACHINE
     partition, partition-one-way, repair, hold, release: MACHINE MACHINE
     reset, reset-next-reply, half-open: MACHINE [MACHINE]
@@ -35,7 +35,7 @@ fn time(text: &str) -> Result<Duration, String> {
 /// Returns the kind of fault that a verb injects.
 fn kind_of(verb: &str) -> Option<AnyKind> {
     let name = match verb {
-        "restart" | "wipe" | "early-crash" => "crash",
+        "kill" | "stop" | "restart" | "wipe" | "early-crash" => "crash",
         "isolate" | "partition-one-way" => "cut",
         "hold" => "delay",
         "reset-next-reply" => "reset",
@@ -73,6 +73,13 @@ impl Run<'_> {
             [verb, ..] if kind_of(verb).is_some_and(|kind| self.driver.omits(kind)) => {}
             ["heal"] => self.driver.end_scripted_faults(),
             ["crash", name] => machine(name)?.crash(),
+            [verb @ ("kill" | "stop"), name] => {
+                let Member { id, machine, .. } = self.member(name)?;
+                self.driver.plan_stops(*id, Some(verb == "stop"));
+                machine.crash();
+                self.driver.plan_stops(*id, None);
+                until(|| !self.driver.is_stopping(*id)).await;
+            }
             ["power-loss", name] => machine(name)?.cut_power(),
             ["restart", name] => machine(name)?.restart(),
             ["pause", name] => machine(name)?.pause(),
@@ -96,7 +103,7 @@ impl Run<'_> {
             ["hold", a, b] => self.trial.hold(machine(a)?, machine(b)?),
             ["release", a, b] => self.trial.release(machine(a)?, machine(b)?),
             ["new-address", name] => machine(name)?.restart_at_new_address(),
-            ["wipe", name] => machine(name)?.wipe(),
+            ["wipe", name] => self.machines.wipe(self.member(name)?).await,
             [verb @ ("reset" | "reset-next-reply" | "half-open"), name, ref peer @ ..] => {
                 let (one, peer) = (machine(name)?, peer.first().copied().map(machine).transpose()?);
                 match verb {
@@ -142,7 +149,7 @@ impl Run<'_> {
     async fn crash_early(&self, member: &Member<'_>, after: Option<Duration>) {
         let rng = &mut Rng::new(mix(self.driver.seed().unwrap_or(0), nanos(self.driver.now())));
         let moment = Duration::from_nanos(rng.below(nanos(member.startup.get()).max(1)));
-        member.machine.wipe();
+        self.machines.wipe(member).await;
         until(|| !self.driver.is_stopping(member.id)).await;
         tokio::time::sleep(after.unwrap_or(moment)).await;
         member.machine.restart();

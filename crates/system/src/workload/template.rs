@@ -20,6 +20,10 @@ use tokio::sync::RwLock;
 /// The directory of the templates.
 const DIRECTORY: &str = "opt/antithesis/test/v1";
 
+/// The command with which a driver asks for a quiet period, and the file to which it writes.
+const STOP_FAULTS: &str = "/dev/tribunal/bin/stop-faults";
+const QUIET: &str = "/dev/tribunal/quiet";
+
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Phase {
     First,
@@ -27,8 +31,11 @@ enum Phase {
     Serial,
     Singleton,
     Anytime,
-    Last,
+    Eventually,
+    Finally,
 }
+
+const LAST: &[Phase] = &[Phase::Eventually, Phase::Finally];
 
 const PREFIXES: [(&str, Phase); 7] = [
     ("first_", Phase::First),
@@ -36,8 +43,8 @@ const PREFIXES: [(&str, Phase); 7] = [
     ("serial_driver_", Phase::Serial),
     ("singleton_driver_", Phase::Singleton),
     ("anytime_", Phase::Anytime),
-    ("eventually_", Phase::Last),
-    ("finally_", Phase::Last),
+    ("eventually_", Phase::Eventually),
+    ("finally_", Phase::Finally),
 ];
 
 /// Returns the names of a template's commands on a machine, in order.
@@ -66,6 +73,7 @@ pub(super) struct Template {
     /// Parallel drivers share this lock, and the others hold it alone.
     drivers: RwLock<()>,
     has_run_singleton: Cell<bool>,
+    has_killed: Cell<bool>,
 }
 
 /// A command, and its machine.
@@ -94,10 +102,20 @@ impl Run<'_> {
             );
             return self.driver.refuse(why).await;
         };
+        if self.driver.follows_docker() {
+            self.driver.add_report_file(QUIET);
+            self.driver.add_script(STOP_FAULTS, &format!("#!/bin/sh\necho >{QUIET}\n"));
+        }
         let is_set_up = until(|| self.assertions.is_any_set_up());
         self.driver
             .await_ready(member.id, is_set_up, "no machine has called `setup_complete`")
             .await;
+        if let firsts @ [_, _, ..] = &self.steps(&[Phase::First])[..]
+            && firsts.iter().any(|it| it.1 != firsts[0].1)
+        {
+            self.driver.vary_starts();
+            firsts.iter().for_each(|it| self.driver.add_fact(Fact::Required(success_of(it.1))));
+        }
         // Cases may share this part of the run, so the choice must not depend on the case's seed.
         let mut random = [0; 8];
         _ = std::fs::File::open("/dev/urandom").and_then(|mut it| it.read_exact(&mut random));
@@ -122,7 +140,7 @@ impl Run<'_> {
         };
         while let Some(id) = turns.advance(self.driver.is_paced()).await {
             let Some(step) = self.choose(phases, mix(seed, id.into())) else { continue };
-            let Template { drivers, has_run_singleton } = &self.template;
+            let Template { drivers, has_run_singleton, .. } = &self.template;
             let _guards = match phase(step.1) {
                 Some(Phase::Singleton) if has_run_singleton.replace(true) => continue,
                 Some(Phase::Parallel) => (Some(drivers.read().await), None),
@@ -136,13 +154,22 @@ impl Run<'_> {
     /// Runs one `eventually_` or `finally_` command.
     pub(super) async fn finish_template(&self) {
         self.driver.take_role(Role::Final);
-        for (_, name) in self.steps(&[Phase::Last]) {
+        for (_, name) in self.steps(LAST) {
             self.driver.add_fact(Fact::Required(success_of(name)));
         }
-        if let Some(step) =
-            self.choose(&[Phase::Last], mix(self.driver.seed().unwrap_or(0), u64::MAX - 1))
+        // A `finally_` command may assume that every other one has run to its end.
+        let phases = if self.template.has_killed.get() { &[Phase::Eventually] } else { LAST };
+        if let Some(step) = self.choose(phases, mix(self.driver.seed().unwrap_or(0), u64::MAX - 1))
         {
             self.execute(step, None, None).await;
+        }
+    }
+
+    /// Lets each call of `$ANTITHESIS_STOP_FAULTS` return once the case's faults are over.
+    async fn serve_quiet_periods<T>(&self) -> T {
+        loop {
+            self.driver.end_of_faults().await;
+            self.driver.read(QUIET).await;
         }
     }
 
@@ -152,16 +179,21 @@ impl Run<'_> {
         let path = Path::new("/").join(DIRECTORY).join(template).join(name);
         let (driver, incarnation) = (self.driver, self.driver.incarnation(member.id));
         let (operation, began) = (driver.begin(client, turn, name.to_owned()), driver.now());
-        let is_last = phase(name) == Some(Phase::Last);
-        let output =
-            driver.exec_on(member.id, &self.machines.contained(member, Command::new(path))).await;
+        let is_last = phase(name).is_some_and(|it| LAST.contains(&it));
+        let mut command = self.machines.contained(member, Command::new(path));
+        command.envs(driver.follows_docker().then_some(("ANTITHESIS_STOP_FAULTS", STOP_FAULTS)));
+        let output = tokio::select! {
+            biased;
+            output = driver.exec_on(member.id, &command) => output,
+            never = self.serve_quiet_periods() => never,
+        };
         let was_crashed = !driver.is_up(member.id) || driver.incarnation(member.id) != incarnation;
         let output = match output {
             Some(output) if output.status.success() => {
                 if let Some(role) = client.map(Role::Client).or(is_last.then_some(Role::Final)) {
                     driver.note_success(role, member.id, began);
                 }
-                if is_last {
+                if client.is_none() {
                     driver.mark(success_of(name));
                 }
                 return driver.end(operation, Ok(output.status.to_string()));
@@ -172,6 +204,7 @@ impl Run<'_> {
                 return driver.refuse(why).await;
             }
             _ => {
+                self.template.has_killed.set(true);
                 return driver.end(operation, Err(Failure::Info("its machine has crashed".into())));
             }
         };

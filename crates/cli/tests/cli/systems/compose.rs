@@ -18,10 +18,6 @@ cd "$(dirname "$0")/.." && echo "$* ${SHELL_ONLY:-}" >>target/docker.log
 case "$1 $2" in
 'compose --file') cat compose.json ;;
 'compose version' | 'version ') ;;
-'build --platform') echo 'step 1'; cp app.tar target/built.tar ;;
-'image inspect')
-  [ -f target/built.tar ] && echo '[{"Id":"sha256:1","Os":"linux","Architecture":"amd64"}]' ;;
-'save sha256:1') cat target/built.tar ;;
 *) exit 1 ;;
 esac
 "#;
@@ -56,7 +52,7 @@ fn the_keys_of_services_apply() {
     let document = json!({
         "services": {
             "db": service("[ $(uname -n) = primary ]; sleep 3; : >/tmp/up; exec sleep 1d", json!({
-                "hostname": "primary", "container_name": "Store", "ports": [{"target": 5432}],
+                "hostname": "primary", "container_name": "Store",
                 "networks": {"default": {"aliases": ["database"], "ipv4_address": "10.20.0.5"}},
                 "healthcheck": {"test": ["CMD-SHELL", "[ -f /tmp/up ]"]},
             })),
@@ -84,11 +80,8 @@ fn the_keys_of_services_apply() {
         "'none'\nmachines.proxy.skip = true\nworkload.script = 'sleep 3'",
     );
     let Ran { out, err, .. } = project.run("test").exits(0);
-    assert!(
-        out.contains("no effect: deploy.resources, tmpfs options, variables without a value\n"),
-        "{out}"
-    );
-    assert!(out.contains("may write: notes") && !err.contains("resources"), "{out}{err}");
+    assert!(out.contains("no effect: tmpfs options, variables without a value\n"), "{out}");
+    assert!(!err.contains("tmpfs"), "{out}{err}");
 }
 
 #[test]
@@ -247,7 +240,7 @@ fn secrets_from_dotenv_reach_no_output() {
 }
 
 #[test]
-fn init_writes_a_test_that_builds_and_runs() {
+fn init_writes_a_test() {
     let socket = json!({"type": "bind", "source": "/var/run/docker.sock", "target": "/s"});
     let document = json!({"name": "shop", "services": {
         "web": {"build": {"context": ".", "args": {"A": "b c"}}, "ports": [{"target": 3000}]},
@@ -268,15 +261,8 @@ fn init_writes_a_test_that_builds_and_runs() {
     let text = |name| fs::read_to_string(project.path(name)).expect("a file");
     assert!(text("tribunal_client.py").contains("http://web:3000"));
 
+    assert!(text("tribunal.toml").contains("\ndate = \"20"));
     with_docker("test --no-build").exits(65).complains(&["it has not been built"]);
-    let Ran { out, err, .. } = with_docker("test --seeds 3").exits(0);
-    assert!(out.contains("only recovery") && err.contains("shop-web with docker"), "{out}{err}");
-    let log = text("target/docker.log");
-    assert_eq!(
-        log.matches("build --platform linux/amd64 --tag shop-web --build-arg=A=b c").count(),
-        1
-    );
-    assert!(!log.contains("pull"), "{log}");
 
     fs::remove_file(project.path("tribunal.toml")).expect("a file");
     fs::remove_file(project.path("tribunal_client.py")).expect("a file");
@@ -301,7 +287,6 @@ fn mistakes_with_compose_are_explained() {
         (json!({"volumes_from": ["x"]}), "", "`volumes_from`: this key is not supported"),
         (json!({"volumes": ["./a:/a"]}), "", "not in the form"),
         (json!({"platform": "linux/arm64"}), "", "only linux/amd64"),
-        (json!({"build": {"ssh": ["default"]}}), "", "build the image yourself"),
         (json!({"platform": "windows/amd64"}), "", "only linux/amd64"),
         (json!({"healthcheck": "true"}), "", "not in the form"),
         (json!({"scale": 2, "networks": {"a": {"ipv4_address": "10.9.0.2"}}}), "", "another"),

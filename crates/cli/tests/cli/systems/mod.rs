@@ -5,6 +5,7 @@
 mod blocks;
 #[path = "../../../../image/tests/common/mod.rs"]
 mod builder;
+mod builds;
 mod checks;
 mod ci;
 mod compose;
@@ -14,6 +15,7 @@ mod evidence;
 mod faults;
 mod guides;
 mod images;
+mod lifecycle;
 mod machines;
 mod maelstrom;
 mod mistakes;

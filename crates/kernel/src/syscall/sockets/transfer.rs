@@ -100,7 +100,7 @@ fn fast_open(call: &mut Call<'_>, open: Open, to: &Address, wait: Wait) -> SysRe
 /// Describes a send for the label of its effect: its first words, and its destination.
 fn send_label(call: &Call<'_>, open: Open, payload: Payload<'_>, to: Option<&Address>) -> String {
     let (start, config) = (payload.take(64).unwrap_or_default(), &call.kernel.config);
-    let words = leading_words(&call.masked(preview_frames(&start, config.labels_have_lengths)));
+    let words = leading_words(&call.masked(preview_frames(&start, config.is_old_case)));
     // A word by itself is masked even if it is only a short piece of a secret.
     let words: Vec<_> = words.split(' ').map(|word| call.masked(word.to_owned())).collect();
     let words = words.join(" ");

@@ -25,6 +25,10 @@ pub(crate) struct Settings {
     pub(crate) name_server: bool,
     /// Whether a closure with two versions keeps its version when it crashes.
     pub(crate) pins_versions: bool,
+    /// Whether services start as soon as their plain dependencies have.
+    pub(crate) eager: bool,
+    /// When the wall clocks start, in seconds since 1970.
+    pub(crate) date: Option<u64>,
 }
 
 /// The settings that a file has outside the first machine's choices.
@@ -41,18 +45,29 @@ pub(super) struct SavedSettings {
     name_server: bool,
     #[serde(skip_serializing_if = "is_default")]
     pins_versions: bool,
+    #[serde(skip_serializing_if = "is_default")]
+    eager: bool,
+    #[serde(skip_serializing_if = "is_default")]
+    date: Option<u64>,
 }
 
 impl Settings {
     /// The revision of new cases. Before 1, the labels of effects could contain a length byte or a
-    /// value from `.env`.
+    /// value from `.env`, and Compose services had no life cycle.
     pub(crate) const REVISION: u32 = 1;
 
     pub(crate) fn of(nodes: &[Config]) -> Self {
         let Some(first) = nodes.first() else { return Self::default() };
         let Choices { exact_calls, unpaced, start, .. } = first.choices;
-        let SavedSettings { revision, extra_wait_s, watch_s, name_server, pins_versions } =
-            first.case;
+        let SavedSettings {
+            revision,
+            extra_wait_s,
+            watch_s,
+            name_server,
+            pins_versions,
+            eager,
+            date,
+        } = first.case;
         Self {
             revision,
             exact_calls,
@@ -62,6 +77,8 @@ impl Settings {
             watch_s,
             name_server,
             pins_versions,
+            eager,
+            date,
         }
     }
 
@@ -69,8 +86,18 @@ impl Settings {
         let mut new = Self::of(nodes);
         change(&mut new);
         let Some(Config { choices, case, .. }) = nodes.first_mut() else { return };
-        let Self { revision, extra_wait_s, watch_s, name_server, pins_versions, .. } = new;
-        *case = SavedSettings { revision, extra_wait_s, watch_s, name_server, pins_versions };
+        let Self {
+            revision, extra_wait_s, watch_s, name_server, pins_versions, eager, date, ..
+        } = new;
+        *case = SavedSettings {
+            revision,
+            extra_wait_s,
+            watch_s,
+            name_server,
+            pins_versions,
+            eager,
+            date,
+        };
         (choices.exact_calls, choices.unpaced, choices.start) =
             (new.exact_calls, new.unpaced, new.start);
     }

@@ -4,6 +4,7 @@ mod choices;
 mod quick;
 
 use super::anchors::{self, Anchor, Fit, Timeline};
+use super::config::Settings;
 use super::{Service, ServiceCase, faults, starts};
 use explorer::scenario::{Candidates, Pass};
 
@@ -62,8 +63,11 @@ impl Shrinker<'_> {
         Timeline::new(&self.best, &(self.with.trace)(&self.best))
     }
 
-    /// Gives the case a start that its variants can share.
+    /// Gives the case a start that its variants can share, and an orderly one if possible.
     fn share_start(&mut self) {
+        let mut orderly = self.best.clone();
+        Settings::update(&mut orderly.nodes, |it| it.eager = false);
+        self.offer(orderly);
         if self.service.shares_starts()
             && let Some(nodes) = starts::added(&self.best.nodes, self.service)
         {
