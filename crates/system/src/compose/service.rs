@@ -299,6 +299,7 @@ impl Reader<'_> {
     }
 
     fn health_check(&mut self, value: &Value) -> Result<(), String> {
+        typed::<BTreeMap<String, Value>>(value)?;
         let time = |key: &str| {
             if value[key].is_null() { Ok(Duration::ZERO) } else { duration(&value[key]) }
         };

@@ -69,8 +69,8 @@ fn a_port_must_open_and_a_failed_start_leaves_whole_logs() {
 
 #[test]
 fn a_health_check_has_its_times_after_a_restart() {
-    let script = "mkdir /data/used || { : >/data/slow; sleep 400; rm /data/slow; }; exec sleep 1d";
-    for (start_period, code) in [("0s", 1), ("10m", 0)] {
+    let script = "mkdir /data/used || { : >/data/slow; sleep 700; rm /data/slow; }; exec sleep 1d";
+    for (start_period, code) in [("0s", 1), ("12m", 0)] {
         let test = ["CMD-SHELL", "[ ! -e /data/slow ] || exec sleep 9"];
         let check = json!({"test": test, "timeout": "8s", "start_period": start_period});
         beside_db(service(script, json!({"healthcheck": check})), RESTART).expect(
