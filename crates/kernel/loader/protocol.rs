@@ -53,6 +53,8 @@ pub struct Shared {
     pub reads: [AtomicU64; 2],
     /// The virtual time that each of those reads takes, in nanoseconds.
     pub read_time: AtomicU64,
+    /// The number of reads that need no trap. The next one calls `sched_yield` first.
+    pub max_reads: AtomicU32,
     /// The core on which the running thread appears to run.
     pub core: AtomicU32,
     /// The NUL-terminated paths of the files for [`MAP`] and [`FORK`].

@@ -7,9 +7,6 @@ use core::sync::atomic::Ordering::Relaxed;
 const SECOND: u64 = 1_000_000_000;
 const MONOTONIC: usize = 0;
 const WALL: usize = 1;
-/// The number of times that a thread may read the clocks without trapping. Its next read calls
-/// `sched_yield` first.
-const MAX_READS: u64 = 256;
 
 // The vDSO's ELF image, a shared object. glibc expects it to have one segment, and Go expects
 // symbol versions. It consists of the ELF header, the program headers, the dynamic section, and the
@@ -69,7 +66,7 @@ fn read(clock: usize) -> u64 {
     const SCHED_YIELD: isize = 24;
     let (clocks, reads) = (&shared().clocks, &shared().reads);
     let total = || reads[MONOTONIC].load(Relaxed) + reads[WALL].load(Relaxed);
-    if total() >= MAX_READS {
+    if total() >= shared().max_reads.load(Relaxed).into() {
         // SAFETY: the call has no arguments.
         unsafe { trap(SCHED_YIELD, 0, 0) };
     }

@@ -16,7 +16,7 @@ use std::time::Duration;
 use world::parts::nanos;
 
 /// The virtual time that a system call takes, in nanoseconds.
-const CALL_TIME: u64 = 200;
+pub(crate) const CALL_TIME: u64 = 200;
 /// The number of calls after which a thread that has not blocked yields.
 const TIME_SLICE: u32 = 1000;
 /// The number of consecutive clock reads and yields after which a thread counts as spinning.
@@ -105,12 +105,16 @@ pub(crate) struct Thread {
     slice: u32,
     /// The number of consecutive clock reads and yields.
     idle_calls: u32,
+    /// Its CPU time at its last call that has neither read a clock nor yielded.
+    pub(crate) cpu_at_work: u64,
 }
 
 #[derive(Default)]
 pub(crate) struct Scheduler {
     /// The nanoseconds in which no thread could run, since they last counted as progress.
     idle: u64,
+    /// The time of the last call of any thread that has neither read a clock nor yielded.
+    pub(crate) last_work: u64,
     pub(crate) threads: Vec<Thread>,
     ready: VecDeque<ThreadId>,
     /// The waiting threads, in the order in which they blocked.
@@ -148,6 +152,7 @@ impl Kernel {
             calls: 0,
             slice: 0,
             idle_calls: 0,
+            cpu_at_work: 0,
         });
         self.scheduler.ready.push_back(id);
         self.scheduler.last_readied = Some(id);
@@ -304,6 +309,20 @@ impl Kernel {
         let time = if thread.idle_calls > SPIN_AFTER { SPIN_TIME } else { CALL_TIME };
         self.now += time;
         self.use_cpu(id, time);
+        if !idle {
+            let thread = &mut self.scheduler.threads[id];
+            (thread.cpu_at_work, self.scheduler.last_work) = (thread.cpu, self.now);
+        }
+    }
+
+    /// Charges a thread for extra time. Returns whether that has used up its time slice.
+    pub(crate) fn charge_extra(&mut self, id: ThreadId, nanos: u64) -> bool {
+        const NANOS_PER_CALL: u64 = 1000;
+        self.now += nanos;
+        self.use_cpu(id, nanos);
+        let slice = &mut self.scheduler.threads[id].slice;
+        *slice += (nanos / NANOS_PER_CALL) as u32;
+        nanos > 0 && *slice >= TIME_SLICE
     }
 
     /// Preempts a thread before or after its current call, if that is due. Returns whether it was.

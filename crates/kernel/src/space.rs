@@ -54,6 +54,10 @@ struct Layout {
     shared: Vec<(Range<usize>, u64)>,
     /// The files behind those maps, through which a snapshot can copy them.
     shared_files: Vec<Arc<MemoryFile>>,
+    /// The file for further small maps. A fork starts its own.
+    pool: Option<Arc<MemoryFile>>,
+    /// The total length of the maps in that file.
+    pooled: u64,
 }
 
 impl Space {
@@ -67,12 +71,14 @@ impl Space {
             is_limited: false,
             shared: Vec::new(),
             shared_files: Vec::new(),
+            pool: None,
+            pooled: 0,
         };
         Self { id, layout: Mutex::new(layout) }
     }
 
     pub(crate) fn fork(&self, id: u64) -> Self {
-        Self { id, layout: Mutex::new(self.layout().clone()) }
+        Self { id, layout: Mutex::new(Layout { pool: None, pooled: 0, ..self.layout().clone() }) }
     }
 
     fn layout(&self) -> MutexGuard<'_, Layout> {
@@ -91,15 +97,32 @@ impl Space {
         self.layout().stack..STACK.end
     }
 
-    /// Creates the file for an anonymous shared map. A file lasts as long as its process, so only
-    /// the first few maps get one.
-    fn back_shared_map(&self, mapping: &Mapping<'_>) -> Option<Arc<MemoryFile>> {
+    /// Returns the file and the offset for an anonymous shared map. A file lasts as long as its
+    /// process and takes a descriptor, so only the first few maps get their own. Later small ones
+    /// share a pool.
+    fn back_shared_map(&self, mapping: &Mapping<'_>) -> Option<(Arc<MemoryFile>, u64)> {
         const MAX_FILES: usize = 32;
-        let is_plain = mapping.flags & libc::MAP_TYPE == libc::MAP_SHARED && mapping.len < HUGE;
-        let has_room = self.layout().shared_files.len() < MAX_FILES;
-        let file = (is_plain && has_room).then(MemoryFile::new)?.ok()?;
-        file.set_len(mapping.len.next_multiple_of(PAGE) as u64);
-        Some(Arc::new(file))
+        const MAX_POOLED_LEN: u64 = 1 << 20;
+        const POOL_SIZE: u64 = 256 << 20;
+        /// Offsets are spread by this factor, so that `mremap` does not grow one map into the next.
+        const SPREAD: u64 = 1 << 16;
+        if mapping.flags & libc::MAP_TYPE != libc::MAP_SHARED || mapping.len >= HUGE {
+            return None;
+        }
+        let (layout, len) = (&mut *self.layout(), mapping.len.next_multiple_of(PAGE) as u64);
+        let create = || MemoryFile::new().ok().map(Arc::new);
+        let (file, offset) = if layout.shared_files.len() >= MAX_FILES / 2
+            && len <= MAX_POOLED_LEN
+            && layout.pooled < POOL_SIZE
+        {
+            layout.pool = layout.pool.take().or_else(create);
+            layout.pooled += len;
+            (layout.pool.clone()?, (layout.pooled - len) * SPREAD)
+        } else {
+            ((layout.shared_files.len() < MAX_FILES).then(create)??, 0)
+        };
+        file.set_len(offset + len);
+        Some((file, offset))
     }
 
     /// Keeps `allocate` from handing out addresses that the program has chosen itself.
@@ -201,10 +224,12 @@ impl Remote {
 
     /// Maps at the address that the program asks for, or else at a new one. `memory` backs an
     /// anonymous map.
-    fn place(&self, mapping: &Mapping<'_>, memory: Option<&MemoryFile>) -> SysResult {
+    fn place(&self, mapping: &Mapping<'_>, memory: Option<&(Arc<MemoryFile>, u64)>) -> SysResult {
         let Mapping { address: Addr(hint), len, flags, file, .. } = *mapping;
         let (flags, backing) = match memory {
-            Some(memory) => (flags & !libc::MAP_ANONYMOUS, Some((memory.as_fd(), 0))),
+            Some((memory, offset)) => {
+                (flags & !libc::MAP_ANONYMOUS, Some((memory.as_fd(), *offset)))
+            }
             None => (flags, file),
         };
         let mapping = &Mapping { flags, file: backing, ..*mapping };
@@ -288,7 +313,7 @@ impl AddressSpace for Remote {
         const PLAUSIBLE_LEN: usize = 1 << 30;
         let is_shared = mapping.file.is_none() && mapping.flags & libc::MAP_SHARED != 0;
         let memory = is_shared.then(|| self.space.back_shared_map(&mapping)).flatten();
-        let start = match self.place(&mapping, memory.as_deref()) {
+        let start = match self.place(&mapping, memory.as_ref()) {
             Err(Stop::Error(Errno(libc::ENOMEM)))
                 if mapping.len < PLAUSIBLE_LEN
                     && mapping.flags & MAP_32BIT == 0
@@ -301,7 +326,11 @@ impl AddressSpace for Remote {
         if is_shared {
             let mut layout = self.space.layout();
             layout.shared.push((start..start + mapping.len, self.space.id));
-            layout.shared_files.extend(memory);
+            if let Some((file, _)) = memory
+                && !layout.shared_files.iter().any(|it| Arc::ptr_eq(it, &file))
+            {
+                layout.shared_files.push(file);
+            }
         }
         Ok(Addr(start))
     }

@@ -1,9 +1,10 @@
-//! The changes that a container has made to its image's files, as a disk image.
+//! The changes that programs have made to the files of an image or of the host, as a disk image.
 
-use super::{Body, FileSystem, LONG_AGO};
-use crate::disk::{Change, Content, Entry, Image, Pages, Write};
+use super::{Body, FileSystem, LONG_AGO, Mount, ROOT};
+use crate::disk::{Change, Content, ContentLog, Entry, Image, Pages, Write};
 use crate::id::{ContainerId, Id, Ino, Slot};
 use crate::memory::Timespec;
+use crate::os::fingerprint::Observation;
 use crate::state::Kernel;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,18 +15,60 @@ struct Walk<'a> {
     entries: Vec<Entry>,
     /// The entry of each file, for its further hard links.
     first_names: BTreeMap<Ino, usize>,
+    /// Whether it enters the other volumes of the same disk.
+    crosses_volumes: bool,
 }
 
 impl FileSystem {
     /// Returns what has changed below a container's root.
     pub(super) fn changes(&mut self, root: Ino) -> Image {
-        let mut walk = Walk { fs: self, entries: Vec::new(), first_names: BTreeMap::new() };
+        let mut walk = Walk::new(self, true);
         walk.visit(root, None, false);
         Image { entries: walk.entries, mode: None }
     }
+
+    /// Returns the changes that no disk's image has, below the names of their [`tops`](Self::tops).
+    pub(super) fn shared_changes(&mut self) -> Image {
+        let (tops, mut seen) = (self.tops(), node::Set::new());
+        let mut walk = Walk::new(self, false);
+        for (name, top) in tops {
+            if walk.fs[top].mount != Mount::System && !walk.fs.is_in_image(top) && seen.insert(top)
+            {
+                walk.add(None, name.into(), top, false);
+            }
+        }
+        Image { entries: walk.entries, mode: None }
+    }
+
+    /// Returns each root and volume, with a name that is the same in every run of a system.
+    fn tops(&self) -> Vec<(String, Ino)> {
+        let mut tops = vec![("host".to_owned(), ROOT)];
+        for (index, container) in self.containers.all.iter().enumerate() {
+            tops.push((index.to_string(), container.root));
+            for (number, (volume, own)) in container.volumes.iter().enumerate() {
+                tops.push((format!("{index}.{number}"), self.current_volume(volume, *own)));
+            }
+        }
+        tops
+    }
+
+    /// Returns whether a walk from the root of a disk reaches an inode.
+    fn is_in_image(&self, inode: Ino) -> bool {
+        let Some((_, slot)) = self[inode].names.first() else {
+            return self[inode].mount != Mount::Overlay;
+        };
+        let parent = &self[slot.directory];
+        matches!(&parent.body, Body::Directory(it) if it.entries.get(&slot.name) == Some(&inode))
+            && parent.mount == self[inode].mount
+            && self.is_in_image(slot.directory)
+    }
 }
 
-impl Walk<'_> {
+impl<'a> Walk<'a> {
+    fn new(fs: &'a mut FileSystem, crosses_volumes: bool) -> Self {
+        Self { fs, entries: Vec::new(), first_names: BTreeMap::new(), crosses_volumes }
+    }
+
     /// Adds the entries of a directory that have changed. If it `is_new`, all have.
     fn visit(&mut self, id: Ino, parent: Option<usize>, is_new: bool) {
         if is_new {
@@ -47,7 +90,8 @@ impl Walk<'_> {
         }
         for (name, inode) in entries {
             let is_new = originals.get(&name) != Some(&Some(inode));
-            if self.fs[inode].mount == self.fs[id].mount {
+            let may_enter = self.crosses_volumes || self.fs[inode].volume == self.fs[id].volume;
+            if self.fs[inode].mount == self.fs[id].mount && may_enter {
                 self.add(parent, name, inode, is_new);
             }
         }
@@ -75,7 +119,11 @@ impl Walk<'_> {
         };
         let (mode, metadata) = (inode.mode, Some((inode.owner, inode.modified.seconds)));
         self.entries.push(Entry { parent, name, mode, metadata, content });
-        if !inode.is_directory() {
+        if has_changed {
+            self.fs.observe(id, Observation::Status);
+            self.fs.observe(id, Observation::Contents);
+        }
+        if !self.fs[id].is_directory() {
             self.first_names.entry(id).or_insert(index);
             return;
         }
@@ -96,13 +144,63 @@ impl Kernel {
         for entry in &changes.entries {
             let directory = entry.parent.map_or(Some(root), |index| inodes[index]);
             let directory = directory.filter(|directory| self.fs.is_own(machine, *directory));
-            inodes.push(directory.and_then(|it| self.restore_entry(container, it, entry, &inodes)));
+            inodes.push(
+                directory.and_then(|it| self.restore_entry(Some(container), it, entry, &inodes)),
+            );
         }
+    }
+
+    /// Returns the changed files that no disk's image has.
+    pub(crate) fn shared_files(&mut self) -> Image {
+        for inode in self.fs.maps.inodes() {
+            match self.fs[inode].mount {
+                Mount::Overlay => self.collect_stores(Id::TEST, inode, false),
+                Mount::Disk(machine) => self.collect_stores(machine, inode, false),
+                Mount::System => {}
+            }
+        }
+        self.fs.shared_changes()
+    }
+
+    /// Applies the [`shared_files`](Self::shared_files) of another run.
+    pub(crate) fn restore_shared_files(&mut self, changes: &Image) {
+        if changes.is_empty() {
+            return;
+        }
+        // This mounts the aliases of the project and of the build directory.
+        for path in [self.fs.host.working_directory.clone(), self.fs.host.program.clone()] {
+            self.fs.portable(path.as_os_str());
+        }
+        let (tops, mut inodes) = (self.fs.tops(), Vec::<Option<Ino>>::new());
+        for entry in &changes.entries {
+            inodes.push(match entry.parent {
+                Some(index) => {
+                    inodes[index].and_then(|it| self.restore_entry(None, it, entry, &inodes))
+                }
+                None => {
+                    let top = tops.iter().find(|(name, _)| name.as_bytes() == entry.name);
+                    top.map(|(_, top)| self.restore_top(*top, entry))
+                }
+            });
+        }
+    }
+
+    /// Restores a root or a volume. It keeps its inode, to which the mounts refer.
+    fn restore_top(&mut self, top: Ino, entry: &Entry) -> Ino {
+        if let (Content::File(pages), Ok(file)) = (&entry.content, self.fs[top].file()) {
+            *file = Default::default();
+            file.replace(Pages::clone(pages));
+            if let Some(disk) = self.fs.disk_of(top) {
+                disk.files.insert(top, ContentLog::synced(pages.clone()));
+            }
+        }
+        self.restore_metadata(top, entry);
+        top
     }
 
     fn restore_entry(
         &mut self,
-        container: ContainerId,
+        container: Option<ContainerId>,
         directory: Ino,
         entry: &Entry,
         earlier: &[Option<Ino>],
@@ -119,7 +217,7 @@ impl Kernel {
             (Content::Directory, Some(old))
                 if entry.metadata.is_none() && self.fs[old].is_symlink() =>
             {
-                let container = self.fs.containers.all[container.0].clone();
+                let container = self.fs.containers.all[container?.0].clone();
                 let inside = String::from_utf8_lossy(&self.fs.path(old)).into_owned() + "/.";
                 self.fs.locate(&container, &inside).ok()?.directory
             }
@@ -134,6 +232,11 @@ impl Kernel {
                 inode
             }
         };
+        self.restore_metadata(inode, entry);
+        Some(inode)
+    }
+
+    fn restore_metadata(&mut self, inode: Ino, entry: &Entry) {
         if let Some((owner, seconds)) = entry.metadata {
             let now = self.timestamp(Id::TEST);
             let inode = &mut self.fs[inode];
@@ -141,6 +244,5 @@ impl Kernel {
                 (owner, entry.mode, now, LONG_AGO);
             inode.modified = Timespec { seconds, nanos: 0 };
         }
-        Some(inode)
     }
 }

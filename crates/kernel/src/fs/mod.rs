@@ -17,6 +17,7 @@ mod names;
 mod overlay;
 mod path;
 mod proc;
+mod reads;
 pub(crate) mod sharing;
 mod snapshot;
 mod system;
@@ -36,6 +37,7 @@ use crate::disk::{Disk, DiskFaults, Profile};
 use crate::file::File;
 use crate::id::{FileId, Id, Ino, Pid, Slot};
 use crate::memory::Timespec;
+use crate::os::fingerprint::Observation;
 use crate::scheduler::Channel;
 use crate::state::Kernel;
 use inode::{LinkId, Lower};
@@ -68,6 +70,7 @@ pub(crate) struct FileSystem {
     settings: node::Map<Pid, Settings>,
     /// The host files that programs have opened, keyed by their simulated paths.
     pub(crate) inputs: BTreeMap<String, PathBuf>,
+    reads: Option<reads::HostReads>,
     host: crate::os::files::Environment,
     /// The directory that holds the disks' mount points.
     mount_points: Ino,
@@ -118,7 +121,7 @@ impl IndexMut<Ino> for FileSystem {
 }
 
 impl FileSystem {
-    pub(crate) fn new(seed: u64, date: Option<u64>) -> Self {
+    pub(crate) fn new(seed: u64, date: Option<u64>, logs_host_reads: bool) -> Self {
         let mut fs = Self {
             seed,
             inodes: Vec::new(),
@@ -129,6 +132,7 @@ impl FileSystem {
             containers: container::Containers::default(),
             settings: node::Map::new(),
             inputs: BTreeMap::new(),
+            reads: logs_host_reads.then(Default::default),
             host: crate::os::files::Environment::current(),
             mount_points: ROOT,
             descriptor_links: ROOT,
@@ -144,6 +148,7 @@ impl FileSystem {
         let root = Directory { lower, is_root: true, ..Directory::default() };
         fs.allocate(Body::Directory(root), Mount::Overlay, 0o755, LONG_AGO);
         fs.mount_points = fs.mount(ROOT, "tribunal", Mount::Overlay, 0o755);
+        fs.mark_original(fs.mount_points);
         fs.mount_system(date);
         fs
     }
@@ -176,6 +181,7 @@ impl FileSystem {
 
     /// Opens an inode. The handle must be released with [`Kernel::release_inode`].
     pub(crate) fn open(&mut self, inode: Ino, at: Option<&Parent>) -> Handle {
+        self.observe(inode, Observation::Contents);
         self[inode].opens += 1;
         let failed_syncs = self[inode].file().map_or(0, |file| file.failed_syncs);
         let link = at.and_then(|at| self[inode].link_at(&at.slot));

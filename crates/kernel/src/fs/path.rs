@@ -5,6 +5,7 @@ use super::{Body, FileSystem, LONG_AGO, Mount, ROOT, VolumeId};
 use crate::descriptor::Kind;
 use crate::errno::{Errno, SysResult, fail, unsupported};
 use crate::id::{FileId, Id, Ino, Slot};
+use crate::os::fingerprint::Observation;
 use crate::state::Kernel;
 use std::collections::BTreeMap;
 use std::os::unix::ffi::OsStrExt as _;
@@ -173,8 +174,9 @@ impl Kernel {
     /// Looks up one component.
     pub(super) fn child(&mut self, here: Id, slot: &Slot) -> Result<Option<Ino>, Errno> {
         let Slot { directory, name } = slot;
-        if let Some(mounted) = self.container().and_then(|container| container.inner.get(slot)) {
-            return Ok(Some(*mounted));
+        if let Some(&mounted) = self.container().and_then(|container| container.inner.get(slot)) {
+            self.fs.observe(mounted, Observation::Status);
+            return Ok(Some(mounted));
         }
         match &name[..] {
             b"" | b"." => return Ok(Some(*directory)),

@@ -10,6 +10,7 @@ use crate::file::File;
 use crate::id::{Id, Ino, Pid, Slot, ThreadId};
 use crate::net::dns;
 use crate::os::files::project_root;
+use crate::os::fingerprint::Observation;
 use crate::state::Kernel;
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
@@ -219,6 +220,7 @@ impl FileSystem {
             let inode = self.push(body, Mount::Overlay, number, 0o755, LONG_AGO);
             self[inode].owner = Ownership::HOST;
             self.set_entry(&slot, Some(inode));
+            self.mark_original(inode);
             inode
         })
     }
@@ -226,6 +228,7 @@ impl FileSystem {
     /// Records a file as a program's input, if its contents come from the host. An image is one
     /// input as a whole.
     pub(crate) fn note_input(&mut self, inode: Ino) {
+        self.observe(inode, Observation::Contents);
         if self[inode].mount != Mount::System {
             crate::os::note_progress();
         }

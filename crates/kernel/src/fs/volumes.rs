@@ -7,6 +7,7 @@ use super::{Body, FileSystem, LONG_AGO, Mount, VolumeId};
 use crate::errno::{Errno, fail};
 use crate::file::errno;
 use crate::id::{Id, Ino, Slot};
+use crate::os::fingerprint::Observation;
 use node::mix;
 
 impl FileSystem {
@@ -33,6 +34,7 @@ impl FileSystem {
                 inode
             }
             Contents::Host(host) => {
+                self.observe_path(&self.host_path(host), Observation::Source);
                 let host = self.host_path(host).canonicalize().map_err(errno)?;
                 // No entry has such a name, because it contains a slash.
                 let slot = Slot { directory: container.root, name: volume.path.clone().into() };
@@ -75,7 +77,7 @@ impl FileSystem {
     }
 
     /// Returns the inode that is mounted for a volume, for which a container has created `own`.
-    fn current_volume(&self, volume: &Volume, own: Ino) -> Ino {
+    pub(super) fn current_volume(&self, volume: &Volume, own: Ino) -> Ino {
         if let Storage::Shared(name) = &volume.storage { self.containers.shared[name] } else { own }
     }
 

@@ -26,7 +26,7 @@ const MEMORY_LIMIT: u64 = 2 << 30;
 
 /// The exit status of a fork that cannot go on, for the reason [`STALE_MAP`].
 const STALE: i32 = 101;
-const STALE_MAP: &str = "a file changes while a program has a private map of it";
+const STALE_MAP: &str = "a file changes while it has a private map of it";
 
 /// The memory of the snapshots from which this process descends.
 static INHERITED: AtomicU64 = AtomicU64::new(0);
@@ -36,8 +36,8 @@ pub struct Paused {
     /// The thread that has made the offer.
     thread: ThreadId,
     frozen: Option<Frozen>,
-    /// The files behind [`Frozen::pinned`].
-    pinned: Vec<Ino>,
+    /// The files behind [`Frozen::pinned`], each with its process.
+    pinned: Vec<(Ino, String)>,
     parked: Vec<(ThreadId, Parked)>,
     deadline: Option<Duration>,
 }
@@ -102,18 +102,21 @@ impl Paused {
         if INHERITED.load(Ordering::Relaxed) + frozen.size > MEMORY_LIMIT
             || available_memory().is_some_and(|available| available < 2 * frozen.size)
         {
-            let size = frozen.size >> 20;
-            return Err(io::Error::other(format!("{size} MiB exceed the limit on their memory")));
+            let (size, (most, name)) = (frozen.size >> 20, &frozen.largest);
+            return Err(io::Error::other(format!(
+                "{size} MiB exceed the limit on their memory; {name} has {} MiB",
+                most >> 20
+            )));
         }
         let fs = &mut Locked::new().kernel.fs;
         for inode in fs.maps.inodes() {
             let Ok(file) = fs[inode].file() else { continue };
             let Some(mirror) = file.mirror() else { continue };
-            if frozen.pinned.contains(&mirror.inode()?) {
+            if let Some(name) = frozen.pinned.get(&mirror.inode()?) {
                 if file.expects_stores() {
-                    return Err(io::Error::other(STALE_MAP));
+                    return Err(io::Error::other(format!("{name}: {STALE_MAP}")));
                 }
-                self.pinned.push(inode);
+                self.pinned.push((inode, name.clone()));
             }
         }
         self.frozen = Some(frozen);
@@ -164,7 +167,13 @@ impl Paused {
             child => Ok(match reap_until(child as i32) {
                 Some(0) => Forked::Done(false),
                 Some(MORE) => Forked::Done(true),
-                Some(STALE) => Forked::Failed(STALE_MAP),
+                Some(STALE) => {
+                    let names: node::Set<_> = self.pinned.iter().map(|(_, name)| &**name).collect();
+                    // The process ends after a failure, so this leaks only once.
+                    Forked::Failed(
+                        format!("{}: {STALE_MAP}", Vec::from_iter(names).join(" or ")).leak(),
+                    )
+                }
                 _ => Forked::Failed("a case's process died after it was forked from one"),
             }),
         }
@@ -197,7 +206,7 @@ impl Paused {
         // SAFETY: this is the only thread of a new fork. After an error, `fork` ends the process.
         unsafe { self.frozen.as_ref().expect("it is prepared").thaw(&cores()) }?;
         let mut simulation = Locked::new();
-        for inode in &self.pinned {
+        for (inode, _) in &self.pinned {
             if let Ok(file) = simulation.kernel.fs[*inode].file() {
                 file.pin_mirror(|| Self::exit_with(STALE));
             }

@@ -59,6 +59,7 @@ impl Environment {
 }
 
 /// Something on the host that a simulation can see. Devices, pipes and sockets are hidden.
+#[derive(Hash)]
 pub(crate) enum Entry {
     File { len: u64 },
     Directory,

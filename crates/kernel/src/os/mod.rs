@@ -5,6 +5,7 @@
 pub(crate) mod areas;
 pub(crate) mod child;
 pub(crate) mod files;
+pub(crate) mod fingerprint;
 pub(crate) mod hidden;
 pub(crate) mod maps;
 pub(crate) mod memory;

@@ -1,6 +1,6 @@
 //! Decides when a snapshot of a simulation is worth its cost, and holds clients back for one.
 
-use super::Pending;
+use super::{Pending, Process};
 use crate::id::{Id, ThreadId};
 use crate::memory::{Addr, Memory};
 use crate::os::child;
@@ -34,15 +34,18 @@ impl Kernel {
         saving >= if next >= until { cost } else { MIN_GAIN * cost }
     }
 
-    /// Returns the real threads of each live process, or `None` if two processes share their whole
-    /// memory, as after `vfork`.
-    pub(crate) fn real_threads(&self) -> Option<Vec<Vec<Arc<child::Thread>>>> {
+    /// Returns a description and the real threads of each live process, or `None` if two processes
+    /// share their whole memory, as after `vfork`.
+    pub(crate) fn real_threads(&self) -> Option<Vec<(String, Vec<Arc<child::Thread>>)>> {
         let live = || self.programs.processes.values().filter(|it| !it.threads.is_empty());
         let is_alone = |id| live().filter(|other| other.space.id == id).count() == 1;
         let real = |thread: &ThreadId| Some(self.programs.find(*thread)?.real.clone());
-        live()
-            .map(|it| is_alone(it.space.id).then(|| it.threads.iter().map(real).collect())?)
-            .collect()
+        let describe = |process: &Process| {
+            let executable = String::from_utf8_lossy(&process.image.executable);
+            let name = format!("{executable} on {}", self.machines[process.machine.0].name);
+            Some((name, process.threads.iter().map(real).collect::<Option<_>>()?))
+        };
+        live().map(|it| describe(it).filter(|_| is_alone(it.space.id))).collect()
     }
 
     /// Pauses a gated machine if a call may reach another machine. Returns whether it has.

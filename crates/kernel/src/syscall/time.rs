@@ -5,11 +5,14 @@ use crate::clock::Clock;
 use crate::errno::{SysResult, fail, unsupported};
 use crate::id::{Id, ThreadId};
 use crate::memory::{Addr, Timespec, Timeval};
+use crate::scheduler::CALL_TIME;
 use crate::state::Kernel;
 
 /// The number of times in a row that a thread can read the wall clock before its reads start to
 /// take virtual time.
 const FREE_WALL_READS: u32 = 1000;
+/// The virtual time that reading the time-stamp counter takes, in nanoseconds.
+const TSC_TIME: u64 = 10;
 
 fn is_wall(clock: i32) -> bool {
     matches!(clock, libc::CLOCK_REALTIME | libc::CLOCK_REALTIME_COARSE | libc::CLOCK_TAI)
@@ -69,18 +72,59 @@ impl Kernel {
                     | libc::SYS_times
             );
         self.charge(thread, idle);
+        if idle && number != libc::SYS_sched_yield {
+            self.hasten_call(thread);
+        }
         if reads_wall {
             self.scheduler.threads[thread].wall_reads.0 = self.now;
         }
         true
     }
 
+    /// Returns the most nanoseconds that may pass between two traps of a program's thread that
+    /// only reads clocks. That is a small part of its loop so far, and less while others work.
+    ///
+    /// This ignores the timers, because those of the harness differ in a run from a snapshot.
+    fn stride(&self, id: ThreadId) -> u64 {
+        const MAX_STRIDE: u64 = 1_000_000;
+        if self.config.is_old_case || self.programs.find(id).is_none() {
+            return 0;
+        }
+        let (thread, quiet) = (&self.scheduler.threads[id], self.now - self.scheduler.last_work);
+        ((thread.cpu - thread.cpu_at_work) / 32).min(quiet / 2).min(MAX_STRIDE)
+    }
+
+    /// Returns how long each of a thread's reads through the vDSO takes, and how many need no trap.
+    /// Mostly the number grows, because long reads would stretch a loop that counts its iterations.
+    pub(crate) fn vdso_pace(&mut self, thread: ThreadId) -> (u64, u32) {
+        const MIN_READS: u64 = 256;
+        const LOOP_READ_TIME: u64 = 250;
+        let (stride, usual) =
+            (self.stride(thread), self.programs.process(self.pid_of(thread)).read_time);
+        let time = (stride / MIN_READS).min(LOOP_READ_TIME).max(usual);
+        (time, (stride / time).max(MIN_READS) as u32)
+    }
+
+    /// Lengthens a call in a loop that only reads clocks.
+    pub(crate) fn hasten_call(&mut self, thread: ThreadId) {
+        self.charge_extra(thread, (self.stride(thread) / 10).saturating_sub(CALL_TIME));
+    }
+
+    /// Lengthens an `rdtsc` in such a loop. Returns whether the thread has yielded.
+    pub(crate) fn hasten_tsc(&mut self, thread: ThreadId) -> bool {
+        let yields =
+            self.charge_extra(thread, (self.stride(thread) / 100).saturating_sub(TSC_TIME));
+        if yields {
+            self.yield_thread(thread);
+        }
+        yields
+    }
+
     /// Reads a thread's time-stamp counter, which runs at 1 GHz.
     pub(crate) fn read_tsc(&mut self, thread: ThreadId) -> u64 {
-        const READ_TIME: u64 = 10;
         let machine = self.scheduler.threads[thread].machine;
-        self.now += READ_TIME;
-        self.use_cpu(thread, READ_TIME);
+        self.now += TSC_TIME;
+        self.use_cpu(thread, TSC_TIME);
         self.uses.clock |= machine != Id::TEST;
         self.machines[machine.0].monotonic(self.now)
     }

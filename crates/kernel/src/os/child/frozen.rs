@@ -10,7 +10,7 @@ use crate::memory::{Addr, Mapping};
 use crate::os::areas::{Area, Sharing, areas};
 use crate::os::files::MemoryFile;
 use crate::os::raw;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io;
 use std::os::fd::{AsFd, AsRawFd as _, IntoRawFd as _, RawFd};
 use std::sync::Arc;
@@ -25,9 +25,12 @@ pub(crate) struct Frozen {
     files: BTreeMap<u64, Vec<RawFd>>,
     /// The inodes of the memory files that a process maps privately and has written to. A fork's
     /// process keeps showing the original of such a file, so the copy must never change.
-    pub(crate) pinned: BTreeSet<u64>,
+    /// Each has the description of such a process.
+    pub(crate) pinned: BTreeMap<u64, String>,
     /// The memory that all this occupies, in bytes.
     pub(crate) size: u64,
+    /// The private memory of the process that has the most, and its description.
+    pub(crate) largest: (u64, String),
 }
 
 struct Process {
@@ -47,20 +50,24 @@ fn ordered<T>(result: SysResult<T>) -> io::Result<T> {
 }
 
 impl Frozen {
-    /// Examines the processes that have these threads. They can still run afterwards.
-    pub(crate) fn new(processes: Vec<Vec<Arc<Thread>>>) -> io::Result<Self> {
+    /// Examines the processes with these descriptions and threads. They can still run afterwards.
+    pub(crate) fn new(processes: Vec<(String, Vec<Arc<Thread>>)>) -> io::Result<Self> {
         let (files, mut size) = MemoryFile::list()?;
-        let mut pinned = BTreeSet::new();
-        let mut special_areas = |thread: usize| {
+        let (mut pinned, mut largest) = (BTreeMap::new(), (0, String::new()));
+        let mut special_areas = |name: &str, thread: usize| {
             let mut areas = areas(thread)?;
-            size += areas.iter().map(|area| area.anonymous).sum::<u64>();
+            let private = areas.iter().map(|area| area.anonymous).sum::<u64>();
+            size += private;
+            if private > largest.0 {
+                largest = (private, name.to_owned());
+            }
             for area in &mut areas {
                 // Mapping the copy would discard the process's own pages, such as a library's data.
                 if let Sharing::Memory { inode, is_shared: false, .. } = area.sharing
                     && (area.anonymous > 0 || !files.contains_key(&inode))
                 {
                     area.sharing = Sharing::Private;
-                    pinned.insert(inode);
+                    pinned.insert(inode, name.to_owned());
                 }
             }
             areas.retain(|area| area.sharing != Sharing::Private || !area.fork_advice.is_empty());
@@ -70,21 +77,28 @@ impl Frozen {
             };
             match areas.iter().all(is_copied) {
                 true => Ok(areas),
-                false => Err(io::Error::other("a process has shared memory that cannot be copied")),
+                false => Err(io::Error::other(
+                    "it has shared memory that cannot be copied, in too many or too large maps",
+                )),
             }
         };
-        let own = special_areas(std::process::id() as usize)?;
+        let blame = |name: &str, error| io::Error::other(format!("{name}: {error}"));
+        let name = "the test's process";
+        let own = special_areas(name, std::process::id() as usize).map_err(|it| blame(name, it))?;
         if own.iter().any(|area| !area.fork_advice.is_empty()) {
             return Err(io::Error::other("the test's process keeps some memory from its forks"));
         }
-        let examine = |threads: Vec<Arc<Thread>>| {
-            let mut areas = special_areas(threads[0].id())?;
+        let mut examine = |name: &str, threads: Vec<Arc<Thread>>| {
+            let mut areas = special_areas(name, threads[0].id())?;
             areas.retain(|area| !(VDSO..=SHARED).contains(&area.addresses.start));
             let threads = threads.into_iter().map(|it| it.thread_pointer().map(|tp| (it, tp)));
             Ok(Process { threads: threads.collect::<io::Result<_>>()?, areas })
         };
-        let processes = processes.into_iter().map(examine).collect::<io::Result<_>>()?;
-        Ok(Self { processes, own, files, pinned, size })
+        let processes = processes
+            .into_iter()
+            .map(|(name, threads)| examine(&name, threads).map_err(|it| blame(&name, it)))
+            .collect::<io::Result<_>>()?;
+        Ok(Self { processes, own, files, pinned, size, largest })
     }
 
     /// Prepares the processes for [`thaw`](Self::thaw). They must not run afterwards.
@@ -205,7 +219,7 @@ impl Thread {
         };
         match read(GET_GS)? {
             0 => Ok(read(GET_FS)? as usize),
-            _ => Err(io::Error::other("a program uses the GS register")),
+            _ => Err(io::Error::other("it uses the GS register")),
         }
     }
 }

@@ -229,16 +229,18 @@ impl Thread {
     }
 
     /// Runs the thread until its next trap. `clocks` has the monotonic time and the wall time,
-    /// `read_time` is how long a read of one takes, and `core` is the result of `getcpu`.
+    /// `read_time` is how long a read of one takes, and the thread traps after `max_reads` of them.
+    /// `core` is the result of `getcpu`.
     pub(crate) fn resume(
         &self,
         context: &mut Context,
         clocks: [u64; 2],
-        read_time: u64,
+        (read_time, max_reads): (u64, u32),
         core: u32,
     ) -> SysResult<Trap> {
         let shared = self.family.shared();
         shared.read_time.store(read_time, Relaxed);
+        shared.max_reads.store(max_reads, Relaxed);
         shared.core.store(core, Relaxed);
         for (clock, reading) in clocks.into_iter().enumerate() {
             shared.clocks[clock].store(reading, Relaxed);

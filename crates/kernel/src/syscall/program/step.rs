@@ -65,12 +65,12 @@ impl Kernel {
         if self.scheduler.threads[thread].is_stopped {
             return Ok(true);
         }
+        let pace @ (read_time, max_reads) = self.vdso_pace(thread);
         let machine = &self.machines[self.scheduler.threads[thread].machine.0];
         let clocks = [machine.monotonic(self.now), machine.clock.wall(self.now)];
-        let read_time = self.programs.process(self.pid_of(thread)).read_time;
         let task = self.programs.task(thread);
         let core = self.scheduler.threads[thread].attributes.core();
-        let trap = task.real.resume(&mut task.registers.0, clocks, read_time, core)?;
+        let trap = task.real.resume(&mut task.registers.0, clocks, pace, core)?;
         let registers = task.registers;
         let [monotonic, wall] = trap.clock_reads.map(|reads| reads.min(u32::MAX.into()));
         if monotonic + wall > 0 {
@@ -93,11 +93,15 @@ impl Kernel {
             (libc::SIGSYS, _) | (_, ..=0) => {
                 return Err(Stop::Failure(format!("the host has sent signal {}", trap.signal)));
             }
-            _ => return self.handle_fault(thread, &trap).map(|()| true),
+            _ => return self.handle_fault(thread, &trap),
         }
         let (number, arguments) = (registers[Rax] as i64, registers.arguments());
         let is_free = is_linking || self.reads_mount_table(number, arguments[0] as i32);
         let preemptible = !is_free && self.begin_call(thread, number, arguments);
+        // After `max_reads`, the yield is the vDSO's own.
+        if number == libc::SYS_sched_yield && (1..max_reads.into()).contains(&(monotonic + wall)) {
+            self.hasten_call(thread);
+        }
         let progress = Progress::default();
         let call = Box::new(Pending { number, arguments, progress, preemptible, is_linking });
         let is_gated = self.stop_at_gate(thread, &call);
@@ -136,8 +140,9 @@ impl Kernel {
         Ok(false)
     }
 
-    /// Emulates `rdtsc` and `rdtscp`, and turns any other fault into a signal.
-    fn handle_fault(&mut self, thread: ThreadId, trap: &Trap) -> SysResult<()> {
+    /// Emulates `rdtsc` and `rdtscp`, and turns any other fault into a signal. Returns whether the
+    /// thread keeps the processor.
+    fn handle_fault(&mut self, thread: ThreadId, trap: &Trap) -> SysResult<bool> {
         let memory: &dyn Memory = &self.programs.memory(thread);
         let task = self.programs.task(thread);
         let (pid, instruction) = (task.pid, task.registers.address(Rip));
@@ -155,7 +160,8 @@ impl Kernel {
                 }
                 let source = trap.address.0 as u64;
                 return self
-                    .deliver_signal(thread, Info { signal, code, source, ..Info::default() });
+                    .deliver_signal(thread, Info { signal, code, source, ..Info::default() })
+                    .map(|()| true);
             }
         };
         // The dynamic linker reads the counter only for its statistics.
@@ -166,7 +172,7 @@ impl Kernel {
             registers[Rcx] = 0;
         }
         registers[Rip] += len;
-        Ok(())
+        Ok(LINKER.contains(&instruction.0) || !self.hasten_tsc(thread))
     }
 
     fn attempt_call(&mut self, thread: ThreadId, mut pending: Box<Pending>) -> SysResult<bool> {

@@ -1,0 +1,56 @@
+//! What simulations of real servers cost: snapshots and loops that read a clock.
+
+use super::Project;
+use crate::common::run;
+
+/// Returns a server that counts its requests in each of many shared maps. Its child has made
+/// further maps, which must not overlap those.
+fn with_maps(count: usize, len: usize) -> Project {
+    let answer = "'ok %d' % (f == 'read' and max(map(increment, maps)))";
+    let client = "for n in 1 2 3; do ask read; [ $value = $n ] || exit 1; done; checked";
+    let project = Project::of_server(answer, client, "");
+    let maps = format!(
+        "import mmap
+def increment(map): map[0] += 1; return map[0]
+maps = [mmap.mmap(-1, {len}) for _ in range({count})]
+if os.fork() == 0: increment(mmap.mmap(-1, 40)); os._exit(0)
+os.wait()
+maps += [mmap.mmap(-1, 40)]
+listener = "
+    );
+    project.edit("server.py", "listener = ", &maps);
+    project
+}
+
+#[test]
+fn snapshots_copy_hundreds_of_shared_maps() {
+    let project = with_maps(500, 40);
+    let ran = run(project.command("test --seeds 8").env("TRIBUNAL_SNAPSHOTS", "verify")).exits(0);
+    assert!(ran.out.contains("  verified ") && !ran.out.contains("warning"), "{}", ran.out);
+}
+
+#[test]
+fn the_warning_names_the_process_that_prevents_snapshots() {
+    let words = ["without snapshots", "/python3", " on db: ", "memory that cannot be copied"];
+    with_maps(40, 2 << 20).expect("test --seeds 8", 0, &words);
+}
+
+#[test]
+fn a_long_loop_on_a_clock_needs_few_reads_and_ends_on_time() {
+    const LOOPS: &str = "
+import os, time
+def reads(clock, nanos):
+    time.sleep(0.001)
+    cpu, start, count = time.process_time_ns(), clock(), 1
+    while clock() - start < nanos: count += 1
+    # CPU time leaves out the preemptions of the case.
+    assert time.process_time_ns() - cpu <= 1.01 * nanos + 1000
+    return count
+assert reads(time.monotonic_ns, 20_000) == 200
+assert reads(time.monotonic_ns, 10**7) < 60_000
+assert reads(time.process_time_ns, 10**7) < 2500
+assert reads(lambda: os.sched_yield() or time.time_ns(), 10**7) < 2500
+";
+    let project = Project::of_client("python3 -S loops.py && checked", "operations = 1");
+    project.with("loops.py", LOOPS).expect("test --seeds 1", 0, &[]);
+}
