@@ -1,6 +1,7 @@
 //! The interface between a subject under test and the code that drives it. A protocol, a service
 //! and a store implement it, so they share one test runner and one set of commands.
 
+pub use crate::case::runner::RERUN_EVERY;
 pub use crate::report::replay::{Checked, MAX_NEIGHBORS};
 
 use crate::any::{AnyScenario, Counterexample, Replay, Rerun};

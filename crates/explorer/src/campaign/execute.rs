@@ -16,6 +16,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+/// The most cases of a campaign that runs on one thread, if its engine has snapshots.
+const SHORT_CAMPAIGN: u64 = 10;
+
 /// Runs a campaign: searches a scenario for failures.
 pub fn explore<S: Scenario>(scenario: &S, budget: &Budget, progress: &Progress) -> Report {
     run(scenario, budget, progress)
@@ -54,8 +57,14 @@ pub(super) fn execute(
     // of the last block cannot overflow.
     let seeds = if sweep.is_some() { seeds.min(u64::MAX / 2) } else { seeds };
     let blocks = match engine {
-        // A thread that runs a whole batch needs only one snapshot for it.
-        Some(_) if runner.has_snapshots() => Blocks { size: BATCH_CASES, large_from: u64::MAX },
+        // Each thread needs its own snapshot of a batch, which a short campaign does not repay.
+        Some(_) if runner.has_snapshots() => {
+            let is_short = seeds <= SHORT_CAMPAIGN && shard.is_none();
+            Blocks {
+                size: if is_short { BATCH_CASES } else { BATCH_CASES / 2 },
+                large_from: u64::MAX,
+            }
+        }
         Some(_) => Blocks { size: 1, large_from: u64::MAX },
         None => Blocks { size: BLOCK, large_from: budget.effective_strategy().random_prefix() },
     };
@@ -70,7 +79,6 @@ pub(super) fn execute(
         progress,
         campaign,
         end: to,
-        total: budget.time.is_none().then_some(seeds),
         next: AtomicU64::new(first),
         last: AtomicU64::new(u64::MAX),
         deadline,
@@ -149,8 +157,6 @@ struct Workers<'a> {
     campaign: u64,
     /// The exclusive end of the case indices.
     end: u64,
-    /// The number of cases in all shards, unless a time limit may end the campaign sooner.
-    total: Option<u64>,
     next: AtomicU64,
     /// The index at which the campaign stopped. Later cases do not count.
     last: AtomicU64,
@@ -197,7 +203,7 @@ impl Workers<'_> {
             let is_trusting = self.budget.first
                 && self.budget.except.is_empty()
                 && self.runner.engine().is_some_and(|engine| engine.trusts_snapshots());
-            let replays = runs_twice(self.runner, index, self.total);
+            let replays = runs_twice(self.runner, index);
             return search.run(self.budget.only.unwrap_or(seed), replays, is_trusting);
         };
         let case = search.swept(sweep, index);
@@ -229,7 +235,7 @@ impl Workers<'_> {
                 text = Err(Broken::Nondeterminism { seed: case.seed, event });
             } else if text.is_ok()
                 && matches!(replay, Replay::Unconfirmed)
-                && (is_new || runs_twice(self.runner, index, self.total))
+                && (is_new || runs_twice(self.runner, index))
             {
                 match self.check_determinism(&case, &outcome) {
                     Ok(Some(again)) if is_sampled => outcome.samples = again.samples,

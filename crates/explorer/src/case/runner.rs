@@ -15,19 +15,18 @@ use world::parts::{Decisions, queue_log};
 use world::{Faults, Mutant, Outline};
 
 /// A campaign runs one in this many cases twice, to detect nondeterminism.
-pub(crate) const RERUN_EVERY: u64 = 20;
+pub const RERUN_EVERY: u64 = 20;
 
 /// Returns whether a campaign runs the case with this index twice. A few more than one in
 /// [`RERUN_EVERY`] do, because a short campaign would otherwise check only one or two.
 ///
-/// With snapshots, a second run starts all machines again. So those are the last cases, if the
-/// campaign has a known `end`, and a search that finds a failure is spared them.
-pub(crate) fn runs_twice(runner: Runner<'_>, index: u64, end: Option<u64>) -> bool {
-    let (index, first) = match (runner.has_snapshots(), runner.sees_syscalls()) {
-        (true, _) => (end.map_or(index, |end| end.saturating_sub(index + 1)), 2),
-        (false, true) => (index, 4),
-        (false, false) => (index, RERUN_EVERY),
-    };
+/// With snapshots, a second run starts all machines again. So only the last of each full group of
+/// cases does, which spares a short campaign and a search that soon finds a failure.
+pub(crate) fn runs_twice(runner: Runner<'_>, index: u64) -> bool {
+    if runner.has_snapshots() {
+        return index % RERUN_EVERY == RERUN_EVERY - 1;
+    }
+    let first = if runner.sees_syscalls() { 4 } else { RERUN_EVERY };
     index < first || index.is_multiple_of(RERUN_EVERY)
 }
 

@@ -11,7 +11,7 @@ use world::Seed;
 pub(crate) const POOL_CASES: u64 = 128;
 
 /// The number of consecutive cases that start the same way, on an engine with snapshots.
-pub(crate) const BATCH_CASES: u64 = 8;
+pub(crate) const BATCH_CASES: u64 = 16;
 
 const TAG: u64 = 0x5ced << 48;
 const TAG_MASK: u64 = 0xffff << 48;
@@ -41,7 +41,7 @@ pub(crate) fn batched_seed(campaign: u64, index: u64) -> Seed {
 /// Returns the number that the seeds of one batch have in common.
 #[doc(hidden)]
 pub fn batch_of(Seed(seed): Seed) -> u64 {
-    (seed & !TAG_MASK) / BATCH_CASES
+    (seed & !TAG_MASK) / BATCH_CASES * 2
 }
 
 /// Returns the key of the pool from which a scheduled case selects its operations, or `None` for

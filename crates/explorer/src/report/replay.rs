@@ -183,7 +183,8 @@ pub(crate) fn check(
         replayed = Replayed::Drifted(format!("{NONDETERMINISM}: two runs differ: {event}"));
         searches = false;
     }
-    let (tried, found) = search(runner, &repro, &run, if searches { limit } else { 0 });
+    let key = format!("{text}{}{}", context.to_text(), run.outcome.digest);
+    let (tried, found) = search(runner, &repro, &run, &key, if searches { limit } else { 0 });
     let (mut case, mut run, mut neighbor) = (repro.case, run, None);
     if let Some((change, similar, failed)) = found {
         notes.push(format!("  nearby   the case passes, but similar case {tried} fails: {change}"));
@@ -213,19 +214,33 @@ pub(crate) fn check(
 }
 
 /// Runs a case's neighbors until one has the saved failure. Returns their number, and that one with
-/// its change and its cold run.
+/// its change and its cold run. Those that have already passed under this `key` do not run again.
 fn search(
     runner: Runner<'_>,
     repro: &Repro<AnyCase>,
     run: &Traced,
+    key: &str,
     limit: usize,
 ) -> (usize, Option<(String, AnyCase, Traced)>) {
     let fails = |outcome: &Outcome| outcome.verdict.anomaly().is_some_and(|it| repro.matches(it));
     let (scenario, mut tried) = (runner.scenario(), 0);
     let neighbors = if limit > 0 { scenario.neighbors(&repro.case, run) } else { Vec::new() };
+    let engine = runner.engine().filter(|_| !neighbors.is_empty());
+    let mut passed = engine.as_ref().map_or(0, |engine| engine.passed_neighbors(key));
     for (change, case) in neighbors.into_iter().filter(|it| scenario.can_run(&it.1)).take(limit) {
         tried += 1;
-        if fails(&runner.for_shrinking().judge(&case)) {
+        if tried <= passed {
+            continue;
+        }
+        let outcome = runner.for_shrinking().judge(&case);
+        let is_decided = !matches!(outcome.verdict, Verdict::Unknown(_));
+        if let Some(engine) =
+            engine.as_ref().filter(|_| is_decided && !fails(&outcome) && tried == passed + 1)
+        {
+            passed = tried;
+            engine.keep_passed_neighbors(key, passed);
+        }
+        if fails(&outcome) {
             let run = runner.with_logs().trace(&case);
             if fails(&run.outcome) {
                 return (tried, Some((change, case, run)));

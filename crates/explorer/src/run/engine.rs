@@ -242,6 +242,17 @@ pub trait Engine: Debug + Send + Sync {
         self.judge_scenario(scenario, case, false).0
     }
 
+    /// Returns how many neighbors of a saved case an earlier command has seen pass. `key` describes
+    /// the case and all its inputs.
+    #[doc(hidden)]
+    fn passed_neighbors(&self, _key: &str) -> usize {
+        0
+    }
+
+    /// Remembers that number for later commands.
+    #[doc(hidden)]
+    fn keep_passed_neighbors(&self, _key: &str, _count: usize) {}
+
     /// Finds out whether snapshots are why a case has had two different outcomes. If so, the engine
     /// stops using them, and returns `true`.
     #[doc(hidden)]
