@@ -57,10 +57,13 @@ pub mod data {
 
 pub use connections::keep_connection;
 pub use container::{Container, Mount};
-pub use engine::{Limits, Service, answer, campaign, run_in_process};
+pub use engine::{
+    Limits, Service, answer, build_id, campaign, campaign_from, prepare, run_in_process,
+};
 pub use execution::exit;
 pub use kinds::{ALL_KINDS, KINDS, NAME, NAME_FAULTS, NOT_EXERCISED, kinds};
 pub use options::{ClientKind, Options, configure};
+pub use protocol::Prepared;
 pub use script::Script;
 pub use sequence::sequence;
 pub use subject::Trials;

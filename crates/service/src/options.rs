@@ -78,6 +78,9 @@ pub struct Options {
     /// Whether the first run goes on while it makes progress, and the cases' deadline follows it.
     #[doc(hidden)]
     pub adapts_deadline: bool,
+    /// Whether the run ends once a system's disks are prepared.
+    #[doc(hidden)]
+    pub only_prepares: bool,
     /// Whether a system's machines only run, without clients or a script.
     #[doc(hidden)]
     pub has_no_workload: bool,

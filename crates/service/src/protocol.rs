@@ -2,12 +2,14 @@
 
 use crate::evidence::Evidence;
 use crate::evidence::recovery::{Controls, Observed};
+use crate::scenario::FirstRun;
 use crate::scenario::anchors::Insight;
 use crate::scenario::event::Payloads;
 use explorer::engine::{Brief, Disk, Scheduled};
 use explorer::{Outcome, Record};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
 use world::Faults;
@@ -133,8 +135,29 @@ pub(super) enum Opening {
     /// Cases will follow. The prepared disks with these names, if any, are in this file. The
     /// container images have these ids.
     Serve(Option<(Vec<String>, PathBuf)>, Vec<(ImageName, String)>),
-    /// Asks only for the prepared disks and the ids of the images.
-    Prepare,
+    /// Asks only for the [`Prepared`] disks of the test with this name.
+    Prepare {
+        name: String,
+        images: Vec<(ImageName, String)>,
+        deadline: Option<Duration>,
+        strace: Option<String>,
+    },
+}
+
+/// The results of preparing a test's disks.
+#[derive(Serialize, Deserialize)]
+pub struct Prepared {
+    /// The names of the disks.
+    pub(crate) names: Vec<String>,
+    pub(crate) images: Vec<(ImageName, String)>,
+    pub(crate) run: FirstRun,
+}
+
+impl Prepared {
+    /// Returns what the steps have read on the host, unless one of their checks has failed.
+    pub fn host_reads(&self) -> Option<&[(OsString, u8)]> {
+        self.run.failures.is_empty().then_some(&self.run.host_reads)
+    }
 }
 
 /// A case to run.

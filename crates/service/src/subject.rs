@@ -6,7 +6,9 @@ use crate::execution::mask_signature;
 use crate::report;
 use crate::scenario::{SHARED_KINDS, Service};
 use explorer::page::Inside;
-use explorer::subject::{Cases, Checked, Error, Export, OnEngine, SavedCase, Subject, Summary};
+use explorer::subject::{
+    Cases, Checked, Error, Export, OnEngine, RERUN_EVERY, SavedCase, Subject, Summary,
+};
 use explorer::{
     Broken, Budget, CaseOptions, Counterexample, Drafts, Effort, Expected, Finding, Progress,
     Replay, Replayed, Report, Rerun, Scenario as _, SeedToken, Shard, Share, Why,
@@ -206,6 +208,11 @@ impl Subject for Trials<'_> {
         lines.push(campaign.tried());
         if report.findings.is_empty() {
             lines.extend(campaign.checked());
+            if self.service.shares_starts() && report.cases < RERUN_EVERY {
+                lines.push(format!(
+                    "  note     determinism was not checked: that takes {RERUN_EVERY} cases"
+                ));
+            }
         }
         lines.extend(campaign.coverage());
         lines.extend(campaign.options.notes.iter().map(|note| format!("  note     {note}")));

@@ -33,6 +33,11 @@ type Size = Count<{ MAX_NODES as u16 }>;
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct File {
+    #[serde(skip)]
+    pub(crate) text: String,
+    /// Whether the first start of the whole system and the workload's setup run only once.
+    #[serde(default)]
+    pub(crate) prepare: bool,
     pub(crate) seeds: Option<NonZero<u64>>,
     #[serde(default, deserialize_with = "faults")]
     pub(crate) faults: Option<Faults>,
@@ -382,6 +387,12 @@ impl File {
     pub(crate) fn unlisted_faults(&self) -> Option<Faults> {
         let usual = self.default_faults();
         (self.all_faults().without(REPEATS) != usual.without(REPEATS)).then_some(usual)
+    }
+
+    pub(crate) fn has_name_server(&self) -> bool {
+        self.name_server
+            || self.compose.is_some()
+            || !self.all_faults().only(service::NAME_FAULTS).is_empty()
     }
 
     fn duplicates(&self) -> bool {

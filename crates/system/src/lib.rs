@@ -8,6 +8,7 @@
 //! - `containers`: the images of the machines and of the workload
 //! - `shell`: commands and their environment
 //! - `machines`: setup, start and readiness
+//! - `prepared`: the disks that are kept between commands
 //! - `reach`: what the listed faults cannot hit
 //! - `secrets`: the values to mask
 //! - `workload`: client programs
@@ -26,6 +27,7 @@ mod history;
 mod json;
 mod machines;
 mod maelstrom;
+mod prepared;
 mod reach;
 mod secrets;
 mod shell;

@@ -120,12 +120,18 @@ impl<'a> Machines<'a> {
             member.limit_faults(file, driver);
         }
         let all = Self { file, driver, assertions, members };
+        if all.is_prepared() {
+            driver.restore_system().await;
+        }
         // No machine runs yet, because cases would lack whatever a setup did to it.
-        let mut unprepared: Vec<_> = all.members.iter().collect();
+        let mut unprepared: Vec<_> = all.members.iter().filter(|_| !all.is_prepared()).collect();
         while let Some(next) =
             unprepared.iter().position(|it| !unprepared.iter().any(|other| it.needs(other)))
         {
             all.prepare(unprepared.remove(next)).await;
+        }
+        if driver.only_prepares() && !file.prepare {
+            driver.end_preparation().await
         }
         assertions.forget_setups();
         join_all(all.members.iter().map(async |member| {
@@ -135,6 +141,19 @@ impl<'a> Machines<'a> {
         .await;
         all.flush();
         all
+    }
+
+    /// Returns whether the run continues a system that has been started and set up before.
+    pub(crate) fn is_prepared(&self) -> bool {
+        self.file.prepare && !self.driver.only_prepares()
+    }
+
+    /// Stops each machine before those that it needs, and ends the preparation of the whole system.
+    pub(crate) async fn keep<T>(&self) -> T {
+        let mut order: Vec<_> = self.members.iter().collect();
+        order.sort_by_key(|member| std::cmp::Reverse(member.started.get()));
+        self.driver.keep_system(&Vec::from_iter(order.iter().map(|member| member.id))).await;
+        self.driver.end_preparation().await
     }
 
     /// Syncs the containers' disks. Entrypoints rely on the writeback that follows within seconds.
@@ -201,7 +220,9 @@ impl<'a> Machines<'a> {
     async fn run(&self, member: &Member<'_>) {
         let Member { group, machine, .. } = member;
         self.await_dependencies(member).await;
-        if group.is_job() {
+        if group.is_job() && self.is_prepared() {
+            return member.ready.set(1);
+        } else if group.is_job() {
             return self.run_job(member).await;
         }
         match &group.restart {
@@ -312,6 +333,7 @@ impl Member<'_> {
     fn limit_faults(&self, file: &File, driver: &Driver) {
         let usual = file.unlisted_faults().unwrap_or(service::ALL_KINDS);
         let kinds = match self.group.faults {
+            _ if self.group.is_job() && file.prepare => Faults::NONE,
             Some(own) => own,
             None if self.group.is_job() => Faults::NONE,
             None if !self.commands.is_empty() => usual.only(NETWORK),

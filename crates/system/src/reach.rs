@@ -19,7 +19,11 @@ const DISK: Faults = Faults::of(&[
 /// Returns a line for each gap. `listed` are the kinds of the whole test.
 pub(crate) fn gaps(file: &File, service: &Service, listed: Faults) -> Vec<String> {
     let listed = listed.without(SHARED_KINDS.with(ServiceKind::Upgrade));
-    let machines = file.machines.iter().map(|(name, group)| (name.get_ref(), group));
+    let machines = file
+        .machines
+        .iter()
+        .filter(|it| !(file.prepare && it.1.is_job()))
+        .map(|(name, group)| (name.get_ref(), group));
     let mut gaps: Vec<_> =
         machines.filter_map(|(name, it)| of_machine(name, it, listed, service)).collect();
     let disk = service.faults.only(DISK);
@@ -39,6 +43,9 @@ pub(crate) fn gaps(file: &File, service: &Service, listed: Faults) -> Vec<String
             path.display()
         )
     }));
+    let prepared = "the first starts, the jobs and the workload's setup get no faults, because \
+                    they are prepared: remove `prepare = true` from the top of the file";
+    gaps.extend(file.prepare.then(|| prepared.to_owned()));
     gaps
 }
 

@@ -3,12 +3,12 @@
 use crate::assertions::{self, Assertions};
 use crate::compose::Condition;
 use crate::file::{Expected, File};
-use crate::{containers, maelstrom, reach, secrets, shell, validate, workload};
+use crate::{containers, maelstrom, prepared, reach, secrets, shell, validate, workload};
 use explorer::subject::{Error, Subject, ticking};
 use explorer::{Budget, CaseOptions, Verdict, signature};
 use runner::Settings;
 use service::driver::{Driver, Fact, mask_signature, masked, set_project_root};
-use service::{ClientKind, Limits, NAME_FAULTS, Options, Trial, Trials};
+use service::{ClientKind, Limits, Options, Trial, Trials};
 use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
@@ -68,9 +68,7 @@ fn options(file: &File) -> Options {
     (options.date, options.adapts_deadline) = (file.date, file.deadline_s.is_none());
     let mut conditions = file.machines.values().flat_map(|group| group.managed.conditions.values());
     options.has_plain_dependency = conditions.any(|it| *it == Condition::Started);
-    options.name_server = file.name_server
-        || file.compose.is_some()
-        || !file.all_faults().only(NAME_FAULTS).is_empty();
+    options.name_server = file.has_name_server();
     options.client_kind =
         file.workload.as_ref().map_or(ClientKind::Maelstrom, |it| ClientKind::Programs {
             operations: it.operations(file),
@@ -172,10 +170,28 @@ impl runner::Test for Test {
         let unlisted_faults = file.unlisted_faults().filter(|_| chosen.is_none());
         let limits =
             Limits { deadline, loud, strace: runner::overrides::strace(), unlisted_faults };
+        let progress = |tick| {
+            runner::print(&format!(
+                "{}: preparing, {} s so far",
+                self.name,
+                tick * PROGRESS_INTERVAL.as_secs()
+            ))
+        };
+        let prepared =
+            ticking(PROGRESS_INTERVAL, progress, || prepared::obtain(&self.name, file, &limits));
+        let prepared =
+            prepared.map_err(|why| Error::NotStarted(format!("{}: {why}", self.name)))?;
         let declared = ticking(
             PROGRESS_INTERVAL,
             |tick| show_start(&self.name, file, tick),
-            || service::campaign(&self.name, &|trial| Box::pin(body(file, trial)), limits),
+            || {
+                service::campaign_from(
+                    &self.name,
+                    &|trial| Box::pin(body(file, trial)),
+                    limits,
+                    prepared,
+                )
+            },
         );
         let (mut service, engine) = declared?;
         service.calls = match &file.workload {
@@ -201,6 +217,7 @@ impl runner::Test for Test {
 
     fn debug(&self, path: &Path) -> Result<Verdict, String> {
         let file = self.file.as_ref().map_err(Error::to_string)?;
+        containers::load(file)?;
         service::run_in_process(&self.name, &|trial| Box::pin(body(file, trial)), path)
     }
 

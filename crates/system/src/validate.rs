@@ -61,7 +61,8 @@ fn parse(
         let message = error.message().trim_end().replacen(" field `", " key `", 1);
         Mistake(error.span().map(|span| span.start), message)
     });
-    let checked = parsed.and_then(|mut file| {
+    let checked = parsed.and_then(|mut file: File| {
+        file.text = text.to_owned();
         pass_variables(&mut file)?;
         compose(&mut file)?;
         containers::describe(&mut file)?;
@@ -193,6 +194,9 @@ fn check(file: &File) -> Result<(), Mistake> {
     file.supports(file.default_faults().and(file.all_faults().only(Faults::SERVICE)))
         .map_err(|why| Mistake(None, why))?;
     match (&file.workload, &file.maelstrom, file.machines.is_empty()) {
+        (None, Some(it), true) if file.prepare => {
+            mistake(&it.workload, "Maelstrom's nodes have nothing to `prepare`")
+        }
         (None, Some(maelstrom), true) => check_maelstrom(maelstrom),
         (_, Some(maelstrom), _) => {
             mistake(&maelstrom.workload, "[maelstrom] replaces [machines] and [workload]")

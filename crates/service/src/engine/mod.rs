@@ -1,10 +1,12 @@
 //! The engine for services. It generates cases from what the test's body declares, and runs each in
 //! a new process, forked from a fork server that runs the same test binary.
 
+mod prepare;
 mod processes;
 mod recovery;
 mod server;
 
+pub use prepare::prepare;
 pub use server::answer;
 
 use crate::evidence::Evidence;
@@ -12,13 +14,13 @@ use crate::execution;
 use crate::job::{CUT_SHORT, Job, REPORT_TIME};
 use crate::kinds::{AIMED_KINDS, ALL_KINDS, NAME};
 use crate::options::{self, Options};
-use crate::protocol::{Attempt, Course, Detail, Opening, Ran, Request, Shown};
+use crate::protocol::{Attempt, Course, Detail, Opening, Prepared, Ran, Request, Shown};
 use crate::scenario::anchors;
 use crate::scenario::config::Settings;
 use crate::scenario::event::RunData;
 use crate::scenario::faults::are_alone;
 use crate::scenario::timing::races_idle_timers;
-use crate::scenario::{AnyService, ServiceCase};
+use crate::scenario::{AnyService, FirstRun, ServiceCase};
 use crate::trial::{Body, Trial};
 use checkers::Verdict;
 use explorer::engine::{Brief, Counted, Disk, Judged, Purpose, Scheduled, Traced};
@@ -29,7 +31,7 @@ use std::any::Any;
 use std::collections::BTreeMap;
 use std::hash::{Hash as _, Hasher as _};
 use std::io::Read as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -41,10 +43,10 @@ use world::{Digest, Faults, Place};
 
 pub use crate::scenario::Service;
 
-/// How long a debugger's process waits for the disks to be prepared.
-const SETUP_TIME: Duration = Duration::from_secs(3600);
 /// A case may take this many times as long as the first run, because its machines start again.
 const FIRST_RUNS_PER_CASE: u64 = 8;
+/// Where a system notes how many similar cases have passed.
+const NEIGHBORS: &str = "target/tribunal/nearby";
 /// The dynamic linker's index, which changes whenever any library is installed.
 const LINKER_CACHE: &str = "/etc/ld.so.cache";
 
@@ -58,7 +60,7 @@ const MAX_DECISIONS: u32 = 1000;
 pub struct Limits {
     /// The wall-clock time limit. Most cases take a few milliseconds.
     pub deadline: Duration,
-    /// Whether to show the nodes' output.
+    /// Whether the command runs one seed, and shows the nodes' output.
     pub loud: bool,
     /// The machine whose programs' system calls are printed: in the run that collects the body's
     /// declarations, and in the first case.
@@ -74,16 +76,37 @@ pub struct Limits {
 pub fn campaign(
     name: &str,
     body: Body<'_>,
-    mut limits: Limits,
+    limits: Limits,
 ) -> Result<(Service, Arc<dyn Engine>), Error> {
+    campaign_from(name, body, limits, None)
+}
+
+/// Like [`campaign`], with the result of [`prepare()`].
+///
+/// # Errors
+/// As for [`campaign`].
+pub fn campaign_from(
+    name: &str,
+    body: Body<'_>,
+    mut limits: Limits,
+    prepared: Option<(Prepared, Vec<u8>)>,
+) -> Result<(Service, Arc<dyn Engine>), Error> {
+    let (mut options, mut earlier) = (options::current(), FirstRun::default());
+    if let Some((Prepared { names, run, .. }, disks)) = prepared {
+        execution::import_disks(names, &disks);
+        (options.date, earlier) = (run.date.or(options.date), run);
+    }
     // A released command line changes the directory later.
     let test = TestProgram { package: std::env::current_dir().ok(), ..TestProgram::own(name) };
     let mode = Mode::from_env().map_err(Error::Unsupported)?;
     execution::hide_outputs(outputs());
     #[expect(clippy::disallowed_methods, reason = "deadlines are in real time")]
     let began = std::time::Instant::now();
-    let mut service = declare(name, body, options::current(), &limits)
+    let mut service = declare(name, body, options, &limits)
         .map_err(|why| Error::NotStarted(format!("{name}: {why}")))?;
+    service.first_run.failures.splice(..0, earlier.failures);
+    service.first_run.facts.extend(earlier.facts);
+    service.first_run.marks.extend(earlier.marks);
     if service.options.adapts_deadline {
         limits.deadline = limits
             .deadline
@@ -116,12 +139,18 @@ fn source_of(Service { name, options, .. }: &Service) -> Option<(String, u64)> {
         digest.write(&std::fs::read(name).ok()?);
         return Some((name.clone(), digest.value()));
     }
+    Some(("the test's binary".to_owned(), build_id()?))
+}
+
+/// Returns a fingerprint of this program.
+pub fn build_id() -> Option<u64> {
+    let mut digest = Digest::default();
     // Reading all of a binary would take longer than shrinking. Its first page has its build id.
     let mut binary = std::fs::File::open(std::env::current_exe().ok()?).ok()?;
     let mut start = [0; 4096];
     binary.read_exact(&mut start).ok()?;
     (binary.metadata().ok()?.len(), start).hash(&mut digest);
-    Some(("the test's binary".to_owned(), digest.value()))
+    Some(digest.value())
 }
 
 fn declare(
@@ -158,13 +187,7 @@ pub fn run_in_process(name: &str, body: Body<'_>, path: &Path) -> Result<Verdict
     let saved = saved.map_err(|error| error.to_string())?;
     // Statics such as tokio's would carry over from one run to the next, so another process
     // prepares the disks.
-    let prepare = || {
-        let mut helper = TestProgram::own(name).start(Role::ForkServer, |_| {})?;
-        helper.send(&Opening::Prepare, &[])?;
-        helper.receive::<Result<_, String>>(SETUP_TIME)
-    };
-    let (prepared, disks) = prepare().map_err(|exit| format!("the setup's process {exit}"))?;
-    let (names, images) = prepared?;
+    let (Prepared { names, images, .. }, disks) = prepare(name, None)?;
     execution::import_disks(names, &disks);
     execution::import_images(images)?;
     execution::hide_outputs(outputs());
@@ -228,7 +251,15 @@ impl Engine for Processes {
         }
         let (idle, unlisted) = (self.idle_limit, self.limits.unlisted_faults);
         let run = |steps| self.run_drawn(case, Course::Scheduled(bounds, steps, idle, unlisted));
-        let mut whole = run(u32::MAX);
+        let mut whole = if self.limits.loud && self.shares_starts {
+            // If it passes, this run also tells its story, so that the machines start only once.
+            let course = Course::Scheduled(bounds, u32::MAX, idle, unlisted);
+            let ran = self.run(self.request(case, course, Detail::Sources));
+            self.memory().shown = ran.outcome.verdict.holds().then(|| ran.clone());
+            ran
+        } else {
+            run(u32::MAX)
+        };
         if let Some(scheduled) = whole.scheduled.take() {
             return Some((scheduled, whole.into_judged()));
         }
@@ -274,9 +305,24 @@ impl Engine for Processes {
         self.audit(case)
     }
 
+    fn passed_neighbors(&self, key: &str) -> usize {
+        self.neighbors_file(key)
+            .and_then(|it| std::fs::read_to_string(it).ok()?.parse().ok())
+            .unwrap_or(0)
+    }
+
+    fn keep_passed_neighbors(&self, key: &str, count: usize) {
+        if let Some(file) = self.neighbors_file(key) {
+            // Without the file, they only run again.
+            _ = std::fs::create_dir_all(NEIGHBORS)
+                .and_then(|()| std::fs::write(file, count.to_string()));
+        }
+    }
+
     fn judge_for_search(&self, _: &dyn AnyScenario, case: &str, is_cold: bool) -> Judged {
+        let shown = self.memory().shown.take();
         match is_cold {
-            true => self.run_cold(case, Detail::Outcome).into_judged(),
+            true => shown.unwrap_or_else(|| self.run_cold(case, Detail::Outcome)).into_judged(),
             false => self.run_drawn(case, Course::Planned).into_judged(),
         }
     }
@@ -319,7 +365,7 @@ impl Engine for Processes {
             Purpose::Comparing => self.run_cold(case, Detail::Sources),
         };
         let is_story = matches!(purpose, Purpose::Story | Purpose::StoryWithLogs);
-        let unchecked = is_story.then(|| self.why_vacuous(case, &ran));
+        let unchecked = (is_story && !self.limits.loud).then(|| self.why_vacuous(case, &ran));
         let mut run = Traced { unchecked: unchecked.flatten(), ..ran.into_traced() };
         if is_story && let Ok(case) = toml::from_str(case) {
             run.drift.splice(..0, anchors::lost_anchors(&case, &run));
@@ -364,8 +410,16 @@ impl Engine for Processes {
 }
 
 impl Processes {
+    fn neighbors_file(&self, key: &str) -> Option<PathBuf> {
+        let name = format!("{:016x}", node::mix(build_id()?, processes::hash(key)));
+        self.options.client_kind.is_system().then(|| Path::new(NEIGHBORS).join(name))
+    }
+
     fn story(&self, case: &str) -> Ran {
-        self.recorded(case, Detail::Sources, || self.run_cold(case, Detail::Sources))
+        let (shown, run) = (self.memory().shown.take(), || self.run_cold(case, Detail::Sources));
+        let ran = shown.unwrap_or_else(|| self.recorded(case, Detail::Sources, run));
+        self.memory().shown = self.limits.loud.then(|| ran.clone());
+        ran
     }
 
     /// Captures the logs in a second run. Capturing hides events from the service's own subscriber,

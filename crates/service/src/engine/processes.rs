@@ -93,6 +93,8 @@ pub(super) struct Memory {
     inputs: Option<(u64, BTreeMap<String, String>)>,
     /// The latest variant that has failed. The next ones will probably be similar.
     failing: Option<ServiceCase>,
+    /// The run of the only case of a command that shows one.
+    pub(super) shown: Option<Ran>,
     /// The runs without faults.
     pub(super) controls: BTreeMap<u64, Ran>,
 }
@@ -312,8 +314,7 @@ impl Processes {
         request.shown.strace = self.limits.strace.clone().filter(|_| is_first);
         let is_planned = request.course == Course::Planned;
         // A run that captures logs is a rerun, so its output has already been shown.
-        let is_loud =
-            request.shown.echo && !request.logs && is_planned || request.shown.strace.is_some();
+        let is_loud = request.shown.echo && !request.logs || request.shown.strace.is_some();
         request.snapshots.take_if(|_| request.shown.strace.is_some());
         let ran = request.snapshots.and_then(|_| self.run_warm(&request)).unwrap_or_else(|| {
             request.snapshots = None;

@@ -2,9 +2,8 @@
 
 use crate::execution;
 use crate::job::Server;
-use crate::kinds::NAME;
-use crate::options;
-use crate::protocol::{Opening, Reply, Request};
+use crate::options::{self, Options};
+use crate::protocol::{Opening, Prepared, Reply, Request};
 use crate::trial::{Body, Trial};
 use std::io;
 use worker::Exit;
@@ -24,12 +23,17 @@ pub fn answer(body: Body<'_>) -> io::Result<()> {
             execution::map_disks(disks)?;
             execution::import_images(images).map_err(io::Error::other)?;
         }
-        Some((Opening::Prepare, _)) => {
-            let declared = execution::declare(NAME, body, server.options, None, None);
-            let (names, disks) = execution::export_disks();
+        Some((Opening::Prepare { name, images, deadline, strace }, _)) => {
+            execution::import_images(images).map_err(io::Error::other)?;
+            let options = Options {
+                only_prepares: server.options.client_kind.is_program(),
+                ..server.options
+            };
+            let declared = execution::declare(&name, body, options, deadline, strace.as_deref());
+            let ((names, disks), images) = (execution::export_disks(), execution::export_images());
             return server
                 .host
-                .send(&declared.map(|_| (names, execution::export_images())), &disks);
+                .send(&declared.map(|it| Prepared { names, images, run: it.first_run }), &disks);
         }
     }
     // The host waits for this. Otherwise this process could buffer a request meant for a child.

@@ -8,7 +8,7 @@ pub use crate::evidence::Fact;
 pub use crate::evidence::judge::{Actor, Event, Parts, Role};
 pub use crate::evidence::recovery::{Asked, LIMIT, Response, WELL};
 pub use crate::kinds::LATENCY;
-pub use kernel::{DEFAULT_PATH, check_error_name, set_project_root};
+pub use kernel::{DEFAULT_PATH, check_error_name, host_fingerprint, set_project_root};
 
 use super::containers::Contained;
 use super::state::SharedRun;
@@ -136,7 +136,7 @@ fn workload() -> Workload {
 }
 
 /// Returns that workload with the calls of this many clients.
-fn generated(clients: u16) -> Workload {
+pub(super) fn generated(clients: u16) -> Workload {
     workload().generating(clients, || sequence(|_| Just("another operation".to_owned())))
 }
 

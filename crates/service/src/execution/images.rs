@@ -14,7 +14,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 /// An image's files and settings, for one user.
 pub struct Image {
     /// A hash of its layers and settings.
-    id: String,
+    pub id: String,
     registry_digest: Option<String>,
     pub(super) files: &'static [ImageNode],
     pub(super) user: Ownership,

@@ -19,7 +19,7 @@
 //! - `jobs`: commands that run to their end
 //! - `driver`, `supervision`: the controls for a trial from a `tribunal.toml`
 //! - `recovery`: watches a system and asks it again after the heal
-//! - `setup`: disks that are prepared once for all cases
+//! - `setup`, `preparation`: disks that are prepared once for all cases
 //! - `start_logs`: explains a first run that has failed
 //! - `readiness`: waits for a port, a command or a line of output
 //! - `scheduler`: chooses the calls and faults of a scheduled case while it runs
@@ -57,6 +57,7 @@ mod logs;
 mod machine;
 mod panics;
 mod preemptions;
+mod preparation;
 mod probes;
 mod programs;
 mod proxy;

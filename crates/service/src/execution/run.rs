@@ -48,7 +48,7 @@ pub(crate) fn declare(
             run.get().and_then(SharedRun::try_state).filter(|_| options.client_kind.is_system());
         SECRETS.masked(why + &state.map(|state| state.explain_start(name)).unwrap_or_default())
     })?;
-    let FirstRun { failures, facts, marks } = &mut service.first_run;
+    let FirstRun { failures, facts, marks, .. } = &mut service.first_run;
     failures.iter_mut().for_each(|failure| SECRETS.mask_anomaly(failure));
     marks.iter_mut().for_each(|mark| SECRETS.mask(mark));
     SECRETS.mask_facts(facts);
@@ -75,6 +75,7 @@ fn first_run(
         unsimulated,
         snapshots: true,
         date: options.date,
+        logs_host_reads: options.only_prepares,
         extends_deadline: options.adapts_deadline,
         ..Config::default()
     };
@@ -114,7 +115,14 @@ fn first_run(
     failures.extend(state.wrong.iter().chain([&verdict]).filter_map(Verdict::anomaly).cloned());
     let facts = state.collector.facts.clone();
     let runs_programs = facts.contains(&Fact::Program);
-    let first_run = FirstRun { failures, facts, marks: state.marks.keys().cloned().collect() };
+    let (host_reads, date) = (std::mem::take(&mut state.setups.host_reads), state.setups.date);
+    let first_run = FirstRun {
+        host_reads,
+        date,
+        failures,
+        facts,
+        marks: state.marks.keys().cloned().collect(),
+    };
     setup::keep(&mut state);
     let groups = std::mem::take(&mut state.groups);
     let last_call = Duration::from_millis(

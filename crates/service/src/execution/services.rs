@@ -115,7 +115,7 @@ impl State {
             (Some(true), ..) => machine.grace.or(Some(STOP_GRACE)),
             (Some(false), ..) => None,
             (None, Some(case), Origin::Fault(id))
-                if mixes && mix(case.seed.0, id.into()) % 3 > 0 =>
+                if mixes && !mix(case.seed.0, id.into()).is_multiple_of(3) =>
             {
                 None
             }

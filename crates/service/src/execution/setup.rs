@@ -19,7 +19,7 @@ use std::process::Command;
 use std::sync::OnceLock;
 
 /// The images of this process's trial, by the names of their steps.
-static PREPARED: OnceLock<BTreeMap<String, Image>> = OnceLock::new();
+pub(super) static PREPARED: OnceLock<BTreeMap<String, Image>> = OnceLock::new();
 
 /// Why a case cannot run if it has no image for a step.
 const UNPREPARED: &str =
@@ -31,6 +31,9 @@ pub(super) struct Setups {
     pub(super) images: BTreeMap<String, Image>,
     /// The time during which a setup command ran. Cases do not spend it.
     pub(super) time: u64,
+    /// See [`FirstRun`](crate::scenario::FirstRun).
+    pub(super) host_reads: Vec<(std::ffi::OsString, u8)>,
+    pub(super) date: Option<u64>,
     /// When the latest such command ended.
     until: u64,
     /// The state of the volumes that each running step must not change.

@@ -112,7 +112,12 @@ pub struct Service {
 }
 
 /// The results of the run that precedes all cases. Only it runs the machines' setup commands.
+#[derive(Default, serde::Serialize, serde::Deserialize)]
 pub(crate) struct FirstRun {
+    /// If it only prepares disks: what it has read on the host, each with the kind of access.
+    pub(crate) host_reads: Vec<(std::ffi::OsString, u8)>,
+    /// If it has prepared the whole system: when it has ended, so that later runs go on from there.
+    pub(crate) date: Option<u64>,
     pub(crate) failures: Vec<Anomaly>,
     pub(crate) facts: BTreeSet<Fact>,
     pub(crate) marks: Vec<String>,

@@ -40,11 +40,7 @@ pub fn draft(path: &Path) -> Result<Draft, Error> {
         names => names.into(),
     };
     // A certificate from today is not valid at the start of today.
-    #[expect(
-        clippy::disallowed_methods,
-        clippy::disallowed_types,
-        reason = "no case depends on the real date"
-    )]
+    #[expect(clippy::disallowed_types, reason = "no case depends on the real date")]
     let tomorrow = std::time::SystemTime::now() + std::time::Duration::from_secs(24 * 60 * 60);
     let tomorrow = humantime_serde::re::humantime::format_rfc3339(tomorrow).to_string();
     let mut text = format!(

@@ -17,7 +17,7 @@ use std::path::PathBuf;
 use toml::Spanned;
 
 /// What a service waits for before it starts.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Condition {
     Started,
     Healthy,
@@ -25,7 +25,7 @@ pub(crate) enum Condition {
 }
 
 /// The settings of a service for which a machine's table has no key.
-#[derive(Default)]
+#[derive(Default, Debug)]
 pub(crate) struct Managed {
     pub(crate) rules: Rules,
     /// The entries of `after` that stem from `depends_on`.
@@ -35,6 +35,7 @@ pub(crate) struct Managed {
     /// The further names of each replica.
     pub(crate) names: Vec<Vec<String>>,
     pub(crate) has_fixed_address: bool,
+    pub(crate) shares_volume: bool,
     /// The sources of the volumes that it may write.
     pub(crate) volumes: BTreeSet<String>,
 }
@@ -136,6 +137,8 @@ pub(crate) fn apply(file: &mut File) -> Result<(), Mistake> {
     for (name, service) in &services {
         let group = file.machines.get_mut(name.as_str()).expect("it has been added");
         let is_server = |source: &str| writers.get(source).is_some_and(|it| *it == [name]);
+        group.managed.shares_volume =
+            service.volumes.iter().any(|it| is_shared(&it.source) && !it.source.starts_with('/'));
         group.container = Some(container(service, is_shared, is_server));
     }
     if let Some((workload, client)) = file.workload.as_mut().zip(client.as_ref()) {

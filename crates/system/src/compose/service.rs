@@ -369,7 +369,9 @@ impl Reader<'_> {
             "bind" if host.exists() => (Mount::bind(&host, target), host.display().to_string()),
             // Docker creates a missing directory.
             "bind" => {
-                self.service.ignored.insert(format!("the missing source of {target}"));
+                self.service
+                    .ignored
+                    .extend((!is_implied).then(|| format!("the missing source of {target}")));
                 (Mount::volume(target), host.display().to_string())
             }
             "tmpfs" => {

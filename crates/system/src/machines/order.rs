@@ -109,7 +109,7 @@ impl Machines<'_> {
             |it: &&Member<'_>| !it.group.managed.volumes.is_disjoint(&member.group.managed.volumes);
         let mut jobs: Vec<_> =
             self.members.iter().filter(|it| it.group.is_job()).filter(shares).collect();
-        if jobs.is_empty() || !self.driver.follows_docker() {
+        if jobs.is_empty() || self.is_prepared() || !self.driver.follows_docker() {
             return member.machine.wipe();
         }
         member.machine.crash();

@@ -53,11 +53,11 @@ pub(crate) async fn run(
     driver: &Driver,
     assertions: &Assertions,
 ) -> Verdict {
+    let create_container = async || driver.use_container(workload.container.as_ref()?).await;
+    // A prepared system has files in that container too.
+    let entrypoint = if file.prepare { create_container().await } else { None };
     let machines = &Machines::start(file, trial, driver, assertions).await;
-    let entrypoint = match &workload.container {
-        Some(container) => driver.use_container(container).await,
-        None => None,
-    };
+    let entrypoint = if file.prepare { entrypoint } else { create_container().await };
     if workload.has_clients() && workload.run.is_none() && entrypoint.is_none() {
         driver.refuse("[workload] needs the key `run`: its image has no command".into()).await
     }
@@ -75,13 +75,21 @@ pub(crate) async fn run(
         history,
         fresh_line,
     };
-    if let Some(name) = &workload.template {
+    if let Some(name) = workload.template.as_ref().filter(|_| !driver.only_prepares()) {
         run.start_template(name.get_ref()).await;
     }
     let has_template = workload.template.is_some();
-    if let Some(setup) = &workload.setup {
+    if let Some(setup) = workload.setup.as_ref().filter(|_| !machines.is_prepared()) {
         run.within_limit("the workload's setup", run.exec(Role::Setup, Some(setup.get_ref()), 0))
             .await;
+    }
+    if driver.only_prepares() {
+        if !run.history.borrow().entries.is_empty() {
+            let why = "with `prepare`, the workload's setup cannot write to the history, because \
+                       no case runs it: give the checker the initial state instead";
+            driver.refuse(why.into()).await
+        }
+        machines.keep().await
     }
     driver.report(Event::Start(Parts {
         clients: workload.has_clients() && !file.allow_unchecked.iter().any(|it| it == "clients"),

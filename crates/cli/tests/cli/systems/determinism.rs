@@ -32,7 +32,7 @@ code = mmap.mmap(-1, 4, prot=7)
 code.write(bytes.fromhex('0fc7f0c3'))
 print(c.CFUNCTYPE(c.c_uint)(c.addressof(c.c_char.from_buffer(code)))())";
     let project = Project::of_client("python3 -S rdrand.py; checked", "").with("rdrand.py", script);
-    let ran = project.run("test").exits(75);
+    let ran = project.run("test --seeds 20").exits(75);
     assert!(ran.out.contains("When two runs differ") && !ran.out.contains("doctor"), "{}", ran.out);
 }
 

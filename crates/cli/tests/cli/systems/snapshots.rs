@@ -96,14 +96,6 @@ fn a_written_private_map_of_a_file_that_changes_ends_the_snapshots() {
 }
 
 #[test]
-fn a_program_that_cannot_be_copied_runs_without_snapshots() {
-    let project = counter();
-    let many = "many = [mmap.mmap(-1, 4096) for _ in range(40)]\nlistener = ";
-    project.edit("server.py", "listener = ", many);
-    project.expect("test --seeds 8", 0, &["without snapshots", "memory that cannot be copied"]);
-}
-
-#[test]
 #[ignore = "slow"]
 fn clients_that_draw_their_operations_at_their_start_still_vary() {
     let client = "drawn=$(od -An -N1 -tu1 /dev/urandom); ask read; checked
