@@ -52,8 +52,8 @@ pub(crate) fn pool_of(Seed(seed): Seed) -> Option<u64> {
 
 #[test]
 fn random_and_scheduled_cases_share_their_batch() {
-    assert_eq!(batch_of(batched_seed(7, 8)), batch_of(scheduled_seed(7, 15)));
-    assert_ne!(batch_of(batched_seed(7, 8)), batch_of(batched_seed(7, 7)));
+    assert_eq!(batch_of(batched_seed(7, 16)), batch_of(scheduled_seed(7, 31)));
+    assert_ne!(batch_of(batched_seed(7, 16)), batch_of(batched_seed(7, 15)));
     assert_eq!(pool_of(batched_seed(7, 8)), None);
 }
 
