@@ -11,6 +11,7 @@ use explorer::shrink::edit::drop_call;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::time::Duration;
+use world::parts::nanos;
 use world::{Fault, Kind, Origin, Place, Profile};
 
 /// Returns the ids of a case's faults, of either type.
@@ -48,6 +49,19 @@ fn plain(mut case: ServiceCase) -> ServiceCase {
     case
 }
 
+/// Moves each timed fault back to the start of the last call before it. A run without random delays
+/// is faster, so the fault may otherwise come too late.
+fn advance_faults(mut case: ServiceCase, run: &Timeline) -> ServiceCase {
+    for Fault { place, .. } in &mut case.faults {
+        if let Place::At(at) = place
+            && let Some(call) = run.latest_call(nanos(*at))
+        {
+            *at = Duration::from_nanos(run.began[&call] + 1).min(*at);
+        }
+    }
+    case
+}
+
 /// Returns the calls that the verdict cites, and those that faults and preemptions count from.
 fn related_calls(case: &ServiceCase, run: &Timeline) -> BTreeSet<u32> {
     let mut origins: Vec<Origin> = anchors::of(case).map(|anchor| anchor.since).collect();
@@ -78,6 +92,8 @@ impl Shrinker<'_> {
     pub(super) fn shrink_quickly(&mut self) {
         self.share_start();
         let is_near = self.guess();
+        // Without its random choices, the case may no longer need its own start.
+        self.share_start();
         self.halve_faults(is_near);
         if !is_near {
             let run = self.timeline();
@@ -148,7 +164,9 @@ impl Shrinker<'_> {
         let cut = |case: &ServiceCase| self.keep_calls(&keep_faults(case, has_struck), &early);
         let (unpaced, cut) = (cut(&self.best), cut(&self.anchored(&run, Fit::Syscalls)));
         let calm = calm_machines(calm_network(cut.clone()));
-        if self.offer(self.near(&calm, &run)) {
+        let near = self.near(&calm, &run);
+        let advanced = advance_faults(near.clone(), &run);
+        if self.offer(near.clone()) || advanced != near && self.offer(advanced) {
             return true;
         }
         let fallbacks = [calm, calm_network(cut.clone()), calm_machines(cut.clone()), cut, unpaced];
