@@ -81,6 +81,9 @@ pub struct Options {
     /// Whether the run ends once a system's disks are prepared.
     #[doc(hidden)]
     pub only_prepares: bool,
+    /// The date at which a prepared system has stopped. It overrides that of a case, whose clocks
+    /// could otherwise go back.
+    pub(crate) resumes_at: Option<u64>,
     /// Whether a system's machines only run, without clients or a script.
     #[doc(hidden)]
     pub has_no_workload: bool,

@@ -133,8 +133,8 @@ pub(crate) struct ImageName {
 #[derive(Serialize, Deserialize)]
 pub(super) enum Opening {
     /// Cases will follow. The prepared disks with these names, if any, are in this file. The
-    /// container images have these ids.
-    Serve(Option<(Vec<String>, PathBuf)>, Vec<(ImageName, String)>),
+    /// container images have these ids, and a prepared system resumes at this date.
+    Serve(Option<(Vec<String>, PathBuf)>, Vec<(ImageName, String)>, Option<u64>),
     /// Asks only for the [`Prepared`] disks of the test with this name.
     Prepare {
         name: String,

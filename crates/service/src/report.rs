@@ -5,7 +5,7 @@ use crate::evidence::strays::stray_warning;
 use crate::evidence::{Check, Count, Fact, Hit};
 use crate::execution;
 use crate::kinds::{ALL_KINDS, LATENCY, NOT_EXERCISED};
-use crate::options::ClientKind;
+use crate::options::{ClientKind, Options};
 use explorer::story::plural;
 use explorer::{Counterexample, Report};
 use serde_json::{Value, json};
@@ -269,10 +269,18 @@ impl Campaign<'_> {
     }
 }
 
-/// Returns a warning to print with a violation that may be an artifact: of shrinking a client
-/// program's operations, or of closures, which share their statics and keep them across restarts.
-pub(crate) fn note(failure: &Counterexample, client_kind: ClientKind) -> Option<String> {
-    if client_kind.is_program() && failure.after == (1, 0) && failure.before.0 > 1 {
+/// Returns a warning to print with a violation that may be an artifact: of preparing a system, of
+/// shrinking a client program's operations, or of closures, which share their statics and keep them
+/// across restarts.
+pub(crate) fn note(failure: &Counterexample, options: &Options) -> Option<String> {
+    if options.resumes_at.is_some() && failure.after.1 == 0 {
+        return Some(
+            "  note     this fails without faults. `prepare = true` stops the machines after the \
+             setup, so remove it if they keep that data only in memory"
+                .to_owned(),
+        );
+    }
+    if options.client_kind.is_program() && failure.after == (1, 0) && failure.before.0 > 1 {
         return Some(
             "  note     one operation fails without faults. If your check assumes more \
              operations, see the original failure with --no-shrink"

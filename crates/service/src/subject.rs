@@ -198,8 +198,7 @@ impl Subject for Trials<'_> {
     fn summary(&self, report: &Report, failure: Option<&Counterexample>) -> Summary {
         let totals = &self.totals();
         let campaign = self.campaign(report, totals);
-        let mut lines =
-            Vec::from_iter(failure.and_then(|it| report::note(it, campaign.options.client_kind)));
+        let mut lines = Vec::from_iter(failure.and_then(|it| report::note(it, &campaign.options)));
         if self.service.has_counted_calls()
             && failure.is_some_and(|it| it.runs > 0 && it.after.0 > 2)
         {

@@ -35,9 +35,6 @@ type Size = Count<{ MAX_NODES as u16 }>;
 pub(crate) struct File {
     #[serde(skip)]
     pub(crate) text: String,
-    /// Whether the first start of the whole system and the workload's setup run only once.
-    #[serde(default)]
-    pub(crate) prepare: bool,
     pub(crate) seeds: Option<NonZero<u64>>,
     #[serde(default, deserialize_with = "faults")]
     pub(crate) faults: Option<Faults>,
@@ -53,6 +50,9 @@ pub(crate) struct File {
     pub(crate) deadline_s: Option<NonZero<u32>>,
     #[serde(default, deserialize_with = "date")]
     pub(crate) date: Option<u64>,
+    /// Whether the first start of the whole system and the workload's setup run only once.
+    #[serde(default)]
+    pub(crate) prepare: bool,
     #[serde(default)]
     pub(crate) disk: DiskModel,
     #[serde(default)]

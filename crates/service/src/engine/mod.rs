@@ -94,7 +94,7 @@ pub fn campaign_from(
     let (mut options, mut earlier) = (options::current(), FirstRun::default());
     if let Some((Prepared { names, run, .. }, disks)) = prepared {
         execution::import_disks(names, &disks);
-        (options.date, earlier) = (run.date.or(options.date), run);
+        (options.resumes_at, earlier) = (run.date, run);
     }
     // A released command line changes the directory later.
     let test = TestProgram { package: std::env::current_dir().ok(), ..TestProgram::own(name) };
@@ -124,7 +124,10 @@ pub fn campaign_from(
                 test.start(Role::ForkServer, |it| execution::disable_aslr(it.stderr(stderr())))?;
             let stored =
                 disks.as_ref().as_ref().map(|(names, path, _)| (names.clone(), path.clone()));
-            server.send(&Opening::Serve(stored, execution::export_images()), &[])?;
+            server.send(
+                &Opening::Serve(stored, execution::export_images(), options.resumes_at),
+                &[],
+            )?;
             server.receive::<()>(REPORT_TIME).map(|_| server)
         })
     });
@@ -187,12 +190,13 @@ pub fn run_in_process(name: &str, body: Body<'_>, path: &Path) -> Result<Verdict
     let saved = saved.map_err(|error| error.to_string())?;
     // Statics such as tokio's would carry over from one run to the next, so another process
     // prepares the disks.
-    let (Prepared { names, images, .. }, disks) = prepare(name, None)?;
+    let (Prepared { names, images, run }, disks) = prepare(name, None)?;
     execution::import_disks(names, &disks);
     execution::import_images(images)?;
     execution::hide_outputs(outputs());
     let shown = Shown { echo: true, strace: None, disk: None };
-    let (options, course, detail) = (options::current(), Course::Planned, Detail::Outcome);
+    let options = Options { resumes_at: run.date, ..options::current() };
+    let (course, detail) = (Course::Planned, Detail::Outcome);
     let (case, attempt) = (saved.case, Attempt::default());
     let job = Job { case, options, course, attempt, detail, deadline: None, snapshots: None };
     Ok(execution::run(&|shared| body(Trial::on(shared)), job, shown, None).outcome.verdict)

@@ -15,11 +15,12 @@ use worker::test_program::{Role, outputs};
 /// If a process cannot be forked, or a result cannot be sent.
 pub fn answer(body: Body<'_>) -> io::Result<()> {
     let body: execution::Body<'_> = &|shared| body(Trial::on(shared));
-    let server = Server { host: Role::ForkServer.connect()?, options: options::current() };
+    let mut server = Server { host: Role::ForkServer.connect()?, options: options::current() };
     execution::hide_outputs(outputs());
     match server.host.receive()? {
         None => return Ok(()),
-        Some((Opening::Serve(disks, images), _)) => {
+        Some((Opening::Serve(disks, images, resumes_at), _)) => {
+            server.options.resumes_at = resumes_at;
             execution::map_disks(disks)?;
             execution::import_images(images).map_err(io::Error::other)?;
         }

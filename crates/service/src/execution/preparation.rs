@@ -8,7 +8,7 @@ use node::NodeId;
 use std::time::UNIX_EPOCH;
 
 /// The name of the image with the files that are on no machine's disk.
-const SHARED_FILES: &str = "the prepared files outside the disks";
+const SHARED_FILES: &str = "the prepared data outside the disks";
 
 impl Driver {
     /// Returns whether this run only prepares the disks.

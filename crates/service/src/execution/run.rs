@@ -74,7 +74,7 @@ fn first_run(
         mask,
         unsimulated,
         snapshots: true,
-        date: options.date,
+        date: options.resumes_at.or(options.date),
         logs_host_reads: options.only_prepares,
         extends_deadline: options.adapts_deadline,
         ..Config::default()
@@ -280,7 +280,7 @@ fn configure(
             Secrets::for_kernel(options)
         },
         is_old_case: is_old,
-        date: Settings::of(&case.nodes).date,
+        date: options.resumes_at.or(Settings::of(&case.nodes).date),
         unsimulated: options.unsimulated,
         ..Config::default()
     }

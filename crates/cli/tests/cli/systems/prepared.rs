@@ -77,6 +77,16 @@ fn each_input_of_a_step_prepares_the_disks_again() {
 }
 
 #[test]
+fn a_saved_case_starts_after_a_preparation_that_has_become_slower() {
+    let project = migrated();
+    project.edit("client.sh", "checked", "false");
+    project.expect("test", 1, &["`prepare = true` stops the machines"]);
+    project.edit("client.sh", "false", "checked");
+    project.edit("tribunal.toml", "mkdir /", "sleep 5; mkdir /");
+    project.expect(&format!("mark-fixed {}", saved_case(&project)), 0, &[]);
+}
+
+#[test]
 fn similar_cases_that_have_passed_do_not_run_again() {
     let project = Project::of_client("false", "");
     project.expect("test", 1, &[]);
