@@ -112,7 +112,8 @@ impl Campaign<'_> {
                 lines.push(format!("  note     {text}"));
             } else if *fact == Fact::UnaskedRecovery {
                 lines.push(format!(
-                    "  unchecked  recovery in {}: add a `final`, or read $TRIBUNAL_PLAN in the client",
+                    "  unchecked  recovery in {}: add a `final`, or read $TRIBUNAL_PLAN in the \
+                     client",
                     plural(count.cases as usize, "case")
                 ));
             } else if let Some(what) = fact.assumption() {

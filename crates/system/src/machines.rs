@@ -282,7 +282,9 @@ impl<'a> Machines<'a> {
         until(|| !self.driver.is_stopping(*id)).await;
         tokio::select! {
             biased;
-            () = self.driver.finished(*id), if self.driver.status(*id).is_some() => return ready.set(1),
+            () = self.driver.finished(*id), if self.driver.status(*id).is_some() => {
+                return ready.set(1);
+            }
             () = self.probe(member, ready.get() != self.driver.incarnation(*id)) => {}
         }
         if self.driver.keeps_exiting(*id) {

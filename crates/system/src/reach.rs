@@ -83,7 +83,8 @@ fn of_machine(name: &str, group: &Group, listed: Faults, service: &Service) -> O
     let (kinds, wanted, table) = (missing.list(", "), wanted.list(","), table_name(name));
     (!missing.is_empty()).then(|| {
         format!(
-            "{name} gets no {kinds}, because {why}. If it should survive that, set `faults = {wanted:?}` in [machines.{table}]"
+            "{name} gets no {kinds}, because {why}. If it should survive that, set \
+             `faults = {wanted:?}` in [machines.{table}]"
         )
     })
 }

@@ -78,8 +78,10 @@ pub(crate) fn unlisted(file: &File) -> Vec<(String, String)> {
 #[test]
 fn secrets_are_found_by_their_names_and_in_urls() {
     let text = "# OLD_TOKEN='unused\nHOST=example.com\nexport API_KEY = \"two\nlines\" # a note\n\
-        DB=postgres://app:p%40ss-word@db:5432/shop\r\nCACHE=redis://:abc@cache\nWEB=http://web:80/\n\
-        JDBC=jdbc:mysql://db/shop?user=app&password=hunter22\nTOKEN_FILE=/run/token\nDB_PASS=a#b #c";
+        DB=postgres://app:p%40ss-word@db:5432/shop\r\nCACHE=redis://:abc@cache\n\
+        WEB=http://web:80/\n\
+        JDBC=jdbc:mysql://db/shop?user=app&password=hunter22\n\
+        TOKEN_FILE=/run/token\nDB_PASS=a#b #c";
     let found = assignments(text).into_iter().flat_map(|(name, value)| of_variable(name, value));
     let expected = ["two\nlines", "p%40ss-word", "p@ss-word", "://:abc@", "hunter22", "a#b"];
     assert_eq!(found.map(|(_, value)| value).collect::<Vec<_>>(), expected);

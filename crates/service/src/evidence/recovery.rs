@@ -238,7 +238,7 @@ impl Observed {
     }
 
     /// Returns the pause before another round, if one is needed. The last one began at `elapsed`.
-    /// The first ones follow at once, because each may find only one of a `pool` of connections dead.
+    /// The first ones follow at once, because each may find only one dead connection of a `pool`.
     pub(crate) fn next_round(
         &self,
         controls: &Controls,

@@ -174,7 +174,8 @@ impl SharedRun {
             };
             let verdict = match is_mistake {
                 true if is_system => Verdict::Unknown(
-                    text + "\n  If it needs longer, set `startup_time`. `ready` sets what to wait for",
+                    text + "\n  If it needs longer, set `startup_time`. `ready` sets what to \
+                            wait for",
                 ),
                 true => Verdict::Unknown(text),
                 false => Verdict::violated("progress", "not ready", text),

@@ -16,8 +16,9 @@ const KEY: u64 = u64::from_be_bytes(*b"startups");
 
 /// One in this many cases has a start of its own, so that starts stay tested.
 const OWN_START_ONE_IN: u64 = 16;
-/// One in this many cases does not wait for plain dependencies.
-const EAGER_ONE_IN: u64 = 8;
+/// Of each 16 consecutive cases, these do not wait for plain dependencies. They are not the first
+/// ones, because they run and shrink without snapshots.
+const EAGER_CASES: [u64; 2] = [6, 13];
 /// A clock's rate cannot change during a run. One in this many cases keeps a wrong rate, and so
 /// needs a start of its own too.
 const WRONG_RATE_ONE_IN: u64 = 4;
@@ -47,7 +48,7 @@ impl Service {
 
 /// Returns whether a new case does not wait for plain dependencies. It needs a start of its own.
 pub(super) fn is_eager(Seed(seed): Seed, service: &Service) -> bool {
-    service.options.has_plain_dependency && Rng::new(mix(seed, !KEY)).below(EAGER_ONE_IN) == 0
+    service.options.has_plain_dependency && EAGER_CASES.contains(&(seed % 16))
 }
 
 /// Gives a new case the start of its batch, unless it is to have its own.

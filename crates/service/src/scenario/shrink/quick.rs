@@ -11,7 +11,6 @@ use explorer::shrink::edit::drop_call;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::time::Duration;
-use world::parts::nanos;
 use world::{Fault, Kind, Origin, Place, Profile};
 
 /// Returns the ids of a case's faults, of either type.
@@ -49,14 +48,14 @@ fn plain(mut case: ServiceCase) -> ServiceCase {
     case
 }
 
-/// Moves each timed fault back to the start of the last call before it. A run without random delays
+/// Moves each fault back to when the last call before it is due. A run without random delays
 /// is faster, so the fault may otherwise come too late.
-fn advance_faults(mut case: ServiceCase, run: &Timeline) -> ServiceCase {
+fn advance_faults(case: &ServiceCase) -> ServiceCase {
+    let mut case = anchors::keeping(case, |it| !it.is_for_fault());
     for Fault { place, .. } in &mut case.faults {
-        if let Place::At(at) = place
-            && let Some(call) = run.latest_call(nanos(*at))
-        {
-            *at = Duration::from_nanos(run.began[&call] + 1).min(*at);
+        if let Place::At(at) = place {
+            let earlier = case.calls.iter().map(|call| call.at).filter(|due| due < at);
+            *at = earlier.max().unwrap_or(*at);
         }
     }
     case
@@ -92,14 +91,13 @@ impl Shrinker<'_> {
     pub(super) fn shrink_quickly(&mut self) {
         self.share_start();
         let is_near = self.guess();
-        // Without its random choices, the case may no longer need its own start.
-        self.share_start();
         self.halve_faults(is_near);
         if !is_near {
             let run = self.timeline();
             self.offer(self.near(&self.anchored(&run, Fit::Syscalls), &run));
         }
         self.halve_calls();
+        self.calm_again();
         self.drop_io_errors();
         self.simplify_faults();
         if !self.make_plain() {
@@ -164,9 +162,7 @@ impl Shrinker<'_> {
         let cut = |case: &ServiceCase| self.keep_calls(&keep_faults(case, has_struck), &early);
         let (unpaced, cut) = (cut(&self.best), cut(&self.anchored(&run, Fit::Syscalls)));
         let calm = calm_machines(calm_network(cut.clone()));
-        let near = self.near(&calm, &run);
-        let advanced = advance_faults(near.clone(), &run);
-        if self.offer(near.clone()) || advanced != near && self.offer(advanced) {
+        if self.offer(self.near(&calm, &run)) {
             return true;
         }
         let fallbacks = [calm, calm_network(cut.clone()), calm_machines(cut.clone()), cut, unpaced];
@@ -174,6 +170,16 @@ impl Shrinker<'_> {
         self.list_packet_faults();
         self.hold_once();
         false
+    }
+
+    /// Retries without the machines' random choices, now that few faults are left. The case may
+    /// then no longer need a start of its own.
+    fn calm_again(&mut self) {
+        let calm = calm_machines(self.best.clone());
+        let is_new = calm != self.best && !calm.faults.is_empty();
+        if is_new && (self.offer(calm.clone()) || self.offer(advance_faults(&calm))) {
+            self.share_start();
+        }
     }
 
     /// Replaces the random faults on packets by those that have happened.
@@ -307,4 +313,11 @@ impl Shrinker<'_> {
         }
         self.best != before
     }
+}
+
+#[test]
+fn a_fault_advances_to_the_last_call_before_it() {
+    use crate::scenario::starts::tests::{case, ms};
+    let places: Vec<_> = advance_faults(&case()).faults.into_iter().map(|it| it.place).collect();
+    assert_eq!(places, [Place::At(ms(0)), Place::At(ms(200))]);
 }
