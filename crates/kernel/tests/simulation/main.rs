@@ -11,6 +11,9 @@ mod network;
 
 use kernel::{Config, Halt, Id, Preemption, Schedule, control};
 use std::net::Ipv4Addr;
+use std::os::unix::process::ExitStatusExt as _;
+use std::process::ExitStatus;
+use std::ptr::null_mut;
 use std::sync::{Mutex, mpsc};
 use std::thread::{scope, sleep};
 use std::time::{Duration, Instant};
@@ -207,6 +210,46 @@ fn raw_calls_are_still_trapped_after_a_program_has_started() {
     assert_eq!(parent, Ok(1));
 }
 
+/// Returns the lowest address of this thread's stack.
+fn end_of_stack() -> usize {
+    // SAFETY: the first call initializes the attributes, and the others write only to locals.
+    unsafe {
+        let (mut attributes, mut address, mut size) = (std::mem::zeroed(), null_mut(), 0);
+        assert_eq!(libc::pthread_getattr_np(libc::pthread_self(), &raw mut attributes), 0);
+        libc::pthread_attr_getstack(&raw const attributes, &raw mut address, &raw mut size);
+        libc::pthread_attr_destroy(&raw mut attributes);
+        address.addr()
+    }
+}
+
+/// Linux cannot deliver such a trap, and the thread must not go on as if its call had returned.
+#[isolated::test]
+fn a_raw_call_on_a_full_stack_kills_the_process() {
+    /// Enough for the call itself, but less than any signal frame.
+    const ROOM: usize = 900;
+    fn call_near(end: usize) {
+        let local = 0_u8;
+        if (&raw const local).addr() - end > ROOM {
+            call_near(end);
+        } else {
+            let _ = rustix::thread::gettid();
+        }
+        std::hint::black_box(&local);
+    }
+    // SAFETY: the only other thread is libtest's, which is idle and holds no lock.
+    let child = unsafe { libc::fork() };
+    if child == 0 {
+        // SAFETY: this only turns off core dumps.
+        unsafe { libc::setrlimit(libc::RLIMIT_CORE, &libc::rlimit { rlim_cur: 0, rlim_max: 0 }) };
+        let _ = kernel::simulate(seeded(0), || run_on(server(), || call_near(end_of_stack())));
+        kernel::exit(0);
+    }
+    let mut status = 0;
+    // SAFETY: the pointer is to a local.
+    assert_eq!(unsafe { libc::waitpid(child, &raw mut status, 0) }, child);
+    assert_eq!(ExitStatus::from_raw(status).signal(), Some(libc::SIGSEGV));
+}
+
 #[isolated::test]
 fn a_call_without_a_handler_gets_its_error_on_any_architecture() {
     let errors = kernel::simulate(seeded(0), || {
@@ -244,7 +287,7 @@ fn a_thread_that_bypasses_pthread_create_is_refused() {
         let stack = vec![0_u128; 4096].leak().as_mut_ptr_range().end.cast();
         let flags = libc::CLONE_VM | libc::CLONE_SIGHAND | libc::CLONE_THREAD;
         // SAFETY: the thread would have a stack of its own, and would only exit.
-        unsafe { libc::clone(start, stack, flags, std::ptr::null_mut()) };
+        unsafe { libc::clone(start, stack, flags, null_mut()) };
     });
     assert_eq!(halt.summary, "not simulated: clone");
 }
