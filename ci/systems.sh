@@ -94,6 +94,8 @@ check_compose() {
   export CONTAINERS_STORAGE_CONF=$work/storage.conf CONTAINERS_REGISTRIES_CONF=$work/registries.conf
   printf '[storage]\ndriver = "overlay"\ngraphroot = "%s"\nrunroot = "%s"\n' "$work"/{store,run} \
     >"$CONTAINERS_STORAGE_CONF"
+  # skopeo would leave the store mounted on itself, and $work could not be removed.
+  echo 'options.overlay.skip_mount_home = "true"' >>"$CONTAINERS_STORAGE_CONF"
   # A name without a stand-in must fail instead of being pulled.
   printf '[[registry]]\nprefix = "*.io"\nblocked = true\n' >"$CONTAINERS_REGISTRIES_CONF"
   tests/images/build.sh "$work/images" pip postgres redis
