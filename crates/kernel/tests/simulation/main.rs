@@ -222,14 +222,14 @@ fn end_of_stack() -> usize {
     }
 }
 
-/// Linux cannot deliver such a trap, and the thread must not go on as if its call had returned.
+/// The trap's signal frame does not fit. The thread must not continue as if the call had returned.
 #[isolated::test]
 fn a_raw_call_on_a_full_stack_kills_the_process() {
     /// Enough for the call itself, but less than any signal frame.
-    const ROOM: usize = 900;
+    const FREE_BYTES: usize = 900;
     fn call_near(end: usize) {
         let local = 0_u8;
-        if (&raw const local).addr() - end > ROOM {
+        if (&raw const local).addr() - end > FREE_BYTES {
             call_near(end);
         } else {
             let _ = rustix::thread::gettid();
