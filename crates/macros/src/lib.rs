@@ -14,8 +14,9 @@ use syn::{DeriveInput, Error, ExprArray, ItemFn, LitBool, LitInt, LitStr, parse_
 /// simulation that crashes, partitions and pauses its nodes. See `tribunal::service`.
 ///
 /// - `seeds = 200`: how many cases to run (default: 200)
-/// - `faults = "crash,cut,pause"`: the kinds of faults (default: all supported ones but `retry`,
-///   `duplicate_request` and `reboot`), or `"none"`. The verdict is unknown if none takes effect
+/// - `faults = "crash,cut,pause"`: the kinds of faults, or `"none"`. `"default,reset"` adds a kind
+///   to the default ones, which `docs/guides/faults.md` lists. The verdict is unknown if none takes
+///   effect
 /// - `calls = 20`: the most calls per case (default: 20)
 /// - `deadline_s = 20`: the limit on real time per case, in seconds (default: 20)
 /// - `expected = "delivery / lost"`: passes only if it finds a failure whose signature starts with
