@@ -270,10 +270,9 @@ pair() {
   done
   wait "${pids[0]}"
   wait "${pids[1]}"
-  paste "$work/old.time" "$work/new.time" | print_pair "$name"
+  paste "$work/old.time" "$work/new.time" |
+    awk -v name="$name" '{ printf "%-28s %8.1f %8.1f %7.2f\n", name, $1, $2, $2 / $1 }'
 }
-
-print_pair() { awk -v name="$1" '{ printf "%-28s %8.1f %8.1f %7.2f\n", name, $1, $2, $2 / $1 }'; }
 
 # Builds the README's service test in a new package, with the README's manifest.
 readme_test() {
@@ -302,14 +301,14 @@ check_compare() {
 
   printf '%-28s %8s %8s %7s\n' 'CPU seconds' "$1" HEAD ratio
   pair 'cargo run --release' cargo run --release -- --version
-  # The tour is compared with the full build, because earlier commits have none.
-  (cd "$work/new" && CARGO_TARGET_DIR=../tour python3 "$root/ci/cpu.py" ../tour.log \
-    cargo run --release -p tour) | paste "$work/old.time" - | print_pair 'cargo run --release -p tour'
+  # The first releases have no tour.
+  [ ! -d "$work/old/crates/tour" ] ||
+    pair 'cargo run --release -p tour' env CARGO_TARGET_DIR=target/tour cargo run --release -p tour
   pair "the README's service test" readme_test
   pair 'cargo test: the build' env CI=true CARGO_INCREMENTAL=0 cargo test --no-run
   pair 'cargo test: the tests' env CI=true CARGO_INCREMENTAL=0 cargo test
   # The correct scenarios of the earlier commit. One case each is too few for a verdict.
-  scenarios=$(cd "$work/old" && { target/release/tribunal explore --seeds 1 --json || true; } |
+  scenarios=$(cd "$work/old" && { target/release/tribunal explore --seeds 1 --json 2>/dev/null || true; } |
     jq -r 'select(.kind == "report" and (.scenario | startswith("naive::") | not)).scenario')
   for scenario in $scenarios; do
     pair "$scenario" target/release/tribunal explore "$scenario" --strategy random --seeds 3000 --jobs 1
