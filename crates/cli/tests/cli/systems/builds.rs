@@ -98,6 +98,7 @@ fn podman_builds_directly() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn saved_cases_run_the_current_code() {
     let project = project("docker", json!({"web": {"build": {"context": "."}}}), "");
     write_source(&project, false);

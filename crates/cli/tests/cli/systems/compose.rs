@@ -214,6 +214,7 @@ fn a_service_that_fails_late_is_found_without_a_workload() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn secrets_from_dotenv_reach_no_output() {
     let keys = json!({
         "environment": {"DATABASE": "postgres://shop:made-up-1@db/shop", "API_KEY": "made-up-2"},

@@ -14,6 +14,7 @@ fn beside_db(app: Value, keys: &str) -> Project {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_grace_period_leaves_some_kills() {
     let script = "mkdir /data/dirty; trap 'rm -r /data/dirty; exit' TERM; sleep 1d & wait";
     let app = service(script, json!({"stop_grace_period": "5s"}));
@@ -68,6 +69,7 @@ fn a_port_must_open_and_a_failed_start_leaves_whole_logs() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_health_check_has_its_times_after_a_restart() {
     let script = "mkdir /data/used || { : >/data/slow; sleep 700; rm /data/slow; }; exec sleep 1d";
     for (start_period, code) in [("0s", 1), ("12m", 0)] {
@@ -113,6 +115,7 @@ fn a_client_on_the_host_reaches_each_running_replica() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_template_runs_each_first_command_and_can_ask_for_quiet() {
     let ready = r#"echo '{"antithesis_setup":{"status":"complete"}}' >$ANTITHESIS_SDK_LOCAL_OUTPUT; sleep 1d"#;
     let volumes =

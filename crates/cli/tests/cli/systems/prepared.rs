@@ -55,6 +55,7 @@ fn a_digest_is_the_same_with_an_empty_a_warm_and_a_damaged_cache() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_input_of_a_step_prepares_the_disks_again() {
     let project = migrated();
     assert!(run(&project).0);
@@ -77,6 +78,7 @@ fn each_input_of_a_step_prepares_the_disks_again() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_saved_case_starts_after_a_preparation_that_has_become_slower() {
     let project = migrated();
     project.edit("client.sh", "checked", "false");

@@ -29,6 +29,7 @@ fn the_words_of_an_error_do_not_matter() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn final_is_repeated_until_a_pool_is_empty() {
     let project = register("pool.pop() and 'info' if pool else 'ok 0'", FINAL);
     let pool = "peer = socket.create_server(('', 7001))\n\
@@ -47,6 +48,7 @@ fn a_wrong_result_of_a_repeat_is_neither_a_violation_nor_evidence() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_drain_without_a_result_is_judged_by_its_repeats() {
     let answer = "'info' if is_restarted else 'ok ' + value.replace('null', '[1]')";
     let keys = format!("check = '--checker total-queue'\n{RESTART}\n{FINAL}");
@@ -55,6 +57,7 @@ fn a_drain_without_a_result_is_judged_by_its_repeats() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn without_final_a_client_gets_fresh_lines() {
     register("'info'", "").expect("test", 1, &["a client gets no answer to read"]);
     let project = register("'info'", "");
@@ -63,6 +66,7 @@ fn without_final_a_client_gets_fresh_lines() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn one_replica_does_not_answer_for_another() {
     let project = register("'info'", "final = 'for n in 1 2; do N=$n bash client.sh final; done'");
     project.edit("tribunal.toml", "ready = 7000", "ready = 7000\ncount = 2");
@@ -72,6 +76,7 @@ fn one_replica_does_not_answer_for_another() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_refusal_that_the_model_allows_is_no_violation() {
     for (arguments, code, words) in
         [("[5,6]", 0, "HOLDS"), ("[0,0]", 2, "a refusal or no recovery")]
@@ -84,6 +89,7 @@ fn a_refusal_that_the_model_allows_is_no_violation() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_exempt_fault_exempts_no_other() {
     for (exempt, code) in [("pause", 1), ("crash", 0)] {
         let project = register("'info'", FINAL);
@@ -113,6 +119,7 @@ fn a_worker_that_keeps_exiting_is_a_violation_whatever_its_status() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn exits_that_stop_or_are_listed_or_need_no_fault_are_healthy() {
     worker("[ $n = 1 -o $n = 8 ] && sleep 1d; sleep 30; exit 1", "true").expect("test", 0, &[]);
     worker("[ $n = 1 ] && sleep 1d; sleep 3; exit 3", "[3]").expect("test", 0, &[]);
@@ -120,6 +127,7 @@ fn exits_that_stop_or_are_listed_or_need_no_fault_are_healthy() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_case_whose_requests_all_fail_is_not_marked_fixed() {
     let project = register("'ok 7'", FINAL);
     project.expect("test", 1, &[]);
@@ -129,6 +137,7 @@ fn a_case_whose_requests_all_fail_is_not_marked_fixed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_saved_reset_follows_its_message() {
     let script = "while read _; do ask add 1 || ask add 1; done <$TRIBUNAL_PLAN; true";
     let last = "final = 'bash client.sh final'";

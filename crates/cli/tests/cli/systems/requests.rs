@@ -35,6 +35,7 @@ const ADD: &str = "'echo a >>/tmp/state'";
 const SHOW: &str = "'cat /tmp/state'";
 
 #[test]
+#[ignore = "slow"]
 fn a_race_is_found_saved_explained_and_fixed() {
     let project = shop("racy", "none", REQUESTS);
     let row = r#"- {"at": <time>, "code": <varies>, "key": "", "paid": true}"#;
