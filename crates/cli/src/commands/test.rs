@@ -52,7 +52,7 @@ pub(crate) struct Arguments {
     /// Try a different set of cases: any number, decimal or 0x…
     #[arg(long, value_name = "C")]
     campaign: Option<Seed>,
-    /// How many cases run at once; the result is the same for any number
+    /// How many cases run at once; the result is the same for any number [default: one per core]
     #[arg(long, allow_negative_numbers = true, value_name = "J")]
     jobs: Option<NonZero<usize>>,
     /// Stop at the first violation, even with --budget
