@@ -8,6 +8,7 @@ use crate::common::{Ran, files, run};
 use serde_json::{Value, json};
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
+use std::process::Command;
 
 const IMAGE: &str = "docker-archive:app.tar";
 
@@ -82,6 +83,33 @@ fn the_keys_of_services_apply() {
     let Ran { out, err, .. } = project.run("test").exits(0);
     assert!(out.contains("no effect: tmpfs options, variables without a value\n"), "{out}");
     assert!(!err.contains("tmpfs"), "{out}{err}");
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_service_reaches_the_guides_stub_over_https() {
+    let script = r#"sleep 2; reply=$(curl -sS https://api.example.com/charges -d amount=1)
+        [ "$reply" = '{"status": "paid"}' ]; checked; exec sleep 1d"#;
+    let keys = json!({
+        "environment": {"SSL_CERT_FILE": "/stub.pem"},
+        "volumes": [{"type": "bind", "source": "./stub.pem", "target": "/stub.pem"}],
+    });
+    let tomorrow = run(Command::new("date").args(["-ud", "tomorrow", "+%F"])).exits(0).out;
+    let stub = guide_block("containers.md", "date =").replace("2027-03-01", tomorrow.trim());
+    let file = format!(
+        "faults = 'none'\nworkload.script = 'sleep 3'\n{stub}[machines.web]\nafter = ['stub']"
+    );
+    let project = project(json!({"services": {"web": service(script, keys)}}), &file)
+        .with("stub.py", guide_block("containers.md", "import os, ssl"));
+    image(json!({"Entrypoint": ["/start"]}), "eval \"$1\"")
+        .layer(Layer::new().program("bin/curl", "/usr/bin/curl"))
+        .write_archive(project.path("app.tar"));
+    let certify = guide_block("containers.md", "openssl req");
+    run(Command::new("sh").args(["-c", &certify]).current_dir(project.path(""))).exits(0);
+    project.expect("test", 0, &["assertions in 2"]);
+
+    project.edit("tribunal.toml", tomorrow.trim(), "2020-01-01");
+    project.expect("test", 1, &["curl: (60)"]);
 }
 
 #[test]
