@@ -214,10 +214,9 @@ impl Subject for Store<'_> {
 
     fn summary(&self, _: &Report, failure: Option<&Counterexample>) -> Summary {
         let mut lines = Vec::new();
-        if let Some(Counterexample { anomaly, .. }) = failure {
+        if failure.is_some() {
             let command = invocation::cargo_test(Some(libtest_name(self.name)));
-            lines.push(format!("  signature   {}", anomaly.signature()));
-            lines.push(format!("  files    TRIBUNAL_EXPORT=crashed {command}"));
+            lines.push(format!("  export   TRIBUNAL_EXPORT=crashed {command}"));
         }
         lines.append(&mut self.coverage.lock().unwrap_or_else(PoisonError::into_inner));
         Summary { lines, ..Summary::default() }

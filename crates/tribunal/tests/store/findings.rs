@@ -76,6 +76,7 @@ fn a_case_is_saved_replayed_exported_and_fixed() {
     let line = |label| report.lines().find_map(|line| line.strip_prefix(label)).expect(&report);
     let (saved, page) = (Path::new(line("  saved    ")), line("  view     "));
     assert_eq!(repro::below(&package.join("tests")), [saved], "{report}");
+    assert_eq!(report.matches("\n  signature ").count(), 1, "{report}");
     let text = fs::read_to_string(saved).expect("a repro");
     assert_eq!(text.matches("write = ").count(), 1, "only one write is lost:\n{text}");
     assert!(fs::read_to_string(page).expect("a page").contains(" data · "));
