@@ -193,7 +193,9 @@ impl Oracle<'_> {
         let place = place.trim_end_matches(" / ").to_owned().into();
         let mut anomaly = Anomaly { place, ..Anomaly::new(CHECKER, class, message) };
         let signature = toml::Value::from(anomaly.signature());
-        let known = format!("to search past it, set `ignore = [{{ signature = {signature} }}]`");
+        let known = format!(
+            "to search past it, start tribunal.toml with `ignore = [{{ signature = {signature} }}]`"
+        );
         for hint in self.hints(&log, main).into_iter().chain([known]) {
             anomaly.message += &format!("\n  hint     {hint}");
         }
