@@ -18,6 +18,9 @@ pub const ALL_KINDS: Faults = SERVICE_KINDS;
 /// The fault kinds with which programs resolve names through DNS.
 pub const NAME_FAULTS: Faults = Faults::of_service(&[ServiceKind::Dns, ServiceKind::NewAddress]);
 
+/// The fault kinds that deliver a request again.
+pub const REPEATS: Faults = Faults::of(&[FaultKind::Retry, FaultKind::DuplicateRequest]);
+
 /// The fault kinds with which the scheduler makes a node unavailable.
 pub(crate) const AIMED_KINDS: Faults = Faults::of(&[
     FaultKind::Cut,

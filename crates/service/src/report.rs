@@ -4,14 +4,14 @@ use crate::evidence::rules::{Campaign, NETWORK_FAULTS, NO_TRAFFIC};
 use crate::evidence::strays::stray_warning;
 use crate::evidence::{Check, Count, Fact, Hit};
 use crate::execution;
-use crate::kinds::{ALL_KINDS, LATENCY, NOT_EXERCISED};
+use crate::kinds::{ALL_KINDS, LATENCY, NOT_EXERCISED, REPEATS};
 use crate::options::{ClientKind, Options};
 use explorer::story::plural;
 use explorer::{Counterexample, Report};
 use serde_json::{Value, json};
-use world::EventKind;
 use world::parts::DiskModel;
 use world::parts::Tag;
+use world::{EventKind, Faults};
 
 /// The note on a failure whose clients learn only the number of their operations.
 pub(crate) const COUNTED_CALLS: &str = "  note     shrinking and `why` could remove only each \
@@ -285,7 +285,9 @@ impl Campaign<'_> {
         if self.lacks_availability() {
             untested.push("`available_during`: no operation ended under its faults alone".into());
         }
-        let off = ALL_KINDS.without(self.kinds);
+        // Requests are duplicated and repeated whatever `faults` lists.
+        let implied = self.options.requests.map_or(Faults::NONE, |_| REPEATS);
+        let off = ALL_KINDS.without(self.kinds.and(implied));
         if !off.is_empty() && self.options.client_kind != ClientKind::Maelstrom {
             untested.push(format!("the kinds that are not in `faults`: {}", off.list(", ")));
         }

@@ -6,6 +6,7 @@ use crate::requests::{Request, State};
 use check::Check;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
+use service::REPEATS;
 use service::{Container, DiskModel};
 use std::collections::BTreeMap;
 use std::num::NonZero;
@@ -16,8 +17,6 @@ use world::case::MAX_NODES;
 use world::parts::{SYSTEM_DEFAULT, ServiceKind, parse_kinds};
 use world::{FaultKind, Faults};
 
-/// The kinds of faults that deliver a request again.
-pub(crate) const REPEATS: Faults = Faults::of(&[FaultKind::Retry, FaultKind::DuplicateRequest]);
 /// The kinds of faults on a client's calls.
 pub(crate) const CLIENT_FAULTS: Faults =
     Faults::of(&[FaultKind::Retry, FaultKind::DuplicateRequest, FaultKind::ClientCrash]);

@@ -1,8 +1,9 @@
 //! The keys `[requests]` and `state`, and their mistakes.
 
-use crate::file::{File, REPEATS, Script, Workload};
+use crate::file::{File, Script, Workload};
 use crate::validate::{Mistake, mistake};
 use serde::Deserialize;
+use service::REPEATS;
 use service::requests::{self, Requests, STATE};
 use std::time::Duration;
 use toml::Spanned;

@@ -132,6 +132,7 @@ impl Processes {
                 ran.evidence.forget_checks();
             }
             facts.extend(oracle.learned_since(&survey).map(|path| Fact::Masked(one_line(path))));
+            facts.extend(survey.warnings.iter().cloned().map(Fact::Warning));
             facts.push(Fact::Serial(survey.lines.join("\n")));
             ran.evidence.facts.extend(facts);
             ran

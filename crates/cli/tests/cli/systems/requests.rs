@@ -141,6 +141,21 @@ fn the_settings_in_a_report_accept_its_difference() {
 }
 
 #[test]
+fn an_entry_of_exact_that_matches_nothing_gets_a_warning() {
+    let state = format!("{SHOW}\nexact = ['userid', 'user_id', 'state.user_id', 'state']");
+    let text = local("'echo user_id=1 >>/tmp/state'", &state).run("test").exits(0).out;
+    assert!(text.contains(r#"`exact` has "userid""#), "{text}");
+    assert_eq!(text.matches("`exact` has").count(), 1, "{text}");
+}
+
+#[test]
+fn duplicates_of_requests_are_not_listed_as_untested() {
+    let text = local(ADD, SHOW).run("test").exits(0).out;
+    let line = text.lines().find(|it| it.contains("not in `faults`")).expect("untested kinds");
+    assert!(!line.contains("duplicate_request") && !line.contains("retry"), "{line}");
+}
+
+#[test]
 fn a_secret_in_a_reply_or_the_state_is_in_no_output() {
     let project = local("{ run = 'echo $KEY | tee -a /tmp/state', retry = true }", SHOW);
     project.set("pass_env = ['KEY']");

@@ -46,6 +46,8 @@ pub(super) struct View {
     pub(super) leaves: Vec<Leaf>,
     /// The paths of its masked values, each with what stands for them.
     pub(super) masked: BTreeSet<(&'static str, String)>,
+    /// The entries of `exact` that apply to it.
+    pub(super) exact: BTreeSet<String>,
 }
 
 impl PartialEq for View {
@@ -195,14 +197,24 @@ impl Masks<'_> {
                 view.leaves.push(Leaf { path, key: key.clone(), value: word.clone() });
             }
         }
-        if !lists(&self.requests.exact, place) {
+        if !self.is_exact(place, view) {
             items.sort();
         }
         items
     }
 
+    /// Returns whether `exact` lists a place, and records the entries that do.
+    fn is_exact(self, place: [&str; 2], view: &mut View) -> bool {
+        let entries = &self.requests.exact;
+        view.exact.extend(entries.iter().filter(|it| place.contains(&it.as_str())).cloned());
+        lists(entries, place)
+    }
+
     /// Returns what stands for a value, if it is masked.
     fn value(self, text: &str, place @ [path, key]: [&str; 2], view: &mut View) -> Option<String> {
+        if self.is_exact(place, view) {
+            return None;
+        }
         let is_number = |text: &str| !text.is_empty() && text.bytes().all(|it| it.is_ascii_digit());
         let mut note = |name: &'static str| {
             view.masked.insert((name, path.to_owned()));
@@ -210,7 +222,6 @@ impl Masks<'_> {
         };
         let plain = match text {
             "null" | "" => return None,
-            _ if lists(&self.requests.exact, place) => return None,
             _ if self.learned.contains(path) || self.learned.contains(&sized(path, text.len())) => {
                 note("<varies>").to_owned()
             }

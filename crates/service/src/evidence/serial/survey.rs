@@ -21,6 +21,8 @@ pub(crate) struct Survey {
     pub(crate) contexts: Vec<Vec<usize>>,
     /// The lines of a pass: the replies, the state and the masks.
     pub(crate) lines: Vec<String>,
+    /// The warnings about settings that have had no effect.
+    pub(crate) warnings: Vec<String>,
     /// The requests with `retry` whose second copy changes the state.
     not_idempotent: BTreeMap<usize, Anomaly>,
     /// The requests that are answered over plain HTTP/1.
@@ -101,7 +103,23 @@ impl Oracle<'_> {
             unless_allowed(allowed, STATE, &why)?;
         }
         views.push((format!("{STATE} after {}", self.requests.describe(&all.order)), state));
-        Ok(Survey { learned: self.learned.clone(), lines: describe(&views), ..survey })
+        let warnings = self.unused_exact(&all, &views)?;
+        Ok(Survey { learned: self.learned.clone(), lines: describe(&views), warnings, ..survey })
+    }
+
+    /// Returns a warning for each entry of `exact` that matches nothing, because a typo there can
+    /// hide a bug. One in `mask` cannot, and its keys may appear only after a fault.
+    fn unused_exact(&self, all: &Serial, views: &[(String, View)]) -> Result<Vec<String>, Verdict> {
+        let mut used = BTreeSet::from_iter(views.iter().flat_map(|(_, view)| view.exact.clone()));
+        // A later request may delete the only rows that have the key.
+        for count in 0..all.order.len() {
+            used.extend(self.state(&all.order[..count])?.exact);
+        }
+        let unused = self.requests.exact.iter().filter(|key| !used.contains(*key));
+        let warn = |key| {
+            format!("`exact` has {key:?}, which matches no value or array in the serial runs")
+        };
+        Ok(unused.map(warn).collect())
     }
 
     fn state(&self, order: &[usize]) -> Result<View, Verdict> {
