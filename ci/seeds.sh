@@ -26,8 +26,9 @@ unexpected() {
 
 # Prints a campaign's number of cases and scenarios.
 tally() {
+  [ -s "$1" ] || { echo 'no results' && return; }
   jq -nRr '[inputs | fromjson? | select(.kind == "report")]
-    | "\(map(.cases) | add // 0) cases of \(length) scenarios, strategy \(.[0].strategy)"' "$1" || echo nothing
+    | "\(map(.cases) | add // 0) cases of \(length) scenarios, strategy \(.[0].strategy)"' "$1"
 }
 
 # Runs one campaign on an engine, over all scenarios or the named ones. The budget is per scenario.
