@@ -26,9 +26,10 @@ unexpected() {
 
 # Prints a campaign's number of cases and scenarios.
 tally() {
-  [ -s "$1" ] || { echo 'no results' && return; }
+  [ -f "$1" ] || { echo 'no results' && return; }
   jq -nRr '[inputs | fromjson? | select(.kind == "report")]
-    | "\(map(.cases) | add // 0) cases of \(length) scenarios, strategy \(.[0].strategy)"' "$1"
+    | if length == 0 then "no results"
+      else "\(map(.cases) | add) cases of \(length) scenarios, strategy \(.[0].strategy)" end' "$1"
 }
 
 # Runs one campaign on an engine, over all scenarios or the named ones. The budget is per scenario.
