@@ -129,7 +129,7 @@ table! {
         BitRot "bit_rot", Never, stops: false,
             "a starting node reads corrupt data, and retries or stays down";
         FailedSync "failed_sync", Default, stops: true,
-            "a sync fails, which crashes the node";
+            "a sync fails with an I/O error";
         FullDisk "full_disk", Default, stops: false,
             "the disk is full until the heal";
         SlowSync "slow_sync", Default, stops: false,
