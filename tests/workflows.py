@@ -222,6 +222,18 @@ class Workflows(unittest.TestCase):
         matrix = re.findall(r"[\w-]+", text.partition("check: [")[2].partition("]")[0])
         self.assertCountEqual([*matrix, "seeds"], checks("nightly"))
 
+    def test_the_release_is_built_in_a_container_with_an_old_glibc(self) -> None:
+        workflow = (ROOT / ".github/workflows/release.yml").read_text()
+        job = workflow.partition("\n  build:\n")[2].partition("\n  publish:\n")[0]
+        start = job.partition("docker run ")[2].partition("\n\n")[0]
+        self.assertIn(" ubuntu:22.04 ", start)
+        self.assertIn("docker exec build ci/check wheel", job)
+
+        # Without one of these variables, the checks would pass with other manifests.
+        script = (ROOT / "ci/release.sh").read_text()
+        for variable in re.findall(r"GITHUB_\w+", script):
+            self.assertIn(f"--env {variable} ", start)
+
     def test_no_two_jobs_share_a_name(self) -> None:
         files = [*SCRIPTS.glob("*.yml"), *(ROOT / ".github/workflows").glob("*.yml")]
         self.assertGreater(len(files), 2)

@@ -21,8 +21,7 @@ jobs:
 
   build:
     name: build
-    # The binary needs at least the glibc that it was built with.
-    runs-on: ubuntu-22.04
+    runs-on: ubuntu-24.04
     timeout-minutes: 120
     permissions:
       contents: read # for the checkout
@@ -40,12 +39,30 @@ jobs:
         run: |
           rustup toolchain install "$TOOLCHAIN" --profile minimal
           rustup default "$TOOLCHAIN"
+      # The binary needs at least the glibc that it was built with, and this image has 2.35. The
+      # runner's toolchain works there too. Docker's filter forbids turning off ASLR.
+      - name: Start a container with an old glibc
+        run: |
+          docker run --detach --name build --init --security-opt seccomp=unconfined \
+            --volume "$PWD:/checkout:ro" --volume "$(rustc --print sysroot):/toolchain:ro" \
+            --env PATH=/toolchain/bin:/root/.cargo/bin:/usr/sbin:/usr/bin:/sbin:/bin \
+            --env GITHUB_REPOSITORY --env GITHUB_SERVER_URL --env DEBIAN_FRONTEND=noninteractive \
+            --workdir /build ubuntu:22.04 sleep infinity
+
+          docker exec build apt-get update
+          docker exec build apt-get install --yes --no-install-recommends \
+            build-essential ca-certificates cmake git pkg-config procps python3-venv
+
+          # git refuses to read or clone a repository that another user owns.
+          docker exec build cp -R /checkout/. .
       - name: Compare the public API with the last release
-        run: ci/check --install semver
+        run: docker exec build ci/check --install semver
       - name: Install from git and from a registry
-        run: ci/check installs
+        run: docker exec build ci/check installs
       - name: Build and test the wheel
-        run: ci/check wheel dist
+        run: |
+          docker exec build ci/check wheel dist
+          docker cp build:/build/dist dist
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           name: dist
