@@ -20,7 +20,7 @@ check_lint() {
     examples/{workflows,deposits,python-workers,recipes,findings,job-queues/kit}/*.sh tests/{arm64,like-docker}/*.sh
   shellcheck --severity error --shell bash tests/verdicts/*/*.sh tests/outages/*.sh
   # The older directories cannot be reformatted, because their saved cases depend on their text.
-  local saved=(tests/saved-systems/{no-recovery,reset,statement})
+  local saved=(tests/saved-systems/{no-recovery,requests,reset,statement})
   shellcheck --shell bash tests/saved-systems/{.,compose,dotenv,image,no-recovery,reset}/*.sh
 
   # The Python programs, against the types of their packages.
@@ -142,23 +142,29 @@ find_compose() {
 # The directories of tests/saved-systems, with the program that `cargo test` has built.
 check_saved() {
   [ "$(uname -m)" = x86_64 ] || skip 'needs x86-64'
-  need /usr/lib/postgresql /usr/bin/node /usr/bin/python3 busybox
+  need /usr/lib/postgresql /usr/bin/{curl,node,python3} busybox
   cargo build --bin tribunal
   find_compose
   export TRIBUNAL_CACHE=$work/cache
   cp -R tests/saved-systems "$work"
   cd "$work/saved-systems"
   ./image.sh busybox.tar
-  for system in */; do
+
+  local tribunal=$target/debug/tribunal case system
+  for case in {*,requests/*}/tests/repros/*/*.toml; do
+    system=${case%/tests/repros/*}
     if [ -e "$system/compose.yaml" ] && ! has_compose; then
       skip_part "$system needs Docker Compose 2 or micromamba"
       continue
     fi
     # Another signature gives exit code 2. Without `--once`, a similar case could fail instead.
-    for case in "$system"tests/repros/*/*.toml; do
-      finds "$target/debug/tribunal" replay --once "$case"
-    done
+    finds "$tribunal" replay --once "$case"
   done
+
+  # A released signature in `ignore` must still match. The second search shows that it was needed.
+  step "$tribunal" test requests/ignore
+  sed -i '/^ignore = /d' requests/ignore/tribunal.toml
+  finds "$tribunal" test --no-shrink requests/ignore
 }
 
 # Usage: ci/check like-docker [PROJECT]...
