@@ -42,6 +42,7 @@ check_observe() {
   features=etcd,postgres,redis,zookeeper
   cargo clippy --package observe --features "$features" --all-targets --locked -- -D warnings
   cargo test --package observe --features "$features" --locked
+  cargo test --package observe --features "$features" --locked --lib -- --ignored
 
   # As in the manual, the command line builds the client and runs the trial. A short run
   # may miss the lost write, so any verdict passes here; the tests above require the correct one.

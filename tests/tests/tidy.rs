@@ -70,6 +70,12 @@ const LEFTOVERS: [(&str, &str); 8] = [
 /// Words that the code uses in a sense of its own, which a user would not know.
 const PRIVATE_WORDS: [&str; 6] = ["aftershock", "brief", "exhibit", "narrow", "stage", "vacuous"];
 
+/// Returns the complaints about a file.
+type Rule = fn(&File) -> Vec<String>;
+
+const SOURCE_RULES: [Rule; 8] =
+    [module_doc, columns, leftovers, printing, private_words, isolation, excuses, length];
+
 struct File {
     /// The path from the workspace root, with forward slashes.
     path: String,
@@ -153,6 +159,17 @@ fn isolation(file: &File) -> Vec<String> {
         return vec![format!("{}: a simulation needs #[isolated::test]", file.path)];
     }
     Vec::new()
+}
+
+/// Looks for a test that prints an excuse and returns. It would count as passed.
+fn excuses(file: &File) -> Vec<String> {
+    const EXCUSES: [&str; 2] = ["println!(\"skip", "println!(\"[unavailable]"];
+
+    let lines = (1..).zip(file.text.lines());
+    let found = lines.filter(|(_, line)| EXCUSES.iter().any(|excuse| line.contains(excuse)));
+    found
+        .map(|(n, _)| format!("{}:{n}: use #[ignore = \"needs …\"], and fail", file.path))
+        .collect()
 }
 
 fn length(file: &File) -> Vec<String> {
@@ -262,8 +279,7 @@ fn hold(complaints: impl IntoIterator<Item = String>) {
 fn sources_are_tidy() {
     let mut sources = files(".rs");
     sources.retain(|file| !FROZEN.iter().any(|package| file.path.starts_with(package)));
-    let rules = [module_doc, columns, leftovers, printing, private_words, isolation, length];
-    hold(sources.iter().flat_map(|file| rules.iter().flat_map(move |rule| rule(file))));
+    hold(sources.iter().flat_map(|file| SOURCE_RULES.iter().flat_map(move |rule| rule(file))));
 }
 
 #[test]
@@ -277,7 +293,7 @@ fn crates_keep_to_their_layer_and_lints() {
 /// Each source rule reports its bad sample exactly once, and accepts a good one.
 #[test]
 fn bad_sources_are_caught() {
-    let bad = |rule: fn(&File) -> Vec<String>, path: &str, text: &str| {
+    let bad = |rule: Rule, path: &str, text: &str| {
         assert_eq!(rule(&File::new(path, text)).len(), 1, "{path}: {text}");
     };
     bad(module_doc, "crates/node/src/a.rs", "use std::fs;\n//! Too late.\n");
@@ -287,6 +303,7 @@ fn bad_sources_are_caught() {
     bad(private_words, "crates/node/src/a.rs", "let stage = \"vacuous: {stage}\";");
     bad(private_words, "crates/node/src/a.rs", "f(\"it is \\\n an exhibit\", exhibit );");
     bad(isolation, "crates/kernel/tests/a.rs", "#[test]\nfn f() {}\n");
+    bad(excuses, "crates/cli/tests/a.rs", "return eprintln!(\"skipped: needs Redis\");");
     bad(length, "crates/node/src/a.rs", &"//\n".repeat(LINES + 1));
     for (word, _) in LEFTOVERS {
         bad(leftovers, "crates/node/src/a.rs", &format!("//! A.\n{word}\n"));
@@ -297,7 +314,7 @@ fn bad_sources_are_caught() {
     hold(columns(&File::new("crates/node/tests/a.rs", &wide)));
     assert_eq!(columns(&File::new("crates/node/src/a.rs", &wide)).len(), 1);
     let printer = File::new("crates/cli/src/a.rs", "//! A.\nfn f() { println!(\"!\"); }\n");
-    for rule in [module_doc, columns, leftovers, printing, private_words, isolation, length] {
+    for rule in SOURCE_RULES {
         hold(rule(&good).into_iter().chain(rule(&printer)));
     }
 }

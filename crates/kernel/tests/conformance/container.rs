@@ -112,9 +112,9 @@ pub fn compare(body: fn(&mut Vec<String>)) {
         std::process::exit(0);
     }
     let can_mount = Command::new("unshare").args(["-mpf", "--mount-proc", "true"]).output();
-    if !can_mount.is_ok_and(|output| output.status.success()) {
-        return eprintln!("[unavailable] this comparison needs root, and the right to mount");
-    }
+    let can_mount = can_mount.is_ok_and(|output| output.status.success());
+    assert!(can_mount, "this comparison needs root, and the right to mount");
+
     // A temporary directory may be mounted `nosuid` or `noexec`.
     let root = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a temporary directory");
     let mut create = Command::new("sh");

@@ -229,11 +229,10 @@ mod tests {
     }
 
     #[tokio::test]
+    #[ignore = "needs etcd"]
     async fn the_fencing_token_is_the_create_revision_of_a_live_key() {
-        if !Server::Etcd.is_installed() {
-            eprintln!("skipped: etcd is not installed");
-            return;
-        }
+        assert!(Server::Etcd.is_installed(), "this test needs etcd");
+
         let name = format!("tribunal-observe-{}-etcd", std::process::id());
         let folder = std::env::temp_dir().join(name);
         fs::create_dir_all(&folder).expect("a directory");

@@ -26,12 +26,11 @@ fn the_python_client_follows_the_plan() {
     follows_the_plan("python3 -S", "client.py", &client);
 }
 
-/// `cargo test` must pass without Node. The gate installs it.
 #[test]
+#[ignore = "needs Node"]
 fn the_node_client_follows_the_plan() {
-    if !Path::new("/usr/bin/node").exists() {
-        return eprintln!("skipped: needs /usr/bin/node");
-    }
+    assert!(Path::new("/usr/bin/node").exists(), "this test needs /usr/bin/node");
+
     let transfer = "import fs from 'node:fs';\n\
         const transfer = (id, seed) => fs.appendFileSync('/tmp/done', seed >= 0 ? `${id}\\n` : '');\n";
     let client = transfer.to_owned() + &guide_block("any-language.md", "const plan");

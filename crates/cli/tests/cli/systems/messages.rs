@@ -9,10 +9,10 @@ use std::process::Command;
 const POSTGRES: &str = include_str!("../../../../../examples/deposits/postgres.sh");
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "needs PostgreSQL"]
 fn the_guide_tells_a_lost_update_and_queries_its_open_transactions() {
     let Some(Ok(version)) = fs::read_dir("/usr/lib/postgresql").into_iter().flatten().next() else {
-        return eprintln!("skipped: needs PostgreSQL");
+        panic!("this test needs PostgreSQL, in /usr/lib/postgresql");
     };
     let file = format!(
         r#"faults = "none"
@@ -44,11 +44,10 @@ fn the_guide_tells_a_lost_update_and_queries_its_open_transactions() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "needs Redis"]
 fn every_output_has_the_messages_but_no_password_and_the_story_no_polling() {
-    if !fs::exists("/usr/bin/redis-server").unwrap_or(false) {
-        return eprintln!("skipped: needs Redis");
-    }
+    assert!(fs::exists("/usr/bin/redis-server").unwrap_or(false), "this test needs Redis");
+
     let file = r#"faults = "none"
         pass_env = ["KEY"]
         env.REDISCLI_AUTH = "sesame"

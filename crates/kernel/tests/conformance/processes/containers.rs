@@ -56,6 +56,7 @@ fn become_user(user: u32, groups: &[u32]) {
 }
 
 #[isolated::test]
+#[ignore = "needs root, and the right to mount"]
 fn users_change_as_on_linux() {
     compare(|seen| {
         see!(seen, credentials());
@@ -107,6 +108,7 @@ fn users_change_as_on_linux() {
 }
 
 #[isolated::test]
+#[ignore = "needs root, and the right to mount"]
 fn permissions_are_enforced() {
     compare(|seen| {
         see!(seen, ["/", "/tmp", "/data", "/home/app", "/etc/secret", "/dev/shm"].map(status));
@@ -165,6 +167,7 @@ fn permissions_are_enforced() {
 }
 
 #[isolated::test]
+#[ignore = "needs root, and the right to mount"]
 fn processes_count_from_one() {
     compare(|seen| {
         see!(
@@ -214,6 +217,7 @@ fn processes_count_from_one() {
 }
 
 #[isolated::test]
+#[ignore = "needs root, and the right to mount"]
 fn sockets_and_locks_show_their_process() {
     compare(|seen| {
         let (listener, file) =
@@ -239,6 +243,7 @@ fn sockets_and_locks_show_their_process() {
 }
 
 #[isolated::test]
+#[ignore = "needs root, and the right to mount"]
 fn the_root_confines_and_mounts_divide() {
     compare(|seen| {
         let real = |path: &str| fs::canonicalize(path).ok();
