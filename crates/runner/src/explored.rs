@@ -103,6 +103,7 @@ fn explore_scenario(
     let expects_pass =
         budget.narrow.mutant.is_none() && scenario.shape().expected == Expected::Holds;
     let subject = OnEngine { scenario, narrow: budget.narrow.clone() };
+    let expected_faults = budget.expected_faults(&scenario.shape());
     let plan = Plan {
         budget: crate::overrides::apply(budget, expects_pass),
         shard: None,
@@ -115,7 +116,15 @@ fn explore_scenario(
         alone: alone(call),
         caller: Caller::Scenario(call),
     };
-    run(&subject, plan, &AtomicBool::new(false), || {}).unwrap_or_else(|why| panic!("{why}"))
+    let is_search = plan.alone.is_none();
+    let explored =
+        run(&subject, plan, &AtomicBool::new(false), || {}).unwrap_or_else(|why| panic!("{why}"));
+
+    let missed = explored.report.not_exercised(expected_faults);
+    if is_search && explored.verdict().holds() && !missed.is_empty() {
+        println!("{}: faults not exercised: {}", printable(&scenario.name()), missed.list(", "));
+    }
+    explored
 }
 
 /// Replays a subject's saved cases, searches it until `stop` is set, and shrinks the first failure.

@@ -273,6 +273,11 @@ impl Campaign<'_> {
         for (kind, _) in report.faults.iter().filter(|(_, tally)| tally.effective == 0) {
             untested.push(format!("{source}{kind}: it took effect in no case"));
         }
+        let listed = self.kinds.all().map(|kind| kind.to_string());
+        let undrawn: Vec<_> = listed.filter(|kind| !report.faults.contains_key(&**kind)).collect();
+        if !undrawn.is_empty() {
+            untested.push(format!("the {source}kinds that no case had: {}", undrawn.join(", ")));
+        }
         let is_calm = NETWORK_FAULTS.iter().all(|kind| !report.faults.contains_key(kind.name()));
         if !is_calm && !totals.has(&Fact::Traffic) {
             untested.push(format!("network faults: {NO_TRAFFIC}"));

@@ -3,7 +3,7 @@
 
 mod evidence;
 
-use evidence::Evidence;
+use evidence::{Evidence, FAULTS_DUE};
 use explorer::campaign::fuzz::{Corpus, Found, run_input};
 use explorer::subject::OnEngine;
 use explorer::{
@@ -116,6 +116,10 @@ thread_local! {
 fn run(scenario: &dyn AnyScenario, bytes: &[u8], options: &FuzzOptions) -> Result<(), String> {
     let (name, narrow) = (scenario.name(), &options.narrow);
     let (allowed, marks) = evidence::required(&scenario.shape(), narrow);
+    let on_heap = CaseOptions { engine: None, ..narrow.clone() };
+    let expected_faults =
+        Budget { narrow: on_heap, ..Budget::seeds(1) }.expected_faults(&scenario.shape());
+
     let mut missing = None;
     let found = LEARNED.with_borrow_mut(|all| {
         let (corpus, evidence) = all.entry(name.clone()).or_default();
@@ -123,6 +127,12 @@ fn run(scenario: &dyn AnyScenario, bytes: &[u8], options: &FuzzOptions) -> Resul
             if let Err(why) = evidence.add(outcome, allowed, marks) {
                 missing = Some(why);
             }
+            if let Some(kinds) = evidence.not_exercised(expected_faults) {
+                let name = explorer::printable(&name);
+                let kinds = kinds.list(", ");
+                eprintln!("{name}: faults not exercised in the first {FAULTS_DUE} cases: {kinds}");
+            }
+
             outcome.verdict.anomaly().is_some_and(|anomaly| {
                 !options.except.iter().any(|known| signature::matches(anomaly, known))
             })

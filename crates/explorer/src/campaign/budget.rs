@@ -14,8 +14,7 @@ use std::num::NonZero;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
-use world::Faults;
-use world::Seed;
+use world::{FaultKind, Faults, Seed};
 
 /// The entry of [`Budget::except`] that stands for all failures outside the scenario's focus.
 /// `Budget` is released and exhaustive, so it cannot have a field for this.
@@ -100,6 +99,15 @@ impl Budget {
             Some(0) => Faults::NONE,
             _ => shape.kinds().only(self.narrow.faults.unwrap_or(Faults::ALL)).only(engine),
         }
+    }
+
+    /// Returns the kinds of faults that a thorough search with this budget should exercise.
+    #[doc(hidden)]
+    pub fn expected_faults(&self, shape: &Shape) -> Faults {
+        let kinds = self.fault_kinds(shape);
+
+        // `Faults::ALL` includes `retire`, but only `may_lose` gives it a node to remove.
+        if shape.may_lose == 0 { kinds.without(Faults::of(&[FaultKind::Retire])) } else { kinds }
     }
 
     /// Returns whether an outcome is a known failure, listed in `except`.

@@ -10,7 +10,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
-use world::Seed;
+use world::{Faults, Seed};
 
 /// How often a kind of fault was generated, and how often it had an effect.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -215,6 +215,18 @@ impl Report {
         let rare =
             self.marks.iter().filter(|(_, cases)| (1..self.cases.div_ceil(1000)).contains(cases));
         rare.map(|(mark, _)| mark.clone()).collect()
+    }
+
+    /// Returns the kinds of faults among `expected` that took effect in no case, whether or not
+    /// they were drawn. A pass says nothing about them.
+    pub fn not_exercised(&self, expected: Faults) -> Faults {
+        let mut kinds = Faults::NONE;
+        for kind in expected.iter() {
+            if self.faults.get(kind.name()).is_none_or(|tally| tally.effective == 0) {
+                kinds.add(kind);
+            }
+        }
+        kinds
     }
 
     /// Summarizes a sweep in one sentence. Returns `None` if a case failed or had an unknown

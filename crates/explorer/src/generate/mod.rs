@@ -121,8 +121,7 @@ fn generate(
     let is_expensive = narrow.runner(scenario).sees_syscalls();
     let certain = is_expensive.then(|| certain_kind(allowed, c)).flatten();
     certain.into_iter().for_each(|kind| kinds.add(kind));
-    let named = shape.reboots || narrow.faults.is_some_and(|kinds| kinds.has(FaultKind::Reboot));
-    if named && allowed.has(FaultKind::Reboot) && c.below(2) == 0 {
+    if may_reboot(&shape, seed, narrow) && allowed.has(FaultKind::Reboot) && c.below(2) == 0 {
         kinds.add(FaultKind::Reboot);
     }
     let heal_at = shape.trouble / 4 + c.moment(shape.trouble * 3 / 4);
@@ -179,6 +178,16 @@ fn generate(
     add_certain(&mut case, certain);
     trim_until_valid(scenario, &mut case);
     case
+}
+
+/// Returns whether the case of this seed may have reboots, if its scenario allows them.
+fn may_reboot(shape: &Shape, seed: Seed, narrow: &CaseOptions) -> bool {
+    let is_named = narrow.faults.is_some_and(|kinds| kinds.has(FaultKind::Reboot));
+    // The default search gets its reboots from scheduled cases. An engine without a scheduler
+    // generates those here.
+    let is_scheduled = seeds::pool_of(seed).is_some();
+
+    shape.reboots || is_named || is_scheduled
 }
 
 /// Generates new network settings and faults, for a run that branches off from this case.

@@ -30,8 +30,8 @@ pub struct Shape {
     pub plan: u16,
     /// The kinds of faults that the protocol must survive.
     pub faults: Faults,
-    /// Whether random cases include [`FaultKind::Reboot`]. The other search strategies ignore this
-    /// field, and use reboots whenever `faults` allows them.
+    /// Whether random cases include [`FaultKind::Reboot`]. The default search, sweeps and fuzz
+    /// targets have other cases too, which use reboots whenever `faults` allows them.
     pub reboots: bool,
     /// Whether some cases use ordered connections instead of datagrams.
     pub streams: bool,

@@ -9,6 +9,8 @@ use world::{FaultKind, Faults};
 const MAX_VACUOUS: u32 = 20_000;
 /// How many cases a scenario gets to reach its marks.
 const MAX_UNMARKED: u64 = 500_000;
+/// How many cases run before the kinds of faults without any effect are reported.
+pub(super) const FAULTS_DUE: u64 = 10_000;
 
 /// What the cases of one scenario have shown.
 #[derive(Default)]
@@ -17,6 +19,8 @@ pub(super) struct Evidence {
     /// The number of cases since the last that has checked something.
     vacuous: u32,
     marks: BTreeSet<Cow<'static, str>>,
+    /// The kinds of faults that have taken effect in any case.
+    exercised: Faults,
 }
 
 /// Returns the kinds of faults of which one must take effect, and the marks that must be reached.
@@ -47,6 +51,7 @@ impl Evidence {
             Verdict::Holds => None,
         };
         self.cases += 1;
+        self.exercised = self.exercised.and(outcome.effective);
         self.vacuous = gap.map_or(0, |_| self.vacuous + 1);
         self.marks.extend(outcome.marks.iter().map(|(mark, _)| mark.clone()));
         if let Some(why) = gap.filter(|_| self.vacuous == MAX_VACUOUS) {
@@ -60,6 +65,13 @@ impl Evidence {
             }
             _ => Ok(()),
         }
+    }
+
+    /// Returns the kinds among `expected` that have had no effect, if it is time to report them. A
+    /// fuzz target has no final report, so that is once, after [`FAULTS_DUE`] cases.
+    pub(super) fn not_exercised(&self, expected: Faults) -> Option<Faults> {
+        let missed = expected.without(self.exercised);
+        (self.cases == FAULTS_DUE && !missed.is_empty()).then_some(missed)
     }
 }
 
@@ -78,6 +90,20 @@ mod tests {
         let mut cases =
             [&first].into_iter().chain(std::iter::repeat_n(outcome, MAX_UNMARKED as usize));
         cases.find_map(|outcome| evidence.add(outcome, allowed, marks).err())
+    }
+
+    #[test]
+    fn a_kind_without_effect_is_reported_once() {
+        let expected = Faults::of(&[FaultKind::Crash, FaultKind::Reboot]);
+        let mut evidence = Evidence::default();
+
+        let mut reported = Vec::new();
+        for _ in 0..2 * FAULTS_DUE {
+            assert_eq!(evidence.add(&passing(), expected, &[]), Ok(()));
+            reported.extend(evidence.not_exercised(expected));
+        }
+
+        assert_eq!(reported, [Faults::of(&[FaultKind::Reboot])]);
     }
 
     #[test]

@@ -1,7 +1,9 @@
 //! A reboot resets the monotonic clock, which exposes a node that stores its readings on disk.
 
+use crate::{folder, panic_of};
 use std::time::Duration;
 use tribunal::prelude::*;
+use tribunal::{FuzzOptions, fuzz_with};
 
 const FOR: Duration = Duration::from_millis(100);
 
@@ -101,4 +103,21 @@ fn a_time_on_disk_outlives_its_clock() {
     let all = [&crashes[..], &[FaultKind::Reboot]].concat();
     let story = with(&all).assert_violated().story.join("\n");
     assert!(story.contains("the monotonic clock resets"), "{story}");
+}
+
+#[test]
+fn the_default_search_finds_the_bug() {
+    let explored = explore(&Lending, Budget { first: true, ..Budget::seeds(1_000) });
+
+    let story = explored.assert_violated().story.join("\n");
+    assert!(story.contains("the monotonic clock resets"), "{story}");
+}
+
+#[test]
+fn a_fuzz_target_finds_the_bug() {
+    let mut options = FuzzOptions::default();
+    options.repros = Some(folder("fuzz-reboot"));
+
+    let report = panic_of(|| (0..30).for_each(|input| fuzz_with(&[&Lending], &[input], &options)));
+    assert!(report.contains("the monotonic clock resets"), "{report}");
 }

@@ -31,6 +31,7 @@ mod commit;
 mod conditional_requests;
 mod coordination;
 mod data_sync;
+mod fault_kinds;
 mod focus;
 mod generator;
 mod lease_lock;

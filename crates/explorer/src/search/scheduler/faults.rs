@@ -4,11 +4,16 @@
 use super::Scheduler;
 use super::style::{Method, Outages, Term};
 use crate::case::erased::AnyCase;
+use crate::generate::{Choices as _, SeededChoices};
 use crate::search::space::Space;
 use node::NodeId;
 use std::time::Duration;
 use world::parts::{Activity, Arrival, Control, START, nanos};
 use world::{Direction, FaultKind, Kind};
+
+/// In one of this many runs, restarts are reboots. The others must keep the monotonic clock, since
+/// a reset also hides bugs: a stored deadline that has passed then lies in the future again.
+const REBOOTS_EVERY: u64 = 4;
 
 /// An outage that is in progress.
 struct Outage {
@@ -42,10 +47,12 @@ pub(super) struct Faults {
     is_interrupting: bool,
     /// The node that has restarted since the last move.
     restarted: Option<NodeId>,
+    /// Whether this run restarts a node by rebooting its machine, if the scenario allows that.
+    prefers_reboots: bool,
 }
 
 impl Faults {
-    pub(super) fn new(space: &Space<'_>, case: &AnyCase) -> Self {
+    pub(super) fn new(space: &Space<'_>, case: &AnyCase, choices: &mut SeededChoices) -> Self {
         Self {
             left: space.shape.plan.max(1),
             losable: (space.scenario.losable(&case.nodes), space.shape.may_lose),
@@ -56,6 +63,7 @@ impl Faults {
             doomed: None,
             is_interrupting: false,
             restarted: None,
+            prefers_reboots: choices.below(REBOOTS_EVERY) == 0,
         }
     }
 
@@ -288,15 +296,24 @@ impl Scheduler {
         if !self.faults.has_more() || !run.is_up(node) {
             return;
         }
+
         let down = Duration::ZERO;
+        let restart = Kind::Restart { node };
         let power_loss = Kind::PowerLoss { nodes: vec![node], down };
-        let mut kinds = [Kind::Restart { node }, power_loss, Kind::Crash { node, down }];
-        if run.is_dirty(node) {
-            kinds.swap(0, 1);
-        }
+        let crash = Kind::Crash { node, down };
+        let reboot = Kind::Reboot { node, down };
+
+        // Only a loss of power discards unsynced writes, so it comes first if there are any.
+        let kinds = match (self.faults.prefers_reboots, run.is_dirty(node)) {
+            (true, true) => [reboot, power_loss, restart, crash],
+            (true, false) => [reboot, restart, power_loss, crash],
+            (false, true) => [power_loss, restart, crash, reboot],
+            (false, false) => [restart, power_loss, crash, reboot],
+        };
         let Some(kind) = kinds.into_iter().find(|kind| self.allowed.has(kind.kind())) else {
             return self.retire(node, at, run);
         };
+
         run.inject(kind, at);
         self.faults.left -= 1;
         (self.focus, self.faults.restarted) = (Some(node), Some(node));

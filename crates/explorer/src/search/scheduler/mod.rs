@@ -140,7 +140,7 @@ impl Scheduler {
             nodes: case.nodes.len() as u16,
             times: Times { latency, sync, hop, trouble, last_move, deadline },
             messages: Messages::new(case, c.below(u64::MAX)),
-            faults: Faults::new(space, case),
+            faults: Faults::new(space, case, c),
             calls: Calls::new(space, case),
             due: 0,
             burst: Some(0),
