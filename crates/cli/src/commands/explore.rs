@@ -10,7 +10,7 @@ use crate::report::shards::{ScenarioResult, ShardResult as _, Shards};
 use crate::report::text::{self, Table, is_expected};
 use crate::report::{json, junit, summary::Summary};
 use crate::resolve::scenarios::{Registry, find};
-use crate::resolve::{engines, repros};
+use crate::resolve::{engines, repros, systems};
 use crate::terminal::print::{note, print_line};
 use crate::terminal::suggest::suggestion;
 use crate::terminal::width::wrap;
@@ -26,7 +26,7 @@ use explorer::{
 };
 use node::MutationKind;
 use runner::{Failures, SavedFailure};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use world::Faults;
@@ -59,6 +59,8 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     if let Some(package) = test::package(registry, arguments) {
         return test::run(&package, arguments);
     }
+    point_to_test(arguments)?;
+
     let mut chosen: Vec<&dyn AnyScenario> = if arguments.scenarios.is_empty() {
         registry.iter().map(|scenario| &**scenario).collect()
     } else {
@@ -98,7 +100,9 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     let only = if arguments.scenarios.is_empty() { &[][..] } else { &chosen };
     let engine = engines::open(engine, only)?;
     // Check the outputs now, so that a long campaign does not fail at its end.
-    repros::check_writable(&arguments.repro_root())?;
+    for scenario in &chosen {
+        repros::check_writable(&arguments.repro_root(*scenario))?;
+    }
     let mut results = Results::open(*json, out.as_deref())?;
     let mut pages = report.as_deref().map(Pages::open).transpose()?;
     let stop = progress::stop_on_interrupt()?;
@@ -125,6 +129,19 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
         print_line(format!("  report   {}", page.display()))?;
     }
     Ok(code)
+}
+
+/// Tells a user who searches the whole catalog beside a `tribunal.toml` how to test that file.
+fn point_to_test(arguments: &Arguments) -> Result<(), Failure> {
+    let searches_catalog = cfg!(feature = "built-in") && arguments.scenarios.is_empty();
+    if !searches_catalog || arguments.output.json || !Path::new(systems::FILE).is_file() {
+        return Ok(());
+    }
+
+    print_line(format!(
+        "To test your {}, run `tribunal test`. This searches the built-in protocols.\n",
+        systems::FILE
+    ))
 }
 
 /// Returns the default number of cases per scenario, dividing `ALL_SEEDS` among the scenarios that
@@ -195,7 +212,6 @@ fn run_campaigns(
 ) -> Result<u8, Failure> {
     let mut code = exit::HOLDS;
     let named = !arguments.scenarios.is_empty();
-    let root = arguments.repro_root();
     let mut unmatched: Vec<&String> = arguments.except.iter().collect();
     let json = arguments.output.json;
     let grouped = !named && !json && arguments.shard.is_none() && arguments.mutant.is_none();
@@ -215,6 +231,7 @@ fn run_campaigns(
             print_line(wrap(heading))?;
         }
         let budget = budget(*scenario, arguments, engine);
+        let root = arguments.repro_root(*scenario);
         let drafts = Drafts::for_campaign(&root, &scenario.name(), &budget)
             .despite_stale(scenario.erased())
             .despite_unfocused(scenario.erased(), &budget);
@@ -232,14 +249,16 @@ fn run_campaigns(
             }
         };
         let is_complete = share.is_none();
+        let missed = report.not_exercised(budget.expected_faults(&scenario.shape()));
         let focus = arguments.focus(*scenario).filter(|_| arguments.seed.is_none());
         let details = focus.map(|focus| settle_focus(focus, &mut report)).unwrap_or_default()
-            + &text::details(&report, arguments.seeds);
+            + &text::details(&report, arguments.seeds)
+            + &text::not_exercised(&report, missed);
         outputs.results.write_line(&match share {
             Some(share) => {
                 ScenarioResult { scenario: scenario.name(), share }.to_line(&arguments.to_words())
             }
-            None => json::report_json(&report, focus),
+            None => json::report_json(&report, focus, missed),
         })?;
         if !json {
             print_line(if is_complete { table.row(&report) } else { table.shard_row(&report) })?;

@@ -6,10 +6,12 @@ pub(crate) use explorer::json::VERSION as JSON_VERSION;
 use explorer::{Counterexample, Focus, Report, repro};
 use serde_json::{Value, json};
 use std::path::Path;
+use world::{FaultKind, Faults};
 
 /// Returns the JSON line for a campaign's report.
-pub(crate) fn report_json(report: &Report, focus: Option<Focus>) -> Value {
+pub(crate) fn report_json(report: &Report, focus: Option<Focus>, not_exercised: Faults) -> Value {
     let mut line = explorer::json::report(report, is_expected(report));
+    line["not_exercised"] = not_exercised.iter().map(FaultKind::name).collect();
     if let Some(focus) = focus {
         line["focus"] = focus.to_string().into();
     }

@@ -7,6 +7,7 @@ use explorer::story::{size, system_title, title};
 use explorer::{Counterexample, Finding, Report, Swept, repro};
 use node::MutationKind;
 use std::path::Path;
+use world::Faults;
 
 /// The layout of the results table. On a narrow terminal, the least important columns are dropped.
 pub(crate) struct Table {
@@ -156,6 +157,17 @@ pub(crate) fn details(report: &Report, seeds: Option<u64>) -> String {
         text.push_str(&format!("  {} cases undecided: {reason}\n", report.unknown));
     }
     text
+}
+
+/// Formats the kinds of faults that a search has not tested. Nobody expects a single case to have
+/// every kind, nor a search that may have stopped at a failure.
+pub(crate) fn not_exercised(report: &Report, kinds: Faults) -> String {
+    if report.cases <= 1 || report.verdict().is_violated() {
+        return String::new();
+    }
+
+    let names: Vec<String> = kinds.iter().map(|kind| kind.to_string()).collect();
+    format_list("faults not exercised (allowed, but without effect in any case)", &names)
 }
 
 /// Returns sentences on what a campaign does and does not show.

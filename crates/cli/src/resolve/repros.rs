@@ -141,7 +141,12 @@ pub(crate) fn mutant(text: &str) -> Option<Mutant> {
 /// Returns the repros of the package at `root` whose ids start with `name`.
 fn matching(root: &Path, name: &str) -> Vec<PathBuf> {
     let mut found = repro::below(&root.join(COMMITTED));
-    found.extend(repro::below(&root.join(TEMPORARY)));
+
+    // A search can find a committed case again. Its id must still name the committed file.
+    let mut temporary = repro::below(&root.join(TEMPORARY));
+    temporary.retain(|path| found.iter().all(|kept| kept.file_stem() != path.file_stem()));
+    found.extend(temporary);
+
     found.retain(|path| {
         path.file_stem().and_then(|stem| stem.to_str()).is_some_and(|stem| stem.starts_with(name))
     });

@@ -1,5 +1,6 @@
 //! End-to-end tests of the command line: exit codes, errors, output and files.
 
+mod catalog;
 mod check;
 #[path = "../common/mod.rs"]
 #[cfg_attr(not(systems), expect(dead_code, reason = "other test programs use the rest"))]

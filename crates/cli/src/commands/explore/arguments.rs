@@ -4,7 +4,7 @@ use crate::commands::values::{duration, fault_list, faults, strategy};
 use crate::report::shards::{ScenarioResult, Shards};
 use crate::resolve::{engines, repros};
 use clap::{Args, Parser};
-use explorer::{AnyScenario, Focus, SeedToken, Shard, Strategy};
+use explorer::{AnyScenario, Expected, Focus, SeedToken, Shard, Strategy};
 use std::num::NonZero;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -112,8 +112,8 @@ pub(crate) struct Output {
     /// Write an HTML report into this directory, with a page for each failure
     #[arg(long, value_name = "DIR", help_heading = OUTPUT)]
     pub(crate) report: Option<PathBuf>,
-    /// Where to save failing cases [default: tests/repros; in CI, with --mutant or --seed,
-    /// target/tribunal/repros]
+    /// Where to save failing cases [default: tests/repros; target/tribunal/repros in CI, with
+    /// --mutant or --seed, and for the expected failures of a search of all scenarios]
     #[arg(long, value_name = "DIR", help_heading = FAILURES)]
     pub(crate) repros: Option<PathBuf>,
 }
@@ -127,11 +127,16 @@ pub(super) struct RecordedArguments {
 }
 
 impl Arguments {
-    /// Returns the directory for saved cases. By default, cases with a planted bug stay out of the
-    /// source tree. So do unshrunk cases from `--seed`, because they would prevent a smaller case
-    /// of the same failure from being saved there.
-    pub(super) fn repro_root(&self) -> PathBuf {
-        let is_temporary = self.mutant.is_some() || self.seed.is_some() && !self.shrink;
+    /// Returns the directory for a scenario's saved cases. By default, only cases that are worth
+    /// committing go to the source tree.
+    pub(super) fn repro_root(&self, scenario: &dyn AnyScenario) -> PathBuf {
+        // A search of all scenarios may run in anyone's project, and nobody asked for this case.
+        let is_routine =
+            self.scenarios.is_empty() && scenario.shape().expected == Expected::Violated;
+        // An unshrunk case would keep a smaller case of the same failure from being saved.
+        let is_unshrunk = self.seed.is_some() && !self.shrink;
+
+        let is_temporary = is_routine || is_unshrunk || self.mutant.is_some();
         match (&self.output.repros, is_temporary) {
             (None, true) => PathBuf::from(repros::TEMPORARY),
             (chosen, _) => repros::root(chosen.as_deref()),
