@@ -77,7 +77,15 @@ check_template() {
 # Other projects' histories are not in this repository. Without them their tests are ignored.
 check_test() {
   cargo test # the README's command, word for word
-  cargo test --tests -- --ignored --skip '[unavailable]'
+
+  # The ignored tests are slow, or need what `.ci/run` installs. It cannot grant the right to mount.
+  local skipped=('[unavailable]')
+  if ! unshare -mpf --mount-proc true 2>/dev/null; then
+    skipped+=(processes::containers::)
+    skip_part 'the comparisons with a real container need root, and the right to mount'
+  fi
+  cargo test --tests -- --ignored "${skipped[@]/#/--skip=}"
+
   local listed
   listed=$(cargo test --test expected -- --list --ignored --format terse)
   [[ $listed != *': test'* ]] || skip_part 'no third-party histories in ../shared or TRIBUNAL_SHARED'
@@ -119,6 +127,22 @@ check_seccomp() {
     grep TRIBUNAL_ALLOW_UNTRAPPED "$work/report"
     TRIBUNAL_ALLOW_UNTRAPPED=1 "${untrapped[@]}" -- --exact "$name"
   done
+}
+
+# A correct protocol holds on madsim, a naive one is caught, and its saved case replays there.
+check_madsim() {
+  cargo build --bin tribunal
+  local tribunal=$target/debug/tribunal
+  # These few cases would not repay an optimised build of the worker.
+  unset CARGO_PROFILE_DEV_OPT_LEVEL
+  cd "$work"
+
+  step "$tribunal" explore two_phase_commit --engine madsim --seeds 200
+  finds "$tribunal" explore naive::single_server --engine madsim --seeds 200 --repros found
+
+  local cases=(found/*/*.toml)
+  grep -qx 'engine = "madsim"' "${cases[0]}" || fail 'the saved case does not name its engine'
+  finds "$tribunal" replay --once "${cases[0]}"
 }
 
 check_postgres() {
@@ -187,6 +211,12 @@ check_samples() {
   if grep '"fresh":false' "$work/built" | cut -d '"' -f 8 | grep .; then
     fail "a dev-dependency enables more features of these: add them to cli's feature shared-build"
   fi
+  # The tour may compile nothing but itself.
+  cargo build --bin tour --message-format json >"$work/built"
+  if grep '"fresh":false' "$work/built" | cut -d '"' -f 8 | grep -v '/crates/tour#'; then
+    fail 'the tour does not share its build of these with the tests'
+  fi
+  step cargo run --bin tour
   # `cargo install` selects only `cli`, and may compile only two small crates differently.
   features() { cargo tree "$@" --edges no-dev --prefix none --no-dedupe --format '{p} {f}' | sort -u; }
   features >"$work/workspace"

@@ -284,13 +284,56 @@ readme_test() {
   (cd "$package" && cargo test --no-run)
 }
 
-# Usage: ci/check compare COMMIT
-# Compares HEAD with an earlier commit, in CPU seconds of one paired run: the builds of the README's
-# first command and service test, `cargo test`, and a fixed number of random cases.
+# Runs the tour with the command that this clone's README gives. The first releases have none.
+readme_tour() {
+  local command
+  command=$(sed -nE 's/^\$ (cargo run [^#]*tour) .*/\1/p' README.md)
+  bash -c "$command"
+}
+
+# Compares what a newcomer types in an empty clone, in the README's order and with cargo's defaults.
+compare_first_run() {
+  {
+    pair 'the tour' readme_tour
+    pair 'then cargo test: the build' cargo test --no-run
+    pair 'then cargo test: the tests' cargo test
+  } | awk '
+    { print; fflush(); old += $(NF - 2); new += $(NF - 1) }
+    END { if (NR == 3) printf "%-28s %8.1f %8.1f %7.2f\n", "together", old, new, new / old }'
+}
+
+# Compares the release build from an empty directory, and its speed on random cases.
+compare_release() {
+  rm -rf "$work"/{old,new}/target/release
+  pair 'cargo run --release' cargo run --release -- --version
+
+  # The correct scenarios of the earlier commit. One case each is too few for a verdict.
+  scenarios=$(cd "$work/old" && { target/release/tribunal explore --seeds 1 --json 2>/dev/null || true; } |
+    jq -r 'select(.kind == "report" and (.scenario | startswith("naive::") | not)).scenario')
+  for scenario in $scenarios; do
+    pair "$scenario" target/release/tribunal explore "$scenario" --strategy random --seeds 3000 --jobs 1
+  done | awk '{ print; sum += log($4) } END { printf "%-46s %7.2f\n", "geometric mean", exp(sum / NR) }'
+}
+
+compare_service() { pair "the README's service test" readme_test; }
+
+# Usage: ci/check compare COMMIT [first-run | service | release]...
+# Compares HEAD with an earlier commit, in CPU seconds of one paired run. By default it runs all parts:
+#
+#   first-run  the tour, and then `cargo test`
+#   service    the build of the README's service test
+#   release    the release build, and a fixed number of random cases
 check_compare() {
-  [ $# = 1 ] || fail 'usage: ci/check compare COMMIT' 64
+  local usage='usage: ci/check compare COMMIT [first-run | service | release]...'
+  local parts=("${@:2}") part
+  [ $# -gt 0 ] || fail "$usage" 64
+  [ $# -gt 1 ] || parts=(first-run service release)
+  for part in "${parts[@]}"; do
+    [[ $part =~ ^(first-run|service|release)$ ]] || fail "$usage" 64
+  done
+
   need jq python3
-  export -f readme_test
+  export -f readme_test readme_tour
   # An earlier commit may fail on shared inputs that were added since, so neither side reads them.
   unset CARGO_TARGET_DIR TRIBUNAL_SHARED
   for side in "old:$1" new:HEAD; do
@@ -300,17 +343,5 @@ check_compare() {
   done
 
   printf '%-28s %8s %8s %7s\n' 'CPU seconds' "$1" HEAD ratio
-  pair 'cargo run --release' cargo run --release -- --version
-  # The first releases have no tour.
-  [ ! -d "$work/old/crates/tour" ] ||
-    pair 'cargo run --release -p tour' env CARGO_TARGET_DIR=target/tour cargo run --release -p tour
-  pair "the README's service test" readme_test
-  pair 'cargo test: the build' env CI=true CARGO_INCREMENTAL=0 cargo test --no-run
-  pair 'cargo test: the tests' env CI=true CARGO_INCREMENTAL=0 cargo test
-  # The correct scenarios of the earlier commit. One case each is too few for a verdict.
-  scenarios=$(cd "$work/old" && { target/release/tribunal explore --seeds 1 --json 2>/dev/null || true; } |
-    jq -r 'select(.kind == "report" and (.scenario | startswith("naive::") | not)).scenario')
-  for scenario in $scenarios; do
-    pair "$scenario" target/release/tribunal explore "$scenario" --strategy random --seeds 3000 --jobs 1
-  done | awk '{ print; sum += log($4) } END { printf "%-46s %7.2f\n", "geometric mean", exp(sum / NR) }'
+  for part in "${parts[@]}"; do "compare_${part//-/_}"; done
 }

@@ -75,7 +75,6 @@ check_documents() {
   DIFFERENTIAL_HISTORIES=10000 step cargo test --release -p checkers --features long-tests --test differential
   finds cargo run -p check -- crates/check/tests/histories/overwritten.edn --model cas-register
   step cargo run -p observe --features trial --example own_server -- --time 10s || [ $? = 1 ]
-  step cargo run --release -p tour
   step cargo test -p cli -- --include-ignored systems::faults
   step cargo test -p clocks -- --include-ignored
   step cargo test --test simulation -- --include-ignored observed

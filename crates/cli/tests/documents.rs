@@ -57,7 +57,7 @@ fn metadata() -> serde_json::Value {
 }
 
 /// A bare `cargo run` must start `tribunal`, although the workspace has several binaries, because
-/// the README's first command names none.
+/// the README's search of the catalog names none.
 #[test]
 fn cargo_run_starts_tribunal() {
     let metadata = metadata();

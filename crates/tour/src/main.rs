@@ -5,15 +5,17 @@
 
 use explorer::{AnyScenario, Budget, Effort, Progress, any::boxed, story};
 
-const CASES: u64 = 20_000;
+/// The most cases in which a bug must be found.
+const MAX_CASES: u64 = 20_000;
+/// The cases of the correct protocol. They all run, usually in a build without optimisation.
+const CORRECT_CASES: u64 = 2_000;
 
 const INTRODUCTION: &str = "\
 Tribunal runs a protocol on a simulated network. From a seed it generates a case: requests and
 faults. It checks each run, and shrinks a failing case to the few steps that matter.
 
-Each story below has a column for each machine, and simulated time runs downwards. `invoke` starts
-a client's request, `ok` ends it, ─▶ sends a message, and `force` writes to a log on disk.
-Servers and clients are numbered n0, n1 and so on, and n3#12 means call 12, from machine n3. Calls
+Each story below shows what the machines do, and simulated time runs downwards. `invoke` starts a
+client's call, `ok` ends it, and ─▶ sends a message. A legend explains the other notation. Calls
 keep their numbers when shrinking removes the others.";
 
 const CRASH: &str = "\
@@ -31,9 +33,8 @@ An agent adds a dose to a record on a web server (origin) with a conditional PUT
 if the record has changed. Watch a partition drop the reply, so that the agent resends the PUT,
 mistakes its own write for someone else's, and adds the dose again.
 
-  (`tag` is the record's ETag, Some(0) means If-Match: 0, and [1 by n3#12] lists the doses with
-  their calls. `Again` is the retry timer, and `nth` counts the doses. A `cut` is a partition,
-  which breaks the connection under the reply. The verdict's 12 is the call.)";
+  (`Again` is the retry timer, and `nth` counts the doses. A `cut` is a partition, which breaks the
+  connection under the reply.)";
 
 const DUPLICATE: &str = "\
 3. A duplicate request pays twice
@@ -41,8 +42,7 @@ const DUPLICATE: &str = "\
 A worker looks up a payment's idempotency key, credits the account if the key is unknown, and only
 then stores the key. Watch both copies of one request pass the lookup, and both get credited.
 
-  (A key such as t0/3 is tenant 0's key 3, and `body` is the amount to pay. `Unknown` means that
-  the store does not have the key.)";
+  (`Unknown` means that the store does not have the key.)";
 
 const FIX: &str = "\
 4. A correct protocol holds
@@ -53,7 +53,7 @@ The correct payment protocol gets the same checks, under crashes, partitions and
 fn show_bug(introduction: &str, scenario: &dyn AnyScenario) {
     println!("\n\n{introduction}\n");
     let focus = scenario.erased().focus().expect("a naive protocol has a focus");
-    let budget = Budget { first: true, ..Budget::seeds(CASES) }.focused(focus);
+    let budget = Budget { first: true, ..Budget::seeds(MAX_CASES) }.focused(focus);
     let report = scenario.explore(&budget, &Progress::default());
     let finding = report.findings.first().expect("the search finds the flaw");
     let found = scenario
@@ -65,7 +65,7 @@ fn show_bug(introduction: &str, scenario: &dyn AnyScenario) {
     println!("  VIOLATED   {}", found.anomaly.to_string().replace("; ", ";\n             "));
     println!("  seed       {seed}, case {} of the search", report.cases);
     println!("  shrunk     {} → {}", story::size(found.before), story::size(found.after));
-    println!("  reproduce  cargo run --release -- explore {name} {flags} --shrink");
+    println!("  reproduce  cargo run -- explore {name} {flags} --shrink");
 }
 
 fn main() {
@@ -76,9 +76,10 @@ fn main() {
 
     println!("\n\n{FIX}\n");
     let correct = boxed(scenarios::idempotency::idempotency());
-    let report = correct.explore(&Budget::seeds(CASES), &Progress::default());
+    let report = correct.explore(&Budget::seeds(CORRECT_CASES), &Progress::default());
     report.assert_holds();
     println!("  HOLDS      {}, in {} cases", correct.name(), report.cases);
-    println!("\n`cargo run --release` builds the command line, and searches the whole catalog.");
-    println!("`cargo run --release -- init ../my-protocol` starts a protocol of your own.");
+    println!("\n`cargo test` runs Tribunal's own tests, and reuses this build.");
+    println!("`cargo run -- init ../my-protocol` starts a protocol of your own.");
+    println!("`cargo run --release` searches the whole catalog, after an optimised build.");
 }

@@ -47,6 +47,7 @@ fn arguments<'a>(page: &Path, line: &'a str) -> Option<Vec<&'a str>> {
     let words: Vec<&str> = line.split_whitespace().collect();
     let words = match &words[..] {
         ["tribunal", rest @ ..] => rest.to_vec(),
+        ["cargo", "run", "--", rest @ ..] if page == root().join("README.md") => rest.to_vec(),
         ["cargo", "run", "--release", "--", rest @ ..] if !own => rest.to_vec(),
         ["cargo", "run", "--release", "-p", "check", "--", rest @ ..] => {
             [&["check"], rest].concat()
