@@ -54,13 +54,13 @@ function words(text: string): string[] {
 /** A number that is too long to be anything but a name, by its last digits; a time to a tenth. */
 const short = (word: string) =>
   word
-    .replace(/^([^\d"]*)\d{12,}(\d{4})(?=\D*$)/, "$1…$2")
+    .replace(/^([^\d"]*)\d{12,}(?!\d000)(\d{4})(?=\D*$)/, "$1…$2")
     .replace(/(\d+\.\d)\d{3,}(?=(s|ms|µs)[)\]]*$)/, "$1");
 
-/** Whether a value says nothing without its name: a number, a truth, nothing. */
+/** Whether a value needs its name: a number, a boolean, a list, an option or an empty value. */
 function isBare(word: string): boolean {
   const bare = word.replace(/[)\]]+$/, "");
-  return /^[\d…]/.test(bare) || ["true", "false", "None", "[", "{}"].includes(bare);
+  return /^([\d…[]|Some\()/.test(bare) || ["true", "false", "None", "{}"].includes(bare);
 }
 
 /** `Vote { tx: t1, yes: true }` is `Vote t1 yes=true`: names stay where values say nothing alone. */

@@ -66,20 +66,29 @@ pub struct Item {
 
 impl fmt::Debug for Item {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "p{}.{:?}", self.at + 1, self.key)?;
+        // The shrinker prefers fewer words, and then the alphabet. These texts have equally many
+        // words, so it prefers a write, whose loss a reader can see.
         match self.action {
-            Action::Add(amount) => write!(f, "{amount:+}"),
-            Action::Read => f.write_str("?"),
-            Action::Veto => f.write_str("!"),
+            Action::Add(amount @ 0..) => write!(f, "add {amount} to")?,
+            Action::Add(amount) => write!(f, "deduct {} from", amount.unsigned_abs())?,
+            Action::Read => f.write_str("read balance of")?,
+            Action::Veto => f.write_str("vote No on")?,
         }
+        write!(f, " p{}.{:?}", self.at + 1, self.key)
     }
 }
 
 /// An atomic operation, identified by the client's request id.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Op {
     /// Each participant executes its items in this order.
     pub items: Vec<Item>,
+}
+
+impl fmt::Debug for Op {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        crate::fmt_steps(&self.items, f)
+    }
 }
 
 impl Op {

@@ -24,6 +24,13 @@ macro_rules! id {
     };
 }
 
+/// Formats an operation that consists of steps. Semicolons separate them, because a story omits
+/// commas.
+fn fmt_steps(steps: &[impl std::fmt::Debug], f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+    let steps: Vec<String> = steps.iter().map(|step| format!("{step:?}")).collect();
+    write!(f, "Op [{}]", steps.join("; "))
+}
+
 pub mod backoff;
 pub mod commit;
 pub mod conditional_requests;

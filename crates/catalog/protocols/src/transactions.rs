@@ -78,18 +78,18 @@ impl fmt::Debug for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let key = self.key;
         match self.action {
-            Action::Read => write!(f, "{key:?}?"),
-            Action::Append => write!(f, "{key:?}<<"),
-            Action::Write => write!(f, "{key:?}:="),
-            Action::Add(amount) => write!(f, "{key:?}{amount:+}"),
+            Action::Read => write!(f, "read {key:?}"),
+            Action::Append => write!(f, "append to {key:?}"),
+            Action::Write => write!(f, "write {key:?}"),
+            Action::Add(amount) => write!(f, "add {amount} to {key:?}"),
             Action::Make(inode) => write!(f, "make {} as i{inode}", path(key)),
             Action::Link(inode) => write!(f, "link i{inode} as {}", path(key)),
             Action::Unlink => write!(f, "unlink {}", path(key)),
             Action::Rename(to) => write!(f, "rename {} to {}", path(key), path(to)),
-            Action::GoOnCall => write!(f, "{key:?} on call"),
-            Action::GoOffCall => write!(f, "{key:?} off call"),
-            Action::Scan(stage) | Action::Report(stage) => write!(f, "{key:?} {stage:?}"),
-            Action::Transfer(to) => write!(f, "{key:?} to {to:?}"),
+            Action::GoOnCall => write!(f, "put {key:?} on call"),
+            Action::GoOffCall => write!(f, "take {key:?} off call"),
+            Action::Scan(stage) | Action::Report(stage) => write!(f, "scan {key:?} as {stage:?}"),
+            Action::Transfer(to) => write!(f, "move {key:?} to {to:?}"),
         }
     }
 }
@@ -97,9 +97,15 @@ impl fmt::Debug for Step {
 /// A transaction, whose steps run in order and atomically. It is identified by the client's request
 /// id. Unless it is read-only, it must have at most ten steps, so that the values from `element`
 /// stay unique.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Op {
     pub steps: Vec<Step>,
+}
+
+impl fmt::Debug for Op {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        crate::fmt_steps(&self.steps, f)
+    }
 }
 
 impl Op {

@@ -103,7 +103,7 @@ fn is_read_all(op: &Op) -> bool {
 impl<N: Commit> Scenario for Trial<N, Bank> {
     type Node = N;
 
-    common_methods!();
+    common_methods!(legend: COMMIT);
     commit::commit_methods!();
 
     fn op(&self) -> impl Strategy<Value = Op> {

@@ -9,7 +9,7 @@
 //!   Acknowledged updates are durable, and every operation has finished.
 
 use crate::trial::{Trial, common_methods, usual_shape};
-use crate::updates::Updates;
+use crate::updates::{Call, Updates};
 use crate::{is_well_formed, violated};
 use checkers::{Judged, Model, Verdict, linearizable};
 use explorer::{CaseFor, Run, Scenario, Shape};
@@ -61,7 +61,7 @@ where
 {
     type Node = N;
 
-    common_methods!();
+    common_methods!(legend: RECORDS);
 
     /// Draws operations, mostly on one record. A few are unconditional writes.
     fn op(&self) -> impl Strategy<Value = Op> {
@@ -201,7 +201,7 @@ impl Observed {
             let before = self.records.entry(written.patient).or_default();
             match written.entries.strip_prefix(&before[..]) {
                 Some([]) => {} // the same again, which changes nothing
-                Some([entry]) => self.updates.checker.effect(entry.by.call)?,
+                Some([entry]) => self.updates.checker.effect(Call(entry.by.call))?,
                 _ => {
                     let (patient, after) = (written.patient, &written.entries);
                     let message = format!(

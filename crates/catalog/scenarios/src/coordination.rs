@@ -100,7 +100,7 @@ where
 {
     type Node = N;
 
-    common_methods!();
+    common_methods!(legend: COORDINATION);
 
     /// Draws operations. Most of those that take a lock use the same item.
     fn op(&self) -> impl Strategy<Value = Op> {

@@ -81,7 +81,7 @@ where
 {
     type Node = N;
 
-    common_methods!();
+    common_methods!(legend: DATA_SYNC);
 
     fn op(&self) -> impl Strategy<Value = Op> {
         let key = prop_oneof![3 => Just(Key(0)), 1 => Just(Key(1))];

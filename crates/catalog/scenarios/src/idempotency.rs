@@ -65,7 +65,7 @@ where
 {
     type Node = N;
 
-    common_methods!();
+    common_methods!(legend: PAYMENTS);
 
     fn op(&self) -> impl Strategy<Value = Op> {
         let key = (0..2u16, 1..=6u32).prop_map(|(tenant, number)| Key { tenant, number });

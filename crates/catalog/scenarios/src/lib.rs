@@ -8,6 +8,7 @@ pub mod data_sync;
 mod focus;
 pub mod idempotency;
 pub mod lease_lock;
+mod legend;
 pub mod login;
 pub mod orders;
 pub mod orders_2pc;

@@ -55,7 +55,7 @@ where
 {
     type Node = N;
 
-    common_methods!();
+    common_methods!(legend: LOGIN);
 
     fn op(&self) -> impl Strategy<Value = Op> {
         let account = prop_oneof![9 => Just(Account(0)), 1 => Just(Account(1))];

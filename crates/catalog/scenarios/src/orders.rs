@@ -156,7 +156,7 @@ where
 {
     type Node = N;
 
-    common_methods!();
+    common_methods!(legend: ORDERS);
 
     /// Draws operations. An order's contents are derived from its number.
     fn op(&self) -> impl Strategy<Value = Op> {

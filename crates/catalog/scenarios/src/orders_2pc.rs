@@ -136,7 +136,7 @@ pub fn cluster(coordinators: u16, timing: &Config) -> Vec<Config> {
 impl<N: Commit> Scenario for Trial<N, Orders> {
     type Node = N;
 
-    common_methods!();
+    common_methods!(legend: ORDERS_2PC);
     commit::commit_methods!();
 
     fn op(&self) -> impl Strategy<Value = Op> {

@@ -105,7 +105,7 @@ where
 {
     type Node = N;
 
-    common_methods!();
+    common_methods!(legend: PIPELINE);
 
     fn op(&self) -> impl Strategy<Value = Op> {
         let partition = prop_oneof![3 => Just(0u8), 1 => 1..PARTITIONS];

@@ -68,7 +68,7 @@ where
 {
     type Node = N;
 
-    common_methods!();
+    common_methods!(legend: PRODUCT_PAGE);
 
     /// Draws operations, mostly on one page. The other pages cause evictions.
     fn op(&self) -> impl Strategy<Value = Op> {

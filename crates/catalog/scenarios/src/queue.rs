@@ -70,7 +70,7 @@ where
 {
     type Node = N;
 
-    common_methods!();
+    common_methods!(legend: QUEUE);
 
     fn op(&self) -> impl Strategy<Value = Op> {
         let poison = prop_oneof![15 => Just(false), 1 => Just(true)];

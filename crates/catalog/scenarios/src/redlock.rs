@@ -120,7 +120,7 @@ where
 {
     type Node = N;
 
-    common_methods!();
+    common_methods!(legend: REDLOCK);
 
     fn op(&self) -> impl Strategy<Value = Op> {
         prop_oneof![9 => Just(Object(0)), 1 => Just(Object(1))].prop_map(Op::Increment)

@@ -48,7 +48,7 @@ where
 {
     type Node = N;
 
-    common_methods!();
+    common_methods!(legend: REGISTER);
 
     fn op(&self) -> impl Strategy<Value = Op> {
         let key = prop_oneof![9 => Just(0u8), 1 => Just(1u8)];

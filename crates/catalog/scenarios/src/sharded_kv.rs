@@ -74,7 +74,7 @@ where
 {
     type Node = N;
 
-    common_methods!();
+    common_methods!(legend: SHARDS);
 
     /// Draws operations, mostly on one key, whose range also moves most often.
     fn op(&self) -> impl Strategy<Value = Op> {

@@ -9,7 +9,7 @@
 
 use crate::is_well_formed;
 use crate::trial::{Trial, common_methods, usual_shape};
-use crate::updates::Updates;
+use crate::updates::{Call, Updates};
 use checkers::conservation::Ledger;
 use checkers::{Judged, Model, Verdict, linearizable};
 use explorer::{CaseFor, Pending, Run, Scenario, Shape};
@@ -102,7 +102,7 @@ where
 {
     type Node = N;
 
-    common_methods!();
+    common_methods!(legend: STOCK);
 
     /// Draws operations, mostly on one item. Restocks often undo sales, to provoke ABA.
     fn op(&self) -> impl Strategy<Value = Op> {
@@ -235,7 +235,7 @@ impl Observed {
 
     fn check_log(&mut self, durable: &Durable) -> Judged {
         for written in &durable.written[self.looked..] {
-            self.updates.checker.effect(written.operation.call)?;
+            self.updates.checker.effect(Call(written.operation.call))?;
             self.stock.balance(&written.item, written.row.stock)?;
         }
         self.looked = durable.written.len();

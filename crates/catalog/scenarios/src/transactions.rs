@@ -17,13 +17,14 @@ mod parcels;
 mod parties;
 mod patients;
 
+use crate::legend;
 use crate::trial::{Trial, common_methods, usual_shape};
 use checkers::conservation::Ledger;
 use checkers::isolation::{
     Analysis, Isolation, Level, ListOp, Order, RwOp, list_append, rw_register,
 };
 use checkers::{Judged, Verdict};
-use explorer::{CaseFor, Pending, Run, Scenario, Shape};
+use explorer::{CaseFor, Pending, Run, Scenario, Shape, Term};
 use file_system::FileSystem;
 use history::{Actor, Event, History, Outcome, What};
 use moments::judge;
@@ -271,6 +272,15 @@ where
     type Node = N;
 
     common_methods!();
+
+    fn story_terms(&self) -> &'static [Term] {
+        match self.setup.workload {
+            Workload::Lists | Workload::Registers | Workload::Bank => legend::TRANSACTIONS,
+            Workload::FileSystem => legend::FILE_SYSTEM,
+            Workload::Patients => legend::PATIENTS,
+            Workload::Parcels { .. } => legend::PARCELS,
+        }
+    }
 
     fn op(&self) -> impl Strategy<Value = Op> {
         let workload = self.setup.workload;

@@ -42,8 +42,16 @@ impl<N: Node, S: Clone> Trial<N, S> {
     }
 }
 
-/// Implements the methods of `Scenario` that are the same for every [`Trial`].
+/// Implements the methods of `Scenario` that are the same for every [`Trial`]. `legend` names a
+/// constant of the module `legend`.
 macro_rules! common_methods {
+    (legend: $terms:ident) => {
+        common_methods!();
+
+        fn story_terms(&self) -> &'static [explorer::Term] {
+            crate::legend::$terms
+        }
+    };
     () => {
         fn name(&self) -> String {
             self.name.to_owned()

@@ -5,14 +5,24 @@ use checkers::Judged;
 use checkers::idempotency::{Answer, Idempotency};
 use history::{Event, What};
 use node::Map;
-use std::fmt::Debug;
+use std::fmt::{self, Debug};
+
+/// A call's number, formatted for violation messages.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Call(pub(crate) u32);
+
+impl Debug for Call {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "call {}", self.0)
+    }
+}
 
 /// Feeds the updates in a history to an idempotency checker, incrementally.
 pub(crate) struct Updates<Op, Ret> {
     /// Keyed by call number, which is unique in a case.
-    pub(crate) checker: Idempotency<u32, Op, Ret>,
+    pub(crate) checker: Idempotency<Call, Op, Ret>,
     /// The call number and operation of each update, by its number in the history.
-    invoked: Map<u32, (u32, Op)>,
+    invoked: Map<u32, (Call, Op)>,
     events_read: usize,
 }
 
@@ -28,8 +38,8 @@ impl<Op: Copy + Eq + Debug, Ret: Clone + Eq + Debug> Updates<Op, Ret> {
         for event in &events[self.events_read..] {
             match (&event.what, self.invoked.get(&event.op)) {
                 (&What::Invoke(op), _) if !only_reads(op) => {
-                    self.invoked.insert(event.op, (event.call, op));
-                    self.checker.asked(event.call, op);
+                    self.invoked.insert(event.op, (Call(event.call), op));
+                    self.checker.asked(Call(event.call), op);
                 }
                 (What::Ok(ret), Some(&(call, op))) => {
                     self.checker.answered(call, op, Answer::Done(ret.clone()))?

@@ -19,6 +19,7 @@ use crate::run::judge::judge_with;
 use crate::run::outcome::{Outcome, Record};
 use crate::run::scenario::{Candidates, CaseFor, ConfigOf, OpOf, Pass, Scenario};
 use crate::run::shape::{Expected, Shape};
+use crate::run::term::Term;
 use crate::run::watch::Watch;
 use node::{Data, NodeId, mix};
 use proptest::strategy::{Strategy as _, ValueTree};
@@ -248,6 +249,8 @@ pub trait Erased: Send + Sync {
     fn shape(&self) -> Shape;
     /// [`Scenario::focus`]
     fn focus(&self) -> Option<Focus>;
+    /// [`Scenario::suits_focus`]
+    fn suits_focus(&self, case: &AnyCase) -> bool;
     /// [`Scenario::op`]
     fn op(&self) -> Draw<'_, AnyOp>;
     /// Like [`Erased::op`], but returns trees that can simplify their operation.
@@ -264,6 +267,8 @@ pub trait Erased: Send + Sync {
     fn without_node(&self, nodes: &[AnyConfig], node: NodeId) -> Option<Vec<AnyConfig>>;
     /// [`Scenario::role`]
     fn role(&self, nodes: &[AnyConfig], node: NodeId) -> String;
+    /// [`Scenario::story_terms`]
+    fn story_terms(&self) -> &'static [Term];
     /// [`Scenario::valid`]
     fn valid(&self, case: &AnyCase) -> bool;
     /// [`Scenario::vary_case`]
@@ -384,6 +389,10 @@ impl<S: Scenario> Erased for S {
         Scenario::focus(self)
     }
 
+    fn suits_focus(&self, case: &AnyCase) -> bool {
+        Scenario::suits_focus(self, &Vec::from_iter(case.calls.iter().map(|call| call.op.get())))
+    }
+
     fn shape(&self) -> Shape {
         Scenario::shape(self)
     }
@@ -422,6 +431,10 @@ impl<S: Scenario> Erased for S {
 
     fn role(&self, nodes: &[AnyConfig], node: NodeId) -> String {
         Scenario::role(self, &downcast_nodes(nodes), node)
+    }
+
+    fn story_terms(&self) -> &'static [Term] {
+        Scenario::story_terms(self)
     }
 
     fn valid(&self, case: &AnyCase) -> bool {

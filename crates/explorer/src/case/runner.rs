@@ -126,6 +126,7 @@ impl<'a> Runner<'a> {
             Self::new(self.scenario, None).judge(&calm).verdict.holds()
         };
         anomaly.signature() == focus.signature
+            && self.scenario.suits_focus(case)
             && focus.faults.is_none_or(|kinds| case.drawn().without(kinds).is_empty())
             && focus.role.is_none_or(hits_only)
             && focus.faults.is_none_or(|kinds| kinds.is_empty() || passes_without_faults())

@@ -157,9 +157,13 @@ fn damage(event: &TraceEvent) -> Option<Value> {
             let label = [event.text[..path.start].trim_end(), &event.text[path.end..]].concat();
             Some(json!({ "write": { "kept": kept, "file": file, "label": label } }))
         }
-        Tag::Log | Tag::Panic | Tag::Program | Tag::Reread { .. } | Tag::Cited | Tag::History => {
-            None
-        }
+        Tag::Log
+        | Tag::Panic
+        | Tag::Program
+        | Tag::Reread { .. }
+        | Tag::Cited
+        | Tag::History
+        | Tag::Backlog(_) => None,
     }
 }
 

@@ -15,4 +15,5 @@ pub(crate) mod round_trip;
 pub mod scenario;
 pub(crate) mod shape;
 pub mod signature;
+pub(crate) mod term;
 pub(crate) mod watch;

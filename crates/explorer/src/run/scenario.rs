@@ -8,6 +8,7 @@ use super::measure::Sample;
 use super::monitor::Pending;
 use super::planted::Planted;
 use super::round_trip::RoundTrips;
+use super::term::Term;
 use checkers::Verdict;
 use history::{History, Outcome, What};
 use node::{Node, NodeId};
@@ -99,6 +100,12 @@ pub trait Scenario: Send + Sync + 'static {
         None
     }
 
+    /// Returns whether a case's operations are fit to show the [`focus`](Self::focus).
+    #[doc(hidden)]
+    fn suits_focus(&self, _ops: &[&OpOf<Self>]) -> bool {
+        true
+    }
+
     /// Generates the clients' operations, as a proptest strategy.
     fn op(&self) -> impl Strategy<Value = OpOf<Self>>
     where
@@ -136,6 +143,12 @@ pub trait Scenario: Send + Sync + 'static {
     /// Returns a node's name in stories, such as "coordinator" or "p1".
     fn role(&self, _nodes: &[ConfigOf<Self>], node: NodeId) -> String {
         node.to_string()
+    }
+
+    /// Returns the protocol's notation. A story's legend explains the terms that it uses.
+    #[doc(hidden)]
+    fn story_terms(&self) -> &'static [Term] {
+        &[]
     }
 
     /// Formats a node's state as one line, for the HTML page of a failure. The page shows the

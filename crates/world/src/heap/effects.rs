@@ -232,6 +232,7 @@ impl<N: Node> World<N> {
         let Some((what, peer, text)) = told_of(effect) else { return };
         if let Some(event) = self.env.event(what, id, origin) {
             (event.text, event.peer, event.source) = (text, peer, Some(place));
+            event.set_backlog(self.machines[id.index()].backlog());
         }
     }
 }

@@ -25,13 +25,16 @@ impl<N: Node> World<N> {
 
     /// Fires a timer, unless it was canceled or reset.
     pub(super) fn fire_timer(&mut self, id: NodeId, key: u64) {
-        let machine = self.machine(id);
+        let machine = &mut self.machines[id.index()];
         let Some(at) = machine.timers.iter().position(|armed| armed.key == key) else { return };
         if machine.flow() == Flow::Blocked {
             return machine.inputs.push_back(Waiting::Timer(key));
         }
         let ArmedTimer { timer, origin, .. } = machine.timers.swap_remove(at);
-        self.env.note(EventKind::Timer, id, origin, &timer, |event| event.text = debug(&timer));
+        self.env.note(EventKind::Timer, id, origin, &timer, |event| {
+            event.text = debug(&timer);
+            event.set_backlog(machine.backlog());
+        });
         self.handle(id, Input::Timer(timer), origin);
     }
 

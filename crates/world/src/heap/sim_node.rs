@@ -126,4 +126,10 @@ impl<N: Node> SimNode<N> {
             read_wall: false,
         }
     }
+
+    /// Returns how many messages and requests have arrived, but have not been handled.
+    #[cold]
+    pub(super) fn backlog(&self) -> usize {
+        self.inputs.iter().filter(|waiting| matches!(waiting, Waiting::Input(..))).count()
+    }
 }

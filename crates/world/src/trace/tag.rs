@@ -6,7 +6,7 @@
 use super::event::{EventKind, TraceEvent};
 use std::ops::Range;
 
-/// The meaning of a `Boot`, `Invoke`, `Mark` or `Fault` event.
+/// The meaning of a write, or of a `Boot`, `Timer`, `Invoke`, `Mark` or `Fault` event.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Tag {
     /// A line that the code under test has logged.
@@ -36,6 +36,9 @@ pub enum Tag {
     /// No event of the run, but an attachment after the last one: a line with the flags of
     /// `tribunal check`, and then the history.
     History,
+    /// A write or a timer of a node at which this many messages and requests have arrived, but are
+    /// still waiting to be handled.
+    Backlog(u16),
 }
 
 /// Separates a run's events from its [`Tag::History`].
@@ -50,8 +53,8 @@ impl TraceEvent {
     /// Returns the event's tag, if it has one.
     #[doc(hidden)]
     pub fn tag(&self) -> Option<Tag> {
-        use EventKind::{Boot, Fault, Invoke, Mark};
-        if !matches!(self.what, Boot | Invoke | Mark | Fault) {
+        use EventKind::{Boot, Fault, Force, Invoke, Mark, Persist, Timer};
+        if !matches!(self.what, Boot | Invoke | Mark | Fault | Persist | Force | Timer) {
             return None;
         }
         let ([kind, start, ..], number) = (self.nth.to_be_bytes(), self.nth as u16);
@@ -65,6 +68,7 @@ impl TraceEvent {
             (6, end) => Tag::Reread { path: start.into()..end.into() },
             (7, _) => Tag::Cited,
             (8, _) => Tag::History,
+            (9, count) => Tag::Backlog(count),
             _ => return None,
         })
     }
@@ -82,8 +86,18 @@ impl TraceEvent {
             Tag::Reread { path } => (6, path.start as u8, path.end as u16),
             Tag::Cited => (7, 0, 0),
             Tag::History => (8, 0, 0),
+            Tag::Backlog(count) => (9, 0, count),
         };
         self.nth = u32::from_be_bytes([kind, start, 0, 0]) | u32::from(number);
+    }
+
+    /// Adds a [`Tag::Backlog`] if this is a write or a timer, and any inputs are waiting.
+    #[doc(hidden)]
+    pub fn set_backlog(&mut self, waiting: usize) {
+        use EventKind::{Force, Persist, Timer};
+        if waiting > 0 && matches!(self.what, Persist | Force | Timer) {
+            self.set_tag(Tag::Backlog(waiting.try_into().unwrap_or(u16::MAX)));
+        }
     }
 }
 
@@ -93,7 +107,7 @@ fn tags_round_trip_and_messages_have_none() {
     assert_eq!(event.tag(), None);
     let writes = [true, false].map(|kept| Tag::Unsynced { kept, path: 9..4100 });
     let others = [Tag::Log, Tag::Panic, Tag::Program, Tag::Prevented, Tag::LostRecords(300)];
-    let notes = [Tag::Reread { path: 6..9 }, Tag::Cited, Tag::History];
+    let notes = [Tag::Reread { path: 6..9 }, Tag::Cited, Tag::History, Tag::Backlog(2)];
     for tag in others.into_iter().chain(writes).chain(notes) {
         event.set_tag(tag.clone());
         assert_eq!(event.tag(), Some(tag));

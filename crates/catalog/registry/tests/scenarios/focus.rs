@@ -24,18 +24,22 @@ fn exactly_the_naive_protocols_have_a_focus() {
 }
 
 /// The words in a story that tell a flaw from other causes of the same signature.
-const CAUSES: [(&str, &str); 14] = [
+const CAUSES: [(&str, &str); 18] = [
     ("cache_double_delete", "FAULT delayed"),
     ("etag_retried", "PreconditionFailed"),
     ("idempotency_check_then_act", "sends its request twice"),
     ("idempotency_key_first", "FAULT crash"),
     ("lease_lock_unfenced", "FAULT pause"),
+    ("lock_redis", "(on Release"),
     ("login_lock", "device 2"),
     ("optimistic_by_value", "Restock"),
+    ("order_lock_only", "timer Expired"),
     ("queue_acknowledge_first", "never sent: Process"),
     ("queue_pop_then_process", "Popped"),
+    ("redlock_amnesiac", "done=true"),
     ("saga_undo_in_memory", "FAULT crash"),
     ("single_server", "forgot everything"),
+    ("snapshot_isolation", "append to k"),
     ("sync_wall_clock", "FAULT the wall clock"),
     ("three_phase_commit_c", "FAULT lost: Confirm"),
     ("two_phase_commit_a", "can=false"),
@@ -51,6 +55,10 @@ fn each_naive_protocol_shows_its_flaw() {
         let found = shrunk_failure(&*scenario);
         let story = found.story.join("\n");
         assert!(found.after.0 <= 4 && found.after.1 <= 2, "{name} is not small:\n{story}");
+        if name.contains("phase_commit") {
+            let writes = story.contains("writes=[(") && !story.contains("writes=[]");
+            assert!(writes, "{name} fails on a transaction that only reads:\n{story}");
+        }
         for (_, cause) in causes.extract_if(.., |(protocol, _)| *protocol == name) {
             assert!(story.contains(cause), "{name}: no {cause:?} in:\n{story}");
         }

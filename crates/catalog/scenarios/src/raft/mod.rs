@@ -109,7 +109,7 @@ where
 {
     type Node = N;
 
-    common_methods!();
+    common_methods!(legend: RAFT);
 
     fn op(&self) -> impl Strategy<Value = Op<M::Command>> {
         let command = M::command().prop_map(Op::Command);

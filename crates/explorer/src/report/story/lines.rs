@@ -16,7 +16,7 @@ pub(super) fn lines(
     record: &Record,
     faults: &[Fault],
     names: &[String],
-    Style { noise, has_syscalls }: Style<'_>,
+    Style { noise, has_syscalls, .. }: Style<'_>,
 ) -> Vec<Line> {
     let (events, _) = split_history(&record.events);
     let mut narrator = Narrator {
@@ -67,6 +67,12 @@ fn first_targets(events: &[TraceEvent], has_syscalls: bool) -> FxHashMap<Origin,
     first_targets
 }
 
+/// A timer's event, and the index of that event.
+struct FiredTimer<'a> {
+    index: usize,
+    event: &'a TraceEvent,
+}
+
 struct Narrator<'a> {
     names: &'a [String],
     noise: &'a [&'a str],
@@ -94,7 +100,7 @@ struct Narrator<'a> {
     client_faults: Vec<(u64, &'a TraceEvent, &'a Kind)>,
     healed: bool,
     /// The last timer that fired. It is shown only if the node reacts to it visibly.
-    fired_timer: Option<&'a TraceEvent>,
+    fired_timer: Option<FiredTimer<'a>>,
     /// The previous event, so that similar ones can share its line.
     last: Option<&'a TraceEvent>,
     /// The index of the current event.
@@ -140,7 +146,7 @@ impl<'a> Narrator<'a> {
             EventKind::Force if self.has_syscalls => self.write(event, "fsync", &about),
             EventKind::Force => self.write(event, "force", &about),
             EventKind::Snapshot => self.push(event, Rank::Minor, "snapshot".to_owned()),
-            EventKind::Timer => self.fired_timer = Some(event),
+            EventKind::Timer => self.fired_timer = Some(FiredTimer { index: self.event, event }),
             EventKind::Mark => self.push_by_origin(event, format!("({})", event.text)),
             EventKind::Invoke => self.invoke(event, &about),
             EventKind::Ok => self.end(event, format!("ok {about}")),
@@ -181,10 +187,22 @@ impl<'a> Narrator<'a> {
     }
 
     fn push(&mut self, event: &TraceEvent, rank: Rank, text: String) {
-        let same = |timer: &mut &TraceEvent| (timer.at, timer.node) == (event.at, event.node);
+        let same = |timer: &mut FiredTimer<'_>| {
+            (timer.event.at, timer.event.node) == (event.at, event.node)
+        };
         if let Some(timer) = self.fired_timer.take_if(same) {
-            self.push(timer, Rank::Minor, format!("timer {}", terse(&timer.text)));
+            self.push_as(
+                timer.index,
+                timer.event,
+                Rank::Minor,
+                format!("timer {}", terse(&timer.event.text)),
+            );
         }
+        self.push_as(self.event, event, rank, text);
+    }
+
+    /// Adds a line that belongs to the event with this index.
+    fn push_as(&mut self, index: usize, event: &TraceEvent, rank: Rank, text: String) {
         let (at, node) = (event.at, event.node.index());
         let about = about(event).to_owned();
         let times = self.counts.entry((node, text.clone())).or_default();
@@ -195,7 +213,7 @@ impl<'a> Narrator<'a> {
         } else {
             rank
         };
-        self.lines.push(Line { event: self.event, at, node, text, about, rank, verb: None });
+        self.lines.push(Line { event: index, at, node, text, about, rank, verb: None });
     }
 
     fn write(&mut self, event: &TraceEvent, verb: &'static str, about: &str) {
@@ -411,7 +429,14 @@ impl<'a> Narrator<'a> {
         let to = event.origin.filter(|_| event.incarnation == 0);
         let to = to.and_then(|origin| self.first_targets.get(&origin));
         let to = to.map_or(String::new(), |to| format!(" ─▶ {}", self.name(*to)));
-        self.operation(event, format!("invoke {about}{to}"));
+        // A protocol's messages and verdicts refer to a client's operation by its number.
+        let number = match event.origin {
+            Some(Origin::Call(call)) if event.incarnation == 0 && !self.has_syscalls => {
+                format!(" (call {call})")
+            }
+            _ => String::new(),
+        };
+        self.operation(event, format!("invoke {about}{to}{number}"));
         if let (Some(Origin::Call(call)), false) = (event.origin, self.healed) {
             let fates = self.fates.of_call(call);
             self.client_faults.extend(fates.map(|(after, kind)| (event.at + after, event, kind)));
@@ -444,7 +469,7 @@ fn is_initial_write(event: &TraceEvent) -> bool {
 }
 
 /// Returns the name of an event's message, record or timer.
-fn about(event: &TraceEvent) -> &str {
+pub(super) fn about(event: &TraceEvent) -> &str {
     let text = match event.what {
         EventKind::Fault | EventKind::Lifted | EventKind::Mark => "",
         EventKind::Drop => event.dropped().map_or("", |(_, about)| about),

@@ -1,5 +1,4 @@
-//! Formats a run as a short story, with a column for each machine and a line for each important
-//! event.
+//! Formats a run as a short story, with a line for each important event.
 //!
 //! - `lines`: the text and importance of each event
 //! - `fates`: the faults on messages and calls
@@ -8,12 +7,18 @@
 //! - `dense`: replaces `fold` if the run has heartbeats, or if `fold` would hide a disk write
 //! - `causal`: replaces both for programs, and chooses lines by their relation to the failure
 //! - `exchanges`: the lines for decoded requests
+//! - `causes`: shows why a protocol's node acted
+//! - `layout`: arranges the lines in columns, or as a list
+//! - `legend`: explains a protocol's ids and notation
 
 mod causal;
+mod causes;
 mod dense;
 mod exchanges;
 mod fates;
 mod fold;
+mod layout;
+mod legend;
 mod lines;
 mod terse;
 
@@ -21,7 +26,8 @@ use crate::case::erased::AnyCase;
 use crate::case::runner::Runner;
 use crate::run::engine::Traced;
 use crate::run::outcome::Record;
-use history::sort::SortIndirectly as _;
+use crate::run::term::Term;
+use layout::Layout;
 use world::parts::Tag;
 use world::{EventKind, TraceEvent};
 
@@ -29,8 +35,8 @@ use world::{EventKind, TraceEvent};
 pub use terse::terse;
 
 /// The usual maximum number of lines in a story, which gives a 40-line failure report with its
-/// header and footer. A story may be longer in order to show all disk writes. Log lines do not
-/// count.
+/// header and footer. A story may be longer in order to show all disk writes. Log lines, the
+/// legend and the continuations of wrapped lines do not count.
 pub const MOST_LINES: usize = 32;
 
 /// The maximum number of log lines in a story.
@@ -53,7 +59,8 @@ enum Rank {
     /// Marks that nodes reach, and the end of each fault. This rank is used only if the scenario
     /// declares some messages, such as heartbeats, to be noise.
     Milestone,
-    /// Disk writes, and the messages of a service that are not repetitions.
+    /// Disk writes, a node's lines around a fault, and the messages of a service that are not
+    /// repetitions.
     Written,
     /// Consequences of a call or a fault.
     Caused,
@@ -80,6 +87,13 @@ struct Line {
 }
 
 impl Line {
+    /// Returns the kind of the line's event. A client's fault has no event, and borrows the index
+    /// of the next one.
+    fn kind(&self, events: &[TraceEvent]) -> Option<EventKind> {
+        let event = &events[self.event];
+        (event.node.index() == self.node).then_some(event.what)
+    }
+
     /// Returns whether a reader needs this line to follow the verdict.
     fn is_essential(&self) -> bool {
         self.rank <= Rank::Written
@@ -88,7 +102,7 @@ impl Line {
 
 /// Returns the lines of a run's story. `names` has the name of each machine.
 pub fn tell(record: &Record, faults: &[world::Fault], names: &[String]) -> Vec<String> {
-    tell_in(Style { noise: &[], has_syscalls: false }, None, record, faults, names)
+    tell_in(Style { noise: &[], terms: &[], has_syscalls: false }, None, record, faults, names)
 }
 
 /// What the story needs to know about its subject.
@@ -96,14 +110,19 @@ pub fn tell(record: &Record, faults: &[world::Fault], names: &[String]) -> Vec<S
 pub(crate) struct Style<'a> {
     /// The names of the messages that are the first to be hidden.
     noise: &'a [&'a str],
+    /// The notation that the legend explains.
+    terms: &'a [Term],
     /// Whether the events are system calls, as opposed to the effects of a `Node`.
     has_syscalls: bool,
 }
 
 /// Like [`tell`], in the style of the case's subject.
 pub(crate) fn tell_run(runner: Runner<'_>, run: &Traced, case: &AnyCase) -> Vec<String> {
-    let style =
-        Style { noise: runner.scenario().shape().noise, has_syscalls: runner.sees_syscalls() };
+    let style = Style {
+        noise: runner.scenario().shape().noise,
+        terms: runner.scenario().story_terms(),
+        has_syscalls: runner.sees_syscalls(),
+    };
     let names = runner.scenario().machine_names(case);
     tell_in(style, Some(run), &run.record, &case.faults, &names)
 }
@@ -115,94 +134,50 @@ fn tell_in(
     faults: &[world::Fault],
     names: &[String],
 ) -> Vec<String> {
-    let (lines, is_causal) =
-        (lines::lines(record, faults, names, style), has_programs(&record.events));
-    let rows = match is_causal {
-        true => causal::choose(lines, &record.events, run, faults, names),
-        false => shorten(lines, style.noise, names),
-    };
-    if is_causal && run.is_some_and(|run| !run.exchanges.is_empty()) {
-        return as_list(&rows, &record.events, names);
+    let events = &record.events[..];
+    let mut lines = lines::lines(record, faults, names, style);
+
+    if has_programs(events) {
+        let rows = causal::choose(lines, events, run, faults, names);
+        let layout = Layout { rows: &rows, events, names, logs: &[], omitted_logs: 0 };
+        // Columns would leave no room for decoded statements.
+        let is_decoded = run.is_some_and(|run| !run.exchanges.is_empty());
+        return if is_decoded { layout.as_list(usize::MAX) } else { layout.in_columns() };
     }
-    let is_log = |line: &Line| record.events[line.event].is_log();
-    let shown: Vec<usize> = {
-        let lines = rows.iter().filter_map(|rows| rows.as_ref().ok());
-        let mut nodes: Vec<usize> = lines.filter(|it| !is_log(it)).map(|it| it.node).collect();
-        nodes.sort_dyn_by(Ord::cmp);
-        nodes.dedup();
-        // Put the clients' columns first, although their ids come after the servers'.
-        nodes.sort_dyn_by_key(|node| *node < servers(names));
-        nodes
-    };
-    let width = ((LINE_WIDTH - TIME_WIDTH) / shown.len().max(1)).clamp(8, 18);
-    let name = |node: usize| names.get(node).map_or("", String::as_str);
-    let mut header = " ".repeat(TIME_WIDTH);
-    for node in &shown {
-        // Messages and records refer to machines by id, so add the id if any line mentions it.
-        let number = format!("n{node}");
-        let mut lines = rows.iter().filter_map(|rows| rows.as_ref().ok());
-        let known = name(*node) != number && lines.any(|line| mentions(&line.text, &number));
-        let title = if known { format!("{} ({number})", name(*node)) } else { name(*node).into() };
-        header.push_str(&format!("{title:<width$}"));
+
+    let logs = Vec::from_iter((0..events.len()).filter(|index| events[*index].is_log()));
+    let omitted_logs = count_omitted(&logs, events, style);
+    let logs = &logs[omitted_logs..];
+
+    if style.has_syscalls {
+        let rows = shorten(lines, style.noise, names);
+        return Layout { rows: &rows, events, names, logs, omitted_logs }.in_columns();
     }
-    let mut story = vec![header.trim_end().to_owned()];
-    let logs = record.events.iter().enumerate().filter(|(_, it)| it.is_log() && !is_causal);
-    let logs: Vec<_> = logs.collect();
-    // A server's banner says nothing about a failure that comes after the first call.
-    let first_call = record.events.iter().position(|event| event.what == EventKind::Invoke);
-    let banner = logs.partition_point(|(index, _)| Some(*index) < first_call);
-    let banner = if style.has_syscalls && banner > MAX_BANNER { banner } else { 0 };
-    let omitted = logs.len().saturating_sub(MAX_LOGS).max(banner);
-    if omitted > 0 {
-        let note = format!("{omitted} earlier log lines: `replay --trace` prints all");
-        story.push(format!("{:>TIME_WIDTH$}{note}", "⋯ "));
-    }
-    let mut logs = logs.into_iter().skip(omitted).peekable();
-    let log = |(_, event): (usize, &TraceEvent)| {
-        format!(
-            "{:>8} │ {}: {}",
-            time(event.at),
-            name(event.node.index()),
-            clip(&event.text, 2 * LOG_WIDTH)
-        )
-    };
-    for row in rows {
-        match row {
-            Ok(line) if is_log(&line) => {
-                let (time, name) = (time(line.at), name(line.node));
-                story.push(format!("{time:>8} │ {name}: {}", line.text));
-            }
-            Ok(line) => {
-                while let Some(earlier) = logs.next_if(|(event, _)| *event < line.event) {
-                    story.push(log(earlier));
-                }
-                let column = width * shown.iter().position(|node| *node == line.node).unwrap_or(0);
-                let time = format!("{:<TIME_WIDTH$}", format!("{:>8} ", time(line.at)));
-                let text = indent(&line.text, column, LINE_WIDTH - time.len(), name(line.node));
-                story.push(clip(&format!("{time}{text}"), LINE_WIDTH));
-            }
-            Err(hidden) => story.push(clip(&format!("{:>TIME_WIDTH$}{hidden}", "⋯ "), LINE_WIDTH)),
-        }
-    }
-    story.extend(logs.map(log));
+
+    causes::add_silent_timers(&mut lines, events, style.noise);
+    causes::keep_around_faults(&mut lines, events);
+    let mut rows = shorten(lines, style.noise, names);
+    causes::name_causes(&mut rows, events, names, style.noise);
+
+    let layout = Layout { rows: &rows, events, names, logs, omitted_logs };
+    let mut story =
+        if layout.fits_columns() { layout.in_columns() } else { layout.as_list(LINE_WIDTH) };
+
+    // The verdict is printed beside the story, in the same notation.
+    let verdict = run.map(|run| run.outcome.verdict.to_string()).unwrap_or_default();
+    let text = format!("{}\n{verdict}", story.join("\n"));
+    story.extend(legend::legend(&text, names, style.terms));
     story
 }
 
-/// Lays a story out without columns, which would leave no room for statements.
-fn as_list(rows: &[Result<Line, String>], events: &[TraceEvent], names: &[String]) -> Vec<String> {
-    let name = |line: &Line| match events[line.event].what {
-        EventKind::Heal => "",
-        _ => names.get(line.node).map_or("", String::as_str),
-    };
-    let width = rows.iter().flatten().map(|line| name(line).chars().count()).max().unwrap_or(0);
-    let format = |row: &Result<Line, String>| match row {
-        Ok(it) if events[it.event].is_log() => {
-            format!("{:>9} │ {}: {}", time(it.at), name(it), it.text)
-        }
-        Ok(it) => format!("{:>9}   {:width$}  {}", time(it.at), name(it), it.text),
-        Err(hidden) => format!("{:>TIME_WIDTH$} {hidden}", "⋯"),
-    };
-    rows.iter().map(format).collect()
+/// Returns how many of the first log events a story leaves out. `logs` has their indices.
+fn count_omitted(logs: &[usize], events: &[TraceEvent], style: Style<'_>) -> usize {
+    // A server's banner says nothing about a failure that comes after the first call.
+    let first_call = events.iter().position(|event| event.what == EventKind::Invoke);
+    let banner = logs.partition_point(|index| Some(*index) < first_call);
+    let banner = if style.has_syscalls && banner > MAX_BANNER { banner } else { 0 };
+
+    logs.len().saturating_sub(MAX_LOGS).max(banner)
 }
 
 /// Hides lines by their rank. An `Err` in the result stands for hidden lines.
@@ -239,27 +214,6 @@ pub(crate) fn operation(events: &[TraceEvent], text: &str) -> String {
 #[doc(hidden)]
 pub fn servers(names: &[String]) -> usize {
     names.iter().position(|name| name.starts_with("client ")).unwrap_or(names.len())
-}
-
-/// Returns whether `text` contains `word` as a whole word.
-fn mentions(text: &str, word: &str) -> bool {
-    text.match_indices(word).any(|(at, _)| {
-        let before = text[..at].chars().next_back();
-        let after = text[at + word.len()..].chars().next();
-        !before.into_iter().chain(after).any(char::is_alphanumeric)
-    })
-}
-
-/// Indents a text to its column. A text that does not fit is right-aligned, and prefixed with its
-/// machine's name.
-fn indent(text: &str, column: usize, room: usize, name: &str) -> String {
-    let length = text.chars().count();
-    if column + length <= room {
-        return format!("{:column$}{text}", "");
-    }
-    let text = format!("{name}: {text}");
-    let indent = room.saturating_sub(text.chars().count());
-    format!("{:indent$}{text}", "")
 }
 
 /// Returns `scenario`, or `scenario + mutant`.

@@ -63,23 +63,24 @@ fn is_field(word: &str) -> bool {
     })
 }
 
-/// Returns whether a value needs its field name to make sense: a number, a boolean or an empty
-/// value.
+/// Returns whether a value needs its field name to make sense: a number, a boolean, a list, an
+/// option or an empty value.
 fn is_bare(word: &str) -> bool {
     let word = word.trim_end_matches([')', ']']);
-    word.starts_with(|c: char| c.is_ascii_digit() || c == '…')
-        || ["true", "false", "None", "[", "{}"].contains(&word)
+    word.starts_with(|c: char| c.is_ascii_digit() || c == '…' || c == '[')
+        || word.starts_with("Some(")
+        || ["true", "false", "None", "{}"].contains(&word)
 }
 
 /// Abbreviates a very long number (presumably an id) to its last digits, or shortens a duration to
-/// one decimal place.
+/// one decimal place. A round number is presumably a time, whose last digits say nothing.
 fn short(word: &str) -> Option<String> {
     let digits = |c: char| c.is_ascii_digit();
     let (from, to) = (word.find(digits)?, word.rfind(digits)?);
     let (before, number, after) = (&word[..from], &word[from..=to], &word[to + 1..]);
     let unit = after.trim_end_matches([')', ']']);
     match number.split_once('.') {
-        None if number.len() > 15 && number.chars().all(digits) => {
+        None if number.len() > 15 && number.chars().all(digits) && !number.ends_with("000") => {
             Some(format!("{before}…{}{after}", &number[number.len() - 4..]))
         }
         Some((whole, part)) if part.len() > 3 && ["s", "ms", "µs"].contains(&unit) => {
@@ -98,8 +99,9 @@ mod tests {
         for (debug, terse_text) in [
             ("Vote { tx: t0.1.0, yes: true }", "Vote t0.1.0 yes=true"),
             ("Ok(Committed { values: [] })", "Ok(Committed values=[])"),
-            ("Prepared(Redo { tx: t1, keys: [k0, k1] })", "Prepared(Redo t1 [k0 k1])"),
-            ("Grant { id: 14847293194658625527, to: Some(n1) }", "Grant id=…5527 Some(n1)"),
+            ("Prepared(Redo { tx: t1, keys: [k0, k1] })", "Prepared(Redo t1 keys=[k0 k1])"),
+            ("Grant { id: 14847293194658625527, to: Some(n1) }", "Grant id=…5527 to=Some(n1)"),
+            ("At { time: 1767225600001000000 }", "At time=1767225600001000000"),
             ("Held { until: 37.458495ms, by: {} }", "Held until=37.4ms by={}"),
             (r#"Say { what: "a: \"b\", {c}", to: 1 }"#, r#"Say "a: \"b\", {c}" to=1"#),
             ("Ratio(0.12345)", "Ratio(0.12345)"),

@@ -164,6 +164,18 @@ fn the_story_of_each_kind_of_fault() {
     assert!(stories == expected, "{differs:?}: the stories of today are in {}", told.display());
 }
 
+/// Four copies arrive during the pause, so the order of events does not show which one caused a
+/// write.
+#[test]
+fn a_write_names_the_message_that_has_waited_for_it() {
+    let pause = Kind::Pause { node: BACKUP, lasts: ms(50) };
+    let (_, story) = tell(&case(vec![(at(5), pause)]));
+
+    let writes = Vec::from_iter(story.iter().filter(|line| line.contains("write Added")));
+    assert!(writes[2].ends_with("(on Copy n2#0 amount=5 from primary)"), "{story:#?}");
+    assert!(writes[3].ends_with("(on Copy n3#1 amount=7 from primary)"), "{story:#?}");
+}
+
 /// A forced write appears in the story when it starts. Unless the fault's line says that the write
 /// was interrupted, the reader would take it to be durable.
 #[test]

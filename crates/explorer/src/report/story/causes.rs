@@ -1,0 +1,189 @@
+//! Ties a protocol's lines to their causes, so that hiding lines does not hide why a node acted.
+
+use super::lines::about;
+use super::terse::terse;
+use super::{Line, Rank};
+use node::NodeId;
+use rustc_hash::{FxHashMap, FxHashSet};
+use world::parts::Tag;
+use world::{EventKind, TraceEvent};
+
+/// How many rows above a write a reader finds its cause without help.
+const NEARBY_ROWS: usize = 4;
+/// How many of a node's lines are kept before a fault that hits it.
+const BEFORE_FAULT: usize = 2;
+/// How many are kept after the fault.
+const AFTER_FAULT: usize = 3;
+/// A run with more faults has not been shrunk, and most of its faults are irrelevant.
+const MAX_FAULTS: usize = 2;
+
+/// The inputs of one incarnation of a node, as indices of events.
+#[derive(Default)]
+struct Inbox {
+    /// The messages and requests. The node handles them in this order.
+    arrivals: Vec<usize>,
+    /// How many of them the node is known to have taken.
+    taken: usize,
+    /// The input of the node's latest handler, unless that handled its start.
+    current: Option<usize>,
+}
+
+impl Inbox {
+    /// Takes all arrivals but those that were still waiting at `event`.
+    fn advance_to(&mut self, event: &TraceEvent) {
+        let waiting = match event.tag() {
+            Some(Tag::Backlog(count)) => count.into(),
+            _ => 0,
+        };
+
+        let taken = self.arrivals.len().saturating_sub(waiting);
+        if taken > self.taken {
+            self.taken = taken;
+            self.current = Some(self.arrivals[taken - 1]);
+        }
+    }
+}
+
+/// Maps each write to the message, request or timer whose handler made it, by event index.
+fn causes_of_writes(events: &[TraceEvent]) -> FxHashMap<usize, usize> {
+    let mut inboxes = FxHashMap::<NodeId, Inbox>::default();
+    let mut causes = FxHashMap::default();
+
+    for (index, event) in events.iter().enumerate() {
+        let inbox = inboxes.entry(event.node).or_default();
+        match event.what {
+            EventKind::Boot => *inbox = Inbox::default(),
+            EventKind::Receive | EventKind::Request => inbox.arrivals.push(index),
+            EventKind::Timer => {
+                inbox.advance_to(event);
+                inbox.current = Some(index);
+            }
+            EventKind::Persist | EventKind::Force => {
+                inbox.advance_to(event);
+                causes.extend(inbox.current.map(|cause| (index, cause)));
+            }
+            _ => {}
+        }
+    }
+    causes
+}
+
+/// Appends its cause to each shown write, unless a row just above has that cause.
+pub(super) fn name_causes(
+    rows: &mut [Result<Line, String>],
+    events: &[TraceEvent],
+    names: &[String],
+    noise: &[&str],
+) {
+    let causes = causes_of_writes(events);
+
+    for position in 0..rows.len() {
+        let (above, rest) = rows.split_at_mut(position);
+        let Ok(write) = &mut rest[0] else { continue };
+        let Some(&cause) = write.verb.and(causes.get(&write.event)) else { continue };
+
+        let nearby = above.iter().rev().take(NEARBY_ROWS).flatten();
+        let is_shown = nearby.filter(|line| line.kind(events).is_some()).any(|line| {
+            let is_same_handler = causes.get(&line.event) == Some(&cause);
+            line.event == cause || is_same_handler || sends(&events[line.event], &events[cause])
+        });
+        if !is_shown {
+            let cause = describe(&events[cause], &write.text, names, noise);
+            write.text.push_str(&format!(" (on {cause})"));
+        }
+    }
+}
+
+/// Returns whether `event` sends the message or request of `arrival`. The receiver is not compared,
+/// because a broadcast's line belongs to its first send.
+fn sends(event: &TraceEvent, arrival: &TraceEvent) -> bool {
+    let is_same_message = match event.what {
+        EventKind::Send => event.text == arrival.text,
+        // A node's own operation shares its line with the message of the same name.
+        EventKind::Invoke => about(event) == about(arrival),
+        _ => false,
+    };
+    is_same_message && arrival.peer == Some(event.node) && arrival.origin == event.origin
+}
+
+/// Describes the input that caused the line `write`.
+fn describe(input: &TraceEvent, write: &str, names: &[String], noise: &[&str]) -> String {
+    let text = terse(&input.text);
+    let Some(sender) = input.peer.and_then(|peer| names.get(peer.index())) else {
+        return format!("timer {text}");
+    };
+
+    // A message's name is enough if the write repeats its fields, or if it is routine.
+    let name = about(input);
+    let mut fields = text.strip_prefix(name).unwrap_or(&text).split_whitespace();
+    let is_repeated = fields.all(|field| write.split(' ').any(|word| word == field));
+    let is_brief = !name.is_empty() && (is_repeated || noise.contains(&name));
+    format!("{} from {sender}", if is_brief { name } else { &text })
+}
+
+/// Keeps a node's lines around each fault that hits it. For a node that writes nothing, only its
+/// messages show what the fault has changed.
+pub(super) fn keep_around_faults(lines: &mut [Line], events: &[TraceEvent]) {
+    let is_injection =
+        |line: &Line| line.rank == Rank::Decisive && line.kind(events) == Some(EventKind::Fault);
+    let faults = Vec::from_iter((0..lines.len()).filter(|index| is_injection(&lines[*index])));
+    if faults.len() > MAX_FAULTS {
+        return;
+    }
+
+    for fault in faults {
+        let node = lines[fault].node;
+        let is_context = |line: &&mut Line| {
+            let is_action = matches!(line.kind(events), Some(EventKind::Send | EventKind::Mark));
+            is_action && line.node == node && line.rank == Rank::Caused
+        };
+
+        let (before, after) = lines.split_at_mut(fault);
+        let before = before.iter_mut().rev().filter(is_context).take(BEFORE_FAULT);
+        let after = after.iter_mut().filter(is_context).take(AFTER_FAULT);
+        before.chain(after).for_each(|line| line.rank = Rank::Written);
+    }
+}
+
+/// Adds a line for the first timer of each name on a node, if it has none because the node did
+/// nothing visible. Such a timer may still have changed what the node does later, as when a lease
+/// expires in memory.
+pub(super) fn add_silent_timers(lines: &mut Vec<Line>, events: &[TraceEvent], noise: &[&str]) {
+    let mut seen = FxHashSet::default();
+
+    for (index, event) in events.iter().enumerate() {
+        let name = about(event);
+        let node = event.node.index();
+        if event.what != EventKind::Timer || noise.contains(&name) || !seen.insert((node, name)) {
+            continue;
+        }
+
+        let position = lines.partition_point(|line| line.event < index);
+        let next = lines[position..].iter().find(|line| line.node == node);
+        if next.is_some_and(|line| line.event > index && line.rank == Rank::Caused) {
+            let line = Line {
+                event: index,
+                at: event.at,
+                node,
+                text: format!("timer {}", terse(&event.text)),
+                about: name.to_owned(),
+                rank: Rank::Minor,
+                verb: None,
+            };
+            lines.insert(position, line);
+        }
+    }
+}
+
+#[test]
+fn a_write_is_caused_by_the_input_being_handled_and_not_by_the_latest() {
+    use EventKind::{Boot, Force, Receive, Timer};
+    let event = |what| TraceEvent::new(0, NodeId(0), what, "");
+    let mut events = [Receive, Receive, Force, Timer, Force, Force, Boot, Force].map(event);
+    // The second message waits until the timer has been handled.
+    events[2..=4].iter_mut().for_each(|event| event.set_backlog(1));
+
+    let causes = causes_of_writes(&events);
+    let causes = [2, 4, 5, 7].map(|write| causes.get(&write).copied());
+    assert_eq!(causes, [Some(0), Some(3), Some(1), None]);
+}
