@@ -198,7 +198,7 @@ fn check_mutant(
         "{} has no mutant {requested:?}{}; `{}` shows all",
         scenario.name(),
         suggestion(all, requested),
-        paste::line(&["list"])
+        paste::line(&["list", &scenario.name()])
     )))
 }
 
@@ -262,13 +262,6 @@ fn run_campaigns(
         })?;
         if !json {
             print_line(if is_complete { table.row(&report) } else { table.shard_row(&report) })?;
-            if is_complete && (named || !is_expected(&report)) {
-                print_line(wrap(&details))?;
-            }
-        }
-        let totals = engine.as_ref().map(|engine| engine.totals()).unwrap_or_default();
-        if !json && !totals.is_empty() {
-            print_line(wrap(&text::totals(&totals)))?;
         }
         if let Some(broken) = &report.broken {
             drafts.clear();
@@ -280,12 +273,26 @@ fn run_campaigns(
         outputs.cases.push(junit::Case {
             name: scenario.name(),
             problem: (exit_code(&report, named) != exit::HOLDS).then(|| report.verdict()),
-            output: details,
+            output: String::new(),
             time: report.elapsed,
         });
         let case = rerun.and_then(|(case, _)| case).filter(|_| !arguments.shrink);
         let found = Found { report: &report, budget: &budget, drafts: &drafts, case };
         let saved = report_failures(*scenario, found, arguments, stop, outputs)?;
+
+        // The statistics follow the failures, which matter more to a reader.
+        let gap = if report.findings.is_empty() { "" } else { "\n" };
+        if !json && is_complete && (named || !is_expected(&report)) {
+            print_line(wrap(&format!("{gap}{details}")))?;
+        }
+        if let Some(case) = outputs.cases.last_mut() {
+            case.output += &details;
+        }
+        let totals = engine.as_ref().map(|engine| engine.totals()).unwrap_or_default();
+        if !json && !totals.is_empty() {
+            print_line(wrap(&text::totals(&totals)))?;
+        }
+
         if report.verdict().holds() && arguments.mutant.is_none() {
             repros::warn_about_open(*scenario, engine);
         }
@@ -318,7 +325,12 @@ fn settle_focus(focus: Focus, report: &mut Report) -> String {
     let mut text = format!("  focus: {focus}; --no-focus or --faults lifts it\n");
     for Finding { anomaly, count, .. } in &others {
         let cases = story::plural(*count as usize, "case");
-        text += &format!("  outside the focus: {}, in {cases}\n", anomaly.signature());
+        text += &match anomaly.signature() {
+            same if same == focus.signature => {
+                format!("  the same violation in other circumstances: {cases}\n")
+            }
+            other => format!("  outside the focus: {other}, in {cases}\n"),
+        };
     }
     if report.findings.is_empty() {
         text += "  no case failed within the focus: try more cases\n";
@@ -492,7 +504,7 @@ fn report_failures(
         };
         outputs.results.write_line(&json::failure_json(&case, saved.as_deref().ok(), None))?;
         if let Some(last) = outputs.cases.last_mut().filter(|_| !is_minor) {
-            last.output += &format!("\n\n{}", text::failure(&case, saved.as_deref().ok(), None));
+            last.output += &format!("{}\n", text::failure(&case, saved.as_deref().ok(), None));
         }
         // A page that cannot be written is reported at the end, and does not stop the run.
         if let Some(pages) = &mut outputs.pages

@@ -2,20 +2,27 @@
 
 use crate::exit::{self, Failure};
 use crate::resolve::engines::engines;
-use crate::resolve::scenarios::Registry;
+use crate::resolve::scenarios::{Registry, find};
+use crate::terminal::paste;
 use crate::terminal::print::print_line;
 use crate::terminal::width::{entry, wrap};
 use clap::Args;
-use explorer::Expected;
 use explorer::engine::REAL;
+use explorer::{AnyScenario, Expected};
 use node::MutationKind;
 use world::parts::{KIND_TABLE, KindRow, Usage};
 use world::{FaultKind, Faults};
 
+/// The most planted bugs that are listed without a scenario's name. More are only counted.
+const MAX_LISTED_BUGS: usize = 10;
+
 /// Show scenarios, planted bugs (mutants), engines and kinds of faults
 #[derive(Args)]
-#[command(after_help = "Examples:\n  tribunal list\n  tribunal list --names")]
+#[command(after_help = "Examples:\n  tribunal list\n  tribunal list two_phase_commit")]
 pub(crate) struct Arguments {
+    /// Show only this scenario, with its planted bugs
+    #[arg(conflicts_with = "names")]
+    scenario: Option<String>,
     /// Print only the scenarios' names, one per line
     #[arg(long)]
     names: bool,
@@ -28,8 +35,36 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
         }
         return Ok(exit::HOLDS);
     }
+
+    if let Some(name) = &arguments.scenario {
+        let scenario = find(registry, name)?;
+        print_scenarios(&[scenario])?;
+        print_own_bugs(&[scenario])?;
+        print_generic_bugs()?;
+        return Ok(exit::HOLDS);
+    }
+
+    let scenarios = Vec::from_iter(registry.iter().map(|scenario| &**scenario));
+    print_scenarios(&scenarios)?;
+
+    let bugs: usize = scenarios.iter().map(|scenario| scenario.mutants().len()).sum();
+    if bugs <= MAX_LISTED_BUGS {
+        print_own_bugs(&scenarios)?;
+    } else {
+        let command = paste::line(&["list", "NAME"]);
+        let count = format!("{bugs} planted bugs (mutants) belong to one scenario each");
+        print_line(wrap(&format!("\n{count}; `{command}` shows a scenario's")))?;
+    }
+
+    print_generic_bugs()?;
+    print_engines()?;
+    print_fault_kinds()?;
+    Ok(exit::HOLDS)
+}
+
+fn print_scenarios(scenarios: &[&dyn AnyScenario]) -> Result<(), Failure> {
     print_line("scenarios")?;
-    for scenario in registry {
+    for scenario in scenarios {
         let shape = scenario.shape();
         let expected = match shape.expected {
             // The scenario assumes bounded message delays, which only the heap engine guarantees.
@@ -39,12 +74,20 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
         };
         print_line(entry(&format!("  {:<40} {expected:<8}", scenario.name()), &scenario.about()))?;
     }
+    Ok(())
+}
+
+fn print_own_bugs(scenarios: &[&dyn AnyScenario]) -> Result<(), Failure> {
+    if scenarios.iter().all(|scenario| scenario.mutants().is_empty()) {
+        return Ok(());
+    }
+
     let columns = "rarity, the expected signature, the bug";
     print_line(wrap(&format!("\nplanted bugs (mutants) of one scenario: {columns}")))?;
     print_line(wrap(
         "  rarity E: at least 1 case in 20 finds it; M: 1 in 500; H: 1 in 20,000; V: fewer",
     ))?;
-    for scenario in registry {
+    for scenario in scenarios {
         let mutants = scenario.mutants();
         if !mutants.is_empty() {
             print_line(format!("  of {}", scenario.name()))?;
@@ -53,11 +96,19 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
             print_line(entry(&format!("    {id:<24}"), about))?;
         }
     }
+    Ok(())
+}
+
+fn print_generic_bugs() -> Result<(), Failure> {
     let variant_hint = "NAME(Variant) plants one for a single kind of record, message or timer";
     print_line(wrap(&format!("\nplanted bugs (mutants) of any scenario; {variant_hint}")))?;
     for kind in MutationKind::ALL {
         print_line(entry(&format!("  {:<40}", kind.name()), kind.describe()))?;
     }
+    Ok(())
+}
+
+fn print_engines() -> Result<(), Failure> {
     print_line("\nengines")?;
     for (name, about, kinds) in engines() {
         let availability =
@@ -70,6 +121,10 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
             &format!("{about}; {}{availability}", describe_faults(kinds)),
         ))?;
     }
+    Ok(())
+}
+
+fn print_fault_kinds() -> Result<(), Failure> {
     print_line("\nkinds of faults")?;
     for KindRow { kind, names, usage, description, .. } in KIND_TABLE {
         let scope = match usage {
@@ -79,7 +134,7 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
         };
         print_line(entry(&format!("  {:<40}", names[0]), &format!("{description}{scope}")))?;
     }
-    Ok(exit::HOLDS)
+    Ok(())
 }
 
 /// Describes the fault kinds that an engine supports.

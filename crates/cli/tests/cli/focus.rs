@@ -41,6 +41,16 @@ fn the_shards_of_an_earlier_release_have_no_focus() {
 }
 
 #[test]
+fn a_failure_precedes_the_statistics_which_explain_the_focus() {
+    let out = typed("explore naive::lock_redis --no-shrink", &scratch_dir("order")).exits(1).out;
+    let (failure, statistics) = out.split_once("\n  focus: ").expect("the focus");
+
+    assert!(failure.contains("VIOLATED") && !failure.contains("faults with effect"), "{out}");
+    assert!(statistics.contains("the same violation in other circumstances"), "{out}");
+    assert!(!statistics.contains("outside the focus: lock / lost update"), "{out}");
+}
+
+#[test]
 fn other_failures_stay_findable() {
     let dir = scratch_dir("no-focus");
     for flags in ["--no-focus", "--faults duplicate"] {

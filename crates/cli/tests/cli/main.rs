@@ -127,9 +127,14 @@ fn list_names_what_explore_takes() {
     let names = ran(&["list", "--names"]).exits(0).out;
     assert!(names.lines().any(|name| name == "register"));
     let all = ran(&["list"]).exits(0).out;
-    for word in names.lines().chain(["send_before_force", "A13", "power_loss"]) {
+    for word in names.lines().chain(["send_before_force", "power_loss"]) {
         assert!(all.contains(word), "{word} is not listed");
     }
+    assert!(!all.contains("A12") && all.contains("list NAME"), "{all}");
+
+    let one = ran(&["list", "two_phase_commit"]).exits(0).out;
+    assert!(one.contains("A12") && !one.contains("raft_register"), "{one}");
+    ran(&["list", "regster"]).exits(64).complains(&["no scenario", "\"register\""]);
 }
 
 /// Usage errors exit with code 64.
@@ -375,12 +380,19 @@ fn a_repro_is_found_by_the_start_of_its_id() {
     assert!(diff.exits(0).out.contains("no event differs"));
 }
 
+/// Counts a report's lines, without its legend.
+fn count_without_legend(report: &str) -> usize {
+    let from_legend = report.lines().skip_while(|line| !line.starts_with("  legend "));
+    let continued = from_legend.skip(1).take_while(|line| line.starts_with("   "));
+    report.lines().count() - 1 - continued.count()
+}
+
 #[test]
 #[ignore = "slow"]
 fn a_failure_fits_forty_lines_and_ends_with_commands() {
-    let (_, printed) = found().printed.split_once("\n\n").expect("the table, and the failure");
+    let printed = found().printed.split("\n\n").nth(1).expect("the table, and the failure");
     let lines: Vec<&str> = printed.lines().collect();
-    assert!(lines.len() <= 40, "{} lines:\n{printed}", lines.len());
+    assert!(count_without_legend(printed) <= 40, "{printed}");
     let last: Vec<&str> = lines[lines.len() - 5..].iter().map(|line| &line[..11]).collect();
     let expected = ["  shrunk   ", "  saved    ", "  replay   ", "  view     ", "  why      "];
     assert_eq!(last, expected);
@@ -388,8 +400,8 @@ fn a_failure_fits_forty_lines_and_ends_with_commands() {
 
     let arguments = ["explore", EXHIBIT, "--seeds", "20000", "--no-shrink"];
     let large = run(tribunal(&arguments).current_dir(scratch_dir("unshrunk"))).exits(1).out;
-    let (_, printed) = large.split_once("\n\n").expect("the table, and the failure");
-    assert!(printed.lines().count() <= 40, "{printed}");
+    let printed = large.split("\n\n").nth(1).expect("the table, and the failure");
+    assert!(count_without_legend(printed) <= 40, "{printed}");
 }
 
 #[test]

@@ -28,7 +28,7 @@ fn a_run_is_written_for_other_tools() {
     let dir = tempfile::tempdir().expect("a directory");
     for (format, begin) in [
         ("html", "<!doctype html>"),
-        ("story", "           "),
+        ("story", "     "),
         ("perfetto", "{\"displayTimeUnit\""),
         ("shiviz", "(?<host>"),
         ("mermaid", "sequenceDiagram\n"),

@@ -60,7 +60,7 @@ pub(crate) struct Arguments {
     /// The engine that runs the cases; `tribunal list` shows them [default: heap]
     #[arg(long, value_name = "ENGINE", help_heading = CASES)]
     pub(super) engine: Option<String>,
-    /// Plant this bug; `tribunal list` shows the IDs
+    /// Plant this bug; `tribunal list SCENARIO` shows the IDs
     #[arg(long, value_name = "ID", help_heading = CASES)]
     pub(super) mutant: Option<Mutant>,
     /// Try a different set of cases: any number, decimal or 0x…
