@@ -140,7 +140,7 @@ check_madsim() {
   step "$tribunal" explore two_phase_commit --engine madsim --seeds 200
   finds "$tribunal" explore naive::single_server --engine madsim --seeds 200 --repros found
 
-  local cases=(found/*/*.toml)
+  local cases=(found/naive/single_server/*.toml)
   grep -qx 'engine = "madsim"' "${cases[0]}" || fail 'the saved case does not name its engine'
   finds "$tribunal" replay --once "${cases[0]}"
 }
