@@ -261,7 +261,11 @@ fn run_campaigns(
             None => json::report_json(&report, focus, missed),
         })?;
         if !json {
-            print_line(if is_complete { table.row(&report) } else { table.shard_row(&report) })?;
+            print_line(if is_complete {
+                table.row(&report, missed)
+            } else {
+                table.shard_row(&report, missed)
+            })?;
         }
         if let Some(broken) = &report.broken {
             drafts.clear();

@@ -36,8 +36,8 @@ impl Table {
         self.line("scenario", "cases", "faults", "verdict", "cases/s")
     }
 
-    /// Formats the row of a complete campaign.
-    pub(crate) fn row(&self, report: &Report) -> String {
+    /// Formats the row of a complete campaign, which has not exercised the kinds in `missed`.
+    pub(crate) fn row(&self, report: &Report, missed: Faults) -> String {
         let verdict = match report.verdict() {
             explorer::Verdict::Holds => "holds".to_owned(),
             explorer::Verdict::Unknown(_) => "UNKNOWN".to_owned(),
@@ -47,26 +47,27 @@ impl Table {
             explorer::Verdict::Violated(anomaly) => format!("violated: {}", anomaly.class),
         };
         let verdict = if is_expected(report) { verdict } else { format!("{verdict} (!)") };
-        self.row_with(report, &verdict)
+        self.row_with(report, missed, &verdict)
     }
 
     /// Formats the row of a shard. It never says "holds", because only `merge` can know that.
-    pub(crate) fn shard_row(&self, report: &Report) -> String {
+    pub(crate) fn shard_row(&self, report: &Report, missed: Faults) -> String {
         match report.cases {
-            _ if !report.findings.is_empty() => self.row(report),
-            _ if report.interrupted => self.row_with(report, "interrupted"),
-            0 => self.row_with(report, "no cases for this shard"),
-            _ => self.row_with(report, "no failure in this shard"),
+            _ if !report.findings.is_empty() => self.row(report, missed),
+            _ if report.interrupted => self.row_with(report, missed, "interrupted"),
+            0 => self.row_with(report, missed, "no cases for this shard"),
+            _ => self.row_with(report, missed, "no failure in this shard"),
         }
     }
 
-    fn row_with(&self, report: &Report, verdict: &str) -> String {
-        let drawn = report.faults.len();
+    fn row_with(&self, report: &Report, missed: Faults, verdict: &str) -> String {
         let effective = report.faults.values().filter(|tally| tally.effective > 0).count();
+        let allowed = effective + missed.iter().count();
+
         self.line(
             &title(&report.scenario, report.mutant.as_deref()),
             &report.cases.to_string(),
-            &format!("{effective} of {drawn} kinds"),
+            &format!("{effective} of {allowed} kinds"),
             verdict,
             &report.cases_per_second().to_string(),
         )

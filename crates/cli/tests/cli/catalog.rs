@@ -48,6 +48,7 @@ fn a_pass_names_the_faults_that_it_has_not_exercised() {
     let report = typed(&format!("{explore} --strategy random"), &project).exits(0).out;
     let (_, missed) = report.split_once("faults not exercised").expect("a list");
     assert!(missed.contains("reboot") && !missed.contains("crash"), "{report}");
+    assert!(report.contains("22 of 23 kinds"), "{report}");
 
     let lines = json(&typed(&format!("{explore} --json"), &project).exits(0));
     assert_eq!(lines[0]["not_exercised"], serde_json::json!([]));
