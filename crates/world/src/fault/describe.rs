@@ -40,7 +40,7 @@ pub fn describe_with(kind: &Kind, name: impl Fn(NodeId) -> String) -> String {
             format!("power loss of {}, down for {down:?}", all(nodes))
         }
         Kind::Reboot { down, .. } => {
-            format!("power loss, down for {down:?}; the monotonic clock resets")
+            format!("reboot after a power loss, down for {down:?}; the monotonic clock resets")
         }
         Kind::TornWrite { down, .. } => format!("power loss with a torn write, down for {down:?}"),
         Kind::BitRot { permanent: true, .. } => "crash, with a permanently corrupt log".into(),
