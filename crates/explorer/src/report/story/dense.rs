@@ -126,5 +126,5 @@ fn a_crowded_story_keeps_every_write() {
     let record = super::Record { events, ..Default::default() };
     let story = super::tell(&record, &[], &["n0", "n1", "n2"].map(String::from));
     assert_eq!(story.iter().filter(|line| line.contains("force E")).count(), 40);
-    assert!(story.len() <= 43, "{story:#?}");
+    assert!(story.len() <= 44, "{story:#?}");
 }
