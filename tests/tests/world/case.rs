@@ -3,10 +3,13 @@
 
 use crate::common::*;
 use node::{EffectKind, Mutation, MutationKind, NodeId, Rng};
+use serde::{Deserialize, Serialize};
+use std::fmt::Debug;
 use std::time::Duration;
+use world::case::{CASE_VERSION, Clients};
 use world::{
-    Address, Case, Direction, Edge, EffectPattern, Fault, FaultKind, Kind, Mutant, Network, Origin,
-    Place, Profile, Seed, SyncFailure,
+    Address, Call, Case, Direction, Edge, EffectPattern, Fault, FaultKind, Kind, Mutant, Network,
+    Origin, Place, Profile, Seed, SyncFailure,
 };
 
 /// Draws a number with a random bit length, so that both small and large values are common.
@@ -294,4 +297,39 @@ fn unknown_fields_are_refused() {
     let text = toml::to_string(&still(1, vec![])).expect("TOML");
     let odd = text.replace("[clients]", "[clients]\ncolour = 3");
     assert!(toml::from_str::<Case<Script, Vec<Do>>>(&odd).is_err());
+}
+
+fn round_trip<C>(config: &C) -> String
+where
+    C: Clone + PartialEq + Debug + Serialize + for<'de> Deserialize<'de>,
+{
+    let case = Case {
+        version: CASE_VERSION,
+        scenario: "s".into(),
+        mutant: None,
+        seed: Seed(0x29),
+        heal_at: Duration::from_secs(1),
+        end_at: Duration::from_secs(2),
+        sync: Duration::from_millis(1),
+        clients: Clients { count: 1, give_up: Duration::from_secs(1), deduplicated: false },
+        network: Network::default(),
+        nodes: vec![config.clone(); 3],
+        calls: vec![Call { id: 0, at: Duration::ZERO, client: 0, to: NodeId(2), op: 7u8 }],
+        faults: Vec::new(),
+    };
+    let text = toml::to_string(&case).expect("a serializable case");
+    assert_eq!(toml::from_str::<Case<u8, C>>(&text), Ok(case), "{text}");
+    text
+}
+
+#[test]
+fn nodes_without_a_configuration_survive_their_file() {
+    #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+    struct Unit;
+    #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+    struct Empty {}
+    assert!(round_trip(&()).contains("nodes = 3\n"));
+    round_trip(&Unit);
+    round_trip(&Empty {});
+    assert!(round_trip(&1u8).contains("nodes = [1, 1, 1]\n"));
 }

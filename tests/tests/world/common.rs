@@ -1,8 +1,6 @@
 //! A scripted node, and helpers to build its cases. Every message and operation carries a script,
 //! so a test defines its own protocol in one line.
 
-#![allow(dead_code, reason = "each test file uses its own part")]
-
 use node::{Cx, EffectKind, Node, NodeId, RequestId, Step, StepId};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;

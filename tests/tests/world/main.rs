@@ -1,7 +1,8 @@
 //! Tests the heap engine with scripted nodes.
+//!
+//! These tests are not in the package `world`, because that one is always optimised, and so its
+//! tests compile several times as slowly.
 
-// One test binary, so that the engine is compiled only once.
-#[path = "../common/mod.rs"]
 mod common;
 
 mod case;
