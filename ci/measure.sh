@@ -28,8 +28,8 @@ campaign() {
   local log=$label.$strategy.$number
   local command=("./$program" explore "$scenario" --strategy "$strategy" --campaign "$number"
     --seeds 100000000 --first --no-shrink --jobs 1 --json)
-  [[ ! $strategy =~ ^(fuzzer|batch)$ ]] ||
-    command=(env SCENARIO="$scenario" STRATEGY="$strategy" ./fuzzer -seed="$number" -len_control=0 -entropic=0)
+  [ "$strategy" != fuzzer ] ||
+    command=(env SCENARIO="$scenario" ./fuzzer -seed="$number" -len_control=0 -entropic=0)
   { time prlimit --cpu="$limit" "${command[@]}" >"$log" 2>&1; } 2>"$log.time"
   status=$? times=$(grep -E '^[0-9.]+ ' "$log.time")
   if grep -qE '"kind":"repro"|^VIOLATED' "$log"; then
@@ -84,11 +84,10 @@ require_bugs() {
 }
 
 # Usage: ci/check search [tuning | unseen | caspaxos | gallery] [CAMPAIGNS] [MODE] [SECONDS] [BUGS]
-# Compares two searches in CPU time to the first failure. The last two modes need `tuning` or `unseen`.
+# Compares two searches in CPU time to the first failure. The mode `fuzzer` needs `tuning` or `unseen`.
 #
 #   random  the default search against random cases (the default)
 #   fuzzer  a fuzz target against the default search
-#   batch   a fuzz target against the same without feedback
 #
 # A campaign gets SECONDS (default: 20), and a miss counts as that. BUGS is a regular expression that
 # selects some of the bugs, and turns off the floor. A set takes up to half an hour on two cores.
@@ -101,8 +100,7 @@ check_search() {
   case $baseline:$subjects in
     random:*) ;;
     fuzzer:tuning | fuzzer:unseen) own=fuzzer baseline=portfolio && build_fuzzer ;;
-    batch:tuning | batch:unseen) own=fuzzer && build_fuzzer ;;
-    *) fail "expected random, or fuzzer or batch with tuning or unseen, but got '$baseline'" 64 ;;
+    *) fail "expected random, or fuzzer with tuning or unseen, but got '$baseline'" 64 ;;
   esac
 
   # Lists the bugs as lines of a label, a program and a scenario.
@@ -296,7 +294,7 @@ compare_first_run() {
   {
     pair 'the tour' readme_tour
     pair 'then cargo test: the build' cargo test --no-run
-    pair 'then cargo test: the tests' cargo test
+    pair 'then cargo test: the tests' cargo test --no-fail-fast
   } | awk '
     { print; fflush(); old += $(NF - 2); new += $(NF - 1) }
     END { if (NR == 3) printf "%-28s %8.1f %8.1f %7.2f\n", "together", old, new, new / old }'

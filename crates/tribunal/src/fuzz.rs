@@ -4,7 +4,7 @@
 mod evidence;
 
 use evidence::{Evidence, FAULTS_DUE};
-use explorer::campaign::fuzz::{Corpus, Found, run_input};
+use explorer::campaign::fuzz::{Found, run_input};
 use explorer::subject::OnEngine;
 use explorer::{
     AnyScenario, Broken, Budget, CaseOptions, Drafts, Effort, Outcome, Replayed, Report, Scenario,
@@ -31,7 +31,7 @@ pub struct FuzzOptions {
     pub repros: Option<PathBuf>,
 }
 
-/// Runs about 60 cases of `scenario` for a fuzzer's input. This call is the whole body of a
+/// Runs about 30 cases of `scenario` for a fuzzer's input. This call is the whole body of a
 /// `cargo fuzz` target:
 ///
 /// ```text
@@ -40,13 +40,12 @@ pub struct FuzzOptions {
 /// libfuzzer_sys::fuzz_target!(|bytes: &[u8]| tribunal::fuzz(&MyScenario, bytes));
 /// ```
 ///
-/// The input's hash seeds half of the cases, and the scheduling adversary chooses the calls and
-/// faults of most. The other half continue this thread's earlier runs from rare states of the
-/// protocol. Only one case is decoded from the bytes, so code coverage steers no other.
+/// One case is decoded from the bytes, and code coverage steers only that one. The input's hash
+/// seeds the others, and the scheduling adversary chooses the calls and faults of most.
 ///
 /// A failing case is shrunk, replayed and saved in `tests/repros`, like one that
-/// [`explore`](crate::explore()) finds. Keep that file instead of libFuzzer's artifact, which may
-/// not fail again without the earlier runs. Given the path of a repro, as in
+/// [`explore`](crate::explore()) finds. Keep that file instead of libFuzzer's artifact, which gives
+/// other cases once the scenario changes. Given the path of a repro, as in
 /// `cargo fuzz run TARGET FILE.toml`, the target replays it.
 ///
 /// # Panics
@@ -109,7 +108,7 @@ fn replay_argument(scenarios: &[&dyn AnyScenario], path: &Path, text: &str) -> R
 
 thread_local! {
     /// What the earlier inputs have shown, by the scenario's name.
-    static LEARNED: RefCell<BTreeMap<String, (Corpus, Evidence)>> = RefCell::default();
+    static EVIDENCE: RefCell<BTreeMap<String, Evidence>> = RefCell::default();
 }
 
 /// Runs one input. Returns the report as an error if a case fails, or evidence is missing.
@@ -121,8 +120,8 @@ fn run(scenario: &dyn AnyScenario, bytes: &[u8], options: &FuzzOptions) -> Resul
         Budget { narrow: on_heap, ..Budget::seeds(1) }.expected_faults(&scenario.shape());
 
     let mut missing = None;
-    let found = LEARNED.with_borrow_mut(|all| {
-        let (corpus, evidence) = all.entry(name.clone()).or_default();
+    let found = EVIDENCE.with_borrow_mut(|all| {
+        let evidence = all.entry(name.clone()).or_default();
         let mut is_new = |outcome: &Outcome| {
             if let Err(why) = evidence.add(outcome, allowed, marks) {
                 missing = Some(why);
@@ -137,7 +136,7 @@ fn run(scenario: &dyn AnyScenario, bytes: &[u8], options: &FuzzOptions) -> Resul
                 !options.except.iter().any(|known| signature::matches(anomaly, known))
             })
         };
-        run_input(scenario.erased(), narrow, bytes, Some(corpus), &mut is_new)
+        run_input(scenario.erased(), narrow, bytes, &mut is_new)
     });
     match found {
         Ok(None) => missing.map_or(Ok(()), |why| Err(format!("{name}   UNKNOWN   {why}"))),

@@ -1,10 +1,10 @@
 //! Fuzzes the scenario that `SCENARIO` names, with the cases of `tribunal::fuzz`, and exits at the
-//! first failure without shrinking it. `STRATEGY=batch` leaves out the cases that use feedback.
+//! first failure without shrinking it.
 
 #![no_main]
 
-use std::sync::{LazyLock, Mutex};
-use tribunal::explorer::campaign::fuzz::{Corpus, run_input};
+use std::sync::LazyLock;
+use tribunal::explorer::campaign::fuzz::run_input;
 use tribunal::explorer::{AnyScenario, CaseOptions};
 
 static SCENARIO: LazyLock<Box<dyn AnyScenario>> = LazyLock::new(|| {
@@ -13,14 +13,8 @@ static SCENARIO: LazyLock<Box<dyn AnyScenario>> = LazyLock::new(|| {
     bugs.find(|scenario| scenario.name() == name).expect("SCENARIO names a bug")
 });
 
-static CORPUS: LazyLock<Mutex<Option<Corpus>>> = LazyLock::new(|| {
-    let has_feedback = std::env::var_os("STRATEGY").is_none_or(|name| name != "batch");
-    Mutex::new(has_feedback.then(Corpus::default))
-});
-
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
-    let (narrow, mut corpus) = (CaseOptions::default(), CORPUS.lock().expect("no earlier panic"));
-    let found = run_input(SCENARIO.erased(), &narrow, bytes, corpus.as_mut(), &mut |_| true);
+    let found = run_input(SCENARIO.erased(), &CaseOptions::default(), bytes, &mut |_| true);
     if let Some(found) = found.expect("every case replays") {
         println!("VIOLATED   {}", found.finding.anomaly);
         std::process::exit(1);

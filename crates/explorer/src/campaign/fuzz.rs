@@ -1,7 +1,5 @@
 //! Runs the cases of one input of a fuzz target.
 
-pub use crate::search::feedback::Corpus;
-
 use super::execute::round_trip;
 use super::report::{Broken, Finding};
 use crate::case::erased::{AnyCase, Erased};
@@ -16,8 +14,6 @@ use node::mix;
 const SEEDED: u64 = 32;
 /// One in this many of those is random, because the scheduler does not inject every kind of fault.
 const RANDOM_EVERY: u64 = 8;
-/// The number of cases that an input takes from the corpus. They cost about as much as the others.
-const CONTINUED: u64 = 24;
 
 /// A failure that an input has found.
 #[derive(Debug)]
@@ -28,9 +24,9 @@ pub struct Found {
     pub is_seeded: bool,
 }
 
-/// Runs the cases of an input on the heap engine: the one that its bytes decode to, a batch that
-/// its hash seeds, and a batch from the corpus. Passes each outcome to `is_wanted`, and stops at
-/// the first failure for which that returns true.
+/// Runs the cases of an input on the heap engine: the one that its bytes decode to, and a batch
+/// that its hash seeds. Passes each outcome to `is_wanted`, and stops at the first failure for
+/// which that returns true.
 ///
 /// # Errors
 /// If a case differs from its replay, or the failure cannot be saved.
@@ -38,7 +34,6 @@ pub fn run_input(
     scenario: &dyn Erased,
     narrow: &CaseOptions,
     bytes: &[u8],
-    corpus: Option<&mut Corpus>,
     is_wanted: &mut dyn FnMut(&Outcome) -> bool,
 ) -> Result<Option<Found>, Broken> {
     let narrow = &CaseOptions { engine: None, ..narrow.clone() };
@@ -74,14 +69,5 @@ pub fn run_input(
         }
     }
 
-    let Some(corpus) = corpus.filter(|_| !narrow.limits_size()) else { return Ok(None) };
-    let Some(mut rng) = corpus.begin_input(hash) else { return Ok(None) };
-    for _ in 0..CONTINUED {
-        if let Some((case, outcome)) = corpus.run(&mut search, &mut rng)
-            && let Some(found) = examine(case, outcome, false)?
-        {
-            return Ok(Some(found));
-        }
-    }
     Ok(None)
 }

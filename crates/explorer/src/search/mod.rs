@@ -9,10 +9,9 @@
 //! - The `sweep` systematically tries faults and message orders on a few small workloads.
 //!
 //! No case of a campaign depends on the outcome of another, so threads and shards can divide it
-//! freely. Only fuzz targets use `feedback` from earlier runs.
+//! freely.
 
 mod delegated;
-pub(crate) mod feedback;
 mod scheduled;
 mod scheduler;
 mod space;

@@ -8,7 +8,6 @@ use crate::case::erased::AnyCase;
 use crate::case::runner::Runner;
 use crate::generate::{Choices, MAX_DELAY, SeededChoices};
 use crate::run::outcome::Outcome;
-use crate::run::watch::Schedule;
 use node::{NodeId, mix};
 use std::time::Duration;
 use world::{Call, FaultKind, Kind, Place, Profile, Seed};
@@ -25,26 +24,10 @@ pub(super) fn run(
     pool: &Pool,
     seed: Seed,
 ) -> Option<(AnyCase, Outcome)> {
-    let (case, scheduler) = prepare(space, pool, seed);
-    finish(runner, space, case, Box::new(scheduler))
-}
-
-/// Creates the unfinished case of a seed, and its scheduler.
-pub(super) fn prepare(space: &Space<'_>, pool: &Pool, seed: Seed) -> (AnyCase, Scheduler) {
     let c = &mut SeededChoices::new(mix(seed.0, 4));
-    let case = unscheduled(space, pool, seed, c);
+    let mut case = unscheduled(space, pool, seed, c);
     let scheduler = Scheduler::new(space, &case, c);
-    (case, scheduler)
-}
-
-/// Runs a case from [`prepare`], and returns the same as [`run`].
-pub(super) fn finish(
-    runner: &Runner<'_>,
-    space: &Space<'_>,
-    mut case: AnyCase,
-    scheduler: Box<dyn Schedule>,
-) -> Option<(AnyCase, Outcome)> {
-    let (outcome, settled_at) = runner.schedule(&mut case, scheduler, MAX_DELAY);
+    let (outcome, settled_at) = runner.schedule(&mut case, Box::new(scheduler), MAX_DELAY);
     if case.heal_at == UNDECIDED {
         case.heal_at = space.shape.trouble;
         case.end_at = space.shape.trouble + space.shape.deadline;

@@ -9,7 +9,6 @@ pub use bank::*;
 
 #[path = "../common/mod.rs"]
 mod common;
-mod feedback;
 mod fuzz;
 #[path = "../../src/fuzz/evidence.rs"]
 #[expect(dead_code, reason = "only its tests run here, because the library has none")]

@@ -118,6 +118,6 @@ fn a_fuzz_target_finds_the_bug() {
     let mut options = FuzzOptions::default();
     options.repros = Some(folder("fuzz-reboot"));
 
-    let report = panic_of(|| (0..30).for_each(|input| fuzz_with(&[&Lending], &[input], &options)));
+    let report = panic_of(|| (0..255).for_each(|input| fuzz_with(&[&Lending], &[input], &options)));
     assert!(report.contains("the monotonic clock resets"), "{report}");
 }

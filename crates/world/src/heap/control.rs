@@ -6,7 +6,6 @@
 //! replay in a different order, so each action is given the first time, at or after the requested
 //! one, that no other event has.
 
-use super::observation::Observation;
 use crate::case::Case;
 use crate::fault::{Fault, Kind, Origin};
 use node::NodeId;
@@ -26,9 +25,6 @@ pub trait Control {
     /// Returns the message that the next step delivers, if any. A message that was held back and
     /// then released is not returned again.
     fn arrival(&self) -> Option<Arrival>;
-
-    /// Returns the list to which handlers' inputs and effects are added, while it is `Some`.
-    fn observations(&mut self) -> &mut Option<Vec<Observation>>;
 
     /// Drops the arriving message.
     fn lose(&mut self);

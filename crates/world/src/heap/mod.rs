@@ -15,7 +15,6 @@ mod engine;
 mod inspect;
 mod lane;
 mod messages;
-mod observation;
 mod process;
 mod scheduled;
 mod sim_node;
@@ -25,6 +24,5 @@ mod steer;
 
 pub use control::{Activity, Arrival, Control, Decisions};
 pub use lane::Lane;
-pub use observation::{Action, Fingerprint, Observation, Trigger};
 pub use stage::{Kept, Order, Stage, Went};
 pub use state::{Make, World};

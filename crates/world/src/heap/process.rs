@@ -44,9 +44,6 @@ impl<N: Node> World<N> {
         if self.env.trace.events.is_some() {
             self.trace_input(Some(&input), origin);
         }
-        if self.scheduled.is_some() {
-            self.observe_input(id, Some(&input));
-        }
         if self.outline.is_some() && !self.env.healed {
             self.sketch_input(id, &input, origin);
         }
@@ -198,7 +195,6 @@ impl<N: Node> World<N> {
         let (origin, incarnation) = (machine.host.boot, machine.incarnation);
         let records = machine.disk.written().len();
         self.changed = Some(id);
-        self.observe_input(id, None);
         self.env.note_boot(id, origin, incarnation, records);
         self.running = Some(id);
         if self.env.trace.events.is_some() {

@@ -1,8 +1,6 @@
 //! Implements [`Control`] for the heap engine.
 
 use super::control::{Activity, Arrival, Control, Decisions};
-use super::observation::Observation;
-use super::sim_node::Input;
 use super::stage::Stage;
 use super::state::{Envelope, Event, Payload, World};
 use crate::fault::{Edge, EffectPattern, Fault, FaultKind, Faults, Kind, Place};
@@ -23,7 +21,6 @@ pub(super) struct Scheduled<N: Node> {
     decisions: Decisions,
     held: Vec<Held<N>>,
     activities: VecDeque<Activity>,
-    observations: Option<Vec<Observation>>,
     /// The number of messages that each node has sent, including those to itself.
     sent: Vec<u32>,
     /// The arguments of a pending [`Control::interrupt`].
@@ -95,22 +92,9 @@ impl<N: Node> World<N> {
         all
     }
 
-    /// Reports a handler's input, which is `None` at a start, if the scheduler has asked for it.
-    #[cold]
-    pub(super) fn observe_input(&mut self, node: NodeId, input: Option<&Input<N>>) {
-        if let Some(Scheduled { observations: Some(all), .. }) = self.scheduled.as_deref_mut() {
-            all.push(Observation::input(node, input));
-        }
-    }
-
     /// Reports a handler's effects to the scheduler, before they are applied.
     #[cold]
     pub(super) fn observe_handler(&mut self, node: NodeId) {
-        if let Some(Scheduled { observations: Some(all), .. }) = self.scheduled.as_deref_mut() {
-            for (effect, place) in self.cx.buffer().iter() {
-                all.push(Observation::effect(effect, place.line()));
-            }
-        }
         let effects = self.cx.buffer().iter().map(|(effect, _)| effect);
         let sends = effects.clone().filter(|effect| effect.kind() == EffectKind::Send).count();
         let mut activity = summarize(node, effects);
@@ -217,10 +201,6 @@ impl<N: Node> Control for World<N> {
             variant,
             can_duplicate: !has_ended,
         })
-    }
-
-    fn observations(&mut self) -> &mut Option<Vec<Observation>> {
-        &mut self.scheduled().observations
     }
 
     fn lose(&mut self) {

@@ -35,7 +35,7 @@ fn a_fuzz_target_exercises_every_kind() {
     let options = CaseOptions::default();
     for name in SCENARIOS {
         for input in 0..10 {
-            let found = run_input(scenario(name).erased(), &options, &[input], None, &mut count);
+            let found = run_input(scenario(name).erased(), &options, &[input], &mut count);
             assert!(matches!(found, Ok(None)), "{found:?}");
         }
     }

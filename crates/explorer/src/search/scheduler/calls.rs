@@ -41,11 +41,6 @@ impl Calls {
         self.probes.is_none() && self.has_more()
     }
 
-    /// Returns the number of calls that have not started, or `None` after the heal.
-    pub(super) fn unstarted(&self) -> Option<usize> {
-        Some(self.left + self.probes?)
-    }
-
     pub(super) fn keep_only_probes(&mut self) {
         self.left = self.probes.take().unwrap_or(0);
     }

@@ -29,7 +29,7 @@ struct Outage {
 /// The scheduler's state for the node faults of a run.
 pub(super) struct Faults {
     /// The number of faults that may still be injected.
-    pub(super) left: u16,
+    left: u16,
     /// The nodes that may be lost permanently, and how many more of them may be lost.
     losable: (Vec<NodeId>, u16),
     outage: Option<Outage>,
@@ -77,11 +77,6 @@ impl Faults {
 
     pub(super) fn has_outage(&self) -> bool {
         self.outage.is_some()
-    }
-
-    /// Forgets when the next outage was going to start.
-    pub(super) fn forget_term(&mut self) {
-        self.term = None;
     }
 
     /// Forgets the current outage. Called at the heal, which ends it.

@@ -18,7 +18,7 @@ mod faults;
 mod messages;
 mod style;
 #[cfg(test)]
-pub(super) mod tests;
+mod tests;
 
 use super::space::Space;
 use crate::case::erased::AnyCase;
@@ -51,15 +51,6 @@ struct Times {
     last_move: u64,
     /// How long the cluster has to recover.
     deadline: Duration,
-}
-
-/// The part of a run that is still to come.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Remaining {
-    /// The number of calls that have not started.
-    pub(super) calls: u16,
-    /// A measure that grows with the calls, the faults and the time left before the heal.
-    pub(super) score: u64,
 }
 
 /// The state of the adversary in one run.
@@ -155,23 +146,6 @@ impl Scheduler {
             healed_at: None,
             settle: (trouble / 8).max(8 * hop),
         }
-    }
-
-    /// Continues with other random choices, and with a new style if `restyles` is set.
-    pub(super) fn reseed(&mut self, key: u64, restyles: bool) {
-        self.rng = Rng::new(key);
-        if restyles {
-            self.style = Style::draw(&mut SeededChoices::new(self.rng.bits()));
-            self.faults.forget_term();
-        }
-    }
-
-    /// Returns what is left of the run at `now`, or `None` once the heal is scheduled.
-    pub(super) fn remaining(&self, now: u64) -> Option<Remaining> {
-        let calls = self.calls.unstarted()? as u16;
-        let moves = u64::from(calls) * (u64::from(self.faults.left) + 1);
-        let millis = self.times.trouble.saturating_sub(now) / 1_000_000;
-        Some(Remaining { calls, score: moves.saturating_mul(millis + 1) })
     }
 
     fn chance(&mut self, odds: Odds) -> bool {

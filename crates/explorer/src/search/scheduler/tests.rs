@@ -22,7 +22,7 @@ use world::{FaultKind, Faults, Kind, Place, Seed};
 type Ballot = (u32, u16);
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-pub(crate) enum Msg {
+enum Msg {
     Prepare(Ballot),
     Promise(Ballot, Option<(Ballot, u8)>),
     Accept(Ballot, u8),
@@ -31,14 +31,14 @@ pub(crate) enum Msg {
 
 /// The durable state of a node.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-pub(crate) struct State {
+struct State {
     round: u32,
     promised: Ballot,
     accepted: Option<(Ballot, u8)>,
 }
 
 /// Single-decree Paxos. Every call proposes a value, and returns the chosen one.
-pub(crate) struct Paxos {
+struct Paxos {
     me: NodeId,
     nodes: u16,
     state: State,
@@ -122,8 +122,8 @@ impl Node for Paxos {
     }
 }
 
-pub(crate) struct Agreement {
-    pub(crate) shape: Shape,
+struct Agreement {
+    shape: Shape,
 }
 
 impl Scenario for Agreement {
