@@ -296,7 +296,7 @@ compare_first_run() {
     pair 'then cargo test: the build' cargo test --no-run
     pair 'then cargo test: the tests' cargo test --no-fail-fast
   } | awk '
-    { print; fflush(); old += $(NF - 2); new += $(NF - 1) }
+    { print; old += $(NF - 2); new += $(NF - 1) }
     END { if (NR == 3) printf "%-28s %8.1f %8.1f %7.2f\n", "together", old, new, new / old }'
 }
 
