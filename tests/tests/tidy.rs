@@ -14,7 +14,7 @@ const ROWS: [&[&str]; 12] = [
     &["check", "kernel", "mutants", "shell"],
     &["explorer", "observe"],
     &["scenarios", "worker"],
-    &["correct"],
+    &["registry-base"],
     &["registry", "runner"],
     &["engine-madsim", "service", "store"],
     &["system"],
@@ -33,7 +33,7 @@ const ONLY: [(&str, &[&str]); 5] = [
 ];
 
 /// The code under test, in `crates/catalog`. No harness library may depend on it.
-const CATALOG: [&str; 5] = ["correct", "mutants", "protocols", "registry", "scenarios"];
+const CATALOG: [&str; 5] = ["registry-base", "mutants", "protocols", "registry", "scenarios"];
 /// Packages that may use the catalog freely.
 const CATALOG_USERS: [&str; 5] = ["benches", "fuzz", "tests", "tour", "typecheck"];
 /// Packages whose binary runs the catalog. The dependency must be optional or for one `cfg`, so

@@ -1,4 +1,4 @@
-//! The list of all built-in scenarios: those of the crate `correct`, and the flawed protocols.
+//! The list of all built-in scenarios: those of `registry-base`, and the flawed protocols.
 //!
 //! # Features
 //!
@@ -6,12 +6,12 @@
 //! - `subset` keeps only the scenarios named in `TRIBUNAL_ONLY` (comma-separated) at compile time,
 //!   which makes on-demand builds fast. Without the feature the variable is ignored.
 
-pub use correct::COPIES;
+pub use registry_base::COPIES;
 
 use explorer::any::{ONLY_HEAP, boxed};
 use explorer::{AnyScenario, Scenario};
 use mutants::naive::Member;
-use scenarios::trial::Trial;
+use scenarios::built_in::BuiltIn;
 
 /// Defines [`all`] from lines of the form `"name" => module::constructor, function`. The function
 /// boxes the scenario.
@@ -19,9 +19,9 @@ macro_rules! register {
     ($($name:literal => $module:ident::$constructor:ident, $finish:ident;)*) => {
         /// Returns all scenarios: the correct protocols first, then those that should fail.
         pub fn all() -> Vec<Box<dyn AnyScenario>> {
-            let mut all = correct::all();
+            let mut all = registry_base::all();
             // The condition is a constant, so no engine is compiled for an unwanted scenario.
-            $(if const { correct::subset::includes($name) } {
+            $(if const { registry_base::subset::includes($name) } {
                 let scenario = $finish(scenarios::$module::$constructor());
                 assert_eq!(scenario.name(), $name);
                 all.push(scenario);
@@ -71,10 +71,10 @@ register! {
 
 /// Runs a naive protocol inside its family's node type, which changes no digest. The other engines
 /// need the protocol's own type, because they call `Node::new` and store its records.
-fn in_family<N: Member, S: Clone>(scenario: Trial<N, S>) -> Box<dyn AnyScenario>
+fn in_family<N: Member, S: Clone>(scenario: BuiltIn<N, S>) -> Box<dyn AnyScenario>
 where
-    Trial<N, S>: Scenario,
-    Trial<N::Family, S>: Scenario,
+    BuiltIn<N, S>: Scenario,
+    BuiltIn<N::Family, S>: Scenario,
 {
     if ONLY_HEAP { boxed(scenario.with_node(N::make)) } else { boxed(scenario) }
 }

@@ -1,9 +1,9 @@
 //! A bank over two-phase commit: transfers between accounts at different participants, and
 //! `read_all`, which must always see the same sum.
 
+use crate::built_in::{BuiltIn, common_methods};
 use crate::commit::{self, Commit, Roles, shape};
 use crate::paxos_commit;
-use crate::trial::{Trial, common_methods};
 use checkers::Verdict;
 use checkers::conservation::Ledger;
 use explorer::{CaseFor, Run, Scenario, Shape};
@@ -33,29 +33,29 @@ pub struct Bank {
 const PLAIN: Bank = Bank { locking: Locking::NoWait, acceptors: |_| 0 };
 
 /// The bank over two-phase commit with presumed abort.
-pub fn bank() -> Trial<TwoPhaseCommit, Bank> {
+pub fn bank() -> BuiltIn<TwoPhaseCommit, Bank> {
     let about = "transfers over two-phase commit: every read sees the same total";
-    Trial::new("bank", about, shape(), PLAIN)
+    BuiltIn::new("bank", about, shape(), PLAIN)
 }
 
 /// The bank with strict two-phase locking and wound-wait.
-pub fn wound_wait() -> Trial<TwoPhaseCommit, Bank> {
+pub fn wound_wait() -> BuiltIn<TwoPhaseCommit, Bank> {
     let about = "the bank under strict two-phase locking: the older wounds, the younger waits";
     let shape = Shape { marks: WAITING, ..shape() };
-    Trial::new("bank_wound_wait", about, shape, Bank { locking: Locking::WoundWait, ..PLAIN })
+    BuiltIn::new("bank_wound_wait", about, shape, Bank { locking: Locking::WoundWait, ..PLAIN })
 }
 
 /// Broken: waits for locks with no deadlock handling.
-pub fn in_any_order() -> Trial<TwoPhaseLocking, Bank> {
+pub fn in_any_order() -> BuiltIn<TwoPhaseLocking, Bank> {
     let about = "locks are taken in any order, with no deadlock handling";
-    Trial::naive("naive::two_phase_locking", about, shape(), PLAIN)
+    BuiltIn::naive("naive::two_phase_locking", about, shape(), PLAIN)
 }
 
 /// The bank over Paxos Commit, with permanent node failures.
-pub fn agreed() -> Trial<PaxosCommit, Bank> {
+pub fn agreed() -> BuiltIn<PaxosCommit, Bank> {
     let about = "transfers over Paxos Commit: money is conserved despite permanent node failures";
     let setup = Bank { acceptors: paxos_commit::acceptors, ..PLAIN };
-    Trial::new("bank_paxos_commit", about, paxos_commit::shape(), setup)
+    BuiltIn::new("bank_paxos_commit", about, paxos_commit::shape(), setup)
 }
 
 /// The coverage marks that a wound-wait campaign must reach.
@@ -100,7 +100,7 @@ fn is_read_all(op: &Op) -> bool {
     !op.items.is_empty() && op.items.iter().all(|item| item.action == Action::Read)
 }
 
-impl<N: Commit> Scenario for Trial<N, Bank> {
+impl<N: Commit> Scenario for BuiltIn<N, Bank> {
     type Node = N;
 
     common_methods!(legend: COMMIT);

@@ -14,7 +14,7 @@ mod verdicts;
 pub use judge::Judge;
 pub use verdicts::{agreed, settled, verdicts};
 
-use crate::trial::NO_WALL_CLOCKS;
+use crate::built_in::NO_WALL_CLOCKS;
 use explorer::{Pending, Shape};
 use node::{Node, NodeId, Observe, RequestId, Rng};
 use protocols::commit::{Config, Durable, Key, Op, Ret, Role, TxId, View};

@@ -8,7 +8,7 @@
 //! - **At the end**: each record's history, with a final read of the origin, is linearizable.
 //!   Acknowledged updates are durable, and every operation has finished.
 
-use crate::trial::{Trial, common_methods, usual_shape};
+use crate::built_in::{BuiltIn, common_methods, usual_shape};
 use crate::updates::{Call, Updates};
 use crate::{is_well_formed, violated};
 use checkers::{Judged, Model, Verdict, linearizable};
@@ -29,7 +29,7 @@ const ORIGIN: NodeId = NodeId(0);
 pub struct Records;
 
 /// Conditional requests with `If-Match` and `If-None-Match`.
-pub fn conditional_requests() -> Trial<ConditionalRequests, Records> {
+pub fn conditional_requests() -> BuiltIn<ConditionalRequests, Records> {
     let about = "HTTP's conditional requests: If-None-Match to read, If-Match or 412 to write";
     let marks = &[
         "a copy was still good",
@@ -40,22 +40,22 @@ pub fn conditional_requests() -> Trial<ConditionalRequests, Records> {
         "a write without a condition was refused",
         "given up after conflicts",
     ];
-    Trial::new("conditional_requests", about, Shape { marks, ..usual_shape() }, Records)
+    BuiltIn::new("conditional_requests", about, Shape { marks, ..usual_shape() }, Records)
 }
 
 /// Broken: writes have no condition.
-pub fn on_reads() -> Trial<EtagOnReads, Records> {
+pub fn on_reads() -> BuiltIn<EtagOnReads, Records> {
     let about = "only reads are conditional: the second of two writers overwrites the first";
-    Trial::naive("naive::etag_on_reads", about, usual_shape(), Records)
+    BuiltIn::naive("naive::etag_on_reads", about, usual_shape(), Records)
 }
 
 /// Broken: a rejected write is retried.
-pub fn retried() -> Trial<EtagRetried, Records> {
+pub fn retried() -> BuiltIn<EtagRetried, Records> {
     let about = "412 is taken to mean not applied: a retried write is applied twice";
-    Trial::naive("naive::etag_retried", about, usual_shape(), Records)
+    BuiltIn::naive("naive::etag_retried", about, usual_shape(), Records)
 }
 
-impl<N> Scenario for Trial<N, Records>
+impl<N> Scenario for BuiltIn<N, Records>
 where
     N: Node<Config = Config, Op = Op, Ret = Ret> + Observe<Durable = Durable, View = View>,
 {

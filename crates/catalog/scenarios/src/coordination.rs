@@ -9,7 +9,7 @@
 //!   lowest znode, and each waiter watches its predecessor, so a release wakes one worker.
 //! - **At the end**: items and decisions are linearizable, nobody waits, and no lock is left.
 
-use crate::trial::{LogCursor, Trial, common_methods, usual_shape};
+use crate::built_in::{BuiltIn, LogCursor, common_methods, usual_shape};
 use crate::{views, violated};
 use checkers::{Judged, Model, Verdict, linearizable};
 use explorer::{CaseFor, Pending, Run, Scenario, Shape};
@@ -44,7 +44,7 @@ pub struct Coordination {
 const CORRECT: Coordination = Coordination { ephemeral: true, sync: true };
 
 /// ZooKeeper's standard lock recipe, with fencing tokens.
-pub fn coordination() -> Trial<ZooKeeper, Coordination> {
+pub fn coordination() -> BuiltIn<ZooKeeper, Coordination> {
     let about = "a coordination service: ZooKeeper's lock recipe with fences, and decisions";
     let marks = &[
         "a node had gone before it was watched",
@@ -56,21 +56,21 @@ pub fn coordination() -> Trial<ZooKeeper, Coordination> {
         "a worker's session had ended",
         "the store refused who had held a lock",
     ];
-    Trial::new("coordination", about, Shape { marks, ..shape() }, CORRECT)
+    BuiltIn::new("coordination", about, Shape { marks, ..shape() }, CORRECT)
 }
 
 /// Broken: reads decisions from any server without a sync.
-pub fn without_sync() -> Trial<ZooKeeper, Coordination> {
+pub fn without_sync() -> BuiltIn<ZooKeeper, Coordination> {
     let about = "decisions are read from any server without a sync: some are missed";
     let setup = Coordination { sync: false, ..CORRECT };
-    Trial::naive("naive::decision_without_sync", about, shape(), setup)
+    BuiltIn::naive("naive::decision_without_sync", about, shape(), setup)
 }
 
 /// Broken: lock znodes are not ephemeral.
-pub fn plain_nodes() -> Trial<ZooKeeper, Coordination> {
+pub fn plain_nodes() -> BuiltIn<ZooKeeper, Coordination> {
     let about = "the lock znode is not ephemeral: a dead holder keeps the lock forever";
     let setup = Coordination { ephemeral: false, ..CORRECT };
-    Trial::naive("naive::lock_plain_node", about, shape(), setup)
+    BuiltIn::naive("naive::lock_plain_node", about, shape(), setup)
 }
 
 /// Returns the scenario's settings, which allow one server or worker to fail permanently.
@@ -94,7 +94,7 @@ fn workers(nodes: &[Config]) -> impl Iterator<Item = NodeId> {
     (STORE.0 + 1..nodes.len() as u16).map(NodeId)
 }
 
-impl<N> Scenario for Trial<N, Coordination>
+impl<N> Scenario for BuiltIn<N, Coordination>
 where
     N: Node<Config = Config, Op = Op, Ret = Ret> + Observe<Durable = Vec<Access>, View = View>,
 {

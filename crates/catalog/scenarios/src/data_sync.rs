@@ -12,7 +12,7 @@
 //! long as that peer's clock is wrong, even after faults heal. If this lasts to the end of the run,
 //! convergence is not required, but safety still is.
 
-use crate::trial::{Trial, common_methods};
+use crate::built_in::{BuiltIn, common_methods};
 use crate::{is_well_formed, views, violated};
 use checkers::clock::Clock;
 use checkers::convergence::Siblings;
@@ -37,7 +37,7 @@ const QUIET: Duration = Duration::from_secs(4);
 pub struct DataSync;
 
 /// Anti-entropy with dotted version vectors, digests and a hybrid logical clock.
-pub fn data_sync() -> Trial<AntiEntropy, DataSync> {
+pub fn data_sync() -> BuiltIn<AntiEntropy, DataSync> {
     let about = "independent replicas synchronized by anti-entropy, with faulty wall clocks";
     let marks = &[
         "a message whose stamp was too far ahead was refused",
@@ -49,19 +49,19 @@ pub fn data_sync() -> Trial<AntiEntropy, DataSync> {
         "each of two replicas had what the other one had not",
         "siblings came together",
     ];
-    Trial::new("data_sync", about, Shape { marks, ..shape() }, DataSync)
+    BuiltIn::new("data_sync", about, Shape { marks, ..shape() }, DataSync)
 }
 
 /// Broken: last writer wins, ordered by the wall clock.
-pub fn wall_clock() -> Trial<SyncWallClock, DataSync> {
+pub fn wall_clock() -> BuiltIn<SyncWallClock, DataSync> {
     let about = "the last writer by the wall clock wins: acknowledged writes are lost";
-    Trial::naive("naive::sync_wall_clock", about, shape(), DataSync)
+    BuiltIn::naive("naive::sync_wall_clock", about, shape(), DataSync)
 }
 
 /// Broken: last writer wins, ordered by a Lamport counter on which two writes can tie.
-pub fn lamport() -> Trial<SyncLamport, DataSync> {
+pub fn lamport() -> BuiltIn<SyncLamport, DataSync> {
     let about = "last writer wins by a counter with no node id: replicas diverge";
-    Trial::naive("naive::sync_lamport", about, shape(), DataSync)
+    BuiltIn::naive("naive::sync_lamport", about, shape(), DataSync)
 }
 
 /// Returns the scenario's settings, which allow every clock fault.
@@ -75,7 +75,7 @@ fn shape() -> Shape {
     }
 }
 
-impl<N> Scenario for Trial<N, DataSync>
+impl<N> Scenario for BuiltIn<N, DataSync>
 where
     N: Node<Config = Config, Op = Op, Ret = Ret> + Observe<Durable = Durable, View = View>,
 {

@@ -8,7 +8,7 @@
 //! - **At the end**: acknowledged payments are credited, and charged if by card, with the requested
 //!   amounts. Every payment has finished.
 
-use crate::trial::{Trial, common_methods, usual_shape};
+use crate::built_in::{BuiltIn, common_methods, usual_shape};
 use crate::{is_well_formed, views};
 use checkers::idempotency::{Answer, Idempotency};
 use checkers::{Judged, Verdict};
@@ -31,7 +31,7 @@ const PROVIDER: NodeId = NodeId(1);
 pub struct Payments;
 
 /// The correct protocol.
-pub fn idempotency() -> Trial<IdempotencyKey, Payments> {
+pub fn idempotency() -> BuiltIn<IdempotencyKey, Payments> {
     let about = "payments with idempotency keys: each is made once, with one response";
     let marks = &[
         "a charge came again",
@@ -44,22 +44,22 @@ pub fn idempotency() -> Trial<IdempotencyKey, Payments> {
         "an overtaken worker was refused",
         "the provider was out of order",
     ];
-    Trial::new("idempotency", about, Shape { marks, ..usual_shape() }, Payments)
+    BuiltIn::new("idempotency", about, Shape { marks, ..usual_shape() }, Payments)
 }
 
 /// Broken: looks up the key, pays, then stores the key.
-pub fn check_then_act() -> Trial<IdempotencyCheckThenAct, Payments> {
+pub fn check_then_act() -> BuiltIn<IdempotencyCheckThenAct, Payments> {
     let about = "the key is checked first and stored after the effect: duplicates pay twice";
-    Trial::naive("naive::idempotency_check_then_act", about, usual_shape(), Payments)
+    BuiltIn::naive("naive::idempotency_check_then_act", about, usual_shape(), Payments)
 }
 
 /// Broken: stores the key, then pays.
-pub fn key_first() -> Trial<IdempotencyKeyFirst, Payments> {
+pub fn key_first() -> BuiltIn<IdempotencyKeyFirst, Payments> {
     let about = "the key is stored before the effect: a crash in between loses the payment";
-    Trial::naive("naive::idempotency_key_first", about, usual_shape(), Payments)
+    BuiltIn::naive("naive::idempotency_key_first", about, usual_shape(), Payments)
 }
 
-impl<N> Scenario for Trial<N, Payments>
+impl<N> Scenario for BuiltIn<N, Payments>
 where
     N: Node<Config = Config, Op = Op, Ret = Ret> + Observe<Durable = Durable, View = View>,
 {

@@ -19,7 +19,7 @@ mod line;
 
 use self::holds::{Hold, history_of, holds};
 use self::line::Line;
-use crate::trial::{Trial, common_methods, usual_shape};
+use crate::built_in::{BuiltIn, common_methods, usual_shape};
 use crate::violated;
 use checkers::models::FencedMutex;
 use checkers::{Judged, Keyed, Verdict, linearizable};
@@ -45,7 +45,7 @@ const DRIFT_PPM: u32 = 50_000;
 pub struct LeaseLocks;
 
 /// The lease lock with fencing.
-pub fn lease_lock() -> Trial<LeaseLock, LeaseLocks> {
+pub fn lease_lock() -> BuiltIn<LeaseLock, LeaseLocks> {
     let about = "lease lock with fencing: one holder at a time, no update lost";
     let marks = &[
         "a lease ran out at the lock server",
@@ -56,31 +56,31 @@ pub fn lease_lock() -> Trial<LeaseLock, LeaseLocks> {
         "a smaller token was refused",
         "a retried request had been applied",
     ];
-    Trial::new("lease_lock", about, Shape { marks, ..shape() }, LeaseLocks)
+    BuiltIn::new("lease_lock", about, Shape { marks, ..shape() }, LeaseLocks)
 }
 
 /// Broken: the store ignores fencing tokens.
-pub fn unfenced() -> Trial<Lock<Unfenced>, LeaseLocks> {
+pub fn unfenced() -> BuiltIn<Lock<Unfenced>, LeaseLocks> {
     let about = "a lease without fencing: a paused holder overwrites later updates";
-    Trial::naive("naive::lease_lock_unfenced", about, shape(), LeaseLocks)
+    BuiltIn::naive("naive::lease_lock_unfenced", about, shape(), LeaseLocks)
 }
 
 /// Broken: any client can delete the lock's Redis key.
-pub fn redis() -> Trial<Lock<Redis>, LeaseLocks> {
+pub fn redis() -> BuiltIn<Lock<Redis>, LeaseLocks> {
     let about = "SET NX, then DEL without checking the owner: two holders";
-    Trial::naive("naive::lock_redis", about, shape(), LeaseLocks)
+    BuiltIn::naive("naive::lock_redis", about, shape(), LeaseLocks)
 }
 
 /// Broken: the lock goes to the smallest random id.
-pub fn smallest_id() -> Trial<Lock<SmallestId>, LeaseLocks> {
+pub fn smallest_id() -> BuiltIn<Lock<SmallestId>, LeaseLocks> {
     let about = "the smallest random id gets the lock, even while it is held";
-    Trial::naive("naive::lock_smallest_id", about, shape(), LeaseLocks)
+    BuiltIn::naive("naive::lock_smallest_id", about, shape(), LeaseLocks)
 }
 
 /// Broken: the lock table ignores the key.
-pub fn first_free_node() -> Trial<Lock<FirstFreeNode>, LeaseLocks> {
+pub fn first_free_node() -> BuiltIn<Lock<FirstFreeNode>, LeaseLocks> {
     let about = "the first free node grants the lock, regardless of the key";
-    Trial::naive("naive::lock_first_free_node", about, shape(), LeaseLocks)
+    BuiltIn::naive("naive::lock_first_free_node", about, shape(), LeaseLocks)
 }
 
 /// Returns the scenario's settings, which allow one holder to fail permanently, and keep clock
@@ -89,7 +89,7 @@ fn shape() -> Shape {
     Shape { rate_ppm: DRIFT_PPM, give_up: Duration::from_secs(2), ..usual_shape() }
 }
 
-impl<N> Scenario for Trial<N, LeaseLocks>
+impl<N> Scenario for BuiltIn<N, LeaseLocks>
 where
     N: Node<Config = Config, Op = Op, Ret = Ret> + Observe<Durable = Durable, View = View>,
 {

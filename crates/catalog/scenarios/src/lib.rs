@@ -1,6 +1,7 @@
 //! The workload, faults and checks for each protocol. Modules mirror those of `protocols`.
 
 pub mod bank;
+pub mod built_in;
 mod commit;
 pub mod conditional_requests;
 pub mod coordination;
@@ -23,7 +24,6 @@ pub mod sharded_kv;
 pub mod stock;
 pub mod three_phase_commit;
 pub mod transactions;
-pub mod trial;
 pub mod two_phase_commit;
 mod updates;
 

@@ -8,7 +8,7 @@
 //! - **At the end**: no two requests got the same epoch, every request has finished, and no device
 //!   believes in a session that the server has ended.
 
-use crate::trial::{Trial, common_methods, usual_shape};
+use crate::built_in::{BuiltIn, common_methods, usual_shape};
 use crate::violated;
 use checkers::{Judged, Verdict};
 use explorer::{CaseFor, Run, Scenario, Shape};
@@ -29,7 +29,7 @@ pub(crate) const RESOURCE: NodeId = NodeId(1);
 pub struct Logins;
 
 /// Session epochs as fencing tokens.
-pub fn login() -> Trial<Sessions, Logins> {
+pub fn login() -> BuiltIn<Sessions, Logins> {
     let about = "exclusive login: session epochs fence off older sessions at the resource";
     let marks = &[
         "nobody was logged in here",
@@ -40,16 +40,16 @@ pub fn login() -> Trial<Sessions, Logins> {
         "an act of an earlier session was refused",
         "an earlier session was logged out",
     ];
-    Trial::new("login", about, Shape { marks, ..usual_shape() }, Logins)
+    BuiltIn::new("login", about, Shape { marks, ..usual_shape() }, Logins)
 }
 
 /// Broken: a login is a lock with a TTL.
-pub fn lock() -> Trial<LoginLock, Logins> {
+pub fn lock() -> BuiltIn<LoginLock, Logins> {
     let about = "login as a lock with a TTL: a late action lands in the next user's session";
-    Trial::naive("naive::login_lock", about, usual_shape(), Logins)
+    BuiltIn::naive("naive::login_lock", about, usual_shape(), Logins)
 }
 
-impl<N> Scenario for Trial<N, Logins>
+impl<N> Scenario for BuiltIn<N, Logins>
 where
     N: Node<Config = Config, Op = Op, Ret = Ret> + Observe<Durable = Durable, View = View>,
 {

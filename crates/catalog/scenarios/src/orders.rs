@@ -8,7 +8,7 @@
 //! - **At the end**: every order has finished. A completed one is paid, sold and shipped; any other
 //!   is fully refunded and released. Each service's counts match its log.
 
-use crate::trial::{NO_WALL_CLOCKS, Trial, common_methods};
+use crate::built_in::{BuiltIn, NO_WALL_CLOCKS, common_methods};
 use crate::{is_well_formed, views, violated};
 use checkers::conservation::{Ledger, Reservations};
 use checkers::idempotency::{Answer, Idempotency};
@@ -52,7 +52,7 @@ pub struct Orders {
 }
 
 /// Orders as a saga.
-pub fn saga() -> Trial<Saga, Orders> {
+pub fn saga() -> BuiltIn<Saga, Orders> {
     let about = "orders as sagas: each is paid, sold and shipped, or fully compensated";
     let marks = &[
         "a compensation came again",
@@ -69,11 +69,11 @@ pub fn saga() -> Trial<Saga, Orders> {
         "the pivot was refused",
     ];
     let entry = Entry::Orchestrator;
-    Trial::new("orders_saga", about, Shape { marks, ..shape(entry) }, Orders { entry })
+    BuiltIn::new("orders_saga", about, Shape { marks, ..shape(entry) }, Orders { entry })
 }
 
 /// Orders under a lease lock, with fencing tokens and a deduplication row for each step.
-pub fn locked() -> Trial<OrdersLock, Orders> {
+pub fn locked() -> BuiltIn<OrdersLock, Orders> {
     let about = "orders with a lock, fencing and deduplication: each is processed once";
     let marks = &[
         "a grant came too late to be used",
@@ -90,11 +90,11 @@ pub fn locked() -> Trial<OrdersLock, Orders> {
         "the pivot was refused",
     ];
     let entry = Entry::Workers;
-    Trial::new("orders_lock", about, Shape { marks, ..shape(entry) }, Orders { entry })
+    BuiltIn::new("orders_lock", about, Shape { marks, ..shape(entry) }, Orders { entry })
 }
 
 /// Orders with try-confirm-cancel (TCC).
-pub fn tcc() -> Trial<TryConfirmCancel, Orders> {
+pub fn tcc() -> BuiltIn<TryConfirmCancel, Orders> {
     let about = "orders by try-confirm-cancel: all reservations are confirmed or all cancelled";
     let marks = &[
         "a call came again",
@@ -109,32 +109,32 @@ pub fn tcc() -> Trial<TryConfirmCancel, Orders> {
         "it was too late to give an order up",
     ];
     let entry = Entry::Coordinator;
-    Trial::new("orders_tcc", about, Shape { marks, ..shape(entry) }, Orders { entry })
+    BuiltIn::new("orders_tcc", about, Shape { marks, ..shape(entry) }, Orders { entry })
 }
 
 /// Broken: keeps its compensation list in memory.
-pub fn undo_in_memory() -> Trial<SagaUndoInMemory, Orders> {
+pub fn undo_in_memory() -> BuiltIn<SagaUndoInMemory, Orders> {
     let about = "a saga without a log: a crash or a lost response skips compensation";
     let entry = Entry::Orchestrator;
-    Trial::naive("naive::saga_undo_in_memory", about, shape(entry), Orders { entry })
+    BuiltIn::naive("naive::saga_undo_in_memory", about, shape(entry), Orders { entry })
 }
 
 /// Broken: services do not deduplicate calls.
-pub fn without_rows() -> Trial<TryWithoutRows, Orders> {
+pub fn without_rows() -> BuiltIn<TryWithoutRows, Orders> {
     let about = "try-confirm-cancel without deduplication: late and repeated calls take effect";
     let entry = Entry::Coordinator;
-    Trial::naive("naive::try_without_rows", about, shape(entry), Orders { entry })
+    BuiltIn::naive("naive::try_without_rows", about, shape(entry), Orders { entry })
 }
 
 /// Broken: relies on a lock alone.
-pub fn lock_only() -> Trial<OrderLockOnly, Orders> {
+pub fn lock_only() -> BuiltIn<OrderLockOnly, Orders> {
     let about = "only a lock: its lease expires mid-order, and the order runs twice";
     // Do not duplicate messages, so that a repeated step is caused by an expired lease and not by
     // the network.
     let spared = Faults::of(&[FaultKind::Duplicate]);
     let entry = Entry::Workers;
     let shape = Shape { faults: shape(entry).faults.without(spared), ..shape(entry) };
-    Trial::naive("naive::order_lock_only", about, shape, Orders { entry })
+    BuiltIn::naive("naive::order_lock_only", about, shape, Orders { entry })
 }
 
 /// Returns the scenario's settings. Only a worker may fail permanently, since every other node has
@@ -150,7 +150,7 @@ fn shape(entry: Entry) -> Shape {
     }
 }
 
-impl<N> Scenario for Trial<N, Orders>
+impl<N> Scenario for BuiltIn<N, Orders>
 where
     N: Node<Config = Config, Op = Op, Ret = Ret> + Observe<Durable = Durable, View = View>,
 {

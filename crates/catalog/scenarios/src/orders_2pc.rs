@@ -9,8 +9,8 @@
 //! the amounts sold, paid and shipped agree, and each order is exactly one of open, shipped and
 //! cancelled.
 
+use crate::built_in::{BuiltIn, common_methods};
 use crate::commit::{self, Commit, Roles, shape};
-use crate::trial::{Trial, common_methods};
 use crate::violated;
 use checkers::{Judged, Verdict};
 use explorer::{CaseFor, Run, Scenario, Shape};
@@ -50,15 +50,15 @@ type Books = Map<(u16, Key), i64>;
 pub struct Orders;
 
 /// Orders over two-phase commit.
-pub fn orders_2pc() -> Trial<TwoPhaseCommit, Orders> {
+pub fn orders_2pc() -> BuiltIn<TwoPhaseCommit, Orders> {
     let about = "orders by two-phase commit: sold, paid and shipped at once, or not at all";
-    Trial::new("orders_2pc", about, shape(), Orders)
+    BuiltIn::new("orders_2pc", about, shape(), Orders)
 }
 
 /// Broken: leaves prepared participants without a decision.
-pub fn forgetful() -> Trial<TwoPhaseCommitD, Orders> {
+pub fn forgetful() -> BuiltIn<TwoPhaseCommitD, Orders> {
     let about = "a refused order leaves the prepared participants waiting forever";
-    Trial::naive("naive::orders_2pc", about, shape(), Orders)
+    BuiltIn::naive("naive::orders_2pc", about, shape(), Orders)
 }
 
 fn moved((at, from, to): (u16, u16, u16), (taken, given): (i64, i64)) -> [Item; 2] {
@@ -133,7 +133,7 @@ pub fn cluster(coordinators: u16, timing: &Config) -> Vec<Config> {
     nodes
 }
 
-impl<N: Commit> Scenario for Trial<N, Orders> {
+impl<N: Commit> Scenario for BuiltIn<N, Orders> {
     type Node = N;
 
     common_methods!(legend: ORDERS_2PC);

@@ -2,8 +2,8 @@
 //! permanently without blocking the rest: the coordinator, any participant, and up to F of the 2F+1
 //! acceptors.
 
+use crate::built_in::BuiltIn;
 use crate::commit;
-use crate::trial::Trial;
 use crate::two_phase_commit::FreeVotes;
 use explorer::Shape;
 use node::Rng;
@@ -21,9 +21,9 @@ const MARKS: &[&str] = &[
 ];
 
 /// Gray and Lamport's protocol.
-pub fn paxos_commit() -> Trial<PaxosCommit, FreeVotes> {
+pub fn paxos_commit() -> BuiltIn<PaxosCommit, FreeVotes> {
     let about = "Paxos Commit: non-blocking despite losing F of 2F+1 acceptors and any other node";
-    Trial::new("paxos_commit", about, shape(), FreeVotes { acceptors, ..FreeVotes::PLAIN })
+    BuiltIn::new("paxos_commit", about, shape(), FreeVotes { acceptors, ..FreeVotes::PLAIN })
 }
 
 /// Returns the scenario's settings, which allow every fault except wall-clock faults. Nodes may

@@ -9,7 +9,7 @@
 //!   before it is acknowledged.
 //! - **At the end**: no transaction is open, and every input has its output.
 
-use crate::trial::{LogCursor, Trial, common_methods, usual_shape};
+use crate::built_in::{BuiltIn, LogCursor, common_methods, usual_shape};
 use crate::{views, violated};
 use checkers::delivery::Delivery;
 use checkers::{Judged, Verdict};
@@ -34,7 +34,7 @@ pub struct Pipeline {
 const CORRECT: Pipeline = Pipeline { fencing: true, offsets: Offsets::Inside };
 
 /// Kafka-style transactions.
-pub fn transactional() -> Trial<PartitionedLog, Pipeline> {
+pub fn transactional() -> BuiltIn<PartitionedLog, Pipeline> {
     let about = "consume, transform, produce: transactions over a partitioned log, as in Kafka";
     let marks = &[
         "a client read up to an open transaction",
@@ -49,21 +49,21 @@ pub fn transactional() -> Trial<PartitionedLog, Pipeline> {
         "inputs were processed again after an abort",
         "the transaction of a worker that was replaced was aborted",
     ];
-    Trial::new("pipeline", about, Shape { marks, ..shape() }, CORRECT)
+    BuiltIn::new("pipeline", about, Shape { marks, ..shape() }, CORRECT)
 }
 
 /// Broken: producer epochs are not checked.
-pub fn unfenced() -> Trial<PartitionedLog, Pipeline> {
+pub fn unfenced() -> BuiltIn<PartitionedLog, Pipeline> {
     let about = "epochs are not checked: a replaced worker keeps writing";
     let setup = Pipeline { fencing: false, ..CORRECT };
-    Trial::naive("naive::pipeline_unfenced", about, shape(), setup)
+    BuiltIn::naive("naive::pipeline_unfenced", about, shape(), setup)
 }
 
 /// Broken: offsets are committed after the transaction.
-pub fn offsets_apart() -> Trial<PartitionedLog, Pipeline> {
+pub fn offsets_apart() -> BuiltIn<PartitionedLog, Pipeline> {
     let about = "offsets are committed after the transaction: a crash duplicates outputs";
     let setup = Pipeline { offsets: Offsets::Apart, ..CORRECT };
-    Trial::naive("naive::pipeline_offsets_apart", about, shape(), setup)
+    BuiltIn::naive("naive::pipeline_offsets_apart", about, shape(), setup)
 }
 
 /// Returns the scenario's settings, which allow one worker to fail permanently. Such a failure may
@@ -99,7 +99,7 @@ fn brokers(nodes: &[Config]) -> u16 {
     nodes.first().map_or(0, |first| first.brokers)
 }
 
-impl<N> Scenario for Trial<N, Pipeline>
+impl<N> Scenario for BuiltIn<N, Pipeline>
 where
     N: Node<Config = Config, Op = Op, Ret = Ret> + Observe<Durable = Vec<Appended>, View = View>,
 {

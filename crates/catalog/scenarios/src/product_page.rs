@@ -9,7 +9,7 @@
 //! - **At the end**: caches hold the newest versions or nothing, acknowledged writes are durable,
 //!   and every operation has finished.
 
-use crate::trial::{Trial, common_methods, usual_shape};
+use crate::built_in::{BuiltIn, common_methods, usual_shape};
 use crate::{is_well_formed, violated};
 use checkers::cache::Cache;
 use checkers::idempotency::{Answer, Idempotency};
@@ -31,7 +31,7 @@ const DATABASE: NodeId = NodeId(0);
 pub struct ProductPages;
 
 /// A cache with leases, tombstones, and invalidation from the commit log.
-pub fn product_page() -> Trial<VersionedCache, ProductPages> {
+pub fn product_page() -> BuiltIn<VersionedCache, ProductPages> {
     let about = "a cache beside a database: leases, tombstones, invalidation from the commit log";
     let marks = &[
         "a cache did not answer",
@@ -47,22 +47,22 @@ pub fn product_page() -> Trial<VersionedCache, ProductPages> {
         "who had been to the database too early was refused",
         "who had no lease any more was refused",
     ];
-    Trial::new("product_page", about, Shape { marks, ..usual_shape() }, ProductPages)
+    BuiltIn::new("product_page", about, Shape { marks, ..usual_shape() }, ProductPages)
 }
 
 /// Broken: deletes the cache entry, then writes.
-pub fn delete_then_write() -> Trial<CacheDeleteThenWrite, ProductPages> {
+pub fn delete_then_write() -> BuiltIn<CacheDeleteThenWrite, ProductPages> {
     let about = "delete the cache entry, then write: a reader in between caches the old page";
-    Trial::naive("naive::cache_delete_then_write", about, usual_shape(), ProductPages)
+    BuiltIn::naive("naive::cache_delete_then_write", about, usual_shape(), ProductPages)
 }
 
 /// Broken: also deletes the entry again after a delay.
-pub fn double_delete() -> Trial<CacheDoubleDelete, ProductPages> {
+pub fn double_delete() -> BuiltIn<CacheDoubleDelete, ProductPages> {
     let about = "delayed double delete: a slow reader still caches the old page";
-    Trial::naive("naive::cache_double_delete", about, usual_shape(), ProductPages)
+    BuiltIn::naive("naive::cache_double_delete", about, usual_shape(), ProductPages)
 }
 
-impl<N> Scenario for Trial<N, ProductPages>
+impl<N> Scenario for BuiltIn<N, ProductPages>
 where
     N: Node<Config = Config, Op = Op, Ret = Ret> + Observe<Durable = Durable, View = View>,
 {

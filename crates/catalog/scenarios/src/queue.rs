@@ -8,7 +8,7 @@
 //! - **At the end**: every accepted job is done or dead-lettered, the queues and the outbox are
 //!   empty, and nobody waits.
 
-use crate::trial::{Trial, common_methods, usual_shape};
+use crate::built_in::{BuiltIn, common_methods, usual_shape};
 use crate::{is_well_formed, views};
 use checkers::delivery::Delivery;
 use checkers::{Anomaly, Judged, Verdict};
@@ -31,7 +31,7 @@ const STORE: NodeId = NodeId(1);
 pub struct Jobs;
 
 /// A durable queue.
-pub fn queue() -> Trial<DurableQueue, Jobs> {
+pub fn queue() -> BuiltIn<DurableQueue, Jobs> {
     let about = "a durable queue: each accepted job is done once and in order, or dead-lettered";
     let marks = &[
         "a job was done and given up, and the first one stands",
@@ -49,22 +49,22 @@ pub fn queue() -> Trial<DurableQueue, Jobs> {
         "the inbox forgot a job",
         "the inbox knew a job",
     ];
-    Trial::new("queue", about, Shape { marks, ..usual_shape() }, Jobs)
+    BuiltIn::new("queue", about, Shape { marks, ..usual_shape() }, Jobs)
 }
 
 /// Broken: workers pop a job, then process it.
-pub fn pop_then_process() -> Trial<QueuePopThenProcess, Jobs> {
+pub fn pop_then_process() -> BuiltIn<QueuePopThenProcess, Jobs> {
     let about = "a job is popped and then processed: a crash between loses it";
-    Trial::naive("naive::queue_pop_then_process", about, usual_shape(), Jobs)
+    BuiltIn::naive("naive::queue_pop_then_process", about, usual_shape(), Jobs)
 }
 
 /// Broken: workers acknowledge a job, then process it.
-pub fn acknowledge_first() -> Trial<QueueAcknowledgeFirst, Jobs> {
+pub fn acknowledge_first() -> BuiltIn<QueueAcknowledgeFirst, Jobs> {
     let about = "a job is acknowledged and then processed: a crash between loses it";
-    Trial::naive("naive::queue_acknowledge_first", about, usual_shape(), Jobs)
+    BuiltIn::naive("naive::queue_acknowledge_first", about, usual_shape(), Jobs)
 }
 
-impl<N> Scenario for Trial<N, Jobs>
+impl<N> Scenario for BuiltIn<N, Jobs>
 where
     N: Node<Config = Config, Op = Op, Ret = Ret> + Observe<Durable = Durable, View = View>,
 {

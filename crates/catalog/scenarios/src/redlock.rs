@@ -8,7 +8,7 @@
 //! Three scenarios run the same code outside that profile and are expected to fail: with clock
 //! jumps, with immediate restarts, and with a check for lost updates.
 
-use crate::trial::{Trial, common_methods};
+use crate::built_in::{BuiltIn, common_methods};
 use crate::violated;
 use checkers::models::{Mutex, MutexOp, MutexRet};
 use checkers::{Judged, Keyed, Verdict, linearizable};
@@ -66,7 +66,7 @@ pub struct Redlocks {
 }
 
 /// Redlock under the assumptions that make it safe.
-pub fn redlock() -> Trial<Redlock, Redlocks> {
+pub fn redlock() -> BuiltIn<Redlock, Redlocks> {
     let about = "Redlock with delayed restarts and no clock jumps: one holder at a time";
     let marks = &[
         "a key had run out",
@@ -79,28 +79,28 @@ pub fn redlock() -> Trial<Redlock, Redlocks> {
         "a holder stopped at its bound",
     ];
     let profile = Profile::Restricted;
-    Trial::new("redlock", about, Shape { marks, ..shape(profile) }, Redlocks { profile })
+    BuiltIn::new("redlock", about, Shape { marks, ..shape(profile) }, Redlocks { profile })
 }
 
 /// Broken: Redlock with wall-clock jumps.
-pub fn clock_jump() -> Trial<Redlock, Redlocks> {
+pub fn clock_jump() -> BuiltIn<Redlock, Redlocks> {
     let about = "Redlock with a wall-clock jump: keys expire early, two holders";
     let profile = Profile::Jumps;
-    Trial::naive("naive::redlock_clock_jump", about, shape(profile), Redlocks { profile })
+    BuiltIn::naive("naive::redlock_clock_jump", about, shape(profile), Redlocks { profile })
 }
 
 /// Broken: Redlock with servers that forget their keys and answer right after a restart.
-pub fn amnesiac() -> Trial<Redlock, Redlocks> {
+pub fn amnesiac() -> BuiltIn<Redlock, Redlocks> {
     let about = "Redlock with volatile keys and immediate restarts: two holders";
     let profile = Profile::Amnesia;
-    Trial::naive("naive::redlock_amnesiac", about, shape(profile), Redlocks { profile })
+    BuiltIn::naive("naive::redlock_amnesiac", about, shape(profile), Redlocks { profile })
 }
 
 /// Broken: Redlock checked for lost updates, which it cannot prevent without fencing.
-pub fn unfenced() -> Trial<Redlock, Redlocks> {
+pub fn unfenced() -> BuiltIn<Redlock, Redlocks> {
     let about = "Redlock has no fencing token: a late write loses an update";
     let profile = Profile::Effects;
-    Trial::naive("naive::redlock_unfenced", about, shape(profile), Redlocks { profile })
+    BuiltIn::naive("naive::redlock_unfenced", about, shape(profile), Redlocks { profile })
 }
 
 /// Returns the scenario's settings, which allow the profile's faults, and one permanent failure.
@@ -114,7 +114,7 @@ fn shape(profile: Profile) -> Shape {
     }
 }
 
-impl<N> Scenario for Trial<N, Redlocks>
+impl<N> Scenario for BuiltIn<N, Redlocks>
 where
     N: Node<Config = Config, Op = Op, Ret = Ret> + Observe<Durable = Durable, View = View>,
 {

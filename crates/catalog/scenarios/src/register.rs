@@ -1,6 +1,6 @@
 //! The quorum register, which must stay linearizable when a minority fails permanently.
 
-use crate::trial::{Trial, common_methods, usual_shape};
+use crate::built_in::{BuiltIn, common_methods, usual_shape};
 use crate::violated;
 use checkers::{Judged, Model, Verdict, linearizable};
 use explorer::{CaseFor, Run, Scenario, Shape};
@@ -18,7 +18,7 @@ use world::ClusterView;
 pub struct QuorumRegisters;
 
 /// Multi-writer ABD.
-pub fn register() -> Trial<QuorumRegister, QuorumRegisters> {
+pub fn register() -> BuiltIn<QuorumRegister, QuorumRegisters> {
     let about = "quorum register (multi-writer ABD): linearizable, also with a minority lost";
     let marks = &[
         "write-back",
@@ -28,13 +28,13 @@ pub fn register() -> Trial<QuorumRegister, QuorumRegisters> {
         "answer to an earlier life",
         "round sent again",
     ];
-    Trial::new("register", about, Shape { marks, ..shape() }, QuorumRegisters)
+    BuiltIn::new("register", about, Shape { marks, ..shape() }, QuorumRegisters)
 }
 
 /// Broken: reads do not write back.
-pub fn without_write_back() -> Trial<RegisterWithoutWriteBack, QuorumRegisters> {
+pub fn without_write_back() -> BuiltIn<RegisterWithoutWriteBack, QuorumRegisters> {
     let about = "reads ask a majority and do not write back: two reads can see new, then old";
-    Trial::naive("naive::register_without_write_back", about, shape(), QuorumRegisters)
+    BuiltIn::naive("naive::register_without_write_back", about, shape(), QuorumRegisters)
 }
 
 /// Returns the scenario's settings, which allow a minority to fail permanently.
@@ -42,7 +42,7 @@ fn shape() -> Shape {
     Shape { clients: 5, ..usual_shape() }
 }
 
-impl<N> Scenario for Trial<N, QuorumRegisters>
+impl<N> Scenario for BuiltIn<N, QuorumRegisters>
 where
     N: Node<Config = Config, Op = Op, Ret = Ret> + Observe<Durable = Durable, View = View>,
 {

@@ -8,7 +8,7 @@
 //! - **At the end**: each key's history is linearizable, every operation has finished, and each
 //!   range is where the authority assigned it.
 
-use crate::trial::{LogCursor, Trial, common_methods, usual_shape};
+use crate::built_in::{BuiltIn, LogCursor, common_methods, usual_shape};
 use crate::{views, violated};
 use checkers::{Judged, Model, Verdict, linearizable};
 use explorer::{CaseFor, Run, Scenario, Shape};
@@ -32,7 +32,7 @@ const KEYS: u8 = 4;
 pub struct KeyValue;
 
 /// Ownership with epochs and durable handovers.
-pub fn sharded() -> Trial<Shards, KeyValue> {
+pub fn sharded() -> BuiltIn<Shards, KeyValue> {
     let about = "a sharded key-value store: ranges move while clients write with stale maps";
     let marks = &[
         "a client came before its range",
@@ -43,13 +43,13 @@ pub fn sharded() -> Trial<Shards, KeyValue> {
         "a restarted server went on with a move",
         "a write came again",
     ];
-    Trial::new("sharded_kv", about, Shape { marks, ..usual_shape() }, KeyValue)
+    BuiltIn::new("sharded_kv", about, Shape { marks, ..usual_shape() }, KeyValue)
 }
 
 /// Broken: moves have no epochs.
-pub fn without_epochs() -> Trial<ShardsWithoutEpochs, KeyValue> {
+pub fn without_epochs() -> BuiltIn<ShardsWithoutEpochs, KeyValue> {
     let about = "ranges move without epochs: a delayed transfer creates a second owner";
-    Trial::naive("naive::shards_without_epochs", about, usual_shape(), KeyValue)
+    BuiltIn::naive("naive::shards_without_epochs", about, usual_shape(), KeyValue)
 }
 
 /// Builds a cluster: the authority, the servers, then the routers. Ranges are assigned to the
@@ -68,7 +68,7 @@ fn sizes(nodes: &[Config]) -> (u16, u16) {
     (count(Role::Server), count(Role::Router))
 }
 
-impl<N> Scenario for Trial<N, KeyValue>
+impl<N> Scenario for BuiltIn<N, KeyValue>
 where
     N: Node<Config = Config, Op = Op, Ret = Ret> + Observe<Durable = Vec<Step>, View = View>,
 {

@@ -7,8 +7,8 @@
 //! - **At the end**: each item's history, with a final read of the store, is linearizable.
 //!   Acknowledged updates are durable, and every operation has finished.
 
+use crate::built_in::{BuiltIn, common_methods, usual_shape};
 use crate::is_well_formed;
-use crate::trial::{Trial, common_methods, usual_shape};
 use crate::updates::{Call, Updates};
 use checkers::conservation::Ledger;
 use checkers::{Judged, Model, Verdict, linearizable};
@@ -29,7 +29,7 @@ const STORE: NodeId = NodeId(0);
 pub struct Stock;
 
 /// Optimistic locking with row versions.
-pub fn optimistic() -> Trial<Optimistic, Stock> {
+pub fn optimistic() -> BuiltIn<Optimistic, Stock> {
     let about = "compare-and-set on a row's version, bounded retry, operation ids: linearizable";
     let marks = &[
         "a read found its operation done",
@@ -39,11 +39,11 @@ pub fn optimistic() -> Trial<Optimistic, Stock> {
         "given up after conflicts",
         "sold out",
     ];
-    Trial::new("optimistic", about, Shape { marks, ..usual_shape() }, Stock)
+    BuiltIn::new("optimistic", about, Shape { marks, ..usual_shape() }, Stock)
 }
 
 /// Redis transactions: WATCH, MULTI, EXEC.
-pub fn watch() -> Trial<Watch, Stock> {
+pub fn watch() -> BuiltIn<Watch, Stock> {
     let about = "WATCH, read, MULTI, EXEC on a dedicated connection, operation ids: linearizable";
     let marks = &[
         "a closed connection was used",
@@ -53,11 +53,11 @@ pub fn watch() -> Trial<Watch, Stock> {
         "given up after conflicts",
         "sold out",
     ];
-    Trial::new("watch", about, Shape { marks, ..usual_shape() }, Stock)
+    BuiltIn::new("watch", about, Shape { marks, ..usual_shape() }, Stock)
 }
 
 /// Row locks: SELECT … FOR UPDATE.
-pub fn row_lock() -> Trial<RowLock, Stock> {
+pub fn row_lock() -> BuiltIn<RowLock, Stock> {
     let about = "SELECT FOR UPDATE, UPDATE, COMMIT on a dedicated connection: linearizable";
     let marks = &[
         "a COMMIT was not answered",
@@ -68,35 +68,35 @@ pub fn row_lock() -> Trial<RowLock, Stock> {
         "an update was rolled back",
         "sold out",
     ];
-    Trial::new("row_lock", about, Shape { marks, ..usual_shape() }, Stock)
+    BuiltIn::new("row_lock", about, Shape { marks, ..usual_shape() }, Stock)
 }
 
 /// Broken: GET, then an unconditional SET.
-pub fn get_set() -> Trial<OptimisticGetSet, Stock> {
+pub fn get_set() -> BuiltIn<OptimisticGetSet, Stock> {
     let about = "GET, then SET, without a version: the second of two writers overwrites the first";
-    Trial::naive("naive::optimistic_get_set", about, usual_shape(), Stock)
+    BuiltIn::naive("naive::optimistic_get_set", about, usual_shape(), Stock)
 }
 
 /// Broken: compares values instead of versions.
-pub fn by_value() -> Trial<OptimisticByValue, Stock> {
+pub fn by_value() -> BuiltIn<OptimisticByValue, Stock> {
     let about = "compares the value instead of a version: the ABA problem";
-    Trial::naive("naive::optimistic_by_value", about, usual_shape(), Stock)
+    BuiltIn::naive("naive::optimistic_by_value", about, usual_shape(), Stock)
 }
 
 /// Broken: never sends EXEC.
-pub fn without_exec() -> Trial<WatchWithoutExec, Stock> {
+pub fn without_exec() -> BuiltIn<WatchWithoutExec, Stock> {
     let about = "WATCH, MULTI, SET and no EXEC: acknowledged writes are never applied";
-    Trial::naive("naive::watch_without_exec", about, usual_shape(), Stock)
+    BuiltIn::naive("naive::watch_without_exec", about, usual_shape(), Stock)
 }
 
 /// Broken: takes a session-level lock over a pooled connection, so all tasks that share the session
 /// get the lock.
-pub fn pooled() -> Trial<RowLockPooled, Stock> {
+pub fn pooled() -> BuiltIn<RowLockPooled, Stock> {
     let about = "a session lock through a connection pool: tasks that share a session all get it";
-    Trial::naive("naive::row_lock_pooled", about, usual_shape(), Stock)
+    BuiltIn::naive("naive::row_lock_pooled", about, usual_shape(), Stock)
 }
 
-impl<N> Scenario for Trial<N, Stock>
+impl<N> Scenario for BuiltIn<N, Stock>
 where
     N: Node<Config = Config, Op = Op, Ret = Ret> + Observe<Durable = Durable, View = View>,
 {

@@ -14,8 +14,8 @@
 //! **The asynchronous profile** has delays, partitions and pauses but no crashes, and is expected
 //! to fail: two false suspicions split the outcome.
 
+use crate::built_in::BuiltIn;
 use crate::commit;
-use crate::trial::Trial;
 use crate::two_phase_commit::FreeVotes;
 use explorer::Shape;
 use node::Rng;
@@ -29,7 +29,7 @@ const CLIENTS: Faults =
     Faults::of(&[FaultKind::Retry, FaultKind::DuplicateRequest, FaultKind::ClientCrash]);
 
 /// Skeen's protocol under synchrony.
-pub fn three_phase_commit() -> Trial<ThreePhaseCommit, FreeVotes> {
+pub fn three_phase_commit() -> BuiltIn<ThreePhaseCommit, FreeVotes> {
     let shape = Shape {
         faults: CLIENTS.and(Faults::of(&[FaultKind::Retire, FaultKind::Duplicate])),
         may_lose: 3,
@@ -45,11 +45,11 @@ pub fn three_phase_commit() -> Trial<ThreePhaseCommit, FreeVotes> {
     };
     let about = "three-phase commit with termination, in synchrony: survivors never wait";
     let setup = FreeVotes { timing, keeps: is_synchronous, ..FreeVotes::PLAIN };
-    Trial::new("three_phase_commit", about, shape, setup)
+    BuiltIn::new("three_phase_commit", about, shape, setup)
 }
 
 /// Broken: the same protocol without synchrony.
-pub fn asynchronous() -> Trial<ThreePhaseCommit, FreeVotes> {
+pub fn asynchronous() -> BuiltIn<ThreePhaseCommit, FreeVotes> {
     let shape = Shape {
         faults: CLIENTS.and(Faults::of(&[
             FaultKind::Delay,
@@ -65,23 +65,23 @@ pub fn asynchronous() -> Trial<ThreePhaseCommit, FreeVotes> {
     };
     let about = "three-phase commit without synchrony: false suspicions split the outcome";
     let setup = FreeVotes { timing, ..FreeVotes::PLAIN };
-    Trial::naive("naive::three_phase_commit_asynchronous", about, shape, setup)
+    BuiltIn::naive("naive::three_phase_commit_asynchronous", about, shape, setup)
 }
 
 /// Broken: participants execute before the final round, each based only on its own vote.
-pub fn version_a() -> Trial<ThreePhaseCommitA, FreeVotes> {
+pub fn version_a() -> BuiltIn<ThreePhaseCommitA, FreeVotes> {
     let about = "no decision: each participant acts on its own answer in every round";
     FreeVotes::exhibit("naive::three_phase_commit_a", about)
 }
 
 /// Broken: the third phase rolls back what the second has committed.
-pub fn version_b() -> Trial<ThreePhaseCommitB, FreeVotes> {
+pub fn version_b() -> BuiltIn<ThreePhaseCommitB, FreeVotes> {
     let about = "when all are ready, commits and then rolls back";
     FreeVotes::exhibit("naive::three_phase_commit_b", about)
 }
 
 /// Broken: reports a committed transaction as failed.
-pub fn version_c() -> Trial<ThreePhaseCommitC, FreeVotes> {
+pub fn version_c() -> BuiltIn<ThreePhaseCommitC, FreeVotes> {
     let about = "commits, then reports failure if a confirmation is missing";
     FreeVotes::exhibit("naive::three_phase_commit_c", about)
 }

@@ -17,8 +17,8 @@ mod parcels;
 mod parties;
 mod patients;
 
+use crate::built_in::{BuiltIn, common_methods, usual_shape};
 use crate::legend;
-use crate::trial::{Trial, common_methods, usual_shape};
 use checkers::conservation::Ledger;
 use checkers::isolation::{
     Analysis, Isolation, Level, ListOp, Order, RwOp, list_append, rw_register,
@@ -94,79 +94,89 @@ impl Transactions {
 }
 
 /// Percolator on lists.
-pub fn percolator() -> Trial<Percolator, Transactions> {
+pub fn percolator() -> BuiltIn<Percolator, Transactions> {
     let about =
         "transactions over many servers: primary lock, timestamp oracle, snapshot isolation";
-    Trial::new("percolator", about, shape(), Transactions::snapshot(Workload::Lists))
+    BuiltIn::new("percolator", about, shape(), Transactions::snapshot(Workload::Lists))
 }
 
 /// Percolator on registers, whose writes overwrite earlier values.
-pub fn registers() -> Trial<Percolator, Transactions> {
+pub fn registers() -> BuiltIn<Percolator, Transactions> {
     let about = "Percolator on registers, whose writes overwrite earlier values";
-    Trial::new("percolator_registers", about, shape(), Transactions::snapshot(Workload::Registers))
+    BuiltIn::new(
+        "percolator_registers",
+        about,
+        shape(),
+        Transactions::snapshot(Workload::Registers),
+    )
 }
 
 /// The bank over Percolator, with snapshot reads of all accounts.
-pub fn bank() -> Trial<Percolator, Transactions> {
+pub fn bank() -> BuiltIn<Percolator, Transactions> {
     let about = "the bank over Percolator: sums are read from snapshots, without locks";
-    Trial::new("percolator_bank", about, shape(), Transactions::snapshot(Workload::Bank))
+    BuiltIn::new("percolator_bank", about, shape(), Transactions::snapshot(Workload::Bank))
 }
 
 /// Percolator made serializable by also writing the keys that it reads.
-pub fn serializable() -> Trial<Percolator, Transactions> {
+pub fn serializable() -> BuiltIn<Percolator, Transactions> {
     let about = "Percolator made serializable by writing back the keys that it reads";
     let setup = Transactions::serializable(Workload::Lists);
-    Trial::new("percolator_serializable", about, shape(), setup)
+    BuiltIn::new("percolator_serializable", about, shape(), setup)
 }
 
 /// Broken: snapshot isolation checked for serializability, which finds write skew.
-pub fn write_skew() -> Trial<Percolator, Transactions> {
+pub fn write_skew() -> BuiltIn<Percolator, Transactions> {
     let about = "snapshot isolation mistaken for serializability: write skew";
     let setup = Transactions {
         level: Level::STRICT_SERIALIZABLE,
         ..Transactions::snapshot(Workload::Lists)
     };
-    Trial::naive("naive::snapshot_isolation", about, shape(), setup)
+    BuiltIn::naive("naive::snapshot_isolation", about, shape(), setup)
 }
 
 /// File system metadata, stored in rows across several servers.
-pub fn file_system() -> Trial<Percolator, Transactions> {
+pub fn file_system() -> BuiltIn<Percolator, Transactions> {
     let about = "a file system's metadata over transactions: rename, link, unlink, readdir";
-    Trial::new("file_system", about, shape(), Transactions::serializable(Workload::FileSystem))
+    BuiltIn::new("file_system", about, shape(), Transactions::serializable(Workload::FileSystem))
 }
 
 /// Broken: the file system under snapshot isolation.
-pub fn cross_renames() -> Trial<Percolator, Transactions> {
+pub fn cross_renames() -> BuiltIn<Percolator, Transactions> {
     let about = "a file system under snapshot isolation: two directories are moved into each other";
     let setup = Transactions::snapshot(Workload::FileSystem);
-    Trial::naive("naive::file_system_snapshot", about, shape(), setup)
+    BuiltIn::naive("naive::file_system_snapshot", about, shape(), setup)
 }
 
 /// Append-only patient records, and the rule that at least one doctor is on call.
-pub fn patients() -> Trial<Percolator, Transactions> {
+pub fn patients() -> BuiltIn<Percolator, Transactions> {
     let about = "patients' records over transactions, and a doctor who stays on call";
-    Trial::new("patients", about, shape(), Transactions::serializable(Workload::Patients))
+    BuiltIn::new("patients", about, shape(), Transactions::serializable(Workload::Patients))
 }
 
 /// Broken: the on-call rule under snapshot isolation.
-pub fn both_leave() -> Trial<Percolator, Transactions> {
+pub fn both_leave() -> BuiltIn<Percolator, Transactions> {
     let about =
         "doctors on call under snapshot isolation: each leaves, expecting the other to stay";
     let setup = Transactions::snapshot(Workload::Patients);
-    Trial::naive("naive::on_call_snapshot", about, shape(), setup)
+    BuiltIn::naive("naive::on_call_snapshot", about, shape(), setup)
 }
 
 /// Parcel tracking with late, duplicated and reordered scans.
-pub fn parcels() -> Trial<Percolator, Transactions> {
+pub fn parcels() -> BuiltIn<Percolator, Transactions> {
     let about = "parcels over transactions: events come late, twice and out of order";
-    Trial::new("parcels", about, shape(), Transactions::snapshot(Workload::Parcels { looks: true }))
+    BuiltIn::new(
+        "parcels",
+        about,
+        shape(),
+        Transactions::snapshot(Workload::Parcels { looks: true }),
+    )
 }
 
 /// Broken: the last scan to arrive wins.
-pub fn last_event() -> Trial<Percolator, Transactions> {
+pub fn last_event() -> BuiltIn<Percolator, Transactions> {
     let about = "a parcel's status is set by the last event to arrive, however stale";
     let setup = Transactions::snapshot(Workload::Parcels { looks: false });
-    Trial::naive("naive::parcels_last_event", about, shape(), setup)
+    BuiltIn::naive("naive::parcels_last_event", about, shape(), setup)
 }
 
 /// Returns the scenario's settings, which allow one worker to fail permanently.
@@ -265,7 +275,7 @@ fn is_transfer(from: Step, to: Step) -> bool {
     }
 }
 
-impl<N> Scenario for Trial<N, Transactions>
+impl<N> Scenario for BuiltIn<N, Transactions>
 where
     N: Node<Config = Config, Op = Op, Ret = Ret> + Observe<Durable = Durable, View = View>,
 {

@@ -1,8 +1,8 @@
 //! Two-phase commit with presumed abort or presumed commit, on up to four participants that may
 //! each vote No. Checks the atomic commitment properties AC1 to AC5.
 
+use crate::built_in::{BuiltIn, common_methods};
 use crate::commit::{self, Commit, Roles};
-use crate::trial::{Trial, common_methods};
 use checkers::Verdict;
 use explorer::{CaseFor, Run, Scenario, Shape};
 use node::{NodeId, Rng};
@@ -38,19 +38,19 @@ impl FreeVotes {
         Self { acceptors: |_| 0, timing: commit::timing, keeps: |_| true };
 
     /// Returns the scenario of a commit protocol that is expected to fail.
-    pub fn exhibit<N: Commit>(name: &'static str, about: &'static str) -> Trial<N, Self> {
-        Trial::naive(name, about, commit::shape(), Self::PLAIN)
+    pub fn exhibit<N: Commit>(name: &'static str, about: &'static str) -> BuiltIn<N, Self> {
+        BuiltIn::naive(name, about, commit::shape(), Self::PLAIN)
     }
 }
 
 /// Two-phase commit with presumed abort.
-pub fn two_phase_commit() -> Trial<TwoPhaseCommit, FreeVotes> {
+pub fn two_phase_commit() -> BuiltIn<TwoPhaseCommit, FreeVotes> {
     let about = "two-phase commit, presumed abort: all participants or none, and nothing in doubt";
-    Trial::new("two_phase_commit", about, commit::shape(), FreeVotes::PLAIN)
+    BuiltIn::new("two_phase_commit", about, commit::shape(), FreeVotes::PLAIN)
 }
 
 /// Two-phase commit with presumed commit.
-pub fn presumed_commit() -> Trial<TwoPhaseCommit, FreeVotes> {
+pub fn presumed_commit() -> BuiltIn<TwoPhaseCommit, FreeVotes> {
     let shape = Shape {
         faults: commit::FAULTS,
         marks: &[
@@ -67,35 +67,35 @@ pub fn presumed_commit() -> Trial<TwoPhaseCommit, FreeVotes> {
     };
     let about = "two-phase commit, presumed commit: commits need no acks, aborts are logged";
     let timing = |rng: &mut Rng| Config { presume: Presume::Commit, ..commit::timing(rng) };
-    Trial::new("presumed_commit", about, shape, FreeVotes { timing, ..FreeVotes::PLAIN })
+    BuiltIn::new("presumed_commit", about, shape, FreeVotes { timing, ..FreeVotes::PLAIN })
 }
 
 /// Broken: each participant decides for itself.
-pub fn version_a() -> Trial<TwoPhaseCommitA, FreeVotes> {
+pub fn version_a() -> BuiltIn<TwoPhaseCommitA, FreeVotes> {
     let about = "no decision: each participant is asked twice and decides";
     FreeVotes::exhibit("naive::two_phase_commit_a", about)
 }
 
 /// Broken: executes before deciding.
-pub fn version_b() -> Trial<TwoPhaseCommitB, FreeVotes> {
+pub fn version_b() -> BuiltIn<TwoPhaseCommitB, FreeVotes> {
     let about = "participants execute before the coordinator decides";
     FreeVotes::exhibit("naive::two_phase_commit_b", about)
 }
 
 /// Broken: the coordinator does not know its participants.
-pub fn version_c() -> Trial<TwoPhaseCommitC, FreeVotes> {
+pub fn version_c() -> BuiltIn<TwoPhaseCommitC, FreeVotes> {
     let about = "participants call a coordinator that always says commit";
     FreeVotes::exhibit("naive::two_phase_commit_c", about)
 }
 
 /// Broken: leaves prepared participants without a decision.
-pub fn version_d() -> Trial<TwoPhaseCommitD, FreeVotes> {
+pub fn version_d() -> BuiltIn<TwoPhaseCommitD, FreeVotes> {
     let about = "after a No, the prepared participants are never told";
     FreeVotes::exhibit("naive::two_phase_commit_d", about)
 }
 
 /// Broken: only the client learns the decision.
-pub fn version_e() -> Trial<TwoPhaseCommitE, FreeVotes> {
+pub fn version_e() -> BuiltIn<TwoPhaseCommitE, FreeVotes> {
     let about = "the first one prepared decides, and nobody is told";
     FreeVotes::exhibit("naive::two_phase_commit_e", about)
 }
@@ -123,7 +123,7 @@ fn vetoers(op: &Op) -> Vec<u16> {
     op.items.iter().filter(|item| item.action == Action::Veto).map(|item| item.at).collect()
 }
 
-impl<N: Commit> Scenario for Trial<N, FreeVotes> {
+impl<N: Commit> Scenario for BuiltIn<N, FreeVotes> {
     type Node = N;
 
     common_methods!(legend: COMMIT);

@@ -9,7 +9,7 @@ use explorer::{AnyScenario, CaseOptions, judge};
 use node::{Cx, Node, NodeId, Observe, RequestId};
 use protocols::commit::{Action, Config, Durable, Item, Key, Op, Presume, Ret, Role, View};
 use scenarios::bank::{bank, in_any_order, wound_wait};
-use scenarios::trial::Trial;
+use scenarios::built_in::BuiltIn;
 use scenarios::two_phase_commit::{
     FreeVotes, presumed_commit, two_phase_commit, version_a, version_b, version_c, version_d,
     version_e,
@@ -312,7 +312,7 @@ impl Observe for Timid {
 
 #[test]
 fn ac4_what_nobody_stands_against_must_commit() {
-    let timid: Trial<Timid, FreeVotes> = FreeVotes::exhibit("timid", "");
+    let timid: BuiltIn<Timid, FreeVotes> = FreeVotes::exhibit("timid", "");
     let wanted = calm(2, vec![votes(&[Action::Add(1), Action::Add(1)])]);
     assert_eq!(
         judge(&timid, &wanted).verdict.to_string(),

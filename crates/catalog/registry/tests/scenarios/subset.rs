@@ -1,6 +1,6 @@
 //! Selecting the scenarios of an on-demand build.
 
-use correct::subset::is_listed;
+use registry_base::subset::is_listed;
 
 #[test]
 fn only_whole_names_match() {

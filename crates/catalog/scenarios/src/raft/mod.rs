@@ -12,7 +12,7 @@
 mod audit;
 pub mod workload;
 
-use crate::trial::{NO_WALL_CLOCKS, Trial, common_methods};
+use crate::built_in::{BuiltIn, NO_WALL_CLOCKS, common_methods};
 use audit::Audit;
 use checkers::{Verdict, linearizable};
 use explorer::{CaseFor, Run, Scenario, Shape};
@@ -62,28 +62,28 @@ const MARKS: &[&str] = &[
 ];
 
 /// Raft over registers.
-pub fn raft_register() -> Trial<Raft<Registers>, Rafts<Registers>> {
+pub fn raft_register() -> BuiltIn<Raft<Registers>, Rafts<Registers>> {
     let about = "registers replicated by Raft: linearizable, also with a minority lost";
-    Trial::new("raft_register", about, shape(), Rafts::WITH_CHANGES)
+    BuiltIn::new("raft_register", about, shape(), Rafts::WITH_CHANGES)
 }
 
 /// Raft over locks.
-pub fn raft_lock() -> Trial<Raft<Locks>, Rafts<Locks>> {
+pub fn raft_lock() -> BuiltIn<Raft<Locks>, Rafts<Locks>> {
     let about = "a lock server replicated by Raft: one holder at a time, growing fences";
-    Trial::new("raft_lock", about, shape(), Rafts::WITH_CHANGES)
+    BuiltIn::new("raft_lock", about, shape(), Rafts::WITH_CHANGES)
 }
 
 /// Raft over a log of decisions.
-pub fn raft_decisions() -> Trial<Raft<DecisionLog>, Rafts<DecisionLog>> {
+pub fn raft_decisions() -> BuiltIn<Raft<DecisionLog>, Rafts<DecisionLog>> {
     let about = "a log of decisions replicated by Raft: the first decision stands";
-    Trial::new("raft_decisions", about, shape(), Rafts::WITH_CHANGES)
+    BuiltIn::new("raft_decisions", about, shape(), Rafts::WITH_CHANGES)
 }
 
 /// Broken: a single server with no durable state.
-pub fn single_server() -> Trial<SingleServer<Registers>, Rafts<Registers>> {
+pub fn single_server() -> BuiltIn<SingleServer<Registers>, Rafts<Registers>> {
     let about = "one in-memory server: a restart forgets acknowledged writes";
     let setup = Rafts { changes: false, machine: PhantomData };
-    Trial::naive("naive::single_server", about, shape(), setup)
+    BuiltIn::naive("naive::single_server", about, shape(), setup)
 }
 
 /// Returns the scenario's settings, which allow up to two servers to fail permanently, if a
@@ -101,7 +101,7 @@ fn shape() -> Shape {
     }
 }
 
-impl<N, M> Scenario for Trial<N, Rafts<M>>
+impl<N, M> Scenario for BuiltIn<N, Rafts<M>>
 where
     M: Machine + Workload,
     N: Node<Config = Config, Op = Op<M::Command>, Ret = Ret<M::Answer>>

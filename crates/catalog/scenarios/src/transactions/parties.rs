@@ -1,7 +1,7 @@
 //! Checks atomicity during a run, by treating a transaction's rows as participants in a commit.
 
+use crate::built_in::LogCursor;
 use crate::commit::Call;
-use crate::trial::LogCursor;
 use checkers::Judged;
 use checkers::commit::{Commit, Parties};
 use history::{Actor, What};

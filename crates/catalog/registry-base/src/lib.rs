@@ -1,4 +1,5 @@
-//! The built-in scenarios of the correct protocols, each with its planted bugs.
+//! The first half of `registry`: the scenarios that run a correct protocol, each with its planted
+//! bugs. Some are naive all the same, because they misuse that protocol or break its assumptions.
 //!
 //! The heap engine is compiled once for each node type, which takes most of the build time of the
 //! workspace. `registry` adds the flawed protocols, so that another core compiles their engines. It

@@ -3,7 +3,7 @@
 use explorer::{Expected, Planted, Scenario};
 use mutants::{Bug, Class};
 use node::Node;
-use scenarios::trial::Trial;
+use scenarios::built_in::BuiltIn;
 
 /// Boxes a scenario, as the ending of its line in the registry says.
 macro_rules! finish {
@@ -24,15 +24,15 @@ pub(crate) use finish;
 /// is `M`, under the scenario's own checks.
 #[cfg(feature = "copies")]
 pub(crate) fn with_copies<N, M, S>(
-    mut scenario: Trial<N, S>,
+    mut scenario: BuiltIn<N, S>,
     copies: &[(Bug, world::Make<M>)],
-) -> Trial<N, S>
+) -> BuiltIn<N, S>
 where
     N: Node,
     M: Node<Op = N::Op, Config = N::Config>,
     S: Clone,
-    Trial<N, S>: Scenario,
-    Trial<M, S>: Scenario<Node = M>,
+    BuiltIn<N, S>: Scenario,
+    BuiltIn<M, S>: Scenario<Node = M>,
 {
     let name = Scenario::name(&scenario);
     for (bug, make) in copies.iter().filter(|(bug, _)| bug.scenario == name) {
@@ -44,9 +44,9 @@ where
 
 /// Adds bugs that can be listed but not run.
 #[cfg(not(feature = "copies"))]
-pub(crate) fn with_names<N: Node, S>(mut scenario: Trial<N, S>, protocol: &str) -> Trial<N, S>
+pub(crate) fn with_names<N: Node, S>(mut scenario: BuiltIn<N, S>, protocol: &str) -> BuiltIn<N, S>
 where
-    Trial<N, S>: Scenario,
+    BuiltIn<N, S>: Scenario,
 {
     let name = Scenario::name(&scenario);
     for bug in mutants::ALL.iter().filter(|bug| bug.protocol == protocol && bug.scenario == name) {

@@ -14,8 +14,8 @@ pub(crate) fn usual_shape() -> Shape {
 }
 
 /// A scenario that runs the node type `N`. Each module of this crate defines a setup type `S`,
-/// which holds its options, and implements [`explorer::Scenario`] for `Trial<N, S>`.
-pub struct Trial<N: Node, S> {
+/// which holds its options, and implements [`explorer::Scenario`] for `BuiltIn<N, S>`.
+pub struct BuiltIn<N: Node, S> {
     pub(crate) name: &'static str,
     pub(crate) about: &'static str,
     pub(crate) shape: Shape,
@@ -25,7 +25,7 @@ pub struct Trial<N: Node, S> {
     pub mutants: Vec<Planted<N::Op, N::Config>>,
 }
 
-impl<N: Node, S: Clone> Trial<N, S> {
+impl<N: Node, S: Clone> BuiltIn<N, S> {
     /// Creates the scenario of a correct protocol.
     pub(crate) fn new(name: &'static str, about: &'static str, shape: Shape, setup: S) -> Self {
         Self { name, about, shape, setup, make: N::new, mutants: Vec::new() }
@@ -37,12 +37,15 @@ impl<N: Node, S: Clone> Trial<N, S> {
     }
 
     /// Returns the same scenario for another node type, such as a patched copy of `N`.
-    pub fn with_node<M: Node>(&self, make: Make<M>) -> Trial<M, S> {
-        Trial { make, ..Trial::new(self.name, self.about, self.shape.clone(), self.setup.clone()) }
+    pub fn with_node<M: Node>(&self, make: Make<M>) -> BuiltIn<M, S> {
+        BuiltIn {
+            make,
+            ..BuiltIn::new(self.name, self.about, self.shape.clone(), self.setup.clone())
+        }
     }
 }
 
-/// Implements the methods of `Scenario` that are the same for every [`Trial`]. `legend` names a
+/// Implements the methods of `Scenario` that are the same for every [`BuiltIn`]. `legend` names a
 /// constant of the module `legend`.
 macro_rules! common_methods {
     (legend: $terms:ident) => {
