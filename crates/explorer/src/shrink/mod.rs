@@ -13,6 +13,7 @@
 //! longer fails with the signature. If a limit is reached first (40,000 runs, 100 million steps, or
 //! the time in [`Effort`]), the result is the best case so far.
 
+mod chunks;
 #[doc(hidden)]
 pub mod edit;
 mod effort;
@@ -25,6 +26,8 @@ mod timing;
 mod walk;
 mod window;
 
+#[doc(hidden)]
+pub use chunks::remove_chunks;
 pub use effort::Effort;
 
 pub(crate) use edit::drop_call;
@@ -387,19 +390,13 @@ impl Shrinker<'_> {
         length: impl Fn(&AnyCase) -> usize,
         drop: impl Fn(&mut AnyCase, std::ops::Range<usize>),
     ) {
-        let mut size = length(&self.best).div_ceil(2).max(1);
-        loop {
-            let mut end = length(&self.best);
-            while end > 0 {
-                let start = end.saturating_sub(size);
-                self.edit(|case| drop(case, start..end));
-                end = start.min(length(&self.best));
-            }
-            if size == 1 {
-                return;
-            }
-            size = size.div_ceil(2);
-        }
+        let count = length(&self.best);
+        let halve = |size: usize, _length| if size > 1 { size.div_ceil(2) } else { 0 };
+
+        remove_chunks(count, count.div_ceil(2), halve, |chunk| {
+            self.edit(|case| drop(case, chunk));
+            length(&self.best)
+        });
     }
 
     fn drop_calls(&mut self) {

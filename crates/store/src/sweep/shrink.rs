@@ -8,6 +8,7 @@ use super::replay::{Finding, Start, Stop};
 use crate::options::{Contract, MIN_VALUE};
 use crate::run::case::{Case, Entries, Op, Process};
 use explorer::Effort;
+use explorer::shrink::remove_chunks;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
@@ -127,18 +128,20 @@ impl Shrinker<'_> {
 
     /// Removes runs of operations from a long first process, ever shorter ones.
     fn drop_chunks(&mut self) {
-        let length = |this: &Self| this.processes()[0].ops.len();
-        let mut size = length(self) / 2;
-        while size >= 2 && length(self) > MAX_SHORT_PROCESS {
-            let mut end = length(self);
-            while end >= size {
-                let mut case = self.best.case.clone();
-                (end - size..end).rev().for_each(|op| drop_step(&mut case.processes[0], op + 1));
-                self.offer_exactly(&case);
-                end = (end - size).min(length(self));
+        // Single operations are left to `drop_ops`, which can also move the faults.
+        let halve = |size: usize, length: usize| {
+            if size / 2 > 1 && length > MAX_SHORT_PROCESS { size / 2 } else { 0 }
+        };
+
+        let count = self.processes()[0].ops.len();
+        remove_chunks(count, halve(count, count), halve, |chunk| {
+            let mut case = self.best.case.clone();
+            for op in chunk.rev() {
+                drop_step(&mut case.processes[0], op + 1);
             }
-            size /= 2;
-        }
+            self.offer_exactly(&case);
+            self.processes()[0].ops.len()
+        });
     }
 
     fn drop_ops(&mut self) {
@@ -191,18 +194,18 @@ impl Shrinker<'_> {
                 case != this.best.case && this.offer_exactly(&case)
             };
             let Some(mut list) = lost(self) else { continue };
-            let mut size = list.len();
-            while size > 0 {
-                let mut start = 0;
-                while start < list.len() {
-                    let rest = [&list[..start], &list[list.len().min(start + size)..]].concat();
-                    match offer(self, rest.clone()) {
-                        true => list = rest,
-                        false => start += size,
-                    }
+
+            let halve = |size: usize, _length| size / 2;
+            remove_chunks(list.len(), list.len(), halve, |chunk| {
+                // Mirror the chunk, so that the front of the list is tried first.
+                let mut rest = list.clone();
+                rest.drain(list.len() - chunk.end..list.len() - chunk.start);
+                if offer(self, rest.clone()) {
+                    list = rest;
                 }
-                size /= 2;
-            }
+                list.len()
+            });
+
             list.iter_mut().for_each(|lost| lost.sectors = 0);
             if lost(self).is_some() {
                 offer(self, list);

@@ -5,6 +5,7 @@ use super::Shrinker;
 use crate::scenario::ServiceCase;
 use crate::scenario::config::{Choices, Config, Firing, LostWrite, Preemption};
 use crate::scenario::event::EventData;
+use explorer::shrink::remove_chunks;
 
 /// A machine's index, and one of its nondeterministic choices, such as a preemption.
 type Placed<T> = (usize, T);
@@ -180,18 +181,15 @@ impl Shrinker<'_> {
         if !self.list(&list) {
             return;
         }
-        let mut size = list.len();
-        while size > 1 {
-            size = size.min(list.len()).div_ceil(2);
-            let mut end = list.len();
-            while end > 0 {
-                let start = end.saturating_sub(size);
-                let rest = [&list[..start], &list[end..]].concat();
-                if self.list(&rest) {
-                    list = rest;
-                }
-                end = start;
+
+        let halve = |size: usize, length| if size > 1 { size.min(length).div_ceil(2) } else { 0 };
+        let count = list.len();
+        remove_chunks(count, halve(count, count), halve, |chunk| {
+            let rest = [&list[..chunk.start], &list[chunk.end..]].concat();
+            if self.list(&rest) {
+                list = rest;
             }
-        }
+            list.len()
+        });
     }
 }
