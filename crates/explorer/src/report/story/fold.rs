@@ -1,56 +1,156 @@
-//! Hides the least important lines of a long story, and summarizes each gap.
+//! Hides the least important lines of a long story, and summarizes them.
+//!
+//! Lines are kept by their [`Rank`], and among equals the later ones, which are closer to the
+//! failure. A *gap* is a stretch of hidden lines. A *row* is a kept line (`Ok`) or a summary of
+//! hidden ones (`Err`). Summaries take space too, so their place decides how many lines fit.
 
+use super::join::join;
 use super::{Line, Rank};
 use history::sort::SortIndirectly as _;
 use std::ops::Range;
 
-/// The maximum number of names in the summary of a gap.
+/// The maximum number of names in a summary.
 const MAX_NAMES: usize = 4;
+/// The factor by which a story may exceed its limit in order to show every disk write.
+const MAX_GROWTH: usize = 3;
 
-/// Keeps at most `most` lines, preferring important ones and then later ones. In the result, an
-/// `Ok` is a kept line and an `Err` is the summary of a gap of hidden lines. A gap of one line is
-/// never hidden, since that would save nothing.
-pub(super) fn fold(lines: Vec<Line>, most: usize) -> Vec<Result<Line, String>> {
-    let mut by_rank: Vec<usize> = (0..lines.len()).collect();
-    by_rank.sort_dyn_by_key(|index| (lines[*index].rank, usize::MAX - index));
+type Row = Result<Line, String>;
+
+/// Where a story mentions its hidden lines.
+#[derive(Clone, Copy)]
+enum Summary {
+    /// In place of each gap. This is preferred, because it shows when they happened.
+    PerGap,
+    /// Once, at the top. A crowded story has heartbeats or other messages between any two important
+    /// lines, so a summary for each gap would fill half of it.
+    AtTop,
+}
+
+/// Shortens a story to about `most` rows. It counts as crowded if it is too long and its scenario
+/// declares `noise`, or if summaries of its gaps would displace a disk write.
+pub(super) fn shorten(lines: Vec<Line>, noise: &[&str], names: &[String], most: usize) -> Vec<Row> {
+    let essential = count_essential(&lines);
+
+    if noise.is_empty() || lines.len() <= most {
+        let rows = fold(&lines, most, Summary::PerGap);
+        let hides_no_write = count_essential(rows.iter().flatten()) == essential;
+        // If the vital lines fill the story by themselves, fewer summaries would save no write.
+        if hides_no_write || count_up_to(&lines, Rank::Vital) >= most {
+            return rows;
+        }
+    }
+
+    // A crowded story shows no minor lines. Set them aside, so that they prevent no merge.
+    let (mut major, minor): (Vec<_>, Vec<_>) =
+        lines.into_iter().partition(|line| line.rank < Rank::Minor);
+    // Merging writes into one line hides when each happened, so it is a last resort.
+    let may_join = !noise.is_empty() || essential >= 2 * most;
+    if may_join && major.len() >= most {
+        major = join(major, names);
+    }
+
+    fold(&[minor, major].concat(), most, Summary::AtTop)
+}
+
+/// Hides lines until the others and the summaries fit in `most` rows. Decisive lines always stay.
+fn fold(lines: &[Line], most: usize, summary: Summary) -> Vec<Row> {
+    let (worst_rank, most) = match summary {
+        Summary::PerGap => (Rank::Minor, most),
+        Summary::AtTop => (Rank::Caused, grow_for_writes(lines, most)),
+    };
+    let decisive = count_up_to(lines, Rank::Decisive);
+
+    let mut best: Vec<usize> = (0..lines.len()).collect();
+    best.sort_dyn_by_key(|index| (lines[*index].rank, usize::MAX - index));
+    best.truncate(count_up_to(lines, worst_rank).min(most).max(decisive));
     let mut kept = vec![false; lines.len()];
-    let mut wanted = lines.iter().filter(|line| line.rank < Rank::Repeat).count().min(most);
-    let decisive = super::decisive(&lines);
-    wanted = wanted.max(decisive);
-    loop {
-        kept.fill(false);
-        by_rank.iter().take(wanted).for_each(|index| kept[*index] = true);
-        let mut gaps = gaps(&kept);
-        let hidden: usize = gaps.iter().map(Range::len).sum();
-        let rows = lines.len() - hidden + gaps.len();
-        if rows <= most || wanted <= decisive {
-            // Show the shortest gaps in full while there is space.
-            let mut room = most.saturating_sub(rows);
-            gaps.retain(|gap| {
-                gap.len() == 1 || lines[gap.clone()].iter().any(|l| l.rank < Rank::Repeat)
-            });
-            gaps.sort_dyn_by_key(Range::len);
-            for gap in gaps {
-                let Some(left) = room.checked_sub(gap.len() - 1) else { break };
-                room = left;
-                kept[gap].fill(true);
-            }
+    for index in &best {
+        kept[*index] = true;
+    }
+
+    for index in best[decisive..].iter().rev() {
+        if count_rows(&kept, summary) <= most {
             break;
         }
-        wanted -= 1;
+        kept[*index] = false;
     }
-    let hidden = gaps(&kept).into_iter().map(|gap| (gap.start, summarize(&lines[gap])));
-    let mut hidden = hidden.collect::<Vec<_>>().into_iter().peekable();
-    let mut folded = Vec::new();
-    for (index, (line, kept)) in lines.into_iter().zip(kept).enumerate() {
-        if let Some((_, hidden)) = hidden.next_if(|(start, _)| *start == index) {
-            folded.push(Err(hidden));
+
+    match summary {
+        Summary::PerGap => {
+            show_short_gaps(lines, &mut kept, most);
+            rows_with_gaps(lines, &kept)
         }
-        if kept {
-            folded.push(Ok(line));
-        }
+        Summary::AtTop => rows_below_summary(lines, &kept),
     }
-    folded
+}
+
+/// Counts the lines that are at least as important as `rank`.
+fn count_up_to(lines: &[Line], rank: Rank) -> usize {
+    lines.iter().filter(|line| line.rank <= rank).count()
+}
+
+fn count_essential<'a>(lines: impl IntoIterator<Item = &'a Line>) -> usize {
+    lines.into_iter().filter(|line| line.is_essential()).count()
+}
+
+fn count_rows(kept: &[bool], summary: Summary) -> usize {
+    let summaries = match summary {
+        Summary::PerGap => gaps(kept).len(),
+        Summary::AtTop => 1,
+    };
+    kept.iter().filter(|is_kept| **is_kept).count() + summaries
+}
+
+/// Raises the limit of rows to fit all disk writes and one summary, unless there are too many. Any
+/// write may decide the verdict.
+fn grow_for_writes(lines: &[Line], most: usize) -> usize {
+    let essential = count_essential(lines);
+    let can_fit = count_up_to(lines, Rank::Vital) < most && essential < MAX_GROWTH * most;
+    if can_fit { most.max(essential + 1) } else { most }
+}
+
+/// Shows the shortest gaps in full while there is space, unless they have only repeats. A gap of
+/// one line is always shown, since its summary would save nothing.
+fn show_short_gaps(lines: &[Line], kept: &mut [bool], most: usize) {
+    let mut gaps = gaps(kept);
+    gaps.retain(|gap| gap.len() == 1 || count_up_to(&lines[gap.clone()], Rank::Minor) > 0);
+    gaps.sort_dyn_by_key(Range::len);
+
+    let mut spare_rows = most.saturating_sub(count_rows(kept, Summary::PerGap));
+    for gap in gaps {
+        let extra_rows = gap.len() - 1;
+        if extra_rows > spare_rows {
+            break;
+        }
+        spare_rows -= extra_rows;
+        kept[gap].fill(true);
+    }
+}
+
+fn rows_with_gaps(lines: &[Line], kept: &[bool]) -> Vec<Row> {
+    let mut rows = Vec::new();
+    let mut next = 0;
+    for gap in gaps(kept) {
+        rows.extend(lines[next..gap.start].iter().cloned().map(Ok));
+        next = gap.end;
+        rows.push(Err(summarize(&lines[gap])));
+    }
+
+    rows.extend(lines[next..].iter().cloned().map(Ok));
+    rows
+}
+
+fn rows_below_summary(lines: &[Line], kept: &[bool]) -> Vec<Row> {
+    let mut rows = Vec::new();
+    let mut hidden = Vec::new();
+    for (line, is_kept) in lines.iter().cloned().zip(kept) {
+        if *is_kept { rows.push(Ok(line)) } else { hidden.push(line) }
+    }
+
+    if !hidden.is_empty() {
+        rows.insert(0, Err(format!("between these lines, {}", summarize(&hidden))));
+    }
+    rows
 }
 
 /// Returns the ranges of hidden lines.
@@ -66,7 +166,7 @@ fn gaps(kept: &[bool]) -> Vec<Range<usize>> {
 }
 
 /// Summarizes hidden lines: how many there are, and which messages, records or timers they name.
-pub(super) fn summarize(hidden: &[Line]) -> String {
+fn summarize(hidden: &[Line]) -> String {
     let mut names: Vec<&str> = Vec::new();
     // A service's events start with free text, such as "8 bytes", and not with a type's name.
     for line in hidden.iter().filter(|line| line.about.starts_with(char::is_uppercase)) {
@@ -74,6 +174,7 @@ pub(super) fn summarize(hidden: &[Line]) -> String {
             names.push(&line.about);
         }
     }
+
     let more = if names.len() > MAX_NAMES { ", …" } else { "" };
     names.truncate(MAX_NAMES);
     let colon = if names.is_empty() { "" } else { ": " };
@@ -106,7 +207,7 @@ mod tests {
     }
 
     fn folded(ranks: &str, most: usize) -> String {
-        let rows = fold(lines(ranks), most).into_iter();
+        let rows = fold(&lines(ranks), most, Summary::PerGap).into_iter();
         rows.map(|rows| rows.map_or_else(|hidden| format!("({hidden})"), |line| line.text))
             .collect()
     }
@@ -129,5 +230,21 @@ mod tests {
             let rows = folded(&"MMVAAWCM".repeat(9), most);
             assert!(!rows.contains("(1 more"), "{rows}");
         }
+    }
+
+    #[test]
+    fn a_crowded_story_keeps_every_write() {
+        use world::{EventKind, Origin, TraceEvent};
+        let event = |at: u64| {
+            let what = if at % 3 == 1 { EventKind::Force } else { EventKind::Mark };
+            let node = node::NodeId(at as u16 % 3);
+            let event = TraceEvent::new(at * 1_000_000, node, what, format!("E{at}"));
+            TraceEvent { incarnation: 1, origin: Some(Origin::Call(0)), ..event }
+        };
+        let events = (1..120).map(event).collect();
+        let record = crate::Record { events, ..Default::default() };
+        let story = crate::story::tell(&record, &[], &["n0", "n1", "n2"].map(String::from));
+        assert_eq!(story.iter().filter(|line| line.contains("force E")).count(), 40);
+        assert!(story.len() <= 44, "{story:#?}");
     }
 }

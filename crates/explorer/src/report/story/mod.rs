@@ -4,8 +4,8 @@
 //! - `fates`: the faults on messages and calls
 //! - `terse`: shortens `Debug` text
 //! - `fold`: hides lines when there are too many
-//! - `dense`: replaces `fold` if the run has heartbeats, or if `fold` would hide a disk write
-//! - `causal`: replaces both for programs, and chooses lines by their relation to the failure
+//! - `join`: merges similar lines, so that `fold` hides fewer
+//! - `causal`: replaces `fold` for programs, and chooses lines by their relation to the failure
 //! - `exchanges`: the lines for decoded requests
 //! - `causes`: shows why a protocol's node acted
 //! - `layout`: arranges the lines in columns, or as a list
@@ -13,10 +13,10 @@
 
 mod causal;
 mod causes;
-mod dense;
 mod exchanges;
 mod fates;
 mod fold;
+mod join;
 mod layout;
 mod legend;
 mod lines;
@@ -150,13 +150,13 @@ fn tell_in(
     let logs = &logs[omitted_logs..];
 
     if style.has_syscalls {
-        let rows = shorten(lines, style.noise, names);
+        let rows = fold::shorten(lines, style.noise, names, MOST_LINES - 1);
         return Layout { rows: &rows, events, names, logs, omitted_logs }.in_columns();
     }
 
     causes::add_silent_timers(&mut lines, events, style.noise);
     causes::keep_around_faults(&mut lines, events);
-    let mut rows = shorten(lines, style.noise, names);
+    let mut rows = fold::shorten(lines, style.noise, names, MOST_LINES - 1);
     causes::name_causes(&mut rows, events, names, style.noise);
 
     let layout = Layout { rows: &rows, events, names, logs, omitted_logs };
@@ -178,26 +178,6 @@ fn count_omitted(logs: &[usize], events: &[TraceEvent], style: Style<'_>) -> usi
     let banner = if style.has_syscalls && banner > MAX_BANNER { banner } else { 0 };
 
     logs.len().saturating_sub(MAX_LOGS).max(banner)
-}
-
-/// Hides lines by their rank. An `Err` in the result stands for hidden lines.
-fn shorten(lines: Vec<Line>, noise: &[&str], names: &[String]) -> Vec<Result<Line, String>> {
-    let most = MOST_LINES - 1;
-    let vital = lines.iter().filter(|line| line.rank <= Rank::Vital).count();
-    let essential = lines.iter().filter(|line| line.is_essential()).count();
-    let hides_no_write = |rows: &Vec<Result<Line, String>>| {
-        rows.iter().flatten().filter(|line| line.is_essential()).count() == essential
-    };
-    let folded = (noise.is_empty() || lines.len() <= most).then(|| fold::fold(lines.clone(), most));
-    let folded = folded.filter(|rows| vital >= most || hides_no_write(rows));
-    // Merging writes into one line hides when each happened, so it is a last resort.
-    let join = !noise.is_empty() || essential >= 2 * most;
-    folded.unwrap_or_else(|| dense::dense(lines, names, most, join))
-}
-
-/// Returns the number of lines that must not be hidden.
-fn decisive(lines: &[Line]) -> usize {
-    lines.iter().filter(|line| line.rank == Rank::Decisive).count()
 }
 
 /// Returns whether a run has a node that is a program.
