@@ -1,6 +1,7 @@
 //! Tests campaigns, stories and case files through the crate's public API.
 
 mod determinism;
+mod invocation;
 mod round_trip;
 mod story;
 mod text;
