@@ -1,5 +1,18 @@
-//! The failure that shows each naive protocol's flaw. Most of them also lack retries and
-//! deduplication, so an unfocused search tends to find a lost or repeated message first.
+//! Chooses the failure that shows each naive protocol's flaw.
+//!
+//! A *naive* protocol is broken on purpose, to show one mistake. Most of them also lack retries and
+//! deduplication, so a plain search tends to find a lost or repeated message first. A [`Focus`]
+//! makes the search and the shrinker keep to the intended failure:
+//!
+//! - `on` gives its signature, as `checker / broken rule`.
+//! - `without_faults` requires a case with no faults, as for a plain race.
+//! - `caused_by` allows only these faults, and the case must pass without them.
+//! - `of` gives the role of the nodes that the faults may hit.
+//! - `within` limits the numbers of calls and faults in the search.
+//! - `when` tests the run's events, where the above cannot tell two flaws apart.
+//!
+//! For example, `lease_lock_unfenced` must lose an update because the lock's holder was paused,
+//! since that is the failure that a fencing token prevents.
 
 use crate::{lease_lock, login};
 use explorer::Focus;
@@ -17,7 +30,8 @@ pub(crate) fn of(name: &str) -> Option<Focus> {
     let lost_update = on("lock / lost update");
     let double_effect = on("idempotency / double effect");
     let lost_job = on("delivery / lost").caused_by(&[Restart]).of("worker");
-    Some(match name.strip_prefix("naive::")? {
+
+    let focus = match name.strip_prefix("naive::")? {
         "two_phase_commit_a" | "two_phase_commit_c" | "three_phase_commit_a" => {
             disagreement.without_faults()
         }
@@ -66,39 +80,61 @@ pub(crate) fn of(name: &str) -> Option<Focus> {
         "on_call_snapshot" => on("patients / nobody on call"),
         "parcels_last_event" => on("parcels / went back"),
         _ => return None,
-    })
+    };
+
+    Some(focus)
 }
 
 /// Returns whether a crash prevented exactly one send, and all other messages arrived.
 fn crashes_before_last_send(events: &[TraceEvent]) -> bool {
-    let unsent = events.iter().filter(|it| it.what == EventKind::Fault && it.peer.is_some());
+    let unsent =
+        events.iter().filter(|event| event.what == EventKind::Fault && event.peer.is_some());
     unsent.count() == 1 && events.iter().all(|event| event.what != EventKind::Drop)
 }
 
-/// Returns a node's log writes, each with the sender of the message that caused it, if any.
-fn writes(events: &[TraceEvent], node: NodeId) -> Vec<(EventKind, Option<NodeId>)> {
-    let (mut writes, mut sender) = (Vec::new(), None);
+/// A write to a node's log.
+struct Write {
+    /// Whether the node synced it (`force`), as opposed to only appending it (`persist`).
+    is_forced: bool,
+    /// The sender of the message that caused it. `None` if no message did, as after a timer.
+    sender: Option<NodeId>,
+}
+
+/// Returns a node's log writes, oldest first.
+fn writes(events: &[TraceEvent], node: NodeId) -> Vec<Write> {
+    let mut writes = Vec::new();
+    let mut sender = None;
+
     for event in events.iter().filter(|event| event.node == node) {
         match event.what {
             EventKind::Receive | EventKind::Timer => sender = event.peer,
-            EventKind::Force | EventKind::Persist => writes.push((event.what, sender)),
+            EventKind::Force => writes.push(Write { is_forced: true, sender }),
+            EventKind::Persist => writes.push(Write { is_forced: false, sender }),
             _ => {}
         }
     }
+
     writes
 }
 
 /// Returns whether the last grant was possible because one holder had released another's lock. The
 /// server forces a grant, and only persists its end.
+///
+/// For example, A's `Release` is delayed until its lease has expired and B has the lock. It then
+/// frees B's lock, and the server grants it again while B is still working.
 fn releases_anothers_lock(events: &[TraceEvent]) -> bool {
-    use EventKind::{Force, Persist};
-    matches!(
-        writes(events, lease_lock::SERVER)[..],
-        [.., (Force, Some(owner)), (Persist, Some(other)), (Force, _)] if owner != other
-    )
+    let writes = writes(events, lease_lock::SERVER);
+    let [.., grant, release, next_grant] = &writes[..] else { return false };
+    let Some(owner) = grant.sender else { return false };
+    let Some(releaser) = release.sender else { return false };
+
+    grant.is_forced && !release.is_forced && next_grant.is_forced && releaser != owner
 }
 
 /// Returns whether the resource's last two actions came from different devices.
 fn acts_after_another_device(events: &[TraceEvent]) -> bool {
-    matches!(writes(events, login::RESOURCE)[..], [.., (_, first), (_, second)] if first != second)
+    let writes = writes(events, login::RESOURCE);
+    let [.., previous, last] = &writes[..] else { return false };
+
+    previous.sender != last.sender
 }

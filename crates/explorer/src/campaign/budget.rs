@@ -70,7 +70,8 @@ impl Budget {
     #[doc(hidden)]
     pub fn focused(mut self, focus: Focus) -> Self {
         self.narrow.faults = focus.faults;
-        (self.narrow.max_calls, self.narrow.max_faults) = focus.limits.unzip();
+        self.narrow.max_calls = focus.max_calls;
+        self.narrow.max_faults = focus.max_faults;
         self.except.push(OUTSIDE_FOCUS.to_owned());
         self
     }

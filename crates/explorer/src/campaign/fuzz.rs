@@ -1,9 +1,18 @@
 //! Runs the cases of one input of a fuzz target.
+//!
+//! An *input* is a string of bytes from a fuzzer, and is used in two ways. First it is decoded into
+//! one case, which lets the fuzzer steer that case by mutating the bytes. Then its hash seeds a
+//! batch of cases like a campaign's. Most of those are *scheduled*: the scheduler chooses their
+//! faults while they run. The others are *random*: they are drawn before they run.
+//!
+//! A failure is reported only if it repeats in a replay and its case can be saved, because a user
+//! could not reproduce it otherwise.
 
 use super::execute::round_trip;
 use super::report::{Broken, Finding};
 use crate::case::erased::{AnyCase, Erased};
 use crate::case::repeat;
+use crate::case::runner::Runner;
 use crate::generate::seeds::{scheduled_seed, seed_of};
 use crate::generate::{CaseOptions, from_bytes};
 use crate::run::outcome::Outcome;
@@ -11,7 +20,7 @@ use crate::search::Search;
 use node::mix;
 
 /// The number of cases that an input seeds. A batch spreads the fuzzer's cost for an input.
-const SEEDED: u64 = 32;
+const SEEDED_CASES: u64 = 32;
 /// One in this many of those is random, because the scheduler does not inject every kind of fault.
 const RANDOM_EVERY: u64 = 8;
 
@@ -20,7 +29,7 @@ const RANDOM_EVERY: u64 = 8;
 pub struct Found {
     /// The failing case, which has been replayed.
     pub finding: Finding,
-    /// Whether the finding's seed generates that case.
+    /// Whether the finding's seed generates that case. It does not if the case was decoded.
     pub is_seeded: bool,
 }
 
@@ -37,37 +46,57 @@ pub fn run_input(
     is_wanted: &mut dyn FnMut(&Outcome) -> bool,
 ) -> Result<Option<Found>, Broken> {
     let narrow = &CaseOptions { engine: None, ..narrow.clone() };
-    let (runner, mut search) = (narrow.runner(scenario), Search::new(scenario, narrow));
-    let mut examine = |case: AnyCase, outcome: Outcome, is_seeded| {
-        let (seed, digest) = (case.seed, outcome.digest);
-        if !outcome.verdict.holds() {
-            repeat::check_replay(runner, &case, &outcome, &runner.judge(&case))
-                .map_err(|event| Broken::Nondeterminism { seed, event })?;
-        }
-        let (true, Some(anomaly)) = (is_wanted(&outcome), outcome.verdict.anomaly().cloned())
-        else {
-            return Ok(None);
-        };
-        let case = round_trip(scenario, &case)?;
-        let finding = Finding { index: 0, seed, digest, anomaly, count: 1, case };
-        Ok(Some(Found { finding, is_seeded }))
-    };
+    let runner = narrow.runner(scenario);
+    let mut search = Search::new(scenario, narrow);
 
     let decoded = from_bytes(scenario, bytes, narrow);
     let outcome = runner.judge(&decoded);
-    if let Some(found) = examine(decoded, outcome, false)? {
-        return Ok(Some(found));
+    if let Some(finding) = examine(runner, &decoded, &outcome, is_wanted)? {
+        return Ok(Some(Found { finding, is_seeded: false }));
     }
 
     let hash = bytes.iter().fold(0, |hash, byte| mix(hash, (*byte).into()));
-    for index in 0..SEEDED {
-        let seed = if index.is_multiple_of(RANDOM_EVERY) { seed_of } else { scheduled_seed };
-        let (case, scheduled) = search.generate(seed(hash, index));
-        let outcome = scheduled.map_or_else(|| runner.judge(&case), |it| it.outcome);
-        if let Some(found) = examine(case, outcome, true)? {
-            return Ok(Some(found));
+    for index in 0..SEEDED_CASES {
+        let is_random = index.is_multiple_of(RANDOM_EVERY);
+        let seed = if is_random { seed_of(hash, index) } else { scheduled_seed(hash, index) };
+
+        // Generating a scheduled case has already run it.
+        let (case, scheduled) = search.generate(seed);
+        let outcome = match scheduled {
+            Some(judged) => judged.outcome,
+            None => runner.judge(&case),
+        };
+
+        if let Some(finding) = examine(runner, &case, &outcome, is_wanted)? {
+            return Ok(Some(Found { finding, is_seeded: true }));
         }
     }
 
     Ok(None)
+}
+
+/// Returns the finding for an outcome, if that is a failure and the caller wants it.
+fn examine(
+    runner: Runner<'_>,
+    case: &AnyCase,
+    outcome: &Outcome,
+    is_wanted: &mut dyn FnMut(&Outcome) -> bool,
+) -> Result<Option<Finding>, Broken> {
+    let seed = case.seed;
+
+    // A failure that differs from its replay shows nondeterminism, so it must not just be dropped.
+    if !outcome.verdict.holds() {
+        let replayed = runner.judge(case);
+        repeat::check_replay(runner, case, outcome, &replayed)
+            .map_err(|event| Broken::Nondeterminism { seed, event })?;
+    }
+
+    // The caller also sees the outcomes that pass, so that it can count them.
+    if !is_wanted(outcome) {
+        return Ok(None);
+    }
+    let Some(anomaly) = outcome.verdict.anomaly().cloned() else { return Ok(None) };
+
+    let case = round_trip(runner.scenario(), case)?;
+    Ok(Some(Finding { index: 0, seed, digest: outcome.digest, anomaly, count: 1, case }))
 }

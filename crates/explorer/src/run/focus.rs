@@ -1,4 +1,11 @@
 //! The flaw that a broken protocol is meant to show, among the several that it has.
+//!
+//! A failure's *signature* names the checker and the broken rule, such as `lock / lost update`.
+//! Different flaws can share one. A lease without fencing is meant to show that a paused holder
+//! writes after its lease has expired, so its focus also requires a pause of the holder.
+//!
+//! This file only describes a focus. `Budget::focused` narrows a search to it, and
+//! `Runner::is_in_focus` checks that a failure meets all of its requirements.
 
 use std::fmt;
 use world::{FaultKind, Faults, TraceEvent};
@@ -13,16 +20,29 @@ use world::{FaultKind, Faults, TraceEvent};
 pub struct Focus {
     /// The failures' signature.
     pub signature: &'static str,
+    /// The only kinds of faults that the case may have. `None` allows all.
     pub(crate) faults: Option<Faults>,
-    pub(crate) limits: Option<(u16, u16)>,
+    /// The most calls in a generated case.
+    pub(crate) max_calls: Option<u16>,
+    /// The most faults in a generated case.
+    pub(crate) max_faults: Option<u16>,
+    /// A prefix of the role of every node that a fault hits.
     pub(crate) role: Option<&'static str>,
+    /// A test that the run's events must pass.
     pub(crate) condition: Option<fn(&[TraceEvent]) -> bool>,
 }
 
 impl Focus {
     /// Selects all failures with this signature.
     pub fn on(signature: &'static str) -> Self {
-        Self { signature, faults: None, limits: None, role: None, condition: None }
+        Self {
+            signature,
+            faults: None,
+            max_calls: None,
+            max_faults: None,
+            role: None,
+            condition: None,
+        }
     }
 
     /// Requires a case that has no faults.
@@ -43,7 +63,7 @@ impl Focus {
     /// Searches cases with at most this many calls and faults, because another failure would end
     /// most larger ones first.
     pub fn within(self, calls: u16, faults: u16) -> Self {
-        Self { limits: Some((calls, faults)), ..self }
+        Self { max_calls: Some(calls), max_faults: Some(faults), ..self }
     }
 
     /// Requires that the run's events meet a condition.
@@ -55,11 +75,16 @@ impl Focus {
 impl fmt::Display for Focus {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.signature)?;
+
         match self.faults {
             None => {}
             Some(Faults::NONE) => f.write_str(", without faults")?,
             Some(kinds) => write!(f, ", caused by {}", kinds.list(" or "))?,
         }
-        self.role.map_or(Ok(()), |role| write!(f, " of the {role}"))
+
+        if let Some(role) = self.role {
+            write!(f, " of the {role}")?;
+        }
+        Ok(())
     }
 }

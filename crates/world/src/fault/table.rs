@@ -1,10 +1,20 @@
 //! The table of all kinds of faults. The enums, the default lists, the check in
-//! `#[tribunal::test]`, `tribunal list` and the manual's table derive from it.
+//! `#[tribunal::test]`, `tribunal list` and the manual's table derive from it, so they cannot
+//! disagree about a kind's name or about who gets it.
+//!
+//! There are three kinds of subjects here. A *protocol* is a state machine in the simulated world,
+//! a *service* is async code in a Rust test, and a *system* is the programs of a `tribunal.toml`.
+//!
+//! A row has a kind's variant, its name and any alias, its [`Usage`], whether it ends a process,
+//! and its description. For example, `Cut "cut" | "partition", Default, stops: false` declares a
+//! fault with two names, which services and systems get without listing it, and which leaves their
+//! processes running.
 
 use super::Faults;
 use serde::{Deserialize, Serialize};
 
-/// When services and systems get a kind of fault.
+/// When services and systems get a kind of fault. The variants go from the narrowest use to the
+/// widest, and the default lists depend on that order.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Usage {
     /// Only protocols have it.
@@ -42,6 +52,8 @@ macro_rules! choice {
     };
 }
 
+/// Declares an enum for each group of rows, and `KIND_TABLE` and `NO_SERVICE_KIND` for all of them.
+/// The path after `in` is the function that turns a slice of that enum into a set.
 macro_rules! table {
     ($($(#[$meta:meta])* enum $type:ident in $set:path {
         $($variant:ident $name:literal $(| $alias:literal)?, $usage:ident, stops: $stops:literal,
@@ -70,6 +82,7 @@ macro_rules! table {
                     match self { $(Self::$variant => $doc,)* }
                 }
 
+                /// Returns the kind with this name or alias.
                 pub(super) fn named(name: &str) -> Option<Self> {
                     match name { $($name $(| $alias)? => Some(Self::$variant),)* _ => None }
                 }
@@ -172,38 +185,79 @@ table! {
 }
 
 /// The kinds of faults of a system that lists none.
-pub const SYSTEM_DEFAULT: Faults = select(KIND_TABLE, Usage::Default, false);
+pub const SYSTEM_DEFAULT: Faults = kinds_with_at_least(Usage::Default);
 /// The kinds of faults of a service that lists none.
-pub const SERVICE_DEFAULT: Faults = select(KIND_TABLE, Usage::RustDefault, false);
+pub const SERVICE_DEFAULT: Faults = kinds_with_at_least(Usage::RustDefault);
 /// The kinds of faults that services and systems can list.
-pub const SERVICE_KINDS: Faults = select(KIND_TABLE, Usage::Listed, false);
+pub const SERVICE_KINDS: Faults = kinds_with_at_least(Usage::Listed);
 /// Those of them that end a process.
-pub const STOPPING: Faults = select(KIND_TABLE, Usage::Listed, true);
+pub const STOPPING: Faults = stopping_service_kinds();
 
-const fn select(rows: &[KindRow], least: Usage, must_stop: bool) -> Faults {
-    let [row, rest @ ..] = rows else { return Faults::NONE };
-    let is_selected = row.usage as u8 >= least as u8 && (row.stops || !must_stop);
-    select(rest, least, must_stop).and(if is_selected { row.kind } else { Faults::NONE })
+// These functions run at compile time, where iterators and `==` on strings are not available.
+
+/// Returns the kinds with this usage or a wider one.
+const fn kinds_with_at_least(usage: Usage) -> Faults {
+    let mut kinds = Faults::NONE;
+    let mut rows = KIND_TABLE;
+    while let [row, rest @ ..] = rows {
+        if row.usage as u8 >= usage as u8 {
+            kinds = kinds.and(row.kind);
+        }
+        rows = rest;
+    }
+
+    kinds
+}
+
+const fn stopping_service_kinds() -> Faults {
+    let mut kinds = Faults::NONE;
+    let mut rows = KIND_TABLE;
+    while let [row, rest @ ..] = rows {
+        if row.stops && row.is_for_services() {
+            kinds = kinds.and(row.kind);
+        }
+        rows = rest;
+    }
+
+    kinds
 }
 
 /// Returns whether a service has a kind of this name. `#[tribunal::test]` asks at compile time.
 pub const fn is_service_kind(name: &str) -> bool {
-    const fn equal(one: &[u8], other: &[u8]) -> bool {
-        match (one, other) {
-            ([a, one @ ..], [b, other @ ..]) => *a == *b && equal(one, other),
-            _ => one.len() == other.len(),
-        }
-    }
     let mut rows = KIND_TABLE;
-    while let [row, later @ ..] = rows {
-        let mut names = row.names;
-        while let [first, rest @ ..] = names {
-            if equal(first.as_bytes(), name.as_bytes()) {
-                return !matches!(row.usage, Usage::Never);
+    while let [row, rest @ ..] = rows {
+        if row.has_name(name) {
+            return row.is_for_services();
+        }
+        rows = rest;
+    }
+
+    false
+}
+
+impl KindRow {
+    const fn is_for_services(&self) -> bool {
+        !matches!(self.usage, Usage::Never)
+    }
+
+    const fn has_name(&self, wanted: &str) -> bool {
+        let mut names = self.names;
+        while let [name, rest @ ..] = names {
+            if bytes_equal(name.as_bytes(), wanted.as_bytes()) {
+                return true;
             }
             names = rest;
         }
-        rows = later;
+
+        false
     }
-    false
+}
+
+const fn bytes_equal(left: &[u8], right: &[u8]) -> bool {
+    match (left, right) {
+        ([left_byte, left_rest @ ..], [right_byte, right_rest @ ..]) => {
+            *left_byte == *right_byte && bytes_equal(left_rest, right_rest)
+        }
+        _ => left.is_empty() && right.is_empty(),
+    }
 }

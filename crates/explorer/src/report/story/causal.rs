@@ -4,7 +4,7 @@
 
 mod decoded;
 
-use super::exchanges::{self, Placed};
+use super::exchanges::{self, Chosen, Placed};
 use super::{LINE_WIDTH, LOG_WIDTH, Line, Rank, TIME_WIDTH, clip, plural};
 use crate::report::output::{is_error, is_uncaught, message_first};
 use crate::run::engine::{Meaning, Traced};
@@ -529,7 +529,8 @@ impl<'a> Chooser<'a> {
                 false if !count.is_empty() => LINE_WIDTH - 2 * TIME_WIDTH - count.len(),
                 false => LINE_WIDTH,
             };
-            (Line { text: clip(&line.text, width) + &count, ..line.clone() }, self.placed[index])
+            let line = Line { text: clip(&line.text, width) + &count, ..line.clone() };
+            Chosen { line, placed: self.placed[index] }
         };
         let chosen = Vec::from_iter((0..self.lines.len()).filter(|it| is_shown[*it]).map(row));
         summary

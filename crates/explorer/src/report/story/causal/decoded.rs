@@ -1,4 +1,14 @@
-//! The rules for a run with decoded messages. Its story shows what the clients' requests caused.
+//! Decides which decoded requests, such as SQL statements and HTTP calls, a story shows.
+//!
+//! An application can send hundreds of requests in a run, and a story has space for a few dozen.
+//! To follow a lost update, a reader needs the two `UPDATE`s, the `SELECT`s of the same table, and
+//! the bounds of their transactions, but neither a connection's setup nor a worker's polling.
+//!
+//! An *operation* is a call by one of the test's clients, and a *cause* is an operation that has
+//! probably led to the failure. Each line is attributed to operations by its time, which gives its
+//! [`Interest`]. From that and from what its request does, it gets a [`Reason`]. The parent module
+//! fills the story by reason, in this order: `Context`, `Change`, `Dependency`, `Step`, `Final`. It
+//! hides lines with `Reason::None`. No verdict depends on these rules.
 
 use super::{Chooser, Reason, is_message, is_operation};
 use crate::report::story::exchanges::Placed;
@@ -11,114 +21,263 @@ use world::{EventKind, TraceEvent};
 const FEW_OPERATIONS: usize = 6;
 /// The most messages that are shown because one fault has hit them.
 const MAX_HIT: usize = 2;
+/// How often a request with the same error is important because of that error.
+const MAX_SAME_ERRORS: usize = 2;
+/// How often a request with the same reply is important. Further ones count as retries.
+const MAX_IDENTICAL: usize = 3;
+/// How many rounds of a loop over one table or key are important.
+const MAX_ROUNDS: usize = 2;
 
 /// How much the consequences of an operation matter, from most to least.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Interest {
+    /// The operation has probably led to the failure.
     Cause,
-    /// It only reads the result.
+    /// It belongs to the client `final`, which only reads the result.
     Final,
+    /// It is any other operation, or none has started yet.
     None,
 }
 
-impl Chooser<'_> {
-    /// Returns the interest of each line: that of the open operations, or else of the last ones.
-    fn interests(&mut self, names: &[String]) -> Vec<Interest> {
-        let is_final =
-            |event: &TraceEvent| names.get(event.node.index()).is_some_and(|it| it == "final");
-        let invokes = Vec::from_iter(
-            (0..self.lines.len()).filter(|it| self.event(*it).what == EventKind::Invoke),
-        );
+/// The targets of the causes' writes.
+#[derive(Default)]
+struct Writes<'a> {
+    /// Their tables, keys and paths.
+    objects: FxHashSet<&'a str>,
+    connections: FxHashSet<u64>,
+}
+
+/// The parts of a request that stay the same in a loop of retries.
+#[derive(PartialEq, Eq, Hash)]
+struct RetryKey<'a> {
+    sender: usize,
+    request: &'a str,
+    reply: Option<&'a str>,
+}
+
+/// The parts of a request that stay the same in a loop over rows.
+#[derive(PartialEq, Eq, Hash)]
+struct LoopKey<'a> {
+    connection: u64,
+    /// The first word, such as `INSERT`.
+    verb: Option<&'a str>,
+    object: &'a str,
+}
+
+/// How often a request has occurred, up to and including its own line.
+struct Repetition {
+    /// The count of its [`RetryKey`] during causes.
+    identical: usize,
+    /// The count of its [`LoopKey`] since a transaction ended or an operation started.
+    round: usize,
+}
+
+/// Counts repeated requests, so that a loop cannot take all lines of the story.
+#[derive(Default)]
+struct RepetitionCounter<'a> {
+    retries: FxHashMap<RetryKey<'a>, usize>,
+    loops: FxHashMap<LoopKey<'a>, usize>,
+}
+
+impl<'a> RepetitionCounter<'a> {
+    /// Counts the run's next request.
+    fn count(&mut self, placed: &Placed<'a>, interest: Interest) -> Repetition {
+        let exchange = placed.exchange;
+        let ends_transaction = exchange.intent == Intent::End;
+
+        let retry_key = RetryKey {
+            sender: placed.line.node,
+            request: &exchange.request,
+            reply: exchange.reply.as_deref(),
+        };
+        let identical = self.retries.entry(retry_key).or_insert(0);
+        // Every `COMMIT` looks the same, without being a retry.
+        if interest == Interest::Cause && !ends_transaction && !placed.is_idle {
+            *identical += 1;
+        }
+
+        let loop_key = LoopKey {
+            connection: exchange.connection,
+            verb: exchange.request.split(' ').next(),
+            object: &exchange.object,
+        };
+        let round = self.loops.entry(loop_key).or_insert(0);
+        *round += 1;
+        let repetition = Repetition { identical: *identical, round: *round };
+
+        // After these, the connection's next request starts another piece of work.
+        if ends_transaction || exchange.is_http || placed.is_idle {
+            self.loops.retain(|key, _| key.connection != exchange.connection);
+        }
+
+        repetition
+    }
+}
+
+/// Returns why a decoded request should be shown. The first rule that applies decides.
+fn reason_for(
+    placed: &Placed<'_>,
+    interest: Interest,
+    repetition: Repetition,
+    writes: &Writes<'_>,
+) -> Reason {
+    let exchange = placed.exchange;
+
+    // Unrelated operations explain nothing. Nor does what an idle system sends too, such as a poll.
+    if interest == Interest::None || placed.is_idle {
+        return Reason::None;
+    }
+
+    // An error, such as a deadlock or a refused login, matters whatever the request was.
+    if exchange.is_error && repetition.identical <= MAX_SAME_ERRORS {
+        return Reason::Change;
+    }
+
+    // A connection's setup touches no data.
+    if exchange.intent == Intent::Session {
+        return Reason::None;
+    }
+
+    // The final reads show the damage. They come after it, so their transactions do not matter.
+    if interest == Interest::Final {
+        return match exchange.intent {
+            Intent::Begin | Intent::End => Reason::None,
+            _ => Reason::Final,
+        };
+    }
+
+    // Twenty `INSERT`s into one table would displace the reads that explain a race.
+    if repetition.identical > MAX_IDENTICAL || repetition.round > MAX_ROUNDS {
+        return Reason::Step;
+    }
+
+    let connection_writes = writes.connections.contains(&exchange.connection);
+    let object_is_written = writes.objects.contains(exchange.object.as_str());
+    match exchange.intent {
+        Intent::Write => Reason::Change,
+        // `COMMIT` or `ROLLBACK` decides whether and when the writes take effect.
+        Intent::End if connection_writes => Reason::Change,
+        // `BEGIN` shows which reads are in the same transaction as the writes.
+        Intent::Begin if connection_writes => Reason::Dependency,
+        // A write may be based on this read, as a new balance is on the old one. An HTTP path does
+        // not say which data is behind it, so every HTTP read counts.
+        Intent::Read if exchange.is_http || object_is_written => Reason::Dependency,
+        _ => Reason::Step,
+    }
+}
+
+/// Returns whether an event belongs to the client that reads the final state.
+fn is_final(event: &TraceEvent, names: &[String]) -> bool {
+    names.get(event.node.index()).is_some_and(|name| name == "final")
+}
+
+impl<'a> Chooser<'a> {
+    /// Ranks the messages, and the writes of machines that keep their own files.
+    pub(super) fn add_decoded(&mut self, names: &[String]) {
+        let is_invoke = |line: &usize| self.event(*line).what == EventKind::Invoke;
+        let invokes: Vec<usize> = (0..self.lines.len()).filter(is_invoke).collect();
+        let causes = self.find_causes(&invokes, names);
+        self.promote(causes.iter().copied(), Reason::Context);
+        // The last operation shows how the run ended.
+        self.promote(invokes.last().copied(), Reason::Context);
+
+        let interests = self.interests(&causes, names);
+        let writes = self.writes_of_causes(&interests);
+
+        let mut counter = RepetitionCounter::default();
+        for (line, interest) in interests.into_iter().enumerate() {
+            if self.event(line).what == EventKind::Invoke {
+                counter.loops.clear();
+            }
+
+            if let Some(placed) = self.placed[line] {
+                let repetition = counter.count(placed, interest);
+                self.reasons[line] = reason_for(placed, interest, repetition, &writes);
+            } else if interest == Interest::Cause && self.is_plain_io(line) {
+                self.promote([line], Reason::Step);
+            }
+        }
+    }
+
+    /// Selects the causes among `invokes`, the lines at which operations start. If there are too
+    /// many, it prefers those that the verdict cites, and then the latest.
+    fn find_causes(&self, invokes: &[usize], names: &[String]) -> Vec<usize> {
+        let mut causes = invokes.to_vec();
+        causes.retain(|line| !is_final(self.event(*line), names));
+
         let is_cited = |line: &usize| self.event(*line).tag() == Some(Tag::Cited);
-        let mut causes =
-            Vec::from_iter(invokes.iter().copied().filter(|it| !is_final(self.event(*it))));
         if causes.len() > FEW_OPERATIONS && causes.iter().any(is_cited) {
             causes.retain(is_cited);
         }
-        causes.drain(..causes.len().saturating_sub(FEW_OPERATIONS));
-        self.promote(causes.iter().chain(invokes.last()).copied(), Reason::Context);
-        let (mut open, mut current) = (FxHashMap::default(), Interest::None);
-        let interest = |line: usize| {
+
+        let excess = causes.len().saturating_sub(FEW_OPERATIONS);
+        causes.split_off(excess)
+    }
+
+    /// Returns the interest of each line: the highest among the operations that were open when the
+    /// latest one started. It outlasts them, because their work can too, as a queued job does.
+    fn interests(&self, causes: &[usize], names: &[String]) -> Vec<Interest> {
+        let mut interests = Vec::new();
+        let mut open = FxHashMap::default();
+        let mut current = Interest::None;
+
+        for line in 0..self.lines.len() {
             let event = self.event(line);
             if event.what == EventKind::Invoke {
-                let other = if is_final(event) { Interest::Final } else { Interest::None };
-                open.insert(
-                    event.origin,
-                    if causes.contains(&line) { Interest::Cause } else { other },
-                );
-                current = open.values().copied().min().unwrap_or(other);
+                let own = if causes.contains(&line) {
+                    Interest::Cause
+                } else if is_final(event, names) {
+                    Interest::Final
+                } else {
+                    Interest::None
+                };
+                open.insert(event.origin, own);
+                current = open.values().copied().min().unwrap_or(own);
             } else if is_operation(event) {
                 open.remove(&event.origin);
             }
-            current
-        };
-        (0..self.lines.len()).map(interest).collect()
+            interests.push(current);
+        }
+
+        interests
     }
 
-    /// Ranks the messages, and the writes of machines that keep their own files.
-    pub(super) fn add_decoded(&mut self, names: &[String]) {
-        let (interests, placed) = (self.interests(names), self.placed.clone());
-        let caused =
-            placed.iter().zip(&interests).filter(|it| *it.1 == Interest::Cause).flat_map(|it| it.0);
-        let writes =
-            Vec::from_iter(caused.filter(|it| !it.is_idle && it.exchange.intent == Intent::Write));
-        let objects = FxHashSet::from_iter(writes.iter().map(|it| &it.exchange.object));
-        let writers = FxHashSet::from_iter(writes.iter().map(|it| it.exchange.connection));
-        let (mut repeats, mut loops) = (FxHashMap::default(), FxHashMap::default());
-        for (line, interest) in interests.into_iter().enumerate() {
-            if self.event(line).what == EventKind::Invoke {
-                loops.clear();
+    fn writes_of_causes(&self, interests: &[Interest]) -> Writes<'a> {
+        let mut writes = Writes::default();
+        for (line, interest) in interests.iter().enumerate() {
+            let Some(placed) = self.placed[line] else { continue };
+            let exchange = placed.exchange;
+            if *interest == Interest::Cause && !placed.is_idle && exchange.intent == Intent::Write {
+                writes.objects.insert(&exchange.object);
+                writes.connections.insert(exchange.connection);
             }
-            let Some(Placed { exchange, is_idle, line: own, .. }) = placed[line] else {
-                let is_step = self.reasons[line] == Reason::Disk
-                    || self.reasons[line] == Reason::Background && is_message(self.event(line));
-                self.promote(
-                    (is_step && interest == Interest::Cause).then_some(line),
-                    Reason::Step,
-                );
-                continue;
-            };
-            // A loop of retries must not take all lines.
-            let count = repeats.entry((own.node, &exchange.request, &exchange.reply)).or_insert(0);
-            *count += usize::from(
-                interest == Interest::Cause && exchange.intent != Intent::End && !is_idle,
-            );
-            // Nor must a transaction's loop over the rows of one table.
-            let kind = (exchange.connection, exchange.request.split(' ').next(), &exchange.object);
-            let round = *loops.entry(kind).and_modify(|it| *it += 1).or_insert(1);
-            if exchange.intent == Intent::End || exchange.is_http || *is_idle {
-                loops.retain(|other, _| other.0 != exchange.connection);
-            }
-            let has_written = writers.contains(&exchange.connection);
-            self.reasons[line] = match (interest, exchange.intent) {
-                (Interest::None, _) => Reason::None,
-                _ if *is_idle => Reason::None,
-                _ if exchange.is_error && *count <= 2 => Reason::Change,
-                (_, Intent::Session) | (Interest::Final, Intent::Begin | Intent::End) => {
-                    Reason::None
-                }
-                (Interest::Final, _) => Reason::Final,
-                _ if *count > FEW_OPERATIONS / 2 || round > 2 => Reason::Step,
-                (_, Intent::Write) => Reason::Change,
-                (_, Intent::End) if has_written => Reason::Change,
-                (_, Intent::Begin) if has_written => Reason::Dependency,
-                (_, Intent::Read) if exchange.is_http || objects.contains(&exchange.object) => {
-                    Reason::Dependency
-                }
-                _ => Reason::Step,
-            };
+        }
+
+        writes
+    }
+
+    /// Returns whether a line without a decoded request changes a file or sends a message. Such
+    /// lines are all that can be seen of an embedded database or of an unknown protocol.
+    fn is_plain_io(&self, line: usize) -> bool {
+        match self.reasons[line] {
+            Reason::Disk => true,
+            Reason::Background => is_message(self.event(line)),
+            _ => false,
         }
     }
 
-    /// Adds the latest messages of a machine that a fault has delayed or lost.
+    /// Adds the latest requests from or to `node` that the fault at the line `fault` has hit: they
+    /// were in flight at that moment, and turned out late or lost.
     pub(super) fn add_hit(&mut self, fault: usize, node: usize) {
-        let at = self.lines[fault].at;
-        let is_hit = |it: &Placed<'_>| {
-            [it.server, it.line.node].contains(&node)
-                && it.is_disturbed(at)
-                && it.exchange.received_at.is_none_or(|end| end >= at)
+        let fault_at = self.lines[fault].at;
+        let is_hit = |placed: &Placed<'_>| {
+            let involves_node = placed.server == node || placed.line.node == node;
+            let was_complete = placed.exchange.received_at.is_some_and(|end| end < fault_at);
+            involves_node && !was_complete && placed.is_disturbed(fault_at)
         };
-        let hit = (0..self.lines.len()).rev().filter(|line| self.placed[*line].is_some_and(is_hit));
-        self.promote(hit.take(MAX_HIT).collect::<Vec<_>>(), Reason::Context);
+
+        let hit = (0..self.lines.len()).filter(|line| self.placed[*line].is_some_and(is_hit));
+        let latest: Vec<usize> = hit.rev().take(MAX_HIT).collect();
+        self.promote(latest, Reason::Context);
     }
 }
