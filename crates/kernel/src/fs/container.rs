@@ -3,6 +3,10 @@
 //! A machine's container is on its disk. The root has no name, so paths within it are those that
 //! its processes see. A directory that several roots share is *grafted* into each: it keeps its one
 //! name, and the container remembers where its `..` leads.
+//!
+//! All roots are in one tree of inodes, and an image's files are imported from the cache of the
+//! crate `image` on first use. A process's `credentials` name its container. Process ids stay
+//! global keys, which `syscall::program::pids` translates.
 
 use super::views::file;
 use super::{Body, FileSystem, LONG_AGO, Mount, ROOT, VolumeId};

@@ -11,6 +11,9 @@
 //! `snapshot` forks a running simulation, and `parked` starts its threads again in the fork.
 //!
 //! While the simulated kernel itself runs, a thread's calls go to the real kernel.
+//!
+//! These modules form a cycle: a thread's call enters the table, and a call that blocks switches
+//! threads.
 
 #![expect(unsafe_code, reason = "this module is the boundary with the C library")]
 

@@ -1,7 +1,16 @@
 //! Catches what bypasses the C library: system calls, and reads of the CPU's counter.
 //!
-//! A system call raises `SIGSYS`, through Syscall User Dispatch or, where that is missing, through
-//! `seccomp`. `vdso` turns the clock reads that would bypass the kernel into system calls.
+//! Most calls of the code under test reach the simulation through redefined C functions. The rest
+//! would reach the real kernel or the real time, and make a run unrepeatable. So Linux is asked to
+//! *trap* them: to raise a signal instead, whose handler puts a simulated result in the registers.
+//!
+//! - A system call raises `SIGSYS`, through Syscall User Dispatch. That feature of Linux traps a
+//!   thread's calls while its *selector*, a thread-local byte, is 1. The simulated kernel clears it
+//!   while it runs, so its own calls are real. Where the feature is missing, `seccomp` is used.
+//! - A read of the counter, such as `rdtsc`, raises `SIGSEGV`.
+//! - `vdso` turns the clock reads that would bypass the kernel into system calls.
+//!
+//! The handlers are installed once for the process, and each simulated thread enables its traps.
 
 #[cfg_attr(target_arch = "aarch64", path = "aarch64.rs")]
 #[cfg_attr(target_arch = "x86_64", path = "x86_64.rs")]
@@ -26,6 +35,7 @@ const TRAMPOLINE_LEN: usize = 10;
 static ENABLED: AtomicBool = AtomicBool::new(false);
 static INSTALLED: OnceLock<Installed> = OnceLock::new();
 
+/// The results of installing the handlers.
 struct Installed {
     /// The address of the code that returns from signal handlers. Its call must never trap.
     trampoline: usize,
@@ -42,18 +52,24 @@ pub(super) fn are_available() -> bool {
 
 /// Describes the clocks that stay real on this host, although system calls are trapped.
 pub(super) fn clock_gap() -> Option<&'static str> {
-    if !INSTALLED.get().map_or_else(vdso::can_patch, |it| it.vdso_patched) {
+    let redirects_vdso = match INSTALLED.get() {
+        Some(installed) => installed.vdso_patched,
+        None => vdso::can_patch(),
+    };
+    if !redirects_vdso {
         return Some(
             "the CPU's counter and rustix's clocks: redirecting them needs write access to \
              /proc/self/mem",
         );
     }
+
     let mut mode: c_int = 0;
     // SAFETY: the call writes one integer, to a local.
     let is_missing = unsafe { libc::prctl(libc::PR_GET_TSC, &raw mut mode) } != 0;
     is_missing.then_some("the CPU's counter, as in quanta: on arm64, trapping it needs Linux 6.12")
 }
 
+/// Returns whether the current simulation uses traps.
 pub(super) fn are_enabled() -> bool {
     ENABLED.load(Ordering::Relaxed)
 }
@@ -62,31 +78,45 @@ pub(super) fn are_enabled() -> bool {
 pub(super) fn prepare(wanted: bool) {
     let enabled = wanted && are_available();
     if enabled {
-        // SAFETY: both signals are synchronous, and the handlers pass on what is not theirs.
-        INSTALLED.get_or_init(|| unsafe {
-            // `SA_NODEFER`, because a thread can block in this handler forever, or trap again from
-            // one of its own signal handlers.
-            raw::install(libc::SIGSYS, on_syscall, libc::SA_NODEFER);
-            let ours = raw::install(libc::SIGSYS, on_syscall, libc::SA_NODEFER);
-            Installed {
-                trampoline: ours.sa_restorer.map_or(0, |restorer| restorer as usize),
-                previous: raw::install(libc::SIGSEGV, on_fault, libc::SA_ONSTACK),
-                vdso_patched: vdso::patch().is_ok(),
-            }
-        });
+        INSTALLED.get_or_init(install_handlers);
     }
     ENABLED.store(enabled, Ordering::Relaxed);
+}
+
+/// Installs both signal handlers, and redirects the vDSO.
+fn install_handlers() -> Installed {
+    // SAFETY: both signals are synchronous, and the handlers pass on what is not theirs.
+    unsafe {
+        // `SA_NODEFER`, because a thread can block in this handler forever, or trap again from
+        // one of its own signal handlers.
+        raw::install(libc::SIGSYS, on_syscall, libc::SA_NODEFER);
+        // Installing returns the previous action. So a second call returns our own, to which glibc
+        // has added the address of its trampoline.
+        let ours = raw::install(libc::SIGSYS, on_syscall, libc::SA_NODEFER);
+
+        Installed {
+            trampoline: ours.sa_restorer.map_or(0, |restorer| restorer as usize),
+            previous: raw::install(libc::SIGSEGV, on_fault, libc::SA_ONSTACK),
+            vdso_patched: vdso::patch().is_ok(),
+        }
+    }
 }
 
 /// Enables traps on this thread. New threads do not inherit Syscall User Dispatch, but they do
 /// inherit the seccomp filter from the simulation's first thread.
 pub(super) fn enable_on_this_thread(is_first: bool) -> io::Result<()> {
-    let Some(installed) = INSTALLED.get().filter(|_| are_enabled()) else { return Ok(()) };
+    let Some(installed) = INSTALLED.get() else { return Ok(()) };
+    if !are_enabled() {
+        return Ok(());
+    }
+
     let selector = SELECTOR.with(|selector| selector.as_ptr()) as usize;
     let start = installed.trampoline;
+
     // SAFETY: the selector lives as long as this thread, and is always 0 or 1. The handlers for
     // both kinds of traps are installed.
     let result = unsafe {
+        // An unpatched vDSO computes the real time from the counter, which must then stay real.
         if installed.vdso_patched {
             let tsc = [libc::PR_SET_TSC as usize, libc::PR_TSC_SIGSEGV as usize, 0, 0, 0, 0];
             raw::syscall(libc::SYS_prctl, tsc);
@@ -100,22 +130,28 @@ pub(super) fn enable_on_this_thread(is_first: bool) -> io::Result<()> {
             0
         }
     };
+
     if result < 0 { Err(io::Error::from_raw_os_error(-result as i32)) } else { Ok(()) }
 }
 
-/// Handles `SIGSYS`.
+/// Handles `SIGSYS`: simulates a call of the code under test, or forwards one of the harness.
 ///
 /// # Safety
 /// Only the real kernel may call it.
 unsafe extern "C" fn on_syscall(_: c_int, info: *mut siginfo_t, context: *mut c_void) {
     // SAFETY: the real kernel passes both for the duration of the handler. `info` is copied first,
     // because the C library's `ucontext_t` is larger than Linux's, and overlaps it.
-    let (info, context) = unsafe { (*info, &mut *context.cast::<ucontext_t>()) };
+    let info = unsafe { *info };
+    // SAFETY: the context is valid during the handler, and the original `info` is not read again.
+    let context = unsafe { &mut *context.cast::<ucontext_t>() };
+
+    // This is `None` if the thread's calls are real at the moment. Only seccomp traps those.
     let inside = InKernel::enter();
     if info.si_code != SYS_USER_DISPATCH && !seccomp::has_raised(&info) {
         // Another seccomp filter has refused a call, which is fatal by default.
         std::process::abort()
     }
+
     let (number, arguments) = cpu::call(context);
     // SAFETY: this thread was about to make this very call on Linux.
     unsafe {
@@ -132,14 +168,19 @@ unsafe extern "C" fn on_syscall(_: c_int, info: *mut siginfo_t, context: *mut c_
 /// Only the real kernel may call it.
 unsafe extern "C" fn on_fault(signal: c_int, info: *mut siginfo_t, context: *mut c_void) {
     let inside = InKernel::enter();
-    // SAFETY: the real kernel passes both for the duration of the handler.
-    let (code, state) = unsafe { ((*info).si_code, &mut *context.cast::<ucontext_t>()) };
+    // SAFETY: the real kernel passes `info` for the duration of the handler.
+    let code = unsafe { (*info).si_code };
+    // SAFETY: the context is valid for as long, and `info`, which it overlaps, is not read again.
+    let state = unsafe { &mut *context.cast::<ucontext_t>() };
+
     // Inside the kernel, only the dynamic linker's statistics read the counter.
     let ticks = || inside.as_ref().map_or(0, |inside| inside.lock().kernel.read_tsc(current()));
     // SAFETY: with this code, the instruction was either fetched, or follows a system call.
     if code == libc::SI_KERNEL && unsafe { cpu::emulate_counter(state, ticks) } {
         return;
     }
+
+    // This is a real crash. The thread's calls stay real from here on, so that it can be reported.
     std::mem::forget(inside);
     if code == libc::SI_KERNEL {
         // Perhaps the stack had no room for a trap's frame. The thread must not go on as if that

@@ -1,8 +1,13 @@
-//! Traps system calls with a seccomp filter, where Syscall User Dispatch is missing.
+//! Traps system calls with a seccomp filter, where Syscall User Dispatch is missing, as on arm64.
 //!
-//! A filter cannot read the selector, so it also traps the harness's own calls, and the handler
-//! forwards those through the gate. A filter cannot be removed, and survives `exec`. So only
-//! simulated threads have it, and they never start a process.
+//! A simulated thread runs both the code under test, whose calls must be simulated, and the
+//! *harness*, Tribunal's own code, whose calls must be real. A thread-local flag, the *selector*,
+//! says which is running. A filter cannot read memory, so it raises `SIGSYS` for the calls of both.
+//! The handler then forwards those of the harness through the *gate* (`os::gate`), the one address
+//! from which the filter allows every call.
+//!
+//! A filter cannot be removed, and survives `exec`. So only simulated threads have it, and they
+//! never start a process.
 
 use super::cpu;
 use crate::os::gate;
@@ -20,6 +25,7 @@ const SET_FILTER: usize = libc::SECCOMP_SET_MODE_FILTER as usize;
 /// The size of Linux's set of signals, which is smaller than the C library's.
 const SIGSET_SIZE: usize = 8;
 
+/// Returns whether the host allows filters. If so, it tries to read a null one, and gets `EFAULT`.
 pub(super) fn is_available() -> bool {
     // SAFETY: with a null filter, the call fails and changes nothing.
     let result = unsafe { gate::call(libc::SYS_seccomp, [SET_FILTER, 0, 0, 0, 0, 0]) };
@@ -36,19 +42,24 @@ pub(super) fn has_raised(info: &siginfo_t) -> bool {
 /// # Safety
 /// The handler of `SIGSYS` must be installed, with `SA_NODEFER`.
 pub(super) unsafe fn install() -> isize {
-    let statement = |code: u32, k| sock_filter { code: code as u16, jt: 0, jf: 0, k };
+    // A BPF program has one accumulator of 32 bits. `load` fills it from the description of the
+    // call, and `skip_unless` skips some instructions unless it has the given value.
+    let statement =
+        |code: u32, operand| sock_filter { code: code as u16, jt: 0, jf: 0, k: operand };
     let load = |offset: usize| statement(BPF_LD | BPF_W | BPF_ABS, offset as u32);
-    let skip_unless = |value, jf| sock_filter { jf, ..statement(BPF_JMP | BPF_JEQ, value) };
+    let skip_unless =
+        |value, count| sock_filter { jf: count, ..statement(BPF_JMP | BPF_JEQ, value) };
     let allow = statement(BPF_RET, libc::SECCOMP_RET_ALLOW);
+
     let address = offset_of!(seccomp_data, instruction_pointer);
     let mut filter = [
-        // Any call at the gate.
+        // Any call at the gate. The address is compared in two halves.
         load(address),
         skip_unless(gate::address() as u32, 3),
         load(address + 4),
         skip_unless((gate::address() >> 32) as u32, 1),
         allow,
-        // The return from a signal handler.
+        // The return from a signal handler, without which no trap could end.
         load(offset_of!(seccomp_data, nr)),
         skip_unless(libc::SYS_rt_sigreturn as u32, 1),
         allow,
@@ -57,8 +68,10 @@ pub(super) unsafe fn install() -> isize {
         load(offset_of!(seccomp_data, args) + 5 * size_of::<u64>()),
         skip_unless(APPROVED, 1),
         allow,
+        // Everything else traps.
         statement(BPF_RET, libc::SECCOMP_RET_TRAP | TAG),
     ];
+
     let program = libc::sock_fprog { len: filter.len() as u16, filter: filter.as_mut_ptr() };
     // SAFETY: Linux only copies the program, and the caller vouches that its traps are handled.
     unsafe {
@@ -81,6 +94,7 @@ pub(super) unsafe fn forward(context: &mut ucontext_t) {
         }
         // glibc then falls back to `clone`.
         libc::SYS_clone3 => -libc::ENOSYS as isize,
+        // A new program would inherit the filter, but not the handler.
         libc::SYS_clone | libc::SYS_execve | libc::SYS_execveat => -libc::EPERM as isize,
         #[cfg(target_arch = "x86_64")]
         libc::SYS_fork | libc::SYS_vfork => -libc::EPERM as isize,
@@ -89,8 +103,15 @@ pub(super) unsafe fn forward(context: &mut ucontext_t) {
     };
     cpu::set_result(context, result);
 
-    // The return from this handler restores the signal mask and the alternate stack from `context`.
-    let (mask, stack) = (&raw mut context.uc_sigmask as usize, &raw mut context.uc_stack as usize);
+    keep_signal_state(context, number);
+}
+
+/// Copies the signal mask or the alternate stack into `context`, if the forwarded call may have
+/// changed it. The return from the handler restores both from there, which would undo that call.
+fn keep_signal_state(context: &mut ucontext_t, number: i64) {
+    let mask = &raw mut context.uc_sigmask as usize;
+    let stack = &raw mut context.uc_stack as usize;
+
     // SAFETY: each query writes only to its field of `context`.
     unsafe {
         if number == libc::SYS_rt_sigprocmask {

@@ -1,4 +1,10 @@
 //! Redirects the vDSO, through which `rustix` and glibc read clocks without a system call.
+//!
+//! The vDSO is a small library that Linux maps into every process. Its functions would give a
+//! simulated thread the real time, and no trap would see that. So the start of each is overwritten
+//! with a *stub*: a few instructions that make the equivalent system call, which is then trapped.
+//!
+//! The vDSO's pages are read-only, but `/proc/self/mem` can write to them, if the host allows it.
 
 use super::cpu;
 use std::fs::File;
@@ -25,15 +31,19 @@ fn for_each_function(visit: fn(&File, u64, &mut [u8]) -> io::Result<()>) -> io::
     let vdso =
         unsafe { libc::dlopen(c"linux-vdso.so.1".as_ptr(), libc::RTLD_LAZY | libc::RTLD_NOLOAD) };
     if vdso.is_null() {
+        // Without a vDSO, every clock read is already a system call.
         return Ok(());
     }
+
     let memory = File::options().read(true).write(true).open("/proc/self/mem")?;
     for (name, number) in cpu::VDSO_FUNCTIONS {
         // SAFETY: the handle is open, and the name ends with a zero.
         let function = unsafe { libc::dlsym(vdso, name.as_ptr()) };
         if function.is_null() {
+            // Older kernels lack some functions, such as `getrandom`.
             continue;
         }
+
         let mut stub = cpu::vdso_stub(function, number).ok_or(io::ErrorKind::Unsupported)?;
         visit(&memory, function.addr() as u64, &mut stub)?;
     }
