@@ -1,4 +1,9 @@
 //! Builds an image with Docker Compose, or directly with docker, podman or buildah.
+//!
+//! The caller decides what to build, and adds those arguments to a [`Build`]. This module finds a
+//! tool that works, asks it for the one platform whose programs can be simulated, and decides when
+//! to show its output. Most builds come from the tool's cache and end quickly, so the output is
+//! held back unless the build fails or is slow enough to look like a hang.
 
 use crate::error::Error;
 use crate::manifest::PLATFORM;
@@ -17,7 +22,9 @@ pub struct Build {
     pub command: Command,
     /// Its standard input.
     pub input: String,
+    /// The tool's name in messages, such as `docker compose`.
     tool: String,
+    /// The names that the image gets.
     names: Vec<String>,
 }
 
@@ -47,7 +54,7 @@ impl Build {
         build.command.args(["build", "--platform", PLATFORM]);
         build.command.args(names.iter().flat_map(|name| ["--tag", name]));
         if tool != "docker" {
-            // Only Docker's format has a health check.
+            // Only Docker's format has a health check. `--layers` caches each step, as Docker does.
             build.command.args(["--format", "docker", "--layers"]);
         }
         build
@@ -57,19 +64,32 @@ impl Build {
     #[expect(clippy::disallowed_methods, reason = "progress depends on real time")]
     pub fn run(self, progress: &mut dyn FnMut(&str)) -> Result<(), Error> {
         let Self { mut command, input, tool, names } = self;
-        names.iter().try_for_each(|name| repository(name).map(drop))?;
+
+        // Reject an invalid name before the tool sees it.
+        for name in &names {
+            repository(name)?;
+        }
+
         command.env("DOCKER_DEFAULT_PLATFORM", PLATFORM);
         progress(&format!("{} with {tool}", names.join(", ")));
-        let (began, mut held) = (Instant::now(), Vec::new());
-        let mut hold = |line: &str| {
-            held.push(line.to_owned());
+
+        let began = Instant::now();
+        let mut held_lines = Vec::new();
+        let mut on_line = |line: &str| {
+            held_lines.push(line.to_owned());
             if began.elapsed() > QUIET_TIME {
-                held.drain(..).for_each(|line| progress(&line));
+                for held in held_lines.drain(..) {
+                    progress(&held);
+                }
             }
         };
-        follow(command, &input, &mut hold).map_err(|error| {
-            held.iter().for_each(|line| progress(line));
-            Error(format!("`{tool} build` failed: {error}"))
-        })
+
+        if let Err(error) = follow(command, &input, &mut on_line) {
+            for held in &held_lines {
+                progress(held);
+            }
+            return Err(Error(format!("`{tool} build` failed: {error}")));
+        }
+        Ok(())
     }
 }
