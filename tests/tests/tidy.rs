@@ -118,7 +118,7 @@ fn leftovers(file: &File) -> Vec<String> {
 fn printing(file: &File) -> Vec<String> {
     let place: Vec<&str> = file.path.splitn(4, '/').collect();
     // Loading an image can take minutes, in a process that has no other way to show progress.
-    if file.path == "crates/service/src/execution/images.rs"
+    if file.path == "crates/service/src/execution/machines/images.rs"
         || !matches!(place[..], ["crates", name, "src", _] if !PRINTERS.contains(&name))
     {
         return Vec::new();
@@ -288,6 +288,23 @@ fn crates_keep_to_their_layer_and_lints() {
     hold(manifests.iter().flat_map(layering));
     let ours = |file: &&File| file.path.starts_with("crates/") || file.path == "tests/Cargo.toml";
     hold(manifests.iter().filter(ours).flat_map(lints));
+}
+
+#[test]
+fn the_index_lists_every_directory_of_tests() {
+    let tests = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let index = fs::read_to_string(tests.join("README.md")).expect("the index");
+
+    let mut complaints = Vec::new();
+    for entry in fs::read_dir(tests).expect("the tree can be read") {
+        let entry = entry.expect("the tree can be read");
+        let name = entry.file_name().to_string_lossy().into_owned();
+        let is_generated = name.starts_with('.') || name == "target" || name == "__pycache__";
+        if entry.path().is_dir() && !is_generated && !index.contains(&format!("\n| [`{name}`](")) {
+            complaints.push(format!("tests/{name}: give it a row in tests/README.md"));
+        }
+    }
+    hold(complaints);
 }
 
 /// Each source rule reports its bad sample exactly once, and accepts a good one.
