@@ -1,11 +1,31 @@
-//! Decides whether a system has recovered, by comparing a run with its *controls*: two runs without
-//! faults, one with the case's operations and one with none.
+//! Decides whether a system has recovered after its faults: it must stay up, and answer again.
 //!
-//! A *round* is one run of the final command, or of a client with fresh lines of its plan. No rule
-//! reads an error: two of them are only ever compared.
+//! A failed operation is either an *outage* or a *refusal*, which a healthy system may return, such
+//! as "sold out". Every application words these differently, so no rule reads an error's text.
+//! Instead the run is compared with its two *controls*, which have no faults: one runs the case's
+//! workload, and the other runs none. Faults may lose any part of the workload, so they leave a
+//! state between those of the controls. Therefore a failure is:
+//!
+//! - healthy if a control fails in the same way;
+//! - an outage only if the controls always do better;
+//! - otherwise undecided, which is reported as unchecked and never as a violation.
+//!
+//! After the faults, the system is asked in *rounds*. A round is one run of the final command, or
+//! of a client with fresh lines of its plan. An *operation* is a function and a key, such as `read`
+//! of `x`. A round may have several *attempts* ([`Asked`]) at it, such as one for each replica. An
+//! attempt ends with silence, an error, a `fail` (which may be a refusal), or an *answer* (a
+//! success, or a known refusal).
+
+mod observed;
+#[cfg(test)]
+mod tests;
+mod watch;
+
+pub use observed::{Asked, Response};
+pub(crate) use observed::{FinishedTask, LateExit, Observed, RequiredCall};
+pub(crate) use watch::{Watch, end_of_watch};
 
 use super::Fact;
-use super::judge::{Event, Role};
 use checkers::{Anomaly, Verdict};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,295 +37,109 @@ pub(crate) const NAME: &str = "recovery";
 pub const WELL: Duration = Duration::from_secs(60);
 /// How long it may take to get well.
 pub const LIMIT: Duration = Duration::from_secs(300);
-/// A command that exits sooner after its last send has not waited for a reply, in nanoseconds.
-const MIN_TIMEOUT: u64 = 500_000_000;
+/// How long rounds may follow each other without a pause, to use up dead connections.
+const DRAIN_LIMIT: Duration = LIMIT.saturating_mul(3);
 
+/// Explains how a client can declare whether a `fail` is a refusal.
 pub(crate) const MARK_ADVICE: &str =
     "If a healthy system may fail this way, add `\"refused\": true` to the entry, or else `false`";
 
-/// How an operation has ended, from worst to best. An error is known by its fingerprint.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default, Serialize, Deserialize)]
-pub enum Response {
-    /// No machine has replied.
-    #[default]
-    Silent,
-    /// A machine has replied, and the client does not take that for a refusal.
-    Error(u64),
-    /// A machine has replied, and the client has recorded `fail` without a mark.
-    Fail(u64),
-    /// It has succeeded, or the client or the model says that its refusal is healthy.
-    Answered,
-}
-
-/// An operation that has ended.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-pub struct Asked {
-    /// Its `f` in the history.
-    pub function: String,
-    /// Its key, if it belongs to the final command.
-    pub key: Option<String>,
-    /// When it has started.
-    pub start: Duration,
-    /// How it has ended.
-    pub response: Response,
-    /// The machine that has replied last.
-    pub machine: Option<u16>,
-    /// Whether the checker's model can refuse its function.
-    pub is_conditional: bool,
-    /// Whether a client's operation on its key has succeeded.
-    pub is_touched: bool,
-}
-
-/// An exit of a machine's program after the heal, with a status that `restart` does not list.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub(crate) struct LateExit {
-    /// When the program starts again.
-    pub(crate) at: Duration,
-    pub(crate) name: String,
-    pub(crate) group: String,
-    pub(crate) status: Option<i32>,
-    pub(crate) text: String,
-}
-
-/// What one run shows about recovery.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Observed {
-    /// The operations outside the rounds.
-    pub(crate) workload: Vec<Asked>,
-    pub(crate) rounds: Vec<Vec<Asked>>,
-    /// The recent exits, if they had not stopped by the end of the watch.
-    pub(crate) exits: Vec<LateExit>,
-    /// The groups that have ended as one-off tasks, each with its failure if a fault came before.
-    pub(crate) finished: Vec<(String, Option<Anomaly>)>,
-    /// The `fail`s that violate `available_during` unless they are refusals, each with its message.
-    pub(crate) required: Vec<(Asked, String)>,
-    /// Whether a check has rejected the results of an added round.
-    pub(crate) has_objection: bool,
-}
-
-/// The controls of a case. One that has not run is empty.
+/// The runs of a case without its faults. A control that has not run is empty.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Controls {
+    /// The run with the case's workload.
     pub(crate) with_calls: Observed,
+    /// The run without any workload, whose rounds see the initial state.
     pub(crate) without_calls: Observed,
 }
 
+/// The meaning of a missing answer, from best to worst.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum Health {
+    /// The system does no better without faults.
     Healthy,
+    /// The controls cannot distinguish a refusal from an outage.
     Undecided,
+    /// The faults have left the system worse than its controls.
     Outage,
 }
 
-/// Returns the rank of the best response among the attempts at one operation, and the number of
-/// machines that have answered. Which ones does not matter, because a leader may change.
-fn score<'a>(attempts: impl Iterator<Item = &'a Asked> + Clone) -> (u8, usize) {
-    let rank = match attempts.clone().map(|it| it.response).max().unwrap_or_default() {
-        Response::Silent => 0,
-        Response::Error(_) => 1,
-        Response::Fail(_) => 2,
-        Response::Answered => 3,
-    };
-    let machines = attempts.filter(|it| it.is_answered()).map(|it| it.machine);
-    (rank, machines.collect::<BTreeSet<_>>().len())
+/// A [`Response`] without its fingerprint, so that all errors rank alike. From worst to best.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Rank {
+    Silent,
+    Error,
+    Fail,
+    Answered,
 }
 
-impl Asked {
-    /// Returns all that a command without a history has sent, up to `end`, as one operation.
-    pub(crate) fn of_traffic(events: &[&(u64, Event)], role: Role, mut end: u64) -> Option<Self> {
-        let (mut has_sent, mut has_reply, mut waits_since) = (false, false, None);
-        for (at, event) in events {
-            match *event {
-                Event::Request(by) if by == role => has_sent = true,
-                Event::Sent(by) if by == role => waits_since = Some(*at),
-                Event::Reply { to, .. } if to == role => (has_reply, waits_since) = (true, None),
-                Event::Exit(by) if by == role => end = *at,
-                _ => {}
+/// How well the system has served one operation. Greater is better, and `best` is compared first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Score {
+    /// The best response to any attempt.
+    best: Rank,
+    /// How many machines have answered. Which ones does not matter, because a leader may change.
+    answering_machines: usize,
+}
+
+impl Score {
+    fn of<'a>(attempts: impl Iterator<Item = &'a Asked>) -> Self {
+        let mut best = Rank::Silent;
+        let mut machines = BTreeSet::new();
+        for attempt in attempts {
+            best = best.max(match attempt.response {
+                Response::Silent => Rank::Silent,
+                Response::Error(_) => Rank::Error,
+                Response::Fail(_) => Rank::Fail,
+                Response::Answered => Rank::Answered,
+            });
+            if attempt.is_answered() {
+                machines.insert(attempt.machine);
             }
         }
-        let is_answered = has_reply && waits_since.is_none_or(|sent| end < sent + MIN_TIMEOUT);
-        let response = if is_answered { Response::Answered } else { Response::Silent };
-        has_sent.then(|| Self { function: "a request".to_owned(), response, ..Self::default() })
-    }
 
-    fn is_answered(&self) -> bool {
-        self.response == Response::Answered
-    }
-
-    pub(crate) fn is_fail(&self) -> bool {
-        matches!(self.response, Response::Fail(_))
-    }
-
-    fn is_same(&self, other: &Self) -> bool {
-        (&self.function, &self.key) == (&other.function, &other.key)
-    }
-
-    /// Returns its counterparts in each round of a control that has any, with their worst score. If
-    /// a round lacks its key, which may be a timestamp, the others of its function stand in.
-    fn counterparts<'a>(&self, control: &'a Observed) -> Vec<(Vec<&'a Self>, (u8, usize))> {
-        let of_round = |round: &'a Vec<Self>| {
-            let has_key = round.iter().any(|it| it.is_same(self));
-            let mut like: Vec<_> = round.iter().filter(|it| it.function == self.function).collect();
-            like.retain(|it| !has_key || it.key == self.key);
-            let worst =
-                like.iter().map(|it| score(round.iter().filter(|x| x.is_same(it)))).min()?;
-            Some((like, worst))
-        };
-        control.rounds.iter().filter_map(of_round).collect()
+        Self { best, answering_machines: machines.len() }
     }
 }
 
-/// Returns whether the operations that have started after the last fault show recovery.
-pub(crate) fn shows_recovery<'a>(later: impl Iterator<Item = &'a Asked>) -> bool {
-    let last: BTreeMap<_, _> = later.map(|it| (&it.function, it.is_answered())).collect();
-    !last.is_empty() && last.values().all(|is_answered| *is_answered)
+/// The result of one operation in one round of a control.
+struct Baseline<'a> {
+    attempts: Vec<&'a Asked>,
+    score: Score,
 }
 
-/// Returns the exits with which a watch ends now, or `None` if it goes on. It began at `ready`.
-/// Without controls, it ends as soon as they are needed.
-pub(crate) fn end_of_watch(
-    exits: &[LateExit],
-    controls: Option<&Controls>,
-    [ready, well, now]: [Duration; 3],
-) -> Option<Vec<LateExit>> {
-    let counts = |it: &&LateExit| it.at >= ready && !controls.is_some_and(|all| all.excuse(it));
-    let recent = || exits.iter().filter(counts).filter(|it| now < it.at + well);
-    let repeats =
-        |it: &LateExit| exits.iter().filter(counts).filter(|x| x.name == it.name).count() > 1;
-    let is_over = match controls {
-        Some(_) => recent().next_back().is_none_or(|it| it.at >= ready + LIMIT),
-        None => recent().all(repeats),
-    };
-    (is_over && now >= ready + well).then(|| recent().cloned().collect())
-}
-
-impl Observed {
-    fn all(&self, function: &str) -> impl Iterator<Item = &Asked> {
-        let all = self.workload.iter().chain(self.rounds.iter().flatten());
-        all.filter(move |it| it.function == function)
+impl<'a> Baseline<'a> {
+    /// Returns a baseline for `asked` from each round of `control` that calls its function.
+    fn all(control: &'a Observed, asked: &Asked) -> Vec<Self> {
+        control.rounds.iter().filter_map(|round| Self::of_round(round, asked)).collect()
     }
 
-    /// Returns the operations that still lack an answer, or one machine's answer. Each function is
-    /// judged by the latest round that has it.
-    fn unanswered(&self, controls: &Controls) -> Vec<(Health, &Asked)> {
-        let (mut seen, mut found) = (BTreeSet::new(), Vec::new());
-        for (age, round) in self.rounds.iter().rev().enumerate() {
-            for asked in round.iter().filter(|it| !it.is_answered() && !seen.contains(&it.function))
-            {
-                let all = self.rounds.iter().flatten();
-                let answers = all.filter(|it| it.is_same(asked) && it.is_answered());
-                let is_better = |it: &Asked| {
-                    it.is_same(asked) && !it.is_answered() && it.response > asked.response
-                };
-                if answers.clone().all(|it| it.machine != asked.machine)
-                    && !round.iter().any(is_better)
-                {
-                    let worst = if age == 0 { Health::Outage } else { Health::Undecided };
-                    found.push((
-                        controls.assess(asked, score(answers.chain([asked]))).min(worst),
-                        asked,
-                    ));
-                }
-            }
-            seen.extend(round.iter().map(|it| &it.function));
+    /// Finds the operation in a round. A key such as a timestamp differs between runs, so if the
+    /// round lacks the key, the function's other keys stand in, with the worst of their scores.
+    fn of_round(round: &'a [Asked], asked: &Asked) -> Option<Self> {
+        let mut attempts: Vec<_> =
+            round.iter().filter(|attempt| attempt.function == asked.function).collect();
+        if attempts.iter().any(|attempt| attempt.key == asked.key) {
+            attempts.retain(|attempt| attempt.key == asked.key);
         }
-        found.retain(|(health, _)| *health != Health::Healthy);
-        found
+
+        let scores = attempts.iter().map(|attempt| {
+            Score::of(round.iter().filter(|other| other.is_same_operation(attempt)))
+        });
+        let score = scores.min()?;
+        Some(Self { attempts, score })
     }
 
-    /// Returns the functions that have neither succeeded nor been refused.
-    pub(crate) fn broken(&self) -> BTreeSet<&str> {
-        let all = self.workload.iter().chain(self.rounds.iter().flatten()).map(|it| &*it.function);
-        all.filter(|it| self.all(it).all(|it| !it.is_answered() && !it.is_fail())).collect()
+    /// Returns whether the control did the same as the run, where `asked` has `score`: equally many
+    /// machines answered or, if none did, the control got the very same response.
+    fn matches(&self, asked: &Asked, score: Score) -> bool {
+        let has_same_response =
+            self.attempts.iter().any(|attempt| attempt.response == asked.response);
+        self.score == score && (score.answering_machines > 0 || has_same_response)
     }
 
-    /// Returns the health of the worst operation in the rounds.
-    pub(crate) fn health(&self, controls: &Controls) -> Health {
-        self.unanswered(controls).iter().map(|it| it.0).max().unwrap_or(Health::Healthy)
-    }
-
-    /// Returns whether these controls account for every missing answer and every exit.
-    pub(crate) fn is_explained(&self, controls: &Controls) -> bool {
-        self.health(controls) == Health::Healthy && self.exits.iter().all(|it| controls.excuse(it))
-    }
-
-    /// Returns whether no further control is needed.
-    pub(crate) fn is_settled(&self, controls: &Controls) -> bool {
-        let is_refusal = |it: &(Asked, _)| controls.assess_call(&it.0) == Health::Healthy;
-        self.is_explained(controls)
-            && self.required.iter().all(is_refusal)
-            && self.false_task(controls).is_none()
-    }
-
-    /// Returns the pause before another round, if one is needed. The last one began at `elapsed`.
-    /// The first ones follow at once, because each may find only one dead connection of a `pool`.
-    pub(crate) fn next_round(
-        &self,
-        controls: &Controls,
-        pool: usize,
-        elapsed: Duration,
-    ) -> Option<Duration> {
-        match self.health(controls) {
-            Health::Healthy => None,
-            _ if self.rounds.len() <= pool + 1 && elapsed < 3 * LIMIT => Some(Duration::ZERO),
-            Health::Undecided => WELL.checked_sub(elapsed),
-            Health::Outage => LIMIT.checked_sub(elapsed).map(|left| left.min(WELL)),
-        }
-    }
-
-    /// Judges a run that has had all its time. `who` has asked in the rounds.
-    pub(crate) fn verdict(&self, controls: &Controls, who: &str) -> Verdict {
-        if let Some(LateExit { name, text, .. }) = self.exits.last() {
-            let text = format!("{name} keeps exiting, even {LIMIT:?} after the faults: {text}");
-            return Verdict::violated("progress", "not ready", text);
-        }
-        let outages = self.unanswered(controls).into_iter().filter(|it| it.0 == Health::Outage);
-        let Some((_, asked)) = outages.min_by_key(|(_, it)| (&it.function, &it.key)) else {
-            return Verdict::Holds;
-        };
-        let Asked { function, key, .. } = asked;
-        let key = key.as_ref().map(|key| format!(" of {key}")).unwrap_or_default();
-        let is_partial =
-            self.rounds.iter().flatten().any(|it| it.is_same(asked) && it.is_answered());
-        let from = if is_partial { " from one of the machines" } else { "" };
-        let advice = if asked.is_fail() { &format!(". {MARK_ADVICE}") } else { "" };
-        let message = format!(
-            "{who} gets no answer to {function}{key}{from}, even {LIMIT:?} after the machines are \
-             ready again. Without faults it gets one{advice}"
-        );
-        let anomaly = Anomaly::new("progress", "no recovery", message);
-        Verdict::Violated(Anomaly { place: function.clone().into(), ..anomaly })
-    }
-
-    /// Returns the failure of a machine that has ended for good, but does not without faults.
-    fn false_task(&self, controls: &Controls) -> Option<&Anomaly> {
-        let tasks = || controls.both().into_iter().flat_map(|it| &it.finished);
-        self.finished
-            .iter()
-            .filter(|it| tasks().all(|task| task.0 != it.0))
-            .find_map(|it| it.1.as_ref())
-    }
-
-    /// Judges what more time cannot change: final exits, and the `fail`s under `available_during`.
-    pub(crate) fn early_verdict(&self, controls: &Controls) -> Verdict {
-        if let Some(failure) = self.false_task(controls) {
-            return Verdict::Violated(failure.clone());
-        }
-        let outage = self.required.iter().find(|it| controls.assess_call(&it.0) == Health::Outage);
-        outage.map_or(Verdict::Holds, |(_, text)| {
-            Verdict::violated(
-                "availability",
-                "failed operation",
-                format!("{text}\n  {MARK_ADVICE}"),
-            )
-        })
-    }
-
-    /// Returns a fact for each failure that the controls cannot decide.
-    pub(crate) fn undecided(&self, controls: &Controls) -> Vec<Fact> {
-        let required = self.required.iter().map(|(it, _)| (controls.assess_call(it), it));
-        let all = required.chain(self.unanswered(controls)).filter(|it| it.0 == Health::Undecided);
-        all.map(|(_, it)| Fact::UnclearFailure(it.function.clone())).collect()
+    fn has_fail(&self) -> bool {
+        self.attempts.iter().any(|attempt| attempt.is_fail())
     }
 }
 
@@ -314,53 +148,289 @@ impl Controls {
         [&self.with_calls, &self.without_calls]
     }
 
-    /// Returns whether the machine keeps exiting in the same way without faults.
-    fn excuse(&self, exit: &LateExit) -> bool {
-        let mut all = self.both().into_iter().flat_map(|it| &it.exits);
-        all.any(|it| (&it.group, it.status) == (&exit.group, exit.status))
-    }
+    /// Judges an unanswered attempt of a round. `score` is its operation's score in the faulty run.
+    fn assess(&self, asked: &Asked, score: Score) -> Health {
+        let with_calls = Baseline::all(&self.with_calls, asked);
+        let without_calls = Baseline::all(&self.without_calls, asked);
+        let baselines = || with_calls.iter().chain(&without_calls);
 
-    /// Judges a `fail` by all operations with its function.
-    fn assess_call(&self, asked: &Asked) -> Health {
-        let all = self.both().map(|it| it.all(&asked.function).collect::<Vec<_>>());
-        let succeeds = |all: &Vec<&Asked>| !all.is_empty() && all.iter().all(|it| it.is_answered());
-        if all.iter().flatten().any(|it| it.response == asked.response) {
-            Health::Healthy
-        } else if !asked.is_conditional && all.iter().all(succeeds) {
-            Health::Outage
-        } else {
-            Health::Undecided
-        }
-    }
-
-    /// Judges an unanswered attempt at an operation of a round, which has this score.
-    fn assess(&self, asked: &Asked, own @ (_, machines): (u8, usize)) -> Health {
-        let [with, without] = self.both().map(|control| asked.counterparts(control));
-        let is_alike = |(like, score): &(Vec<&Asked>, _)| {
-            *score == own && (machines > 0 || like.iter().any(|it| it.response == asked.response))
-        };
-        // The state without any operation says nothing about a key that one has changed.
-        if with.iter().any(is_alike) || !asked.is_touched && without.iter().any(is_alike) {
+        // The same happens without faults. Example: a final command that works only once fails in
+        // the control's second round too.
+        if with_calls.iter().any(|baseline| baseline.matches(asked, score)) {
             return Health::Healthy;
         }
-        let rounds = || with.iter().chain(&without);
-        // Faults leave a state between those of the controls, so both must rule out a refusal.
-        let may_refuse = asked.is_conditional
-            || without.is_empty()
-            || rounds().flat_map(|it| &it.0).any(|it| it.is_fail());
-        if with.is_empty() {
-            Health::Undecided
-        } else if rounds().all(|it| it.1 > own) && !(asked.is_fail() && may_refuse) {
-            Health::Outage
-        } else if with.iter().any(|it| machines > 0 && it.1 < own) {
-            Health::Healthy
-        } else if asked.is_conditional {
-            self.assess_call(asked)
-        } else {
-            Health::Undecided
+
+        // The same happens in the initial state. Example: "not found" for a key whose writes the
+        // faults have prevented. If a client has succeeded on the key, it may be lost instead.
+        if !asked.is_touched && without_calls.iter().any(|baseline| baseline.matches(asked, score))
+        {
+            return Health::Healthy;
         }
+
+        // Nothing shows that this function works after the workload.
+        if with_calls.is_empty() {
+            return Health::Undecided;
+        }
+
+        // Every round of the controls does better. Example: two replicas answer there, and one
+        // here. For a `fail` that is not enough: the model and both controls must also rule out a
+        // refusal. Example: a lock is free in both controls, but a fault has lost its release.
+        let controls_do_better = baselines().all(|baseline| baseline.score > score);
+        let function_may_refuse =
+            asked.is_conditional || without_calls.is_empty() || baselines().any(Baseline::has_fail);
+        let may_be_refusal = asked.is_fail() && function_may_refuse;
+        if controls_do_better && !may_be_refusal {
+            return Health::Outage;
+        }
+
+        // The run beats a control. Example: two of three machines answer here, and one there.
+        if score.answering_machines > 0 && with_calls.iter().any(|baseline| baseline.score < score)
+        {
+            return Health::Healthy;
+        }
+
+        // The controls may have the same refusal outside their rounds, or on another key. Example:
+        // "lock is held" while the workload's clients compete.
+        if asked.is_conditional {
+            return self.assess_by_function(asked);
+        }
+
+        Health::Undecided
+    }
+
+    /// Judges a failure by all of the controls' attempts with its function, at any time and key.
+    fn assess_by_function(&self, asked: &Asked) -> Health {
+        // The same error occurs without faults, so it is a refusal. Example: "sold out".
+        for control in self.both() {
+            if control.attempts_at(&asked.function).any(|other| other.response == asked.response) {
+                return Health::Healthy;
+            }
+        }
+
+        // The function cannot be refused, and works in both extreme states. Example: a plain write.
+        let always_answers = |control: &Observed| {
+            let mut attempts = control.attempts_at(&asked.function).peekable();
+            attempts.peek().is_some() && attempts.all(Asked::is_answered)
+        };
+        if !asked.is_conditional && self.both().into_iter().all(always_answers) {
+            return Health::Outage;
+        }
+
+        Health::Undecided
+    }
+
+    /// Returns whether the machine's group keeps exiting with the same status without faults, as a
+    /// worker does that is restarted after each batch.
+    fn excuse(&self, exit: &LateExit) -> bool {
+        let mut exits = self.both().into_iter().flat_map(|control| &control.exits);
+        exits.any(|usual| usual.group == exit.group && usual.status == exit.status)
+    }
+
+    /// Returns whether a machine of this group also ends for good without faults.
+    fn has_finished(&self, group: &str) -> bool {
+        let mut tasks = self.both().into_iter().flat_map(|control| &control.finished);
+        tasks.any(|task| task.group == group)
     }
 }
 
-#[cfg(test)]
-mod tests;
+/// Returns whether the attempts that started after the last fault already show recovery: there is
+/// at least one, and the last of each function was answered. Earlier ones may fail while the system
+/// recovers, but a working `read` must not hide a broken `write`.
+pub(crate) fn shows_recovery<'a>(later: impl Iterator<Item = &'a Asked>) -> bool {
+    let mut last_by_function = BTreeMap::new();
+    for asked in later {
+        last_by_function.insert(&asked.function, asked);
+    }
+
+    !last_by_function.is_empty() && last_by_function.into_values().all(Asked::is_answered)
+}
+
+/// An attempt whose missing answer the controls do not explain.
+struct Unanswered<'a> {
+    asked: &'a Asked,
+    health: Health,
+}
+
+impl Observed {
+    /// Returns the attempts whose operation still lacks an answer, or one machine's answer. Each
+    /// function is judged by the latest round that has it, because recovery may take time.
+    fn unanswered(&self, controls: &Controls) -> Vec<Unanswered<'_>> {
+        let mut judged_functions = BTreeSet::new();
+        let mut unanswered = Vec::new();
+        for (age, round) in self.rounds.iter().rev().enumerate() {
+            for asked in round {
+                if asked.is_answered()
+                    || judged_functions.contains(&asked.function)
+                    || self.is_superseded(asked, round)
+                {
+                    continue;
+                }
+
+                let score = Score::of(self.answers_to(asked).chain([asked]));
+                let health = match controls.assess(asked, score) {
+                    Health::Healthy => continue,
+                    // The last round did not call this function, so it may work by now.
+                    Health::Outage if age > 0 => Health::Undecided,
+                    health => health,
+                };
+                unanswered.push(Unanswered { asked, health });
+            }
+            judged_functions.extend(round.iter().map(|asked| &asked.function));
+        }
+        unanswered
+    }
+
+    /// Returns whether another attempt at the same operation makes this failed one irrelevant.
+    fn is_superseded(&self, asked: &Asked, round: &[Asked]) -> bool {
+        // The same machine has answered in some round, so it has recovered. Example: a final
+        // command takes items from a queue until that fails.
+        if self.answers_to(asked).any(|answer| answer.machine == asked.machine) {
+            return true;
+        }
+
+        // Only the round's best failure is judged. Example: a timeout, then "not found" on a retry.
+        round.iter().any(|other| {
+            other.is_same_operation(asked)
+                && !other.is_answered()
+                && other.response > asked.response
+        })
+    }
+
+    /// Returns the functions that have only met silence or errors, and so have checked nothing.
+    pub(crate) fn broken(&self) -> BTreeSet<&str> {
+        let mut broken: BTreeSet<_> =
+            self.attempts().map(|asked| asked.function.as_str()).collect();
+        for asked in self.attempts() {
+            if asked.is_answered() || asked.is_fail() {
+                broken.remove(asked.function.as_str());
+            }
+        }
+        broken
+    }
+
+    /// Returns the health of the worst operation in the rounds.
+    pub(crate) fn health(&self, controls: &Controls) -> Health {
+        let unanswered = self.unanswered(controls);
+        unanswered.iter().map(|attempt| attempt.health).max().unwrap_or(Health::Healthy)
+    }
+
+    /// Returns whether the controls account for every missing answer and every exit, so that the
+    /// system needs no more time.
+    pub(crate) fn is_explained(&self, controls: &Controls) -> bool {
+        self.health(controls) == Health::Healthy
+            && self.exits.iter().all(|exit| controls.excuse(exit))
+    }
+
+    /// Returns whether the controls so far account for everything, so that no other has to run.
+    pub(crate) fn is_settled(&self, controls: &Controls) -> bool {
+        let is_refusal =
+            |call: &RequiredCall| controls.assess_by_function(&call.asked) == Health::Healthy;
+        self.is_explained(controls)
+            && self.required.iter().all(is_refusal)
+            && self.false_task(controls).is_none()
+    }
+
+    /// Returns the pause before another round, or `None` if the system is well or out of time.
+    ///
+    /// The machines held `pool` connections when they were ready again, and the last round began
+    /// `elapsed` after that.
+    pub(crate) fn next_round(
+        &self,
+        controls: &Controls,
+        pool: usize,
+        elapsed: Duration,
+    ) -> Option<Duration> {
+        // A pool may notice only one dead connection for each request. Waiting does not help then.
+        let may_have_dead_connections = self.rounds.len() <= pool + 1 && elapsed < DRAIN_LIMIT;
+
+        match self.health(controls) {
+            Health::Healthy => None,
+            _ if may_have_dead_connections => Some(Duration::ZERO),
+            // A possible refusal is no violation however long it lasts, so it gets less time.
+            Health::Undecided => WELL.checked_sub(elapsed),
+            // A lease or a backoff may still run out. Keep asking, for the last time at the limit.
+            Health::Outage => LIMIT.checked_sub(elapsed).map(|left| left.min(WELL)),
+        }
+    }
+
+    /// Judges a run that has had all its time. `who` names the command that ran the rounds.
+    pub(crate) fn verdict(&self, controls: &Controls, who: &str) -> Verdict {
+        // The system must stay up. The watch has already dropped the exits that controls excuse.
+        if let Some(LateExit { name, text, .. }) = self.exits.last() {
+            let text = format!("{name} keeps exiting, even {LIMIT:?} after the faults: {text}");
+            return Verdict::violated("progress", "not ready", text);
+        }
+
+        // The system must answer. The function is part of the failure's signature, so the choice
+        // among several outages must not depend on the order of the attempts.
+        let outage = self
+            .unanswered(controls)
+            .into_iter()
+            .filter(|attempt| attempt.health == Health::Outage)
+            .map(|attempt| attempt.asked)
+            .min_by_key(|asked| (&asked.function, &asked.key));
+        match outage {
+            Some(asked) => Verdict::Violated(self.describe_outage(asked, who)),
+            None => Verdict::Holds,
+        }
+    }
+
+    fn describe_outage(&self, asked: &Asked, who: &str) -> Anomaly {
+        let Asked { function, key, .. } = asked;
+        let key = key.as_ref().map(|key| format!(" of {key}")).unwrap_or_default();
+        let is_partial = self.answers_to(asked).next().is_some();
+        let from = if is_partial { " from one of the machines" } else { "" };
+        let advice = if asked.is_fail() { &format!(". {MARK_ADVICE}") } else { "" };
+        let message = format!(
+            "{who} gets no answer to {function}{key}{from}, even {LIMIT:?} after the machines are \
+             ready again. Without faults it gets one{advice}"
+        );
+
+        let anomaly = Anomaly::new("progress", "no recovery", message);
+        Anomaly { place: function.clone().into(), ..anomaly }
+    }
+
+    /// Returns the failure of a machine that has ended for good, but does not without faults.
+    fn false_task(&self, controls: &Controls) -> Option<&Anomaly> {
+        for task in &self.finished {
+            // A migration ends in the controls too. A consumer that exits with 0 when it loses its
+            // broker does not: it only looks like a one-off task.
+            if task.failure.is_some() && !controls.has_finished(&task.group) {
+                return task.failure.as_ref();
+            }
+        }
+        None
+    }
+
+    /// Judges what more time cannot change: final exits, and the `fail`s during faults that the
+    /// system promises to tolerate (`available_during`).
+    pub(crate) fn early_verdict(&self, controls: &Controls) -> Verdict {
+        if let Some(failure) = self.false_task(controls) {
+            return Verdict::Violated(failure.clone());
+        }
+
+        for RequiredCall { asked, text } in &self.required {
+            if controls.assess_by_function(asked) == Health::Outage {
+                let message = format!("{text}\n  {MARK_ADVICE}");
+                return Verdict::violated("availability", "failed operation", message);
+            }
+        }
+        Verdict::Holds
+    }
+
+    /// Returns a fact for each failure that the controls cannot decide, for the report.
+    pub(crate) fn undecided(&self, controls: &Controls) -> Vec<Fact> {
+        let mut facts = Vec::new();
+        for RequiredCall { asked, .. } in &self.required {
+            if controls.assess_by_function(asked) == Health::Undecided {
+                facts.push(Fact::UnclearFailure(asked.function.clone()));
+            }
+        }
+        for Unanswered { asked, health } in self.unanswered(controls) {
+            if health == Health::Undecided {
+                facts.push(Fact::UnclearFailure(asked.function.clone()));
+            }
+        }
+        facts
+    }
+}

@@ -28,6 +28,7 @@ fn a_failure_is_an_outage_only_if_both_controls_do_better() {
     let plain = &Asked::default();
     let touched = &Asked { is_touched: true, ..Asked::default() };
     let conditional = &Asked { is_conditional: true, ..Asked::default() };
+
     for (name, like, run, with, without, health) in [
         ("a dead server", plain, "- -", "0 0", "a a", Outage),
         ("a stuck server", plain, "b b", "0 0", "0 0", Outage),
@@ -55,6 +56,7 @@ fn rounds_go_on_until_the_pool_is_empty_and_the_time_is_over() {
         let elapsed = Duration::from_secs(seconds);
         observed(run, like).next_round(&controls("0", "0", like), pool, elapsed)
     };
+
     assert_eq!(next("- 0", 9, 0), None);
     assert_eq!(next("- - -", 2, 301), Some(Duration::ZERO));
     assert_eq!(next("- - -", 1, 290), Some(Duration::from_secs(10)));
@@ -63,18 +65,24 @@ fn rounds_go_on_until_the_pool_is_empty_and_the_time_is_over() {
 
 #[test]
 fn only_exits_that_go_on_and_need_a_fault_count() {
-    let exit = |status, seconds| {
-        let (name, group, text) = Default::default();
-        LateExit { at: Duration::from_secs(seconds), name, group, status: Some(status), text }
+    let exit = |status, seconds| LateExit {
+        at: Duration::from_secs(seconds),
+        name: String::new(),
+        group: String::new(),
+        status: Some(status),
+        text: String::new(),
     };
     let without_calls = Observed { exits: vec![exit(0, 1)], ..Observed::default() };
     let controls = &Controls { without_calls, ..Controls::default() };
     let end = |status, last, now| {
         let exits: Vec<_> = (0..=last).step_by(10).map(|at| exit(status, at)).collect();
-        let times = [Duration::ZERO, WELL, Duration::from_secs(now)];
-        end_of_watch(&exits, Some(controls), times).map(|exits| exits.is_empty())
+        let watch = Watch { ready: Duration::ZERO, well: WELL, now: Duration::from_secs(now) };
+        end_of_watch(&exits, Some(controls), watch).map(|exits| exits.is_empty())
     };
+
+    // The control also exits with 0, so those exits do not prolong the watch.
     assert_eq!([end(0, 50, 59), end(0, 60, 60)], [None, Some(true)]);
+    // Other exits must stop before the limit, and a quiet period must follow.
     assert_eq!([end(1, 290, 349), end(1, 290, 350)], [None, Some(true)]);
     assert_eq!(end(1, 300, 300), Some(false));
 }
