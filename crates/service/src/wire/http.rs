@@ -1,9 +1,23 @@
-//! HTTP/1. The harness also uses this to repeat requests, and to read the statuses of `[requests]`.
+//! Finds where HTTP/1 messages end, and pairs each request with its response.
+//!
+//! Besides decoding traffic for reports, the harness uses this to repeat requests, and to read the
+//! statuses of `[requests]`. A fault can cut a connection anywhere, so a message counts only once
+//! all of it is there. `httparse` reads the *head*: the first line and the headers. Parsing is
+//! lenient, because rejecting a sloppy request is up to the server under test.
 
 use super::{Exchange, Language, Reader, text};
 use explorer::engine::Intent;
+use httparse::{EMPTY_HEADER, ParserConfig, Status};
+use std::borrow::Cow;
 
+/// The most headers of a response. A request may have any number.
 const MAX_HEADERS: usize = 256;
+/// The headers that decide what a repeated request does. Others are noise, or have credentials.
+const SHOWN_HEADERS: [&str; 3] = ["Idempotency-Key", "If-Match", "If-None-Match"];
+
+const SWITCHING_PROTOCOLS: u16 = 101;
+const NO_CONTENT: u16 = 204;
+const NOT_MODIFIED: u16 = 304;
 
 /// A request or a response that has arrived whole.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -29,31 +43,39 @@ impl Frame {
     /// Reads the request at the start of some bytes, once all of it is there.
     pub fn request(bytes: &[u8]) -> Option<Self> {
         let mut stream = Reader::new(bytes);
-        let frame = Self::new(stream.until(b"\r\n\r\n")?.trim_ascii_start(), 0);
-        frame.head.lines().next().filter(|line| line.contains(" HTTP/1."))?;
-        frame.with_body(stream)
+        let _leading_whitespace = stream.take(bytes.len() - bytes.trim_ascii_start().len())?;
+
+        let head = stream.take(request_head_len(stream.rest)?)?;
+        Self::new(head, 0).with_body(stream)
     }
 
     /// Like [`request`](Self::request), for the final response to a request with this title.
     pub fn response(bytes: &[u8], title: &str) -> Option<Self> {
-        let (mut stream, mut config) = (Reader::new(bytes), httparse::ParserConfig::default());
+        let mut config = ParserConfig::default();
         config.ignore_invalid_headers_in_responses(true);
+
+        let mut stream = Reader::new(bytes);
         loop {
-            let mut headers = [httparse::EMPTY_HEADER; MAX_HEADERS];
+            let mut headers = [EMPTY_HEADER; MAX_HEADERS];
             let mut response = httparse::Response::new(&mut headers);
-            let httparse::Status::Complete(len) =
-                config.parse_response(&mut response, stream.rest).ok()?
+            let Ok(Status::Complete(len)) = config.parse_response(&mut response, stream.rest)
             else {
                 return None;
             };
             let frame = Self::new(stream.take(len)?, response.code?);
-            if matches!(frame.status, 101 | 204 | 304)
-                || frame.status >= 200 && title.starts_with("HEAD ")
+
+            // An interim response, such as `100 Continue`, precedes the final one.
+            if frame.status < 200 && frame.status != SWITCHING_PROTOCOLS {
+                continue;
+            }
+
+            // These have no body, even if their headers give a length.
+            if matches!(frame.status, SWITCHING_PROTOCOLS | NO_CONTENT | NOT_MODIFIED)
+                || title.starts_with("HEAD ")
             {
                 return Some(Self { len: stream.at, ..frame });
-            } else if frame.status >= 200 {
-                return frame.with_body(stream);
             }
+            return frame.with_body(stream);
         }
     }
 
@@ -62,25 +84,18 @@ impl Frame {
         Self { head, body: Vec::new(), len: 0, status, is_unframed: false }
     }
 
+    /// Reads the body from a stream that is just past the head.
     fn with_body(mut self, mut stream: Reader<'_>) -> Option<Self> {
         if self.header("transfer-encoding").is_some() {
-            let size = |line| {
-                usize::from_str_radix(str::from_utf8(line).ok()?.split(';').next()?.trim(), 16).ok()
-            };
-            while let size @ 1.. = size(stream.until(b"\r\n")?)? {
-                self.body.extend(&stream.take(size.checked_add(2)?)?[..size]);
-            }
-            // Trailers may follow the last chunk.
-            while !stream.until(b"\r\n")?.is_empty() {}
-        } else {
-            let len = self.header("content-length").and_then(|it| it.parse().ok());
-            self.is_unframed = len.is_none() && self.status > 0;
-            self.body.extend(stream.take(if self.is_unframed {
-                stream.rest.len()
-            } else {
-                len.unwrap_or(0)
-            })?);
+            self.body = read_chunks(&mut stream)?;
+        } else if let Some(len) = self.header("content-length").and_then(|len| len.parse().ok()) {
+            self.body = stream.take(len)?.to_vec();
+        } else if self.status > 0 {
+            // Without a length, a request has no body, but a response takes the rest of the stream.
+            self.is_unframed = true;
+            self.body = stream.take(stream.rest.len())?.to_vec();
         }
+
         Some(Self { len: stream.at, ..self })
     }
 
@@ -92,8 +107,12 @@ impl Frame {
     /// Returns its target, without the scheme and the host of one that is meant for a proxy.
     pub fn path(&self) -> &str {
         let target = self.title().split(' ').nth(1).unwrap_or_default();
-        let url = target.split_once("://").filter(|_| !target.starts_with('/'));
-        url.map_or(target, |(_, rest)| rest.find('/').map_or("/", |start| &rest[start..]))
+        if target.starts_with('/') {
+            return target;
+        }
+
+        let Some((_scheme, rest)) = target.split_once("://") else { return target };
+        rest.find('/').map_or("/", |start| &rest[start..])
     }
 
     /// Returns the value of a header.
@@ -103,50 +122,113 @@ impl Frame {
     }
 }
 
-/// Returns the response to each request of a connection, or `None` if that is incomplete.
-pub fn responses(mut sent: &[u8], mut read: &[u8]) -> Vec<Option<Frame>> {
-    let mut all = Vec::new();
-    while let Some(request) = Frame::request(sent) {
-        let response = Frame::response(read, request.title());
-        (sent, read) =
-            (&sent[request.len..], &read[response.as_ref().map_or(read.len(), |it| it.len)..]);
-        all.push(response);
+/// Returns the length of a request's head, or `None` if that is incomplete or not HTTP/1.
+fn request_head_len(bytes: &[u8]) -> Option<usize> {
+    let mut config = ParserConfig::default();
+    config.ignore_invalid_headers_in_requests(true);
+    let bytes = mask_raw_target(bytes)?;
+
+    let mut capacity = MAX_HEADERS;
+    loop {
+        let mut headers = vec![EMPTY_HEADER; capacity];
+        match config.parse_request(&mut httparse::Request::new(&mut headers), &bytes) {
+            Ok(Status::Complete(len)) => return Some(len),
+            Err(httparse::Error::TooManyHeaders) => capacity *= 2,
+            Ok(Status::Partial) | Err(_) => return None,
+        }
     }
-    // A server may refuse a request before its body is sent.
-    all.extend((all.is_empty() && read.starts_with(b"HTTP/1.")).then(|| Frame::response(read, "")));
-    all
 }
 
+/// Overwrites a request's target with slashes if it is not percent-encoded. Some clients send raw
+/// spaces or Latin-1, which `httparse` rejects. Returns `None` if the first line has no target.
+fn mask_raw_target(bytes: &[u8]) -> Option<Cow<'_, [u8]>> {
+    let start = find(bytes, b" ")? + 1;
+    let rest_of_line = Reader::new(&bytes[start..]).until(b"\n")?;
+    let target = start..start + find(rest_of_line, b" HTTP/1.")?;
+
+    let mut masked = Cow::Borrowed(bytes);
+    if !bytes[target.clone()].iter().all(u8::is_ascii_graphic) {
+        masked.to_mut()[target].fill(b'/');
+    }
+    Some(masked)
+}
+
+/// Reads a chunked body, and returns its data.
+fn read_chunks(stream: &mut Reader<'_>) -> Option<Vec<u8>> {
+    let mut body = Vec::new();
+    loop {
+        // The size is hexadecimal, and extensions may follow a semicolon.
+        let line = str::from_utf8(stream.until(b"\r\n")?).ok()?;
+        let size = usize::from_str_radix(line.split(';').next()?.trim(), 16).ok()?;
+        if size == 0 {
+            break;
+        }
+
+        body.extend(stream.take(size)?);
+        stream.take(b"\r\n".len())?;
+    }
+
+    // Trailers may follow the last chunk.
+    while !stream.until(b"\r\n")?.is_empty() {}
+    Some(body)
+}
+
+/// Returns the response to each request of a connection, or `None` if that is incomplete.
+pub fn responses(mut sent: &[u8], mut read: &[u8]) -> Vec<Option<Frame>> {
+    let mut responses = Vec::new();
+    while let Some(request) = Frame::request(sent) {
+        let response = Frame::response(read, request.title());
+        sent = &sent[request.len..];
+        read = match &response {
+            Some(response) => &read[response.len..],
+            None => &[],
+        };
+        responses.push(response);
+    }
+
+    // A server may refuse a request before its body is sent.
+    if responses.is_empty() && read.starts_with(b"HTTP/1.") {
+        responses.push(Frame::response(read, ""));
+    }
+    responses
+}
+
+/// Formats a request, as in `POST /orders [Idempotency-Key: 7] item=tea`.
+fn describe(method: &str, request: &Frame) -> String {
+    let mut headers = String::new();
+    for name in SHOWN_HEADERS {
+        if let Some(value) = request.header(name) {
+            headers += &format!(" [{name}: {value}]");
+        }
+    }
+
+    format!("{method} {}{headers} {}", request.path(), text::of(&request.body))
+}
+
+/// Appends the exchanges of a connection, until its requests end or are no longer HTTP.
 pub(super) fn decode(
-    [mut requests, mut replies]: [Reader<'_>; 2],
-    all: &mut Vec<Exchange>,
+    mut requests: Reader<'_>,
+    mut replies: Reader<'_>,
+    exchanges: &mut Vec<Exchange>,
 ) -> Option<()> {
     loop {
         let request = Frame::request(requests.rest)?;
         let method = request.title().split(' ').next()?;
-        // Other headers are noise, or have credentials.
-        let headers = ["Idempotency-Key", "If-Match", "If-None-Match"].into_iter();
-        let headers: String =
-            headers.filter_map(|it| Some(format!(" [{it}: {}]", request.header(it)?))).collect();
-        let text = format!("{method} {}{headers} {}", request.path(), text::of(&request.body));
         let intent =
             if matches!(method, "GET" | "HEAD" | "OPTIONS") { Intent::Read } else { Intent::Write };
-        all.push(Exchange::new(
-            Language::Http,
-            intent,
-            requests.at..requests.at + request.len,
-            text,
-        ));
+        let bytes = requests.at..requests.at + request.len;
+        exchanges.push(Exchange::new(Language::Http, intent, bytes, describe(method, &request)));
         requests.take(request.len)?;
-        if let Some(Frame { status, body, len, .. }) =
-            Frame::response(replies.rest, request.title())
-        {
-            let text = format!("{status} {}", text::of(&body));
-            all.last_mut()?.answer(
-                replies.at..replies.at + len,
-                if status < 400 { Ok(text) } else { Err(text) },
-            );
-            replies.take(len).filter(|_| status != 101 && method != "CONNECT")?;
+
+        let Some(response) = Frame::response(replies.rest, request.title()) else { continue };
+        let text = format!("{} {}", response.status, text::of(&response.body));
+        let result = if response.status < 400 { Ok(text) } else { Err(text) };
+        exchanges.last_mut()?.answer(replies.at..replies.at + response.len, result);
+        replies.take(response.len)?;
+
+        // The rest is another protocol, such as WebSocket, or a tunnel.
+        if response.status == SWITCHING_PROTOCOLS || method == "CONNECT" {
+            return None;
         }
     }
 }

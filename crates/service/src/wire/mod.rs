@@ -1,5 +1,8 @@
 //! Decodes a connection into requests and replies: HTTP/1, PostgreSQL, MySQL and Redis.
 //!
+//! A *story*, the report's account of a failing run, can then show `GET k → tea` in place of raw
+//! bytes. Servers may listen on any port, so a connection's first bytes decide its protocol.
+//!
 //! Everything here is pure. A decoder stops at the first thing that it does not understand, and
 //! returns whole texts, so that secrets can be masked before [`Exchange::shorten`] cuts them.
 
@@ -42,34 +45,43 @@ pub struct Exchange {
     pub request: Message,
     /// Its language.
     pub language: Language,
-    /// What it does.
+    /// Whether it reads, writes, or only manages a transaction or the connection.
     pub intent: Intent,
     /// The reply, if all of it was sent.
     pub reply: Option<Message>,
-    /// Whether that is an error.
+    /// Whether the reply is an error.
     pub is_error: bool,
 }
 
 /// Decodes the connections of one run, in the order in which they were opened.
 #[derive(Default)]
 pub struct Decoder {
+    /// One connection may load a Redis script that another one calls.
     scripts: redis::Scripts,
 }
 
 impl Decoder {
-    /// Decodes what the connecting end has sent, and what the other end has.
+    /// Decodes one connection, given all bytes that its client and its server have sent.
     pub fn decode(&mut self, requests: &[u8], replies: &[u8]) -> Vec<Exchange> {
-        let (mut all, streams) = (Vec::new(), [requests, replies].map(Reader::new));
+        let client = Reader::new(requests);
+        let server = Reader::new(replies);
+
+        // Each decoder returns `None` where it cannot go on. The exchanges before that are kept.
+        let mut exchanges = Vec::new();
         match (requests, replies) {
-            (_, [_, _, 0, 0, 10, b'0'..=b'9', ..]) => mysql::decode(streams, &mut all),
-            ([0, 0, ..], _) => postgres::decode(streams, &mut all),
-            ([b'*', ..], _) => redis::decode(streams, &mut self.scripts, &mut all),
-            _ => http::decode(streams, &mut all),
+            // A MySQL server speaks first: a packet's header, protocol 10, and its version as text.
+            (_, [_, _, 0, 0, 10, b'0'..=b'9', ..]) => mysql::decode(client, server, &mut exchanges),
+            // A PostgreSQL client starts with a small length in four big-endian bytes.
+            ([0, 0, ..], _) => postgres::decode(client, server, &mut exchanges),
+            // A Redis command is an array.
+            ([b'*', ..], _) => redis::decode(client, server, &mut self.scripts, &mut exchanges),
+            _ => http::decode(client, server, &mut exchanges),
         };
-        for message in all.iter_mut().flat_map(Exchange::messages) {
+
+        for message in exchanges.iter_mut().flat_map(Exchange::messages) {
             message.text = text::without_passwords(&text::one_line(&message.text));
         }
-        all
+        exchanges
     }
 }
 
@@ -84,6 +96,7 @@ impl Exchange {
         Self { request, language, intent, reply: None, is_error: false }
     }
 
+    /// Sets the reply. `Err` holds the text of an error that the server has sent.
     fn answer(&mut self, bytes: Range<usize>, result: Result<String, String>) {
         self.is_error = result.is_err();
         self.reply = Some(Message { bytes, text: result.unwrap_or_else(|error| error) });
@@ -101,8 +114,10 @@ impl Exchange {
             Language::Redis => redis::shorten(&self.request.text),
             Language::Http => text::clip(&self.request.text, text::MAX_REQUEST),
         };
+
+        // An error often explains the failure, so more of it is shown.
         let width = if self.is_error { text::MAX_REQUEST } else { text::MAX_REPLY };
-        (request, self.reply.as_ref().map(|it| text::clip(&it.text, width)))
+        (request, self.reply.as_ref().map(|reply| text::clip(&reply.text, width)))
     }
 
     /// Returns the table, the key or the path that it is about.
@@ -114,10 +129,11 @@ impl Exchange {
     }
 }
 
-/// A position in some bytes.
+/// A cursor over bytes. Its methods return `None` if too few are left.
 #[derive(Clone, Copy)]
 struct Reader<'a> {
     rest: &'a [u8],
+    /// The number of bytes taken so far.
     at: usize,
 }
 
@@ -134,8 +150,9 @@ impl<'a> Reader<'a> {
 
     /// Takes the bytes before a terminator, and skips that.
     fn until(&mut self, end: &[u8]) -> Option<&'a [u8]> {
-        let taken = self.take(http::find(self.rest, end)?);
-        self.take(end.len()).and(taken)
+        let taken = self.take(http::find(self.rest, end)?)?;
+        self.take(end.len())?;
+        Some(taken)
     }
 
     fn big_endian(&mut self, count: usize) -> Option<u64> {
@@ -149,5 +166,6 @@ impl<'a> Reader<'a> {
 
 /// Interprets the lowest one to eight bytes of a number as signed.
 fn signed(number: u64, bytes: usize) -> i64 {
-    ((number << (64 - 8 * bytes)) as i64) >> (64 - 8 * bytes)
+    let unused_bits = 64 - 8 * bytes;
+    ((number << unused_bits) as i64) >> unused_bits
 }

@@ -1,13 +1,72 @@
-//! PostgreSQL's protocol, version 3: simple queries, and prepared statements with their parameters.
+//! Decodes PostgreSQL's protocol, version 3, into statements and their results.
+//!
+//! Both ends send *frames*, each with a byte for its kind. A simple query is one frame. A prepared
+//! statement takes several: `Parse` names its SQL, `Bind` adds parameters to make a *portal*,
+//! `Execute` runs that, and `Sync` ends the batch. A reader wants one line for all of these, so the
+//! decoder tracks statements and portals as the server does, and merges such frames into one
+//! [`Exchange`]. An encrypted connection yields nothing.
 
-use super::{Exchange, Reader, signed, sql, text};
+mod values;
+
+use super::{Exchange, Reader, sql, text};
 use std::collections::BTreeMap;
-use std::time::{Duration, UNIX_EPOCH};
 
+const MAJOR_VERSION: u64 = 3;
 /// The codes with which a client asks for TLS or GSSAPI.
 const ENCRYPTION: [u64; 2] = [80_877_103, 80_877_104];
-/// The start of the year 2000, from which times count.
-const EPOCH: Duration = Duration::from_secs(946_684_800);
+const ENCRYPTION_DECLINED: &[u8] = b"N";
+/// The name of the statement that a simple query replaces.
+const UNNAMED: &[u8] = b"";
+/// A whole `Sync`, which has no body.
+const SYNC_FRAME: &[u8] = b"S\0\0\0\x04";
+
+/// The kinds of a client's frames.
+mod client {
+    pub(super) const BIND: u8 = b'B';
+    pub(super) const CLOSE: u8 = b'C';
+    pub(super) const DESCRIBE: u8 = b'D';
+    pub(super) const EXECUTE: u8 = b'E';
+    pub(super) const FLUSH: u8 = b'H';
+    pub(super) const FUNCTION_CALL: u8 = b'F';
+    pub(super) const PARSE: u8 = b'P';
+    pub(super) const PASSWORD: u8 = b'p';
+    pub(super) const QUERY: u8 = b'Q';
+    pub(super) const SYNC: u8 = b'S';
+    pub(super) const TERMINATE: u8 = b'X';
+}
+
+/// The kinds of a server's frames.
+mod server {
+    pub(super) const BIND_COMPLETE: u8 = b'2';
+    pub(super) const CLOSE_COMPLETE: u8 = b'3';
+    pub(super) const COMMAND_COMPLETE: u8 = b'C';
+    pub(super) const COPY_BOTH: u8 = b'W';
+    pub(super) const DATA_ROW: u8 = b'D';
+    pub(super) const EMPTY_QUERY: u8 = b'I';
+    pub(super) const ERROR: u8 = b'E';
+    pub(super) const NO_DATA: u8 = b'n';
+    pub(super) const NOTIFICATION: u8 = b'A';
+    pub(super) const PARAMETER_DESCRIPTION: u8 = b't';
+    pub(super) const PARSE_COMPLETE: u8 = b'1';
+    pub(super) const PORTAL_SUSPENDED: u8 = b's';
+    pub(super) const READY: u8 = b'Z';
+    pub(super) const ROW_DESCRIPTION: u8 = b'T';
+}
+
+/// Returns the kinds of frames that end the reply to a client's frame, or none if it gets no reply.
+fn reply_ends(kind: u8) -> &'static [u8] {
+    match kind {
+        client::QUERY | client::SYNC | client::FUNCTION_CALL => &[server::READY],
+        client::PARSE => &[server::PARSE_COMPLETE],
+        client::BIND => &[server::BIND_COMPLETE],
+        client::CLOSE => &[server::CLOSE_COMPLETE],
+        client::DESCRIBE => &[server::ROW_DESCRIPTION, server::NO_DATA],
+        client::EXECUTE => {
+            &[server::COMMAND_COMPLETE, server::EMPTY_QUERY, server::PORTAL_SUSPENDED]
+        }
+        _ => &[],
+    }
+}
 
 #[derive(Clone, Default)]
 struct Statement<'a> {
@@ -19,12 +78,14 @@ struct Statement<'a> {
 
 #[derive(Clone, Default)]
 struct Portal<'a> {
+    /// The name of its statement.
     statement: &'a [u8],
     values: Vec<String>,
     /// Which of its columns are binary.
     formats: Vec<u64>,
 }
 
+/// The state of a connection.
 struct Session<'a> {
     replies: Reader<'a>,
     statements: BTreeMap<&'a [u8], Statement<'a>>,
@@ -34,224 +95,249 @@ struct Session<'a> {
     error: Option<String>,
 }
 
-fn frame<'a>(stream: &mut Reader<'a>) -> Option<(u8, Reader<'a>)> {
+struct Frame<'a> {
+    kind: u8,
+    body: Reader<'a>,
+}
+
+/// Reads a frame. If that is incomplete, the stream stays where it is.
+fn read_frame<'a>(stream: &mut Reader<'a>) -> Option<Frame<'a>> {
     let mut ahead = *stream;
-    let (kind, len) = (ahead.take(1)?[0], ahead.big_endian(4)? as usize);
+    let kind = ahead.take(1)?[0];
+    // The length includes its own four bytes.
+    let len = ahead.big_endian(4)? as usize;
     let body = Reader::new(ahead.take(len.checked_sub(4)?)?);
+
     *stream = ahead;
-    Some((kind, body))
+    Some(Frame { kind, body })
+}
+
+fn read_string<'a>(body: &mut Reader<'a>) -> Option<&'a [u8]> {
+    body.until(&[0])
 }
 
 /// Reads a count, and that many numbers of one width.
-fn numbers(body: &mut Reader<'_>, width: usize) -> Option<Vec<u64>> {
-    (0..body.big_endian(2)?).map(|_| body.big_endian(width)).collect()
+fn read_numbers(body: &mut Reader<'_>, width: usize) -> Option<Vec<u64>> {
+    let count = body.big_endian(2)?;
+    (0..count).map(|_| body.big_endian(width)).collect()
 }
 
-/// Reads the parameters of a statement, or a row.
-fn values(body: &mut Reader<'_>, types: &[u64], formats: &[u64]) -> Option<Vec<String>> {
-    let count = body.big_endian(2)? as usize;
-    let value = |index: usize| {
-        let Ok(len) = usize::try_from(signed(body.big_endian(4)?, 4)) else {
-            return Some("NULL".into());
-        };
-        let (bytes, is_binary) =
-            (body.take(len)?, formats.get(index).or(formats.first()) == Some(&1));
-        let decoded = types.get(index).filter(|_| is_binary).and_then(|oid| binary(*oid, bytes));
-        Some(decoded.unwrap_or_else(|| sql::literal(bytes)))
-    };
-    (0..count).map(value).collect()
+/// Reads the types from a `RowDescription`.
+fn read_column_types(body: &mut Reader<'_>) -> Option<Vec<u64>> {
+    let mut types = Vec::new();
+    for _ in 0..body.big_endian(2)? {
+        let _name = read_string(body)?;
+        let _table_and_position = body.take(6)?;
+        types.push(body.big_endian(4)?);
+        let _size_modifier_and_format = body.take(8)?;
+    }
+    Some(types)
 }
 
-/// Formats a binary value of a common type.
-fn binary(oid: u64, bytes: &[u8]) -> Option<String> {
-    let number = Reader::new(bytes).big_endian(bytes.len().min(8))?;
-    let time = |micros: u64| {
-        let time =
-            (micros < 1 << 57).then(|| UNIX_EPOCH + EPOCH + Duration::from_micros(micros))?;
-        Some(humantime_serde::re::humantime::format_rfc3339_micros(time).to_string())
+/// Formats an error's severity, code and message, as in `ERROR 23505: duplicate key`.
+fn format_error(body: Reader<'_>) -> String {
+    let field = |tag: u8| {
+        let mut fields = body.rest.split(|byte| *byte == 0);
+        text::of(fields.find_map(|field| field.strip_prefix(&[tag])).unwrap_or_default())
     };
-    Some(match (oid, bytes.len()) {
-        (16, 1) => (number != 0).to_string(),
-        (20 | 21 | 23 | 26, len @ 1..=8) => signed(number, len).to_string(),
-        (700, 4) => f32::from_bits(number as u32).to_string(),
-        (701, 8) => f64::from_bits(number).to_string(),
-        (1082, 4) => format!("'{:.10}'", time(number.checked_mul(86_400_000_000)?)?),
-        (1114 | 1184, 8) => format!("'{}'", time(number)?),
-        (1700, _) => numeric(bytes)?,
-        (2950, 16) => {
-            let hex = format!("{:032x}", u128::from_be_bytes(bytes.try_into().ok()?));
-            format!("'{}'", [0..8, 8..12, 12..16, 16..20, 20..32].map(|it| &hex[it]).join("-"))
-        }
-        (3802, 1..) => sql::literal(&bytes[1..]),
-        _ => return None,
-    })
+    format!("{} {}: {}", field(b'S'), field(b'C'), field(b'M'))
 }
 
-/// Formats a decimal, which has digits in base 10,000.
-fn numeric(bytes: &[u8]) -> Option<String> {
-    let words = Vec::from_iter(bytes.as_chunks().0.iter().map(|it| i16::from_be_bytes(*it)));
-    let [_, weight @ -99..99, sign @ (0 | 0x4000), scale @ 0..99, ref digits @ ..] = words[..]
-    else {
-        return None;
-    };
-    let digit = |at: i16| {
-        format!("{:04}", usize::try_from(at).ok().and_then(|at| digits.get(at)).unwrap_or(&0))
-    };
-    let [whole, fraction] =
-        [0..=weight, weight + 1..=weight + scale].map(|it| it.map(digit).collect::<String>());
-    let (sign, whole) = (if sign == 0 { "" } else { "-" }, whole.trim_start_matches('0'));
-    Some(
-        format!("{sign}{whole:0>1}.{fraction:.*}", scale as usize).trim_end_matches('.').to_owned(),
-    )
-}
-
-fn error(body: Reader<'_>) -> String {
-    let field = |code| body.rest.split(|it| *it == 0).find_map(|it| it.strip_prefix(&[code]));
-    let [level, code, message] = b"SCM".map(|code| text::of(field(code).unwrap_or_default()));
-    format!("{level} {code}: {message}")
+/// Formats a statement's result, given the server's tag, such as `UPDATE 2`, and the rows it sent.
+fn format_result(tag: &str, row_count: usize, first_row: &[String]) -> String {
+    let last_word = tag.rsplit(' ').next().unwrap_or_default();
+    if let Ok(count) = last_word.parse() {
+        sql::rows(count, first_row)
+    } else if row_count > 0 {
+        sql::rows(row_count, first_row)
+    } else if tag == "ROLLBACK" {
+        // This is also the reply to the commit of a failed transaction.
+        "rolled back".to_owned()
+    } else {
+        "ok".to_owned()
+    }
 }
 
 impl<'a> Session<'a> {
-    /// Reads replies up to one of these kinds. After an error, only `ReadyForQuery` follows.
-    fn read_until(
-        &mut self,
-        ends: &[u8],
-        Portal { statement, formats, .. }: &Portal<'a>,
-    ) -> Option<()> {
-        let (statement, mut count, mut first) =
-            (self.statements.entry(statement).or_default(), 0, Vec::new());
-        while self.error.is_none() || ends == b"Z" {
-            let (kind, mut body) = frame(&mut self.replies)?;
+    fn new(replies: Reader<'a>) -> Self {
+        Self {
+            replies,
+            statements: BTreeMap::new(),
+            portals: BTreeMap::new(),
+            results: Vec::new(),
+            error: None,
+        }
+    }
+
+    /// Reads the replies about a portal, up to a frame of a kind in `ends`. Returns `None` if they
+    /// are cut off or unreadable.
+    fn read_until(&mut self, ends: &[u8], portal: &Portal<'a>) -> Option<()> {
+        let statement = self.statements.entry(portal.statement).or_default();
+        let mut row_count = 0;
+        let mut first_row = Vec::new();
+
+        // After an error the server skips the rest of the batch, and sends only `ReadyForQuery`.
+        while self.error.is_none() || ends == [server::READY] {
+            let Frame { kind, mut body } = read_frame(&mut self.replies)?;
             match kind {
-                b'E' => self.error = Some(error(body)),
-                b't' => statement.parameters = numbers(&mut body, 4)?,
-                b'T' => {
-                    let count = body.big_endian(2)?;
-                    let oid =
-                        |_| body.until(&[0]).and(Reader::new(&body.take(18)?[6..]).big_endian(4));
-                    statement.columns = (0..count).map(oid).collect::<Option<_>>()?;
+                server::ERROR => self.error = Some(format_error(body)),
+                server::PARAMETER_DESCRIPTION => statement.parameters = read_numbers(&mut body, 4)?,
+                server::ROW_DESCRIPTION => statement.columns = read_column_types(&mut body)?,
+                server::DATA_ROW => {
+                    if row_count == 0 {
+                        first_row = values::read(&mut body, &statement.columns, &portal.formats)?;
+                    }
+                    row_count += 1;
                 }
-                b'D' if count > 0 => count += 1,
-                b'D' => (count, first) = (1, values(&mut body, &statement.columns, formats)?),
-                b'C' | b's' => {
-                    let tag = text::of(body.until(&[0]).unwrap_or_default());
-                    let changed = tag.rsplit(' ').next()?.parse().ok();
-                    self.results.push(match changed.or((count > 0).then_some(count)) {
-                        Some(rows) => sql::rows(rows, &first),
-                        // This is also the reply to the commit of a failed transaction.
-                        None if tag == "ROLLBACK" => "rolled back".to_owned(),
-                        None => "ok".to_owned(),
-                    });
-                    (count, first) = (0, Vec::new());
+                server::COMMAND_COMPLETE | server::PORTAL_SUSPENDED => {
+                    let tag = text::of(read_string(&mut body).unwrap_or_default());
+                    self.results.push(format_result(&tag, row_count, &first_row));
+                    row_count = 0;
+                    first_row.clear();
                 }
                 _ => {}
             }
+
             // Replication streams until the connection ends.
-            if ends.contains(&kind) || kind == b'W' {
+            if ends.contains(&kind) || kind == server::COPY_BOTH {
                 break;
             }
         }
         Some(())
     }
 
-    /// Handles a frame of the client. Returns its portal, and the kinds that end its reply.
-    fn handle(&mut self, kind: u8, mut body: Reader<'a>) -> Option<(Portal<'a>, &'static [u8])> {
-        let of = |statement| Portal { statement, ..Portal::default() };
-        Some(match kind {
-            b'Q' | b'P' => {
-                let name = if kind == b'P' { body.until(&[0])? } else { b"" };
-                let (sql, parameters) =
-                    (body.until(&[0])?, numbers(&mut body, 4).unwrap_or_default());
+    /// Records the statement or portal that a client's frame defines. Returns the portal that its
+    /// reply is about, which has no values if the reply only concerns a statement.
+    fn handle(&mut self, kind: u8, mut body: Reader<'a>) -> Option<Portal<'a>> {
+        let statement = match kind {
+            client::QUERY | client::PARSE => {
+                let name = if kind == client::PARSE { read_string(&mut body)? } else { UNNAMED };
+                let sql = read_string(&mut body)?;
+                let parameters = read_numbers(&mut body, 4).unwrap_or_default();
+
                 self.statements.insert(name, Statement { sql, parameters, columns: Vec::new() });
-                (of(name), if kind == b'P' { b"1" } else { b"Z" })
+                name
             }
-            b'B' => {
-                let (name, statement, formats) =
-                    (body.until(&[0])?, body.until(&[0])?, numbers(&mut body, 2)?);
-                let values = values(
-                    &mut body,
-                    &self.statements.entry(statement).or_default().parameters,
-                    &formats,
-                )?;
-                self.portals
-                    .insert(name, Portal { statement, values, formats: numbers(&mut body, 2)? });
-                (of(statement), b"2")
+            client::BIND => {
+                let name = read_string(&mut body)?;
+                let statement = read_string(&mut body)?;
+                let parameter_formats = read_numbers(&mut body, 2)?;
+                let types = &self.statements.entry(statement).or_default().parameters;
+                let values = values::read(&mut body, types, &parameter_formats)?;
+                let formats = read_numbers(&mut body, 2)?;
+
+                self.portals.insert(name, Portal { statement, values, formats });
+                statement
             }
-            b'D' if body.take(1)? == b"S" => (of(body.until(&[0])?), b"Tn"),
-            b'D' | b'E' => {
-                let portal = self.portals.get(body.until(&[0])?).cloned().unwrap_or_default();
-                (portal, if kind == b'D' { b"Tn" } else { b"CIs" })
+            client::DESCRIBE | client::EXECUTE => {
+                let names_statement = kind == client::DESCRIBE && body.take(1)? == b"S";
+                let name = read_string(&mut body)?;
+                if !names_statement {
+                    return Some(self.portals.get(name).cloned().unwrap_or_default());
+                }
+                name
             }
-            b'C' => (of(b""), b"3"),
-            b'S' | b'F' => (of(b""), b"Z"),
-            _ => (of(b""), b""),
-        })
+            _ => UNNAMED,
+        };
+        Some(Portal { statement, ..Portal::default() })
     }
 
-    /// Gives an exchange the replies since an offset, if they are complete or have an error.
-    fn answer(&mut self, exchange: &mut Exchange, from: usize, is_complete: bool) {
+    /// Gives an exchange the replies since `reply_start`, if they are complete or have an error.
+    fn answer(&mut self, exchange: &mut Exchange, reply_start: usize, is_complete: bool) {
+        let bytes = reply_start..self.replies.at;
         let results = std::mem::take(&mut self.results).join("; ");
-        let results = if results.is_empty() { "ok".to_owned() } else { results };
-        if is_complete || self.error.is_some() {
-            exchange.answer(from..self.replies.at, self.error.clone().map_or(Ok(results), Err));
+
+        if let Some(error) = &self.error {
+            exchange.answer(bytes, Err(error.clone()));
+        } else if is_complete {
+            exchange.answer(bytes, Ok(if results.is_empty() { "ok".to_owned() } else { results }));
         }
     }
 
     /// Reads the start of a connection, up to the last frame with a password.
     fn log_in(&mut self, requests: &mut Reader<'a>) -> Option<Exchange> {
+        // A client may ask for encryption first. The rest is readable only if the server declines.
         let startup = loop {
-            let (len, code) = (requests.big_endian(4)? as usize, requests.big_endian(4)?);
+            let len = requests.big_endian(4)? as usize;
+            let code = requests.big_endian(4)?;
             let body = requests.take(len.checked_sub(8)?)?;
-            if code >> 16 == 3 {
+            if code >> 16 == MAJOR_VERSION {
                 break body;
-            } else if !ENCRYPTION.contains(&code) || self.replies.take(1)? != b"N" {
+            }
+            if !ENCRYPTION.contains(&code) || self.replies.take(1)? != ENCRYPTION_DECLINED {
                 return None;
             }
         };
-        while requests.rest.starts_with(b"p") && frame(requests).is_some() {}
-        let user = startup.split(|it| *it == 0).skip_while(|it| it != b"user").nth(1)?;
+        while requests.rest.starts_with(&[client::PASSWORD]) && read_frame(requests).is_some() {}
+
+        let user = startup.split(|byte| *byte == 0).skip_while(|field| field != b"user").nth(1)?;
         let mut login = sql::routine(0..requests.at, format!("log in as {}", text::of(user)));
-        let is_complete = self.read_until(b"Z", &Portal::default()).is_some();
+        let is_complete = self.read_until(&[server::READY], &Portal::default()).is_some();
         self.answer(&mut login, 0, is_complete);
         Some(login)
     }
+
+    /// Reads the client's frames and their replies, until they form an exchange.
+    fn read_exchange(&mut self, requests: &mut Reader<'a>) -> Option<Exchange> {
+        // Notifications are no replies.
+        while self.replies.rest.starts_with(&[server::NOTIFICATION]) {
+            read_frame(&mut self.replies)?;
+        }
+
+        let request_start = requests.at;
+        let reply_start = self.replies.at;
+        let mut parsed_sql = None;
+        loop {
+            let Frame { mut kind, body } = read_frame(requests)?;
+            let portal = self.handle(kind, body)?;
+            let ends = reply_ends(kind);
+            let mut is_complete = ends.is_empty() || self.read_until(ends, &portal).is_some();
+
+            let statement = self.statements.get(portal.statement);
+            let sql = statement.map(|statement| statement.sql).unwrap_or_default();
+            if kind == client::PARSE {
+                parsed_sql = Some(sql);
+            }
+
+            let bytes = request_start..requests.at;
+            let is_sync_next = requests.rest.starts_with(&[client::SYNC]);
+            let mut exchange = match (kind, parsed_sql) {
+                (client::QUERY | client::EXECUTE, _) => sql::statement(bytes, sql, &portal.values),
+                (client::SYNC | client::FLUSH, Some(sql)) if !is_sync_next => {
+                    sql::routine(bytes, format!("prepare {}", text::of(sql)))
+                }
+                (client::SYNC | client::FUNCTION_CALL, _) => sql::routine(bytes, "sync"),
+                (client::TERMINATE, _) => sql::routine(bytes, "log out"),
+                _ => continue,
+            };
+
+            // Outside a transaction, the sync that follows a statement commits it, which may fail.
+            if kind == client::EXECUTE && requests.rest.starts_with(SYNC_FRAME) {
+                kind = read_frame(requests)?.kind;
+                exchange.request.bytes.end = requests.at;
+                is_complete = self.read_until(&[server::READY], &portal).is_some();
+            }
+            self.answer(&mut exchange, reply_start, is_complete);
+
+            // An error also answers the later statements of its batch, so it stays until that ends.
+            if reply_ends(kind) == [server::READY] {
+                self.error = None;
+            }
+            return Some(exchange);
+        }
+    }
 }
 
-pub(super) fn decode(
-    [mut requests, replies]: [Reader<'_>; 2],
-    all: &mut Vec<Exchange>,
+/// Appends the exchanges of a connection, until its requests end or cannot be read.
+pub(super) fn decode<'a>(
+    mut requests: Reader<'a>,
+    replies: Reader<'a>,
+    exchanges: &mut Vec<Exchange>,
 ) -> Option<()> {
-    let (statements, portals, results) = Default::default();
-    let mut session = Session { replies, statements, portals, results, error: None };
-    all.push(session.log_in(&mut requests)?);
-    let (mut start, mut from, mut parsed) = (requests.at, session.replies.at, None);
+    let mut session = Session::new(replies);
+    exchanges.push(session.log_in(&mut requests)?);
+
     loop {
-        // Notifications are no replies.
-        while from == session.replies.at && session.replies.rest.starts_with(b"A") {
-            from = frame(&mut session.replies).map(|_| session.replies.at)?;
-        }
-        let (mut kind, body) = frame(&mut requests)?;
-        let (portal, ends) = session.handle(kind, body)?;
-        let mut is_complete = ends.is_empty() || session.read_until(ends, &portal).is_some();
-        let sql = session.statements.get(portal.statement).map_or(&[][..], |it| it.sql);
-        parsed = if kind == b'P' { Some(sql) } else { parsed };
-        let mut exchange = match (kind, parsed) {
-            (b'Q' | b'E', _) => sql::statement(start..requests.at, sql, &portal.values),
-            (b'S' | b'H', Some(sql)) if !requests.rest.starts_with(b"S") => {
-                sql::routine(start..requests.at, format!("prepare {}", text::of(sql)))
-            }
-            (b'S' | b'F', _) => sql::routine(start..requests.at, "sync"),
-            (b'X', _) => sql::routine(start..requests.at, "log out"),
-            _ => continue,
-        };
-        // Outside a transaction, the sync that follows a statement commits it.
-        if kind == b'E' && requests.rest.starts_with(b"S\0\0\0\x04") {
-            (kind, exchange.request.bytes.end) = (frame(&mut requests)?.0, requests.at);
-            is_complete = session.read_until(b"Z", &portal).is_some();
-        }
-        session.answer(&mut exchange, from, is_complete);
-        all.push(exchange);
-        session.error.take_if(|_| matches!(kind, b'Q' | b'S' | b'F'));
-        (start, from, parsed) = (requests.at, session.replies.at, None);
+        exchanges.push(session.read_exchange(&mut requests)?);
     }
 }

@@ -1,4 +1,9 @@
-//! Redis's protocol, in versions 2 and 3.
+//! Decodes Redis's protocol (RESP), in versions 2 and 3, into lines such as `GET k → tea`.
+//!
+//! A command is an array of strings, and gets one value as its reply, so the two streams are paired
+//! in order. Decoding stops at a command that ends this pairing, such as `SUBSCRIBE`. Each command
+//! gets an [`Intent`], by which a report separates reads and writes from a client's housekeeping.
+//! Credentials are dropped, and a Lua script is shown as the commands that it calls.
 
 use super::text::{self, MAX_REQUEST, MAX_VALUE, clip, quoted_len};
 use super::{Exchange, Language, Reader};
@@ -7,118 +12,185 @@ use std::collections::BTreeMap;
 
 /// The deepest array that is decoded.
 const MAX_DEPTH: u32 = 16;
-const SESSION: &str = "AUTH HELLO CLIENT SELECT PING INFO QUIT COMMAND CONFIG ACL SCRIPT REPLCONF";
-/// The ends of the names of commands that only read.
-const READS: &str = "GET GETALL EXISTS TTL TYPE KEYS SCAN LEN CARD RANGE MEMBER MEMBERS SCORE \
-    RANK COUNT VALS LINDEX LPOS XREAD WATCH TIME";
+/// The commands that manage the connection or the server, and touch no data.
+const SESSION: &[&str] = &[
+    "AUTH", "HELLO", "CLIENT", "SELECT", "PING", "INFO", "QUIT", "COMMAND", "CONFIG", "ACL",
+    "SCRIPT", "REPLCONF",
+];
+/// The suffixes of the commands that only read. `GET` also covers `HGET` and `MGET`.
+const READ_SUFFIXES: &[&str] = &[
+    "GET", "GETALL", "EXISTS", "TTL", "TYPE", "KEYS", "SCAN", "LEN", "CARD", "RANGE", "MEMBER",
+    "MEMBERS", "SCORE", "RANK", "COUNT", "VALS", "LINDEX", "LPOS", "XREAD", "WATCH", "TIME",
+];
 
-/// What each loaded script does, by its hash.
+/// The summary of each loaded script, by its hash.
 pub(super) type Scripts = BTreeMap<String, String>;
 
-/// Formats a string as one word.
+/// Formats a string as one word, in quotes if it needs them.
 fn word(bytes: &[u8]) -> String {
     let text = text::of(bytes);
     let is_plain =
         !text.is_empty() && !text.contains(char::is_whitespace) && !text.starts_with('\'');
-    if is_plain || text.as_bytes() != bytes {
-        text
-    } else {
-        format!("'{}'", text.replace('\'', "''"))
+    let is_binary = text.as_bytes() != bytes;
+
+    if is_plain || is_binary { text } else { text::quote(&text) }
+}
+
+/// A decoded value, with its parts already formatted.
+enum Value {
+    Scalar(String),
+    /// An array, a set, a push message, or the alternating keys and values of a map.
+    List(Vec<String>),
+}
+
+impl Value {
+    /// Reads a value. Its first line has one byte for its type, and then its size or its contents.
+    fn read(stream: &mut Reader<'_>, depth: u32) -> Option<Self> {
+        let (kind, line) = stream.until(b"\r\n")?.split_first()?;
+        if depth >= MAX_DEPTH {
+            return None;
+        }
+
+        let line = text::of(line);
+        Some(match (kind, line.parse::<usize>()) {
+            // A bulk string, a verbatim string or a bulk error.
+            (b'$' | b'=' | b'!', Ok(len)) => {
+                let bytes = stream.take(len.checked_add(2)?)?.strip_suffix(b"\r\n")?;
+                Self::Scalar(word(bytes))
+            }
+            (b'*' | b'~' | b'>', Ok(count)) => Self::read_list(stream, count, depth)?,
+            (b'%', Ok(pairs)) => Self::read_list(stream, pairs.checked_mul(2)?, depth)?,
+            // Version 2 writes null as a string or an array of size -1.
+            (b'$' | b'*' | b'_', _) => Self::Scalar("nil".to_owned()),
+            // A status, an error, an integer, a double, a boolean or a big number.
+            (b'+' | b'-' | b':' | b',' | b'#' | b'(', _) => Self::Scalar(line),
+            _ => return None,
+        })
+    }
+
+    /// Reads the items of a list, and hides each one that follows a key such as `password`.
+    fn read_list(stream: &mut Reader<'_>, count: usize, depth: u32) -> Option<Self> {
+        let mut items = Vec::new();
+        let mut is_secret = false;
+        for _ in 0..count {
+            let item = Self::read(stream, depth + 1)?.into_text();
+            let lowercase = item.to_ascii_lowercase();
+            items.push(if is_secret { "***".to_owned() } else { item });
+            is_secret = text::KEYS.iter().any(|key| lowercase.ends_with(key));
+        }
+        Some(Self::List(items))
+    }
+
+    fn into_text(self) -> String {
+        match self {
+            Self::Scalar(text) => text,
+            Self::List(items) => format!("[{}]", items.join(", ")),
+        }
+    }
+
+    fn into_words(self) -> Vec<String> {
+        match self {
+            Self::Scalar(text) => vec![text],
+            Self::List(items) => items,
+        }
     }
 }
 
-/// Reads a value. An array of the top level gives one text for each item.
-fn value(stream: &mut Reader<'_>, depth: u32) -> Option<Vec<String>> {
-    let (kind, line) = stream.until(b"\r\n").filter(|_| depth < MAX_DEPTH)?.split_first()?;
-    Some(vec![match (kind, text::of(line).parse::<usize>()) {
-        (b'$' | b'=' | b'!', Ok(len)) => {
-            word(stream.take(len.checked_add(2)?)?.strip_suffix(b"\r\n")?)
-        }
-        (b'*' | b'~' | b'>' | b'%', Ok(count)) => {
-            let items = 0..count.checked_mul(if *kind == b'%' { 2 } else { 1 })?;
-            let mut items =
-                items.map(|_| value(stream, depth + 1)?.pop()).collect::<Option<Vec<_>>>()?;
-            for index in (1..items.len()).rev() {
-                let key = items[index - 1].to_ascii_lowercase();
-                if text::KEYS.iter().any(|it| key.ends_with(it)) {
-                    items[index] = "***".to_owned();
-                }
-            }
-            if depth == 0 {
-                return Some(items);
-            }
-            format!("[{}]", items.join(", "))
-        }
-        (b'$' | b'*' | b'_', _) => "nil".to_owned(),
-        (b'+' | b'-' | b':' | b',' | b'#' | b'(', _) => text::of(line),
-        _ => return None,
-    }])
-}
-
-/// Names a script by the commands that it calls.
+/// Names a script by the commands that it calls, as in `<script: GET, DEL>`.
 fn summarize(script: &str) -> String {
     let mut commands = Vec::new();
     for call in script.split("call(").skip(1) {
-        let name = call.split(|c: char| !c.is_ascii_alphabetic()).find(|it| !it.is_empty());
-        commands.extend(name.map(str::to_ascii_uppercase).filter(|it| !commands.contains(it)));
+        let mut words = call.split(|c: char| !c.is_ascii_alphabetic());
+        let Some(name) = words.find(|word| !word.is_empty()) else { continue };
+        let name = name.to_ascii_uppercase();
+        if !commands.contains(&name) {
+            commands.push(name);
+        }
     }
+
     format!("<script: {}>", commands.join(", "))
 }
 
-fn intent(name: &str, reply: Option<&str>) -> Intent {
+/// Decides the intent of a command. An unknown one may change data, so it counts as a write.
+fn classify(name: &str, reply: Option<&str>) -> Intent {
+    let has_read_suffix = READ_SUFFIXES.iter().any(|suffix| name.ends_with(suffix));
     match name {
-        _ if SESSION.split(' ').any(|it| it == name) => Intent::Session,
+        _ if SESSION.contains(&name) => Intent::Session,
         "MULTI" => Intent::Begin,
         "EXEC" | "DISCARD" => Intent::End,
-        _ if READS.split(' ').any(|end| name.ends_with(end)) && !name.contains("REM") => {
-            Intent::Read
-        }
-        // A pop of an empty list changes nothing.
+        // `ZREMRANGEBYSCORE` ends like a read, but removes items.
+        _ if has_read_suffix && !name.contains("REM") => Intent::Read,
+        // A pop of an empty list changes nothing. A script may write and still return nil.
         _ if reply == Some("nil") && !name.starts_with("EVAL") => Intent::Read,
         _ => Intent::Write,
     }
 }
 
-pub(super) fn decode(
-    [mut requests, mut replies]: [Reader<'_>; 2],
+/// Formats a command without credentials. Remembers each script that is loaded, so that its summary
+/// can replace the hash in later calls.
+fn describe(
+    name: &str,
+    mut words: Vec<String>,
+    reply: Option<&str>,
     scripts: &mut Scripts,
-    all: &mut Vec<Exchange>,
+) -> String {
+    match (name, &mut words[1..], reply) {
+        ("AUTH" | "HELLO" | "MIGRATE", ..) => words.truncate(1),
+        ("ACL" | "CONFIG", ..) => words.truncate(3),
+        ("SCRIPT", [_load, script], Some(hash)) => {
+            scripts.insert(hash.to_owned(), summarize(script));
+        }
+        ("EVALSHA", [hash, ..], _) => {
+            if let Some(summary) = scripts.get(hash) {
+                hash.clone_from(summary);
+            }
+        }
+        _ => {}
+    }
+    words.join(" ")
+}
+
+/// Appends the exchanges of a connection, as long as commands and replies can be paired.
+pub(super) fn decode(
+    mut requests: Reader<'_>,
+    mut replies: Reader<'_>,
+    scripts: &mut Scripts,
+    exchanges: &mut Vec<Exchange>,
 ) -> Option<()> {
     while requests.rest.starts_with(b"*") {
-        let (start, mut words) = (requests.at, value(&mut requests, 0)?);
-        while replies.rest.starts_with(b">") && value(&mut replies, 0).is_some() {}
-        let (from, is_error) = (replies.at, matches!(replies.rest, [b'-' | b'!', ..]));
-        let (name, reply) = (
-            words.first()?.to_ascii_uppercase(),
-            value(&mut replies, 1).and_then(|mut it| it.pop()),
-        );
-        let is_push = name.ends_with("SUBSCRIBE") || name.ends_with("SYNC") || name == "MONITOR";
-        if is_push || name == "CLIENT" && words.get(1)?.eq_ignore_ascii_case("REPLY") {
+        let request_start = requests.at;
+        let words = Value::read(&mut requests, 0)?.into_words();
+        let name = words.first()?.to_ascii_uppercase();
+        let starts_stream =
+            name.ends_with("SUBSCRIBE") || name.ends_with("SYNC") || name == "MONITOR";
+        let may_mute_replies = name == "CLIENT" && words.get(1)?.eq_ignore_ascii_case("REPLY");
+        if starts_stream || may_mute_replies {
             break;
         }
-        match (&*name, &mut words[1..], &reply) {
-            ("AUTH" | "HELLO" | "MIGRATE", ..) => words.truncate(1),
-            ("ACL" | "CONFIG", ..) => words.truncate(3),
-            ("SCRIPT", [_, script], Some(hash)) => {
-                _ = scripts.insert(hash.clone(), summarize(script))
-            }
-            ("EVALSHA", [hash, ..], _) => *hash = scripts.get(hash).unwrap_or(hash).clone(),
-            _ => {}
-        }
-        // The client loads the script, and tries again.
-        let is_routine = is_error && reply.as_ref().is_some_and(|it| it.starts_with("NOSCRIPT"));
-        let intent = if is_routine { Intent::Session } else { intent(&name, reply.as_deref()) };
+
+        // Push messages, such as cache invalidations, answer no command.
+        while replies.rest.starts_with(b">") && Value::read(&mut replies, 0).is_some() {}
+        let reply_start = replies.at;
+        let is_error = matches!(replies.rest, [b'-' | b'!', ..]);
+        let reply = Value::read(&mut replies, 1).map(Value::into_text);
+
+        // Two errors are routine. After `NOSCRIPT`, the client loads the script and tries again.
+        // Clients also try subcommands of `CLIENT` that only newer servers have.
+        let lacks_script =
+            is_error && reply.as_ref().is_some_and(|text| text.starts_with("NOSCRIPT"));
+        let is_failure = is_error && !lacks_script && name != "CLIENT";
+        let intent = if lacks_script { Intent::Session } else { classify(&name, reply.as_deref()) };
+
+        let command = describe(&name, words, reply.as_deref(), scripts);
         let mut exchange =
-            Exchange::new(Language::Redis, intent, start..requests.at, words.join(" "));
+            Exchange::new(Language::Redis, intent, request_start..requests.at, command);
         match reply {
-            // Clients also try commands that only newer servers have.
-            Some(text) if is_error && !is_routine && name != "CLIENT" => {
-                exchange.answer(from..replies.at, Err(text))
-            }
-            Some(text) => exchange.answer(from..replies.at, Ok(text)),
+            Some(text) if is_failure => exchange.answer(reply_start..replies.at, Err(text)),
+            Some(text) => exchange.answer(reply_start..replies.at, Ok(text)),
+            // The remains of an incomplete reply must not be taken for the next one.
             None => replies.rest = &[],
         }
-        all.push(exchange);
+        exchanges.push(exchange);
     }
     Some(())
 }
@@ -130,9 +202,11 @@ pub(super) fn shorten(mut text: &str) -> String {
         let len =
             if text.starts_with('\'') { Some(quoted_len(text, false)) } else { text.find(' ') };
         let (word, rest) = text.split_at(len.unwrap_or(text.len()));
+
         let is_script = matches!(&words[..], [name] if name.eq_ignore_ascii_case("EVAL"));
         words.push(if is_script { summarize(word) } else { clip(word, MAX_VALUE) });
         text = rest.trim_start();
     }
+
     clip(&words.join(" "), MAX_REQUEST)
 }

@@ -1,4 +1,12 @@
-//! Fills in, classifies and shortens statements, and formats their results.
+//! Turns the statements that the PostgreSQL and MySQL decoders find into lines of a *story*, the
+//! report's account of a failing run.
+//!
+//! [`statement`] fills in the parameters, so that the reader sees `id = 7` and not `id = $1`. It
+//! also decides the statement's [`Intent`], by which a story separates reads and writes from a
+//! driver's housekeeping. [`shorten`] then removes the noise that ORMs generate.
+//!
+//! The rules look at tokens and keywords, and parse no grammar. They must accept every dialect and
+//! even invalid SQL, and their results are only displayed.
 
 use super::text::{self, MAX_REQUEST, MAX_VALUE, clip, quoted_len};
 use super::{Exchange, Language};
@@ -6,8 +14,18 @@ use explorer::engine::Intent;
 use explorer::story::plural;
 use std::ops::Range;
 
-/// Splits a statement into words, quoted texts, comments and single characters.
-fn tokens(mut text: &str) -> impl Iterator<Item = &str> {
+const BEGIN_VERBS: &[&str] = &["BEGIN", "START", "SAVEPOINT", "RELEASE"];
+const END_VERBS: &[&str] = &["COMMIT", "ROLLBACK", "END", "ABORT"];
+const SESSION_VERBS: &[&str] =
+    &["SET", "SHOW", "USE", "RESET", "DISCARD", "DEALLOCATE", "UNLISTEN", "CLOSE"];
+const QUERY_VERBS: &[&str] = &["SELECT", "TABLE", "VALUES", "FETCH", "WITH"];
+/// Names in the queries with which drivers inspect the schema, or set up and reset a connection.
+const HOUSEKEEPING: &[&str] =
+    &["set_config", "pg_catalog", "pg_type", "information_schema", "pg_advisory_unlock_all"];
+
+/// Splits a statement into words, quoted texts, comments and single characters. Each space is a
+/// token too, so concatenating the tokens restores the statement.
+fn tokenize(mut text: &str) -> impl Iterator<Item = &str> {
     let is_word = |c: char| c.is_alphanumeric() || "_$".contains(c);
     std::iter::from_fn(move || {
         let len = match text.chars().next()? {
@@ -18,137 +36,228 @@ fn tokens(mut text: &str) -> impl Iterator<Item = &str> {
             first if is_word(first) => text.find(|c| !is_word(c)),
             first => Some(first.len_utf8()),
         };
-        let token;
-        (token, text) = text.split_at(len.unwrap_or(text.len()));
+
+        let (token, rest) = text.split_at(len.unwrap_or(text.len()));
+        text = rest;
         Some(token)
     })
 }
 
-fn is_any(token: &str, words: &str) -> bool {
-    words.split(' ').any(|word| token.eq_ignore_ascii_case(word))
+fn is_any(token: &str, keywords: &[&str]) -> bool {
+    keywords.iter().any(|keyword| token.eq_ignore_ascii_case(keyword))
 }
 
-/// Formats a value as a literal.
+/// Formats a value as a literal: `12.5`, `'tea'`, or `<3 bytes>` if it is binary.
 pub(super) fn literal(bytes: &[u8]) -> String {
     let text = text::of(bytes);
+    let is_binary = text.as_bytes() != bytes;
+    // Words such as `inf` and `NaN` also parse as floats.
     let is_number = text.ends_with(|c: char| c.is_ascii_digit()) && text.parse::<f64>().is_ok();
-    if is_number || text.as_bytes() != bytes {
-        text
-    } else {
-        format!("'{}'", text.replace('\'', "''"))
-    }
+
+    if is_number || is_binary { text } else { text::quote(&text) }
 }
 
-/// Returns a request that only sets up its connection.
+/// Returns a request that only manages its connection, such as a login.
 pub(super) fn routine(bytes: Range<usize>, text: impl Into<String>) -> Exchange {
     Exchange::new(Language::Sql, Intent::Session, bytes, text)
 }
 
-/// Returns the request for a statement, with values in place of `$1`, or else of `?`.
+/// Returns the request that executes `sql` with these parameters. `bytes` is its place in the
+/// client's stream.
 pub(super) fn statement(bytes: Range<usize>, sql: &[u8], values: &[String]) -> Exchange {
-    let (sql, mut unnumbered) = (String::from_utf8_lossy(sql), values.iter());
-    let is_numbered = tokens(&sql).any(|token| token == "$1");
-    let fill = |token| {
-        let number = str::strip_prefix(token, '$').and_then(|it| it.parse::<usize>().ok());
-        let value = match token {
-            "?" if !is_numbered => unnumbered.next(),
-            _ => number.and_then(|it| values.get(it.checked_sub(1)?)),
-        };
-        value.map_or(token, String::as_str)
-    };
-    // On one line, such a comment would seem to include what follows it.
-    let text: String = tokens(&sql).filter(|it| !it.starts_with("--")).map(fill).collect();
-    let words = Vec::from_iter(
-        tokens(&text).filter(|it| *it == ";" || it.starts_with(char::is_alphabetic)),
-    );
-    let intent = words.split(|word| *word == ";").map(intent).max().unwrap_or(Intent::Session);
+    let text = fill_parameters(&String::from_utf8_lossy(sql), values);
+
+    // Among several statements the strongest intent wins: `BEGIN; UPDATE …; COMMIT` is a write.
+    let words: Vec<_> = tokenize(&text)
+        .filter(|token| *token == ";" || token.starts_with(char::is_alphabetic))
+        .collect();
+    let intent = words.split(|word| *word == ";").map(classify).max().unwrap_or(Intent::Session);
+
     Exchange::new(Language::Sql, intent, bytes, text)
 }
 
-fn intent(words: &[&str]) -> Intent {
-    let has = |wanted| words.iter().any(|word| is_any(word, wanted));
-    match words.first().copied().unwrap_or("SET") {
-        verb if is_any(verb, "BEGIN START SAVEPOINT RELEASE") || has("ISOLATION") => Intent::Begin,
-        verb if is_any(verb, "SET SHOW USE RESET DISCARD DEALLOCATE UNLISTEN CLOSE") => {
-            Intent::Session
+/// Replaces PostgreSQL's `$1` or MySQL's `?` by values. A placeholder without a value stays.
+fn fill_parameters(sql: &str, values: &[String]) -> String {
+    // In a statement with numbered parameters, `?` is an operator on JSON.
+    let is_numbered = tokenize(sql).any(|token| token == "$1");
+    let mut positional = values.iter();
+
+    let mut filled = String::new();
+    for token in tokenize(sql) {
+        // On one line, such a comment would seem to include what follows it.
+        if token.starts_with("--") {
+            continue;
         }
-        verb if is_any(verb, "COMMIT ROLLBACK END ABORT") => Intent::End,
-        verb if !is_any(verb, "SELECT TABLE VALUES FETCH WITH") => Intent::Write,
-        verb if is_any(verb, "WITH") && has("INSERT UPDATE DELETE") => Intent::Write,
-        _ if words.len() == 1
-            || has("set_config pg_catalog pg_type information_schema pg_advisory_unlock_all") =>
-        {
-            Intent::Session
-        }
-        _ => Intent::Read,
+
+        let value = if token == "?" && !is_numbered {
+            positional.next()
+        } else {
+            parameter_index(token).and_then(|index| values.get(index))
+        };
+        filled.push_str(value.map_or(token, String::as_str));
+    }
+    filled
+}
+
+/// Returns 0 for `$1`, 1 for `$2`, and so on.
+fn parameter_index(token: &str) -> Option<usize> {
+    let number: usize = token.strip_prefix('$')?.parse().ok()?;
+    number.checked_sub(1)
+}
+
+/// Decides the intent of one statement from its keywords and unquoted names.
+fn classify(words: &[&str]) -> Intent {
+    let Some(verb) = words.first() else { return Intent::Session };
+    let has_any = |keywords: &[&str]| words.iter().any(|word| is_any(word, keywords));
+
+    // `SET TRANSACTION ISOLATION LEVEL …` matters to a race, unlike other uses of `SET`.
+    if is_any(verb, BEGIN_VERBS) || has_any(&["ISOLATION"]) {
+        return Intent::Begin;
+    }
+    if is_any(verb, SESSION_VERBS) {
+        return Intent::Session;
+    }
+    if is_any(verb, END_VERBS) {
+        return Intent::End;
+    }
+
+    // Anything but a query may change data, such as `CALL`. So does `WITH old AS (DELETE …) …`.
+    let has_nested_write = is_any(verb, &["WITH"]) && has_any(&["INSERT", "UPDATE", "DELETE"]);
+    if !is_any(verb, QUERY_VERBS) || has_nested_write {
+        return Intent::Write;
+    }
+
+    // A query without any name is a pool's ping, such as `SELECT 1`.
+    if words.len() == 1 || has_any(HOUSEKEEPING) {
+        return Intent::Session;
+    }
+
+    Intent::Read
+}
+
+/// Formats a result as its number of rows. A single row is shown with its values.
+pub(super) fn rows(count: usize, first_row: &[String]) -> String {
+    if count == 1 && !first_row.is_empty() {
+        format!("1 row: {}", first_row.join(", "))
+    } else {
+        plural(count, "row")
     }
 }
 
-/// Formats a result with this many rows, given the values of the first.
-pub(super) fn rows(count: usize, first: &[String]) -> String {
-    match (count, first) {
-        (1, [_, ..]) => format!("1 row: {}", first.join(", ")),
-        _ => plural(count, "row"),
-    }
+/// Returns the tokens without block comments, and without needless quotes around names.
+fn plain_tokens(text: &str) -> Vec<&str> {
+    tokenize(text).filter(|token| !token.starts_with("/*")).map(unquote).collect()
 }
 
-/// Returns the tokens without comments, and without the quotes of plain names.
-fn plain(text: &str) -> Vec<&str> {
-    let unquoted = |token| {
-        Some(str::trim_matches(token, ['"', '`']))
-            .filter(|it| tokens(it).count() == 1)
-            .unwrap_or(token)
-    };
-    tokens(text).filter(|token| !token.starts_with("/*")).map(unquoted).collect()
+/// Turns `"shop"` into `shop`, but leaves `"my shop"` as it is.
+fn unquote(token: &str) -> &str {
+    let name = token.trim_matches(['"', '`']);
+    if tokenize(name).count() == 1 { name } else { token }
 }
 
-/// Returns the first table that a statement names.
+/// Returns the first table that a statement names, with its schema, or else an empty string.
 pub(super) fn table(text: &str) -> String {
-    let name = plain(text).into_iter().skip_while(|it| !is_any(it, "FROM INTO UPDATE")).skip(2);
-    name.take_while(|token| !" (),;".contains(token)).collect()
+    let from_keyword = plain_tokens(text)
+        .into_iter()
+        .skip_while(|token| !is_any(token, &["FROM", "INTO", "UPDATE"]));
+
+    // The name follows the keyword and one space.
+    from_keyword.skip(2).take_while(|token| !" (),;".contains(token)).collect()
 }
 
-/// Returns how many tokens precede one of some words, or the end of the enclosing parentheses.
-fn extent(tokens: &[&str], ends: &str) -> usize {
-    let mut depth = 0;
-    let is_end = |token: &&str| {
-        depth += i32::from(*token == "(") - i32::from(*token == ")");
-        depth < 0 || depth == 0 && is_any(token, ends)
-    };
-    tokens.iter().position(is_end).unwrap_or(tokens.len())
-}
-
-/// Shortens a statement by its lists of columns. Its table, its condition and its values stay.
+/// Shortens a statement, but keeps what explains a bug: its table, its condition and its values.
+///
+/// A query of many columns `FROM "shop" WHERE "shop"."id" = 7` becomes
+/// `SELECT … FROM shop WHERE id = 7`.
 pub(super) fn shorten(text: &str) -> String {
-    let (own, mut tokens, all) = (table(text), Vec::new(), plain(text));
-    let (own, mut rest) = (Vec::from_iter(self::tokens(&own).chain(["."])), &all[..]);
+    let tokens = remove_qualifiers_and_casts(&plain_tokens(text), &table(text));
+    let short = elide_long_parts(&tokens);
+
+    // The condition has a width of its own, so that a long `SET` cannot push it off the line.
+    let condition_start = short.to_ascii_uppercase().find(" WHERE ").unwrap_or(short.len());
+    let (action, condition) = short.split_at(condition_start);
+    clip(action.trim(), MAX_REQUEST) + &clip(condition.trim_end(), MAX_REQUEST)
+}
+
+/// Turns `shop.id` into `id` if `table` is `shop`, and `'a'::text` into `'a'`.
+fn remove_qualifiers_and_casts<'a>(mut rest: &[&'a str], table: &str) -> Vec<&'a str> {
+    let qualifier: Vec<_> = tokenize(table).chain(["."]).collect();
+
+    let mut kept = Vec::new();
     while let [first, later @ ..] = rest {
-        rest = match rest {
-            _ if own.len() > 1 && rest.starts_with(&own) => &rest[own.len()..],
-            [":", ":", _, after_cast @ ..] => after_cast,
-            _ => {
-                tokens.push(*first);
-                later
-            }
-        };
-    }
-    let (mut short, mut rest, mut has_columns) = (String::new(), &tokens[..], false);
-    while let Some(&token) = rest.split_off_first() {
-        let clipped = clip(token, MAX_VALUE);
-        short +=
-            &if token.starts_with('\'') && clipped != token { clipped + "'" } else { token.into() };
-        let (len, gap) = match token {
-            "(" if has_columns => (extent(rest, ";"), "…"),
-            _ if is_any(token, "SELECT RETURNING") => (extent(rest, "FROM WHERE ;"), " … "),
-            _ => (0, ""),
-        };
-        has_columns = is_any(token, "INTO") || has_columns && !is_any(token, "( VALUES SELECT");
-        let is_call =
-            is_any(token, "SELECT") && !rest.get(len).is_some_and(|it| is_any(it, "FROM"));
-        if !is_call && rest[..len].iter().map(|it| it.len()).sum::<usize>() > MAX_VALUE {
-            (short, rest) = (short + gap, &rest[len..]);
+        if !table.is_empty() && rest.starts_with(&qualifier) {
+            rest = &rest[qualifier.len()..];
+        } else if let [":", ":", _type, after_cast @ ..] = rest {
+            rest = after_cast;
+        } else {
+            kept.push(*first);
+            rest = later;
         }
     }
-    let at = short.to_ascii_uppercase().find(" WHERE ").unwrap_or(short.len());
-    clip(short[..at].trim(), MAX_REQUEST) + &clip(short[at..].trim_end(), MAX_REQUEST)
+    kept
+}
+
+/// Joins tokens, with `…` in place of long lists of columns and the ends of long strings.
+fn elide_long_parts(mut rest: &[&str]) -> String {
+    let mut short = String::new();
+    // After `INTO shop`, a parenthesis opens a list of columns. After `VALUES`, it opens a row.
+    let mut expects_columns = false;
+    while let Some(&token) = rest.split_off_first() {
+        short.push_str(&clip_string(token));
+
+        let columns = columns_after(token, rest, expects_columns);
+        let width: usize = columns.iter().map(|token| token.len()).sum();
+        if width > MAX_VALUE {
+            short.push_str(if token == "(" { "…" } else { " … " });
+            rest = &rest[columns.len()..];
+        }
+
+        if is_any(token, &["INTO"]) {
+            expects_columns = true;
+        } else if is_any(token, &["(", "VALUES", "SELECT"]) {
+            expects_columns = false;
+        }
+    }
+    short
+}
+
+/// Cuts a long string literal, and closes its quote again. Other tokens stay whole.
+fn clip_string(token: &str) -> String {
+    let clipped = clip(token, MAX_VALUE);
+    if token.starts_with('\'') && clipped != token { clipped + "'" } else { token.to_owned() }
+}
+
+/// Returns the start of `rest` if `token` introduces a list of columns there, or else nothing.
+fn columns_after<'a>(token: &str, rest: &'a [&'a str], expects_columns: bool) -> &'a [&'a str] {
+    if token == "(" && expects_columns {
+        return &rest[..clause_len(rest, &[";"])];
+    }
+    if !is_any(token, &["SELECT", "RETURNING"]) {
+        return &[];
+    }
+
+    // Without `FROM`, the list is the point of the statement, as in `SELECT transfer(1, 2, 50)`.
+    let len = clause_len(rest, &["FROM", "WHERE", ";"]);
+    let has_from = rest.get(len).is_some_and(|next| is_any(next, &["FROM"]));
+    if is_any(token, &["SELECT"]) && !has_from {
+        return &[];
+    }
+
+    &rest[..len]
+}
+
+/// Counts the tokens before one of `ends`, or before the end of the enclosing parentheses. Nested
+/// parentheses are skipped, because a subquery has keywords of its own.
+fn clause_len(tokens: &[&str], ends: &[&str]) -> usize {
+    let mut depth = 0;
+    for (index, &token) in tokens.iter().enumerate() {
+        match token {
+            "(" => depth += 1,
+            ")" if depth == 0 => return index,
+            ")" => depth -= 1,
+            _ if depth == 0 && is_any(token, ends) => return index,
+            _ => {}
+        }
+    }
+    tokens.len()
 }

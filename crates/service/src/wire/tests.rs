@@ -3,8 +3,15 @@
 use super::*;
 use node::Rng;
 
-/// Returns the name and the two streams of each recording whose name has a prefix.
-fn recordings(prefix: &str) -> Vec<(String, [Vec<u8>; 2])> {
+/// The traffic of one real connection.
+struct Recording {
+    name: String,
+    requests: Vec<u8>,
+    replies: Vec<u8>,
+}
+
+/// Returns each recording whose name has a prefix.
+fn recordings(prefix: &str) -> Vec<Recording> {
     let entries = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../fuzz/corpus/wire"));
     let read = |entry: std::fs::DirEntry| {
         // The fuzzer names its own files by their hashes.
@@ -12,11 +19,11 @@ fn recordings(prefix: &str) -> Vec<(String, [Vec<u8>; 2])> {
             .file_name()
             .into_string()
             .ok()
-            .filter(|it| it.starts_with(prefix) && it.contains('-'))?;
+            .filter(|name| name.starts_with(prefix) && name.contains('-'))?;
         let bytes = std::fs::read(entry.path()).ok()?;
         let (len, rest) = bytes.split_first_chunk()?;
         let (requests, replies) = rest.split_at(u32::from_le_bytes(*len) as usize);
-        Some((name, [requests.to_vec(), replies.to_vec()]))
+        Some(Recording { name, requests: requests.to_vec(), replies: replies.to_vec() })
     };
     let all = Vec::from_iter(entries.expect("the corpus").flatten().filter_map(read));
     assert!(all.len() >= 2);
@@ -24,16 +31,20 @@ fn recordings(prefix: &str) -> Vec<(String, [Vec<u8>; 2])> {
 }
 
 fn assert_decodes(prefix: &str, expected: &[&str]) {
-    for (name, [requests, replies]) in recordings(prefix) {
+    for Recording { name, requests, replies } in recordings(prefix) {
         let all = Decoder::default().decode(&requests, &replies);
-        let line = |it: &Exchange| {
-            format!("{} → {}\n", it.shorten().0, it.shorten().1.unwrap_or_default())
+        let line = |exchange: &Exchange| {
+            let (request, reply) = exchange.shorten();
+            format!("{request} → {}\n", reply.unwrap_or_default())
         };
         let text: String = all.iter().map(line).collect();
         let plain = text.replace("'12.50'", "12.5").replace("12.50", "12.5").to_lowercase();
-        assert!(expected.iter().all(|it| plain.contains(&it.to_lowercase())), "{name}:\n{text}");
+        assert!(
+            expected.iter().all(|part| plain.contains(&part.to_lowercase())),
+            "{name}:\n{text}"
+        );
         assert!(!format!("{all:?}").contains("sesame"), "{name}");
-        assert_eq!(all.last().map(|it| it.request.bytes.end), Some(requests.len()), "{name}");
+        assert_eq!(all.last().map(|last| last.request.bytes.end), Some(requests.len()), "{name}");
     }
 }
 
@@ -62,7 +73,7 @@ fn commands_and_http_requests_have_their_replies() {
 
 #[test]
 fn a_reply_that_is_cut_off_is_never_taken_for_another() {
-    for (name, [requests, replies]) in recordings("") {
+    for Recording { name, requests, replies } in recordings("") {
         let whole = Decoder::default().decode(&requests, &replies);
         for end in (0..replies.len()).step_by(7) {
             for (cut, whole) in
@@ -77,9 +88,9 @@ fn a_reply_that_is_cut_off_is_never_taken_for_another() {
 
 #[test]
 fn damaged_traffic_stays_within_its_streams() {
-    for (_, streams) in recordings("") {
+    for Recording { requests, replies, .. } in recordings("") {
         for mut rng in (0..100).map(Rng::new) {
-            let mut streams = streams.clone();
+            let mut streams = [requests.clone(), replies.clone()];
             for stream in &mut streams {
                 let at = rng.below(stream.len() as u64) as usize;
                 stream[at] = rng.below(256) as u8;
@@ -87,7 +98,10 @@ fn damaged_traffic_stays_within_its_streams() {
             for mut exchange in Decoder::default().decode(&streams[0], &streams[1]) {
                 assert!(!exchange.shorten().0.contains(char::is_control));
                 assert!(
-                    exchange.messages().zip(&streams).all(|(it, all)| it.bytes.end <= all.len())
+                    exchange
+                        .messages()
+                        .zip(&streams)
+                        .all(|(message, stream)| message.bytes.end <= stream.len())
                 );
             }
         }
@@ -141,7 +155,7 @@ fn a_response_counts_only_when_it_is_complete() {
     let status = |method: &str, read: &str| {
         let all =
             http::responses(format!("{method} / HTTP/1.1\r\n\r\n").as_bytes(), read.as_bytes());
-        all[0].as_ref().map(|it| (it.status, it.is_unframed))
+        all[0].as_ref().map(|response| (response.status, response.is_unframed))
     };
     for (method, read) in [
         ("PUT", "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 201 OK\r\nContent-Length: 1\r\n\r\na"),
@@ -153,4 +167,29 @@ fn a_response_counts_only_when_it_is_complete() {
         assert!((0..read.len()).all(|end| status(method, &read[..end]).is_none()), "{read}");
     }
     assert!(http::responses(b"PING\r\n", b"+PONG\r\n").is_empty());
+}
+
+#[test]
+fn sloppy_requests_count_once_they_are_complete() {
+    let requests: [&[u8]; 6] = [
+        b"\r\nGET / HTTP/1.0\r\n\r\n",
+        b"GET /a b HTTP/1.1\r\n\r\n",
+        b"GET  /caf\xe9  HTTP/1.1\r\n\r\n",
+        b"GET /?a={\"b\":[1]}|<c> HTTP/1.1\r\n\r\n",
+        b"GET / HTTP/1.1\nHost: a\n\n",
+        b"GET / HTTP/1.1\r\nno colon\r\nA : b\r\nC: d\r\n folded\r\nContent-Length: 1\r\n\r\na",
+    ];
+    for request in requests {
+        let frame = http::Frame::request(request).expect("a request");
+        assert_eq!(frame.len, request.len());
+        assert!(frame.title().starts_with("GET "));
+        assert!((0..request.len()).all(|end| http::Frame::request(&request[..end]).is_none()));
+    }
+}
+
+#[test]
+fn a_request_may_have_any_number_of_headers() {
+    let request = format!("PUT / HTTP/1.1\r\n{}Content-Length: 1\r\n\r\na", "A: b\r\n".repeat(999));
+    let frame = http::Frame::request(request.as_bytes()).expect("a request");
+    assert_eq!(frame.len, request.len());
 }

@@ -1,18 +1,31 @@
-//! Turns the values in messages into text.
+//! Turns the values in messages into text that fits on one line of a report.
+//!
+//! Reports end up in CI logs, so this also hides values that look like passwords. A request may be
+//! a form, JSON or SQL, so they are recognized by the key before them, without parsing any format.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
 
 /// The widths of a request, a reply and one value in a story.
 pub(super) const MAX_REQUEST: usize = 200;
 pub(super) const MAX_REPLY: usize = 90;
 pub(super) const MAX_VALUE: usize = 48;
 
-/// What the keys of hidden values contain.
+/// A value is hidden if its key contains one of these. The `=` keeps `passenger` from matching.
 pub(super) const KEYS: [&str; 7] =
     ["password", "passwd", "passphrase", "pwd", "pass=", "secret", "identified by"];
 
 /// Returns bytes as text, or their length if they are binary.
 pub(super) fn of(bytes: &[u8]) -> String {
-    let text = str::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));
-    text.map_or_else(|| format!("<{} bytes>", bytes.len()), str::to_owned)
+    match str::from_utf8(bytes) {
+        Ok(text) if !text.contains('\0') => text.to_owned(),
+        _ => format!("<{} bytes>", bytes.len()),
+    }
+}
+
+/// Puts a text in single quotes, and doubles those within it, as SQL does.
+pub(super) fn quote(text: &str) -> String {
+    format!("'{}'", text.replace('\'', "''"))
 }
 
 /// Replaces each run of whitespace and control characters by one space.
@@ -21,53 +34,90 @@ pub(super) fn one_line(text: &str) -> String {
     Vec::from_iter(words.filter(|word| !word.is_empty())).join(" ")
 }
 
-/// Cuts a text to a width, visibly.
+/// Cuts a text after `width` characters, and marks the cut with `…`.
 pub(super) fn clip(text: &str, width: usize) -> String {
-    text.char_indices().nth(width).map_or(text.to_owned(), |(end, _)| format!("{}…", &text[..end]))
+    match text.char_indices().nth(width) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text.to_owned(),
+    }
 }
 
-/// Returns the length of the quoted text at the start of a text. With `has_escapes`, a backslash
-/// protects a quote.
+/// Returns the length of the quoted string at the start of `text`, including its quotes. A doubled
+/// quote does not end it. With `has_escapes`, neither does a quote after a backslash.
 pub(super) fn quoted_len(text: &str, has_escapes: bool) -> usize {
-    let (bytes, mut at) = (text.as_bytes(), 1);
+    let bytes = text.as_bytes();
+    let mut at = 1;
     while let Some(byte) = bytes.get(at) {
         let is_quote = *byte == bytes[0];
-        if has_escapes && *byte == b'\\' || is_quote && bytes.get(at + 1) == Some(byte) {
-            at += 1;
+        let is_doubled_quote = is_quote && bytes.get(at + 1) == Some(byte);
+        let is_escape = has_escapes && *byte == b'\\';
+        if is_escape || is_doubled_quote {
+            at += 2;
         } else if is_quote {
             return at + 1;
+        } else {
+            at += 1;
         }
-        at += 1;
     }
     text.len()
 }
 
 /// Hides the values of keys such as `password`, in forms, JSON and SQL.
 pub(super) fn without_passwords(text: &str) -> String {
-    let (lower, mut shown, mut copied) = (text.to_ascii_lowercase(), String::new(), 0);
-    let ends = |key: &'static str| {
-        lower.match_indices(key).map(|(at, key)| at + key.trim_end_matches('=').len())
-    };
-    for end in std::collections::BTreeSet::from_iter(KEYS.into_iter().flat_map(ends)) {
-        let rest =
-            text[end..].trim_start_matches(|c: char| c.is_alphanumeric() || "_%]\"`".contains(c));
-        let value = rest.trim_start_matches([' ', '=', ':']);
-        // A field of a multipart form follows its quoted name.
-        let is_field =
-            text[..text.len() - rest.len()].ends_with('"') && lower.contains("form-data;");
-        let has_sign = rest.trim_start().starts_with(['=', ':']) || rest.starts_with(" '");
-        let is_query = text[..end].rsplit(' ').next().is_some_and(|word| word.contains('?'));
-        let len = match value.chars().next() {
-            Some('"' | '\'') => Some(quoted_len(value, true)),
-            _ if is_field => value.find(" --"),
-            _ if rest.starts_with('=') => value.find(|c| c == '&' || c == ' ' && is_query),
-            _ => value.find([' ', ',', '}', ')']),
-        };
-        let len = len.unwrap_or(value.len());
-        if (has_sign || is_field) && end >= copied && len > 0 {
-            shown.extend([&text[copied..text.len() - value.len()], "***"]);
-            copied = text.len() - value.len() + len;
+    let lowercase = text.to_ascii_lowercase();
+    let is_multipart = lowercase.contains("form-data;");
+    let mut key_ends = BTreeSet::new();
+    for key in KEYS {
+        let len = key.trim_end_matches('=').len();
+        key_ends.extend(lowercase.match_indices(key).map(|(start, _)| start + len));
+    }
+
+    let mut shown = String::new();
+    let mut copied = 0;
+    for key_end in key_ends {
+        // This match lies within a value that is already hidden.
+        if key_end < copied {
+            continue;
+        }
+        if let Some(value) = value_after_key(text, key_end, is_multipart) {
+            shown.push_str(&text[copied..value.start]);
+            shown.push_str("***");
+            copied = value.end;
         }
     }
     shown + &text[copied..]
+}
+
+/// Locates the value for the match of [`KEYS`] that ends at `key_end`. Returns `None` if the key is
+/// only mentioned, as in `SELECT password FROM users`.
+fn value_after_key(text: &str, key_end: usize, is_multipart: bool) -> Option<Range<usize>> {
+    // The name may go on, as in `password_hash`, `"password"` or `user%5Bpassword%5D`.
+    let after_name =
+        text[key_end..].trim_start_matches(|c: char| c.is_alphanumeric() || "_%]\"`".contains(c));
+    let name_end = text.len() - after_name.len();
+
+    // A field of a multipart form follows its quoted name, and SQL has `PASSWORD 'a'`.
+    let is_field = is_multipart && text[..name_end].ends_with('"');
+    let is_assigned =
+        after_name.trim_start().starts_with(['=', ':']) || after_name.starts_with(" '");
+    if !is_field && !is_assigned {
+        return None;
+    }
+
+    let value = after_name.trim_start_matches([' ', '=', ':']);
+    let len = if value.starts_with(['"', '\'']) {
+        Some(quoted_len(value, true))
+    } else if is_field {
+        value.find(" --")
+    } else if after_name.starts_with('=') {
+        // A space ends a URL, but may be part of a value in a form's body.
+        let is_in_url = text[..key_end].rsplit(' ').next().is_some_and(|word| word.contains('?'));
+        value.find(|c| c == '&' || (c == ' ' && is_in_url))
+    } else {
+        value.find([' ', ',', '}', ')'])
+    };
+    let len = len.unwrap_or(value.len());
+
+    let start = text.len() - value.len();
+    (len > 0).then_some(start..start + len)
 }

@@ -1,4 +1,8 @@
-//! Splits the bytes of a connection into plain HTTP/1 requests.
+//! Splits the bytes of a connection into plain HTTP/1 requests, so that they can be repeated.
+//!
+//! Bytes arrive in arbitrary pieces, and are buffered until a request is complete. TLS and HTTP/2
+//! are errors, because they carry requests that would silently go unrepeated. A connection with any
+//! other protocol, such as a database's, is ignored.
 
 use service::wire::http::{Frame, find};
 
@@ -13,6 +17,7 @@ pub(super) struct Connection {
     is_foreign: bool,
 }
 
+/// A complete request, both as it was sent and parsed.
 pub(super) struct Request {
     pub(super) bytes: Vec<u8>,
     pub(super) frame: Frame,
@@ -28,8 +33,10 @@ impl Connection {
         if !self.is_foreign {
             self.bytes.extend(bytes);
         }
+
         loop {
             match &self.bytes[..] {
+                // The header of a handshake record.
                 [0x16, 3, ..] => return Err("TLS"),
                 start if start.starts_with(b"PRI * HTTP/2") => return Err("HTTP/2"),
                 [] => return Ok(requests),
@@ -40,15 +47,23 @@ impl Connection {
                 }
                 _ => {}
             }
+
             let Some(frame) = Frame::request(&self.bytes) else {
-                let head = find(&self.bytes, b"\r\n\r\n").map(|end| &self.bytes[..end]);
-                if head.map_or(self.bytes.len() > MAX_HEAD, |it| find(it, b" HTTP/1.").is_none()) {
+                if !may_be_http(&self.bytes) {
                     *self = Self { bytes: Vec::new(), is_foreign: true };
                 }
                 return Ok(requests);
             };
             requests.push(Request { bytes: self.bytes.drain(..frame.len).collect(), frame });
         }
+    }
+}
+
+/// Returns whether bytes that are no complete request may still become one.
+fn may_be_http(bytes: &[u8]) -> bool {
+    match find(bytes, b"\r\n\r\n") {
+        Some(head_end) => find(&bytes[..head_end], b" HTTP/1.").is_some(),
+        None => bytes.len() <= MAX_HEAD,
     }
 }
 
@@ -63,8 +78,12 @@ fn requests_are_found_however_the_bytes_are_split() {
     let all = requests.concat();
     for size in 1..all.len() {
         let mut connection = Connection::default();
-        let found = all.as_bytes().chunks(size).flat_map(|it| connection.add(it).expect("HTTP"));
-        assert_eq!(found.map(|it| it.bytes).collect::<Vec<_>>(), requests.map(str::as_bytes));
+        let found =
+            all.as_bytes().chunks(size).flat_map(|piece| connection.add(piece).expect("HTTP"));
+        assert_eq!(
+            found.map(|request| request.bytes).collect::<Vec<_>>(),
+            requests.map(str::as_bytes)
+        );
     }
     assert_eq!(Connection::default().add(&[0x16, 3, 1]).err(), Some("TLS"));
     assert!(Connection::default().add(b"SET a b\r\n\r\n").expect("no error").is_empty());
