@@ -1,6 +1,10 @@
 //! The life cycle of a Compose service's container, as Docker runs it. `tests/like-docker` compares
 //! the two.
 //!
+//! This decides when a container is healthy, and whether and when it restarts after an exit. The
+//! rules are Docker's, so that a system gets the same help to recover as when it is deployed. A
+//! *probe* is one run of the container's health check.
+//!
 //! ```text
 //! Created ─▶ Starting ─▶ Healthy or Unhealthy ─▶ Finished or Failed
 //!               ▲─────────── Restarting ◀──┘
@@ -53,6 +57,7 @@ impl HealthTimes {
         retries: 3,
     };
 
+    /// Fills in each value that is zero from `other`.
     pub(crate) fn or(self, other: Self) -> Self {
         let or = |own: Duration, other| if own.is_zero() { other } else { own };
         Self {
@@ -111,7 +116,9 @@ pub enum Status {
 pub(crate) struct Lifecycle {
     pub(crate) rules: Rules,
     pub(crate) status: Status,
+    /// The number of restarts since an operator last started it.
     restarts: u32,
+    /// The delay before the latest restart.
     delay: Duration,
 }
 
@@ -123,11 +130,13 @@ impl Lifecycle {
     /// Handles a start. One after a fault is an operator's, which resets the policy's counts.
     pub(crate) fn start(&mut self) {
         if !matches!(self.status, Status::Restarting(_)) {
-            (self.restarts, self.delay) = Default::default();
+            self.restarts = 0;
+            self.delay = Duration::ZERO;
         }
         self.status = Status::Starting(0);
     }
 
+    /// Returns the time until the next probe.
     pub(crate) fn next_probe(&self, uptime: Duration) -> Duration {
         let HealthTimes { interval, start_period, start_interval, .. } = self.rules.health;
         if uptime < start_period { start_interval } else { interval }
@@ -148,14 +157,17 @@ impl Lifecycle {
 
     /// Handles an exit that nobody has asked for, unless the machine has a `restart` of its own.
     pub(crate) fn exit(&mut self, uptime: Duration, is_success: bool) -> Option<Status> {
-        let restarts = match self.rules.restart? {
+        let should_restart = match self.rules.restart? {
             Policy::Never => false,
             Policy::OnFailure(limit) => !is_success && (limit == 0 || self.restarts < limit),
             Policy::Always => true,
         };
+
+        // A crash loop backs off: 100 ms, 200 ms, 400 ms and so on. A stable run resets that.
         let doubled = if uptime < STABLE_TIME { 2 * self.delay } else { Duration::ZERO };
         self.delay = doubled.clamp(FIRST_DELAY, MAX_DELAY);
-        self.status = match (restarts, is_success) {
+
+        self.status = match (should_restart, is_success) {
             (true, _) => Status::Restarting(self.delay),
             (false, true) => Status::Finished,
             (false, false) => Status::Failed(self.restarts),

@@ -1,5 +1,8 @@
-//! Prepares a test's disks in a process of its own. The runs that follow are then the same whether
-//! the disks are new or come from a cache.
+//! Prepares a test's disks: runs the setup steps whose files every case starts from.
+//!
+//! The steps run in a helper process, a new instance of the test's own program, and only their
+//! results and the disks come back. They leave no other state behind, so the runs that follow are
+//! the same whether the disks are new or come from a cache.
 
 use super::Limits;
 use crate::execution;
@@ -8,24 +11,31 @@ use std::process::Stdio;
 use std::time::Duration;
 use worker::test_program::{Role, TestProgram};
 
-/// The longest wait for that process, which has a deadline of its own.
+/// The longest wait for the helper, which has a deadline of its own.
 const SETUP_TIME: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// Runs the steps that prepare a test's disks, and returns their results and the encoded disks.
 ///
 /// # Errors
-/// If a step fails.
+/// If a step fails, or the helper ends without a reply.
 pub fn prepare(name: &str, limits: Option<&Limits>) -> Result<(Prepared, Vec<u8>), String> {
     let test = TestProgram::own(name);
-    let ask = || {
-        let mut helper = test
-            .start(Role::ForkServer, |it| execution::disable_aslr(it.stderr(Stdio::inherit())))?;
-        let (deadline, strace) =
-            (limits.map(|it| it.deadline), limits.and_then(|it| it.strace.clone()));
-        let (name, images) = (name.to_owned(), execution::export_images());
-        helper.send(&Opening::Prepare { name, images, deadline, strace }, &[])?;
+    let run_helper = || {
+        let mut helper = test.start(Role::ForkServer, |command| {
+            execution::disable_aslr(command.stderr(Stdio::inherit()))
+        })?;
+
+        let opening = Opening::Prepare {
+            name: name.to_owned(),
+            images: execution::export_images(),
+            deadline: limits.map(|limits| limits.deadline),
+            strace: limits.and_then(|limits| limits.strace.clone()),
+        };
+        helper.send(&opening, &[])?;
         helper.receive::<Result<_, String>>(SETUP_TIME)
     };
-    let (prepared, disks) = ask().map_err(|exit| format!("the setup's process {exit}"))?;
+
+    // The outer error is a failure of the helper, and the inner one a failure of a step.
+    let (prepared, disks) = run_helper().map_err(|exit| format!("the setup's process {exit}"))?;
     Ok((prepared?, disks))
 }

@@ -1,7 +1,13 @@
-//! The settings of a whole case. The exhaustive [`world::Case`] has no field for them, so a file
-//! stores them in its first machine. No other module knows that.
+//! Reads and writes the settings that apply to a whole case, and not to one of its machines.
+//!
+//! A saved case must replay under the rules with which it was found. So newer behaviour is a
+//! setting that new cases turn on, and a file that omits it gets the old behaviour.
+//!
+//! [`world::Case`] is released and exhaustive, and cannot gain a field. A file therefore stores the
+//! settings in its first machine's [`Config`], some in `choices` and the rest in `case`. The case's
+//! *anchors*, which tie faults and calls to events, are there too. No other module knows that.
 
-use super::{Anchor, Choices, Config, Start, is_default};
+use super::{Anchor, Config, Start, is_default};
 use serde::{Deserialize, Serialize};
 
 /// The settings of a case. The default is that of the oldest cases.
@@ -14,6 +20,7 @@ pub(crate) struct Settings {
     pub(crate) exact_calls: bool,
     /// Whether client programs go at their own pace after their first call.
     pub(crate) unpaced: bool,
+    /// The startup that the case shares with others.
     /// Without this, the case's seed and faults apply from the first moment.
     pub(crate) start: Option<Start>,
     /// How long a system gets to answer again after the heal. Without this, it need not.
@@ -56,50 +63,42 @@ impl Settings {
     /// value from `.env`, and Compose services had no life cycle.
     pub(crate) const REVISION: u32 = 1;
 
+    /// Returns the settings of the case with these machines.
     pub(crate) fn of(nodes: &[Config]) -> Self {
-        let Some(first) = nodes.first() else { return Self::default() };
-        let Choices { exact_calls, unpaced, start, .. } = first.choices;
-        let SavedSettings {
-            revision,
-            extra_wait_s,
-            watch_s,
-            name_server,
-            pins_versions,
-            eager,
-            date,
-        } = first.case;
+        let Some(Config { choices, case, .. }) = nodes.first() else { return Self::default() };
+
         Self {
-            revision,
-            exact_calls,
-            unpaced,
-            start,
-            extra_wait_s,
-            watch_s,
-            name_server,
-            pins_versions,
-            eager,
-            date,
+            exact_calls: choices.exact_calls,
+            unpaced: choices.unpaced,
+            start: choices.start,
+            revision: case.revision,
+            extra_wait_s: case.extra_wait_s,
+            watch_s: case.watch_s,
+            name_server: case.name_server,
+            pins_versions: case.pins_versions,
+            eager: case.eager,
+            date: case.date,
         }
     }
 
+    /// Changes the settings of the case with these machines. Without a machine, nothing is stored.
     pub(crate) fn update(nodes: &mut [Config], change: impl FnOnce(&mut Self)) {
-        let mut new = Self::of(nodes);
-        change(&mut new);
+        let mut settings = Self::of(nodes);
+        change(&mut settings);
+
         let Some(Config { choices, case, .. }) = nodes.first_mut() else { return };
-        let Self {
-            revision, extra_wait_s, watch_s, name_server, pins_versions, eager, date, ..
-        } = new;
+        choices.exact_calls = settings.exact_calls;
+        choices.unpaced = settings.unpaced;
+        choices.start = settings.start;
         *case = SavedSettings {
-            revision,
-            extra_wait_s,
-            watch_s,
-            name_server,
-            pins_versions,
-            eager,
-            date,
+            revision: settings.revision,
+            extra_wait_s: settings.extra_wait_s,
+            watch_s: settings.watch_s,
+            name_server: settings.name_server,
+            pins_versions: settings.pins_versions,
+            eager: settings.eager,
+            date: settings.date,
         };
-        (choices.exact_calls, choices.unpaced, choices.start) =
-            (new.exact_calls, new.unpaced, new.start);
     }
 }
 
@@ -108,6 +107,7 @@ pub(crate) fn anchors(nodes: &[Config]) -> &[Anchor] {
     nodes.first().map_or(&[], |first| &first.anchors)
 }
 
+/// Replaces the anchors of a case.
 pub(crate) fn set_anchors(nodes: &mut [Config], anchors: Vec<Anchor>) {
     if let Some(first) = nodes.first_mut() {
         first.anchors = anchors;
