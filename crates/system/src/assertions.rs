@@ -69,7 +69,7 @@ impl Assertions {
     /// Handles all records as they come.
     pub(crate) async fn watch(&self, driver: &Driver) -> ! {
         loop {
-            let written = driver.read(FILE).await;
+            let written = driver.reports().read(FILE).await;
             // Threads that write a record and its newline separately can share a line.
             let mut records = serde_json::Deserializer::from_str(&written.text).into_iter();
             let handled = records.try_for_each(|record: serde_json::Result<Record>| {
@@ -94,10 +94,10 @@ impl Assertions {
                 "an SDK on {} could not serialize an assertion's details",
                 driver.name(node)
             );
-            driver.add_fact(Fact::Warning(why));
+            driver.evidence().add_fact(Fact::Warning(why));
         }
         if record.antithesis_setup.is_some_and(|setup| setup["status"] == "complete") {
-            self.complete.borrow_mut().insert((node, driver.incarnation(node)));
+            self.complete.borrow_mut().insert((node, driver.machines().incarnation(node)));
         }
         record.antithesis_assert.into_iter().for_each(|it| self.judge(driver, node, it));
         Ok(())
@@ -107,21 +107,22 @@ impl Assertions {
         let Assertion { id, assert_type, must_hit, hit, condition, location, details } = assertion;
         let (id, condition) = (one_line(&id), is_true(&condition));
         if must_hit {
-            driver.add_fact(Fact::Required(id.clone()));
+            driver.evidence().add_fact(Fact::Required(id.clone()));
         }
         if hit && assert_type == Type::Always {
-            let (by, incarnation) = (driver.actor(node), driver.incarnation(node));
-            driver.report(Event::Assertion { by, id: id.clone(), incarnation });
+            let (by, incarnation) =
+                (driver.evidence().actor(node), driver.machines().incarnation(node));
+            driver.evidence().report(Event::Assertion { by, id: id.clone(), incarnation });
         }
         let failure = match assert_type {
             _ if !hit => return,
             Type::Always if !condition => "is false",
             Type::Reachability if !must_hit => "was reached",
             Type::Sometimes if !condition => return,
-            _ => return driver.mark(id),
+            _ => return driver.story().mark(id),
         };
-        driver.note(node, &format!("ASSERTION {id:?} {failure}"));
-        let mut message = match driver.actor(node) {
+        driver.story().note(node, &format!("ASSERTION {id:?} {failure}"));
+        let mut message = match driver.evidence().actor(node) {
             Actor::Machine(_) => format!("this assertion {failure} on {}", driver.name(node)),
             Actor::Command(command) => format!("this assertion {failure} in {}", name_of(command)),
         };
@@ -134,7 +135,7 @@ impl Assertions {
             let more = if details.chars().count() > 1000 { "…" } else { "" };
             message += &format!(", with {details:.1000}{more}");
         }
-        driver.violate(Verdict::violated("assertion", id, message));
+        driver.evidence().violate(Verdict::violated("assertion", id, message));
     }
 }
 

@@ -1,5 +1,11 @@
 //! Runs a command on a machine in the middle of a saved case, as `tribunal exec` does.
+//!
+//! The case is replayed up to the chosen moment, or to its end. The command then runs inside the
+//! simulation, with the machine's environment and the user's standard streams. As with `docker
+//! exec`, its exit status becomes ours, so that scripts can use it. If it cannot run, one of the
+//! exit codes below says why.
 
+use crate::assertions::Assertions;
 use crate::file::{File, Group};
 use crate::{containers, machines, prepared, shell, test};
 use explorer::Verdict;
@@ -13,93 +19,158 @@ use std::sync::OnceLock;
 use std::time::Duration;
 use worker::test_program::Exec;
 
-/// Returns the command's exit status, or else a documented exit code with its message.
-pub(crate) fn run(name: &str, file: &File, exec: &Exec) -> Result<i32, (i32, String)> {
-    let (group, number) = find(file, &exec.machine).map_err(|why| (64, why))?;
-    containers::load(file).map_err(|why| (65, why))?;
-    let deadline = Duration::from_secs(file.deadline_s.map_or(60, |it| it.get().into()));
+/// The exit code if the case does not run.
+const CANNOT_RUN: i32 = 2;
+/// The exit code for a machine or a moment that the case does not have.
+const BAD_USAGE: i32 = 64;
+/// The exit code if the file, the case or an image cannot be loaded.
+pub(crate) const BAD_INPUT: i32 = 65;
+/// The exit code if the command cannot start, as in a shell.
+const NOT_FOUND: i32 = 127;
+/// A command that a signal has killed exits with this plus the signal, as in a shell.
+const SIGNAL_BASE: i32 = 128;
+
+/// The time limit for preparing the disks, unless the file sets `deadline_s`.
+const DEFAULT_DEADLINE_S: u64 = 60;
+
+/// The reason why a command has not run, with its documented exit code.
+pub(crate) struct Error {
+    pub(crate) code: i32,
+    pub(crate) why: String,
+}
+
+/// Replays the case, runs the command, and returns its exit status.
+pub(crate) fn run(name: &str, file: &File, exec: &Exec) -> Result<i32, Error> {
+    let place = find(file, &exec.machine).map_err(|why| Error { code: BAD_USAGE, why })?;
+    containers::load(file).map_err(|why| Error { code: BAD_INPUT, why })?;
+
+    let seconds = file.deadline_s.map_or(DEFAULT_DEADLINE_S, |seconds| seconds.get().into());
+    let deadline = Duration::from_secs(seconds);
     let limits = Limits { deadline, loud: false, strace: None, unlisted_faults: None };
-    let prepared = prepared::obtain(name, file, &limits).map_err(|why| (2, why))?;
-    let words = match &exec.command[..] {
-        [] if io::stdin().is_terminal() => &["sh", "-i", "+m"].map(String::from)[..],
-        [] => &["sh".to_owned()],
-        words => words,
-    };
-    let (result, target) = (&OnceLock::new(), Target { file, group, number, exec, words });
+    let prepared =
+        prepared::obtain(name, file, &limits).map_err(|why| Error { code: CANNOT_RUN, why })?;
+
+    // A test's body can return only a verdict, so the command's result leaves it through a cell.
+    let result = &OnceLock::new();
+    let words = &command_words(exec);
+    let target = Target { file, place, exec, words };
     let body = async |trial| {
         _ = result.set(target.inspect(trial).await);
         Verdict::Holds
     };
-    let verdict = service::inspect(name, &|trial| Box::pin(body(trial)), &exec.case, prepared);
-    match (verdict.map_err(|why| (65, why))?, result.get()) {
-        (_, Some(Err(error))) if error.kind() == ErrorKind::NotFound => {
-            Err((127, error.to_string()))
-        }
-        (_, Some(Err(error))) if error.kind() == ErrorKind::InvalidInput => {
-            Err((64, error.to_string()))
-        }
-        (Verdict::Unknown(why), _) => Err((2, why)),
-        (_, Some(Ok(status))) => Ok(status.code().unwrap_or(128 + status.signal().unwrap_or(0))),
-        (verdict, _) => Err((2, format!("the case does not run: {verdict}"))),
+    let verdict = service::inspect(name, &|trial| Box::pin(body(trial)), &exec.case, prepared)
+        .map_err(|why| Error { code: BAD_INPUT, why })?;
+
+    exit_code(verdict, result.get())
+}
+
+/// Returns the user's command, or else a shell. On a terminal that is interactive, without job
+/// control.
+fn command_words(exec: &Exec) -> Vec<String> {
+    match &exec.command[..] {
+        [] if io::stdin().is_terminal() => ["sh", "-i", "+m"].map(String::from).into(),
+        [] => vec!["sh".to_owned()],
+        words => words.to_vec(),
     }
 }
 
-/// Returns a machine's group, and its position there.
-fn find<'a>(file: &'a File, machine: &str) -> Result<(&'a Group, u16), String> {
+/// Combines the run's verdict with the command's result, if the run has got that far.
+///
+/// A violation is no error here, because it is usually the reason for inspecting the case. An
+/// unknown verdict is one, even if the command has ended: the run itself cannot be trusted.
+fn exit_code(verdict: Verdict, result: Option<&io::Result<ExitStatus>>) -> Result<i32, Error> {
+    match (verdict, result) {
+        (_, Some(Err(error))) if error.kind() == ErrorKind::NotFound => {
+            Err(Error { code: NOT_FOUND, why: error.to_string() })
+        }
+        (_, Some(Err(error))) if error.kind() == ErrorKind::InvalidInput => {
+            Err(Error { code: BAD_USAGE, why: error.to_string() })
+        }
+        (Verdict::Unknown(why), _) => Err(Error { code: CANNOT_RUN, why }),
+        (_, Some(Ok(status))) => {
+            Ok(status.code().unwrap_or(SIGNAL_BASE + status.signal().unwrap_or(0)))
+        }
+        (verdict, _) => {
+            Err(Error { code: CANNOT_RUN, why: format!("the case does not run: {verdict}") })
+        }
+    }
+}
+
+/// A machine's place in the `tribunal.toml`.
+#[derive(Clone, Copy)]
+struct Place<'a> {
+    group: &'a Group,
+    /// The position in the group, from 1.
+    number: u16,
+}
+
+/// Finds a machine by its name: `db` if it is alone in its group, or else such as `db-2`.
+fn find<'a>(file: &'a File, machine: &str) -> Result<Place<'a>, String> {
     let mut names = Vec::new();
     for (table, group) in &file.machines {
         for number in 1..=group.count() {
             let host = group.host(table.get_ref());
-            names.push(if group.count() == 1 {
-                host.to_owned()
-            } else {
-                format!("{host}-{number}")
-            });
-            if names.last().is_some_and(|name| name == machine) {
-                return Ok((group, number));
+            let name =
+                if group.count() == 1 { host.to_owned() } else { format!("{host}-{number}") };
+            if name == machine {
+                return Ok(Place { group, number });
             }
+            names.push(name);
         }
     }
-    Err(match names.is_empty() {
-        true => "`exec` is not available for Maelstrom's nodes".to_owned(),
-        false => format!("there is no machine {machine:?}: expected one of {}", names.join(", ")),
-    })
+
+    if names.is_empty() {
+        return Err("`exec` is not available for Maelstrom's nodes".to_owned());
+    }
+    Err(format!("there is no machine {machine:?}: expected one of {}", names.join(", ")))
 }
 
+/// The command, with its machine and its moment.
 #[derive(Clone, Copy)]
 struct Target<'a> {
     file: &'a File,
-    group: &'a Group,
-    number: u16,
+    place: Place<'a>,
     exec: &'a Exec,
     words: &'a [String],
 }
 
 impl Target<'_> {
+    /// Plays the test until the moment has come, and then runs the command.
     async fn inspect(self, trial: Trial) -> io::Result<ExitStatus> {
-        let Self { file, group, number, exec: Exec { machine, at, .. }, words } = self;
-        let (driver, assertions) = (&Driver::new(&trial, &test::REPORT_FILES), &Default::default());
-        driver.plan_inspection(*at);
+        let driver = &Driver::new(&trial, &test::REPORT_FILES);
+        let assertions = &Assertions::default();
+        driver.inspection().plan(self.exec.at);
+
         // Dropping the workload would kill its commands, and so end their transactions.
-        let mut workload = pin!(test::play(file, &trial, driver, assertions));
+        let mut workload = pin!(test::play(self.file, &trial, driver, assertions));
         tokio::select! {
             biased;
-            () = driver.inspection() => {}
+            () = driver.inspection().due() => {}
             _ = &mut workload => {}
         }
-        let missing = || {
-            io::Error::new(ErrorKind::InvalidInput, format!("the case has no machine {machine}"))
+
+        let command = self.command(driver);
+        let Some(node) = driver.machines().find(&self.exec.machine) else {
+            let why = format!("the case has no machine {}", self.exec.machine);
+            return Err(io::Error::new(ErrorKind::InvalidInput, why));
         };
+
+        // A server that reports an assertion blocks until the report has been read.
+        tokio::select! {
+            biased;
+            status = driver.inspection().run(node, &command) => status,
+            never = assertions.watch(driver) => never,
+        }
+    }
+
+    /// Builds the command, with the environment of the machine's own program.
+    fn command(self, driver: &Driver) -> Command {
+        let Self { file, place: Place { group, number }, exec, words } = self;
         let mut command = match group.container {
             Some(_) => machines::with_variables(file, group, driver, Command::new(&words[0])),
             None => shell::program(file, &group.env, words[0].as_ref()),
         };
-        command.args(&words[1..]).env("PS1", format!("{machine}$ "));
-        let command = machines::identify(command, machine, number);
-        tokio::select! {
-            biased;
-            status = driver.inspect(driver.find(machine).ok_or_else(missing)?, &command) => status,
-            never = assertions.watch(driver) => never,
-        }
+        command.args(&words[1..]).env("PS1", format!("{}$ ", exec.machine));
+        machines::identify(command, &exec.machine, number)
     }
 }

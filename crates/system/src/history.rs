@@ -52,21 +52,25 @@ impl History {
                 if let Some(Entry { fields, at, .. }) = rest.next() {
                     let end = rest.find(|it| it.fields["process"] == fields["process"]);
                     let [start, end] = [*at, end.map_or(*at, |it| it.at)].map(nanos);
-                    driver.report(Event::Judged { start, end });
+                    driver.evidence().report(Event::Judged { start, end });
                 }
             }
-            Err(why) => driver.report(Event::Unchecked(one_line(&why))),
+            Err(why) => driver.evidence().report(Event::Unchecked(one_line(&why))),
         }
         for (line, Entry { fields, at, by, .. }) in (1..).zip(&self.entries) {
             let (used, by) = (operations.get(&line), *by);
             if fields["type"] == "invoke" {
-                driver.report_at(*at, Event::Attempt { by, kind: used.map(|it| it.kind.clone()) });
+                driver
+                    .evidence()
+                    .report_at(*at, Event::Attempt { by, kind: used.map(|it| it.kind.clone()) });
             } else if let Some(used) = used.filter(|it| it.is_success) {
-                driver.report_at(*at, Event::Success { by, kind: used.kind.clone() });
+                driver.evidence().report_at(*at, Event::Success { by, kind: used.kind.clone() });
             }
         }
-        unjudged.into_iter().for_each(|f| driver.add_fact(Fact::Unjudged(f)));
-        assumptions.iter().for_each(|what| driver.add_fact(Fact::Assumed(one_line(what))));
+        unjudged.into_iter().for_each(|f| driver.evidence().add_fact(Fact::Unjudged(f)));
+        assumptions
+            .iter()
+            .for_each(|what| driver.evidence().add_fact(Fact::Assumed(one_line(what))));
         verdict
     }
 
@@ -82,7 +86,7 @@ impl History {
     pub(crate) fn text(&self, driver: &Driver) -> String {
         let line = |Entry { fields, client, .. }: &Entry| {
             let mut fields = fields.clone();
-            fields["label"] = driver.client_name(*client).into();
+            fields["label"] = driver.clients().name(*client).into();
             json::text(&fields) + "\n"
         };
         self.entries.iter().map(line).collect()
@@ -92,7 +96,7 @@ impl History {
     pub(crate) fn attach(&self, driver: &Driver, check: Option<&Check>) -> String {
         let text = self.text(driver);
         if !text.is_empty() {
-            driver.keep_history(check.map_or("", |check| &check.flags), &text);
+            driver.story().keep_history(check.map_or("", |check| &check.flags), &text);
         }
         text
     }
@@ -107,7 +111,7 @@ impl History {
                 }
                 let cited =
                     judgement.cited.iter().filter_map(|it| self.entries.get(it.wrapping_sub(1)));
-                cited.for_each(|entry| driver.cite(entry.call));
+                cited.for_each(|entry| driver.story().cite(entry.call));
                 return judgement;
             }
             Err(misread) => misread,

@@ -84,7 +84,7 @@ impl<'a> Machines<'a> {
                 if group.count.is_some() && count == 1 {
                     aliases.insert(0, format!("{group_name}-1"));
                 }
-                let is_managed = group.is_service && driver.follows_docker();
+                let is_managed = group.is_service && driver.services().follows_docker();
                 if is_managed {
                     aliases.extend(group.managed.names[usize::from(number - 1)].iter().cloned());
                 }
@@ -96,7 +96,7 @@ impl<'a> Machines<'a> {
                 }
                 group.container.iter().for_each(|container| machine.use_container(container));
                 if is_managed {
-                    driver.manage(id, group.managed.rules.clone());
+                    driver.services().manage(id, group.managed.rules.clone());
                 }
                 members.push(Member {
                     started: Cell::default(),
@@ -121,7 +121,7 @@ impl<'a> Machines<'a> {
         }
         let all = Self { file, driver, assertions, members };
         if all.is_prepared() {
-            driver.restore_system().await;
+            driver.preparation().restore_system().await;
         }
         // No machine runs yet, because cases would lack whatever a setup did to it.
         let mut unprepared: Vec<_> = all.members.iter().filter(|_| !all.is_prepared()).collect();
@@ -130,8 +130,8 @@ impl<'a> Machines<'a> {
         {
             all.prepare(unprepared.remove(next)).await;
         }
-        if driver.only_prepares() && !file.prepare {
-            driver.end_preparation().await
+        if driver.preparation().only_prepares() && !file.prepare {
+            driver.preparation().end().await
         }
         assertions.forget_setups();
         join_all(all.members.iter().map(async |member| {
@@ -145,27 +145,32 @@ impl<'a> Machines<'a> {
 
     /// Returns whether the run continues a system that has been started and set up before.
     pub(crate) fn is_prepared(&self) -> bool {
-        self.file.prepare && !self.driver.only_prepares()
+        self.file.prepare && !self.driver.preparation().only_prepares()
     }
 
     /// Stops each machine before those that it needs, and ends the preparation of the whole system.
     pub(crate) async fn keep<T>(&self) -> T {
         let mut order: Vec<_> = self.members.iter().collect();
         order.sort_by_key(|member| std::cmp::Reverse(member.started.get()));
-        self.driver.keep_system(&Vec::from_iter(order.iter().map(|member| member.id))).await;
-        self.driver.end_preparation().await
+        self.driver
+            .preparation()
+            .keep_system(&Vec::from_iter(order.iter().map(|member| member.id)))
+            .await;
+        self.driver.preparation().end().await
     }
 
     /// Syncs the containers' disks. Entrypoints rely on the writeback that follows within seconds.
     pub(crate) fn flush(&self) {
         let containers = self.members.iter().filter(|member| member.group.container.is_some());
-        containers.for_each(|member| self.driver.flush(member.id));
+        containers.for_each(|member| self.driver.machines().flush(member.id));
     }
 
     /// Waits until all are ready again. With `must_stay`, also until none fails at each start.
     pub(crate) async fn recover(&self, must_stay: bool) {
         let is_judged = |it: &&Member<'_>| {
-            must_stay || !self.driver.has_recovery_phase() || !self.driver.keeps_exiting(it.id)
+            must_stay
+                || !self.driver.recovery().is_enabled()
+                || !self.driver.machines().keeps_exiting(it.id)
         };
         join_all(self.members.iter().filter(is_judged).map(|member| self.await_ready(member)))
             .await;
@@ -186,7 +191,7 @@ impl<'a> Machines<'a> {
     async fn main_command(&self, member: &Member<'_>) -> Command {
         match &member.group.run {
             Some(script) => self.command(member, script.get_ref()),
-            None => self.contained(member, self.driver.entrypoint(member.id).await),
+            None => self.contained(member, self.driver.commands().entrypoint(member.id).await),
         }
     }
 
@@ -205,11 +210,14 @@ impl<'a> Machines<'a> {
             let ready = async {
                 // An entrypoint's temporary server may pass `ready`, but accepts no connections.
                 if member.group.ready.is_some() {
-                    self.driver.await_listener(member.id).await;
+                    self.driver.readiness().await_listener(member.id).await;
                 }
                 self.probe(member, true).await;
             };
-            self.driver.prepare(member.id, &self.main_command(member).await, ready).await;
+            self.driver
+                .preparation()
+                .prepare(member.id, &self.main_command(member).await, ready)
+                .await;
         }
     }
 
@@ -223,10 +231,11 @@ impl<'a> Machines<'a> {
         }
         match &group.restart {
             None | Some(Restart::Any(false)) => {}
-            Some(Restart::Any(true)) => self.driver.supervise(member.id, None),
-            Some(Restart::OnFailure) => self.driver.supervise_failures(member.id),
+            Some(Restart::Any(true)) => self.driver.machines().supervise(member.id, None),
+            Some(Restart::OnFailure) => self.driver.machines().supervise_failures(member.id),
             Some(Restart::Statuses(all)) => {
                 self.driver
+                    .machines()
                     .supervise(member.id, Some(all.iter().copied().map(i32::from).collect()));
             }
         }
@@ -239,13 +248,13 @@ impl<'a> Machines<'a> {
             None => machine.run(old),
         }
         self.await_first_start(member).await;
-        member.startup.set(self.driver.uptime(member.id));
+        member.startup.set(self.driver.machines().uptime(member.id));
     }
 
     /// Tells each rolling upgrade when it may go on to its next machine.
     pub(crate) async fn watch_upgrades<T>(&self) -> T {
         loop {
-            let node = self.driver.deployment().await;
+            let node = self.driver.readiness().deployment().await;
             for member in self.members.iter().filter(|member| Some(member.id) == node) {
                 self.await_start(member).await;
             }
@@ -266,8 +275,11 @@ impl<'a> Machines<'a> {
     }
 
     fn has_had_time(&self, Member { id, .. }: &Member<'_>) -> bool {
-        let has_run = self.driver.is_up(*id) && self.driver.uptime(*id) >= self.startup_time();
-        has_run || self.driver.keeps_exiting(*id) || self.driver.is_stopped(*id)
+        let has_run = self.driver.machines().is_up(*id)
+            && self.driver.machines().uptime(*id) >= self.startup_time();
+        has_run
+            || self.driver.machines().keeps_exiting(*id)
+            || self.driver.machines().is_stopped(*id)
     }
 
     pub(crate) async fn await_ready(&self, member: &Member<'_>) {
@@ -275,33 +287,37 @@ impl<'a> Machines<'a> {
         if group.is_job() {
             return;
         }
-        until(|| !self.driver.is_stopping(*id)).await;
+        until(|| !self.driver.machines().is_stopping(*id)).await;
+        let services = self.driver.services();
         tokio::select! {
             biased;
-            () = self.driver.finished(*id), if self.driver.status(*id).is_some() => {
+            () = services.finished(*id), if services.status(*id).is_some() => {
                 return ready.set(1);
             }
-            () = self.probe(member, ready.get() != self.driver.incarnation(*id)) => {}
+            () = self.probe(member, ready.get() != self.driver.machines().incarnation(*id)) => {}
         }
-        if self.driver.keeps_exiting(*id) {
-            let works = self.driver.poll(|| !self.driver.keeps_exiting(*id));
-            if self.driver.has_recovery_phase() && ready.get() > 0 {
+        if self.driver.machines().keeps_exiting(*id) {
+            let works = self.driver.poll(|| !self.driver.machines().keeps_exiting(*id));
+            if self.driver.recovery().is_enabled() && ready.get() > 0 {
                 // That phase decides whether the faults are to blame.
                 timeout(LIMIT, works).await.ok();
             } else {
-                self.driver.await_ready(*id, works, "it fails soon after each start").await;
+                self.driver
+                    .readiness()
+                    .await_ready(*id, works, "it fails soon after each start")
+                    .await;
             }
         }
-        ready.set(self.driver.incarnation(*id));
-        self.driver.note_ready(*id);
+        ready.set(self.driver.machines().incarnation(*id));
+        self.driver.readiness().note_ready(*id);
     }
 
     /// Waits for the sign that a machine is ready. `is_new` says that its process has not been yet.
     async fn probe(&self, member: &Member<'_>, is_new: bool) {
         let Member { id, machine, ready, group, .. } = member;
-        let incarnation = || self.driver.incarnation(*id);
+        let incarnation = || self.driver.machines().incarnation(*id);
         if group.ready.is_none() && group.container.is_some() {
-            member.has_health.set(self.driver.await_health(*id).await);
+            member.has_health.set(self.driver.readiness().await_health(*id).await);
         }
         match member.group.ready.as_ref().map(Spanned::get_ref) {
             Some(Ready::Port(port)) => machine.wait_for_port(port.get()).await,
@@ -310,15 +326,18 @@ impl<'a> Machines<'a> {
             }
             Some(Ready::Command(word)) if word == "setup_complete" => {
                 let is_set_up = self.driver.poll(|| self.assertions.is_set_up(*id, incarnation()));
-                self.driver.await_ready(*id, is_set_up, "it has not called `setup_complete`").await;
+                self.driver
+                    .readiness()
+                    .await_ready(*id, is_set_up, "it has not called `setup_complete`")
+                    .await;
             }
             Some(Ready::Command(it)) => machine.wait_for_command(self.command(member, it)).await,
             Some(Ready::Output { output }) if is_new => {
-                self.driver.await_ready_line(*id, output).await;
+                self.driver.readiness().await_ready_line(*id, output).await;
             }
             None if ready.get() == 0 && !member.has_health.get() => {
                 sleep(self.startup_time()).await;
-                if incarnation() > 1 && self.driver.has_crashed_early() {
+                if incarnation() > 1 && self.driver.faults().has_crashed_early() {
                     sleep(self.startup_time()).await;
                 }
             }
@@ -336,14 +355,14 @@ impl Member<'_> {
             None if self.group.is_job() => Faults::NONE,
             None if !self.commands.is_empty() => usual.only(NETWORK),
             None if self.group.is_stock => {
-                driver.shelter(self.id);
+                driver.faults().shelter(self.id);
                 usual.without(HARSH)
             }
             None if self.group.managed.has_fixed_address => usual,
             None => return,
         };
         let moves = Faults::NONE.with(ServiceKind::NewAddress);
-        driver.limit_faults(
+        driver.faults().limit(
             self.id,
             if self.group.managed.has_fixed_address { kinds.without(moves) } else { kinds },
         );
@@ -362,7 +381,13 @@ pub(crate) fn with_variables(
     command: Command,
 ) -> Command {
     // A Compose file decides which of the shell's variables each service gets.
-    shell::with_variables(command, file, &group.env, &driver.project(), !group.is_service)
+    shell::with_variables(
+        command,
+        file,
+        &group.env,
+        &driver.commands().project(),
+        !group.is_service,
+    )
 }
 
 /// Tells a command the name of its machine, and that machine's position in its group.

@@ -3,6 +3,8 @@
 use crate::assertions::{self, Assertions};
 use crate::compose::Condition;
 use crate::file::{Expected, File, Workload};
+use crate::serial::SerialJudge;
+use crate::sweep::SystemSweep;
 use crate::{
     containers, exec, maelstrom, prepared, reach, requests, secrets, shell, validate, workload,
 };
@@ -14,6 +16,7 @@ use service::{ClientKind, Limits, Options, Trial, Trials};
 use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use worker::test_program::{ARGUMENT, Role};
@@ -37,9 +40,10 @@ pub fn play_role() {
         root.for_each(|directory| set_project_root(directory.to_owned()));
         let exec = std::env::var_os(ARGUMENT).filter(|_| Role::current() == Some(Role::Exec));
         if let Some(exec) = exec.and_then(|json| serde_json::from_str(json.to_str()?).ok()) {
-            let file = file.map_err(|error| (65, error.to_string()));
+            let file =
+                file.map_err(|error| exec::Error { code: exec::BAD_INPUT, why: error.to_string() });
             let ended = file.and_then(|file| exec::run(&name, &file, &exec));
-            service::exit(ended.unwrap_or_else(|(code, why)| {
+            service::exit(ended.unwrap_or_else(|exec::Error { code, why }| {
                 runner::print(&masked(&format!("tribunal: {why}")));
                 code
             }));
@@ -128,7 +132,7 @@ pub(crate) async fn play(
     driver: &Driver,
     assertions: &Assertions,
 ) -> Verdict {
-    file.marks.iter().for_each(|id| driver.add_fact(Fact::Required(id.clone())));
+    file.marks.iter().for_each(|id| driver.evidence().add_fact(Fact::Required(id.clone())));
     let run = async {
         match (&file.workload, &file.maelstrom) {
             (Some(it), _) => workload::run(file, it, trial, driver, assertions).await,
@@ -209,6 +213,9 @@ impl runner::Test for Test {
             ticking(PROGRESS_INTERVAL, progress, || prepared::obtain(&self.name, file, &limits));
         let prepared =
             prepared.map_err(|why| Error::NotStarted(format!("{}: {why}", self.name)))?;
+
+        let Options { requests, allow_unchecked, has_sweep, .. } = options(file);
+        let judge = requests.map(|requests| Arc::new(SerialJudge::new(requests, allow_unchecked)));
         let declared = ticking(
             PROGRESS_INTERVAL,
             |tick| show_start(&self.name, file, tick),
@@ -218,10 +225,15 @@ impl runner::Test for Test {
                     &|trial| Box::pin(body(file, trial)),
                     limits,
                     prepared,
+                    judge.clone().map(|judge| judge as _),
                 )
             },
         );
         let (mut service, engine) = declared?;
+
+        if has_sweep {
+            service.sweep = Some(Box::new(SystemSweep::new(engine.clone(), judge)));
+        }
         service.calls = match &file.workload {
             Some(it) => it.clients() * it.operations(file),
             None => file.calls.map_or(40, |calls| calls.0),

@@ -1,12 +1,17 @@
 //! One run, from the first event to the verdict.
 
 use super::Body;
-use super::adversary::drive;
-use super::binding::{Order, SharedOrder};
 use super::block_on;
-use super::secrets::{SECRETS, Secrets};
+use super::faults::adversary::drive;
+use super::faults::probes;
+use super::findings::panics;
+use super::machines::{images, setup};
 use super::state::{SharedRun, State};
-use super::{images, logs, panics, probes, setup, snapshots};
+use super::story::logs;
+use super::story::messages::Decoded;
+use super::story::secrets::{SECRETS, Secrets};
+use super::timeline::binding::{Order, SharedOrder};
+use super::timeline::snapshots;
 use crate::evidence::Fact;
 use crate::job::{Job, Server};
 use crate::options::Options;
@@ -133,7 +138,7 @@ fn first_run(
     let last_call = last_call + margin.unwrap_or_default();
     let script_length = state.script.workload.as_ref().map(|_| last_call);
     // A script may fail by itself, which every case will show.
-    let script = state.script.workload.take().filter(|_| state.clients.operations.0 > 0);
+    let script = state.script.workload.take().filter(|_| state.clients.operations.started > 0);
     match (state.clients.workload.take().or(script), verdict) {
         (Some(workload), _) => Ok(Service {
             name: name.to_owned(),
@@ -218,7 +223,7 @@ fn run_unmasked(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>)
     let (mut record, mut events, mut drift) = (Record::default(), Vec::new(), Vec::new());
     // The sweep names its steps from a run without faults.
     let is_plan = detail == Detail::Data && struck.is_empty() && state.case.iter().any(sweep::has);
-    let (exchanges, names) =
+    let Decoded { exchanges, names } =
         if detail == Detail::Sources || is_plan { state.decode() } else { Default::default() };
     let mut insight = Insight::default();
     if detail != Detail::Outcome {
@@ -316,7 +321,8 @@ fn conclude(state: &mut State, verdict: Verdict, stacks: bool) -> Outcome {
     let verdict = state.wrong.take().unwrap_or(verdict);
     let mut verdict = state.discount_statics(verdict);
     if let Verdict::Violated(anomaly) = &mut verdict {
-        for assumption in super::evidence::assumptions().filter_map(|it| it.assumption()) {
+        for assumption in super::findings::evidence::assumptions().filter_map(|it| it.assumption())
+        {
             anomaly.message += &format!("\n  assumed  {assumption}");
         }
     }
@@ -336,8 +342,8 @@ fn conclude(state: &mut State, verdict: Verdict, stacks: bool) -> Outcome {
         // A run without steps counts as a halt, and a few of those end the campaign.
         steps: if state.is_refused { 0 } else { state.trace.events.len() as u64 },
         deliveries: state.driven.messages.unwrap_or(state.trace.sent),
-        operations: state.clients.operations,
-        errors: match state.clients.operations.1 {
+        operations: (state.clients.operations.started, state.clients.operations.succeeded),
+        errors: match state.clients.operations.succeeded {
             0 => std::mem::take(&mut state.clients.errors).into_iter().collect(),
             _ => Vec::new(),
         },

@@ -1,19 +1,19 @@
 //! The state of a run: its case, its machines and its events.
 
-use super::adversary::Adversary;
-use super::agenda::Agenda;
-use super::anchors::Anchored;
-use super::binding::Binding;
-use super::clients::Clients;
+use super::calls::clients::Clients;
 use super::driver::Driven;
-use super::evidence::Collector;
-use super::machine::Machine;
-use super::recovery::Recovery;
+use super::driver::recovery::Recovery;
+use super::faults::adversary::Adversary;
+use super::faults::service_faults::ServiceFaults;
+use super::findings::evidence::Collector;
+use super::machines::machine::Machine;
+use super::machines::setup::Setups;
 use super::scheduler::Decisions;
-use super::script::Script;
-use super::service_faults::ServiceFaults;
-use super::setup::Setups;
-use super::trace::Trace;
+use super::story::trace::Trace;
+use super::timeline::agenda::Agenda;
+use super::timeline::anchors::Anchored;
+use super::timeline::binding::Binding;
+use super::timeline::script::Script;
 use crate::evidence::Fact;
 use crate::options::Options;
 use crate::scenario::config::Settings;

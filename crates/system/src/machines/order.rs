@@ -1,4 +1,12 @@
-//! The order of a first start: dependencies with their conditions, and jobs.
+//! Decides when each machine first starts, and when a start has failed for good.
+//!
+//! By default a machine waits until its dependencies are *ready*, that is, able to serve. A Compose
+//! file's `depends_on` has a *condition* instead: the dependency has started, is healthy, or has
+//! completed. The first two can hold before it is ready. Honouring them finds services that fail
+//! when Docker starts them early, such as a server that connects to its database only once.
+//!
+//! A *job* is a machine whose program runs to its end, such as a migration. It counts as ready when
+//! it has succeeded.
 
 use super::{Machines, Member, until};
 use crate::compose::{Condition, table_name};
@@ -12,34 +20,47 @@ use tokio::time::{sleep, timeout};
 
 /// How often a job with a `restart` of its own is tried.
 const JOB_ATTEMPTS: u32 = 60;
+/// The pause between those attempts.
+const JOB_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 impl Machines<'_> {
     /// Returns what a service needs of another, unless that has to be ready.
-    fn condition(&self, member: &Member<'_>, other: &Member<'_>) -> Option<Condition> {
-        member
-            .group
-            .managed
-            .conditions
-            .get(other.group_name)
-            .copied()
-            .filter(|_| self.driver.follows_docker())
+    fn condition(&self, member: &Member<'_>, dependency: &Member<'_>) -> Option<Condition> {
+        let condition = *member.group.managed.conditions.get(dependency.group_name)?;
+        // The cases of earlier releases know no conditions.
+        self.driver.services().follows_docker().then_some(condition)
     }
 
+    /// Returns whether a machine may start although this dependency is not ready yet.
+    fn may_start_before(&self, member: &Member<'_>, dependency: &Member<'_>) -> bool {
+        let services = self.driver.services();
+        match self.condition(member, dependency) {
+            Some(Condition::Started) => {
+                let Some(started) = dependency.started.get() else { return false };
+                self.driver.now() >= started + services.dependency_wait()
+            }
+            Some(Condition::Healthy) => services.status(dependency.id) == Some(Status::Healthy),
+            Some(Condition::Completed) | None => false,
+        }
+    }
+
+    /// Waits until each dependency of a machine is ready, or meets its condition.
     pub(super) async fn await_dependencies(&self, member: &Member<'_>) {
         let driver = self.driver;
-        let unready = || self.members.iter().filter(|it| member.needs(it) && it.ready.get() == 0);
-        let is_met = |other: &Member<'_>| match self.condition(member, other) {
-            Some(Condition::Started) => {
-                other.started.get().is_some_and(|at| driver.now() >= at + driver.dependency_wait())
-            }
-            Some(Condition::Healthy) => driver.status(other.id) == Some(Status::Healthy),
-            Some(Condition::Completed) | None => false,
-        };
-        driver.poll(|| unready().all(is_met)).await;
+        // `ready` is the incarnation that was last ready, counted from 1.
+        let unready =
+            || self.members.iter().filter(|other| member.needs(other) && other.ready.get() == 0);
+        driver.poll(|| unready().all(|dependency| self.may_start_before(member, dependency))).await;
         member.started.set(Some(driver.now()));
-        for other in unready().filter(|it| self.condition(member, it) == Some(Condition::Started)) {
-            let (name, other) = (member.group_name, other.group_name);
-            driver.add_fact(Fact::Suspect(format!(
+
+        // If the case fails, its report names the early start as a possible cause.
+        for dependency in unready() {
+            if self.condition(member, dependency) != Some(Condition::Started) {
+                continue;
+            }
+            let name = member.group_name;
+            let other = dependency.group_name;
+            driver.evidence().add_fact(Fact::Suspect(format!(
                 "{name} started before {other} was ready, as a plain `depends_on` allows. To \
                  always wait, set `after = [{other:?}]` in [machines.{}]",
                 table_name(name)
@@ -49,72 +70,102 @@ impl Machines<'_> {
 
     /// Waits until a machine is ready. If a service waits for its health, Docker's times apply.
     pub(super) async fn await_first_start(&self, member: &Member<'_>) {
+        let driver = self.driver;
         let dependents = |condition| {
-            self.members.iter().filter(move |it| self.condition(it, member) == Some(condition))
+            self.members
+                .iter()
+                .filter(move |other| self.condition(other, member) == Some(condition))
         };
+
+        // The user's own `ready` takes precedence over a health check.
         if member.group.ready.is_none()
             && let Some(dependent) = dependents(Condition::Healthy).next()
         {
             // Its health may need a service that Docker would have started by now.
-            let is_excused = || dependents(Condition::Started).any(|it| it.started.get().is_none());
-            match self.driver.monitor_health(member.id, is_excused).await {
+            let is_excused =
+                || dependents(Condition::Started).any(|other| other.started.get().is_none());
+            match driver.services().monitor_health(member.id, is_excused).await {
+                // The container has no health check.
                 Ok(false) => {}
                 Ok(true) => {
-                    self.driver.await_listener(member.id).await;
+                    driver.readiness().await_listener(member.id).await;
                     member.has_health.set(true);
-                    member.ready.set(self.driver.incarnation(member.id));
-                    return self.driver.note_ready(member.id);
+                    member.ready.set(driver.machines().incarnation(member.id));
+                    driver.readiness().note_ready(member.id);
+                    return;
                 }
                 Err(how) => {
-                    let (name, dependent) = (self.driver.name(member.id), dependent.group_name);
+                    let name = driver.name(member.id);
+                    let dependent = dependent.group_name;
                     let why = format!("{name} is unhealthy, so {dependent} never starts: {how}");
                     self.fail("progress", "not ready", why).await;
                 }
             }
         }
+
         self.await_ready(member).await;
     }
 
     /// Runs a job until it succeeds, or may not be tried again.
     pub(super) async fn run_job(&self, member: &Member<'_>) {
-        let may_retry =
-            matches!(member.group.restart, Some(Restart::Any(true) | Restart::OnFailure));
-        let (command, name) = (self.main_command(member).await, self.driver.name(member.id));
+        let command = self.main_command(member).await;
+        let name = self.driver.name(member.id);
         let limit = self.file.finish_timeout();
+
         let mut how = format!("is still running after {limit:?}");
         let attempts = async {
             for attempt in 1.. {
-                let output = self.driver.run_once(member.id, &command).await;
+                let output = self.driver.commands().run_once(member.id, &command).await;
                 how = format!("ends with {}", describe_output(&output));
-                match self.driver.status(member.id) {
-                    _ if output.status.success() => return true,
-                    Some(Status::Restarting(delay)) => sleep(delay).await,
-                    Some(Status::Failed(_)) => break,
-                    _ if may_retry && attempt < JOB_ATTEMPTS => sleep(Duration::from_secs(1)).await,
-                    _ => break,
+                if output.status.success() {
+                    return true;
                 }
+                let Some(delay) = self.retry_delay(member, attempt) else { break };
+                sleep(delay).await;
             }
             false
         };
-        if timeout(limit, attempts).await != Ok(true) {
+        let has_succeeded = timeout(limit, attempts).await == Ok(true);
+        if !has_succeeded {
             self.fail("service", "job failed", format!("the job {name} {how}")).await;
         }
-        self.driver.note_ready(member.id);
+
+        self.driver.readiness().note_ready(member.id);
         member.ready.set(1);
+    }
+
+    /// Returns the pause after a job's failed attempt, if it gets another. Docker's restart policy
+    /// decides if the job has one, and otherwise its `restart` in the `tribunal.toml`.
+    fn retry_delay(&self, job: &Member<'_>, attempt: u32) -> Option<Duration> {
+        let may_retry = matches!(job.group.restart, Some(Restart::Any(true) | Restart::OnFailure));
+        match self.driver.services().status(job.id) {
+            Some(Status::Restarting(delay)) => Some(delay),
+            Some(Status::Failed(_)) => None,
+            _ if may_retry && attempt < JOB_ATTEMPTS => Some(JOB_RETRY_DELAY),
+            _ => None,
+        }
     }
 
     /// Restarts a machine with its first disk. The jobs that have filled its volumes run again.
     pub(crate) async fn wipe(&self, member: &Member<'_>) {
-        let shares =
-            |it: &&Member<'_>| !it.group.managed.volumes.is_disjoint(&member.group.managed.volumes);
-        let mut jobs: Vec<_> =
-            self.members.iter().filter(|it| it.group.is_job()).filter(shares).collect();
-        if jobs.is_empty() || self.is_prepared() || !self.driver.follows_docker() {
+        let volumes = &member.group.managed.volumes;
+        let mut jobs: Vec<_> = self
+            .members
+            .iter()
+            .filter(|other| {
+                other.group.is_job() && !other.group.managed.volumes.is_disjoint(volumes)
+            })
+            .collect();
+        // The first disk of a prepared system already has the jobs' files.
+        if jobs.is_empty() || self.is_prepared() || !self.driver.services().follows_docker() {
             return member.machine.wipe();
         }
+
         member.machine.crash();
-        until(|| !self.driver.is_stopping(member.id)).await;
-        self.driver.wipe_disk(member.id);
+        until(|| !self.driver.machines().is_stopping(member.id)).await;
+        self.driver.services().wipe_disk(member.id);
+
+        // The order of their first starts respects their dependencies.
         jobs.sort_by_key(|job| job.started.get());
         for job in jobs {
             self.run_job(job).await;
@@ -122,10 +173,13 @@ impl Machines<'_> {
         member.machine.restart();
     }
 
-    /// Ends a start that cannot go on. That is a finding if the first run has got through.
+    /// Ends a start that cannot go on. Never returns.
+    ///
+    /// In the first run, which has no seed, that is a mistake in the test. In a case it is a
+    /// violation, because the first run has shown that the system can start.
     async fn fail(&self, checker: &'static str, class: &'static str, why: String) {
         if self.driver.seed().is_some() {
-            self.driver.violate(Verdict::violated(checker, class, why.clone()));
+            self.driver.evidence().violate(Verdict::violated(checker, class, why.clone()));
         }
         self.driver.refuse(why).await
     }

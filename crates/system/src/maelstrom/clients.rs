@@ -51,7 +51,7 @@ struct Excuse<'a> {
 impl<'a> Excuse<'a> {
     fn new(clients: &'a Clients, id: u32, client: u16, node: NodeId) -> Self {
         let (driver, began) = (&clients.network.driver, clients.network.driver.now());
-        let had_slow_link = driver.is_link_impaired(client, node, began);
+        let had_slow_link = driver.network().is_link_impaired(client, node, began);
         Self { clients, id, client, node, began, had_slow_link, has_reply: false }
     }
 }
@@ -60,7 +60,7 @@ impl Drop for Excuse<'_> {
     fn drop(&mut self) {
         let Self { clients, id, client, node, began, had_slow_link, has_reply } = *self;
         let driver = &clients.network.driver;
-        if !has_reply && (had_slow_link || driver.is_link_impaired(client, node, began)) {
+        if !has_reply && (had_slow_link || driver.network().is_link_impaired(client, node, began)) {
             lock(&clients.unanswered).remove(&id);
         }
     }
@@ -120,7 +120,7 @@ impl Clients {
         excuse.has_reply = true;
         let reply = reply?;
         lock(&self.idle).insert((client, node), (process, session.last_id));
-        driver.sample(Sample::time(LATENCY, driver.now() - began));
+        driver.story().sample(Sample::time(LATENCY, driver.now() - began));
         let text = match (reply, op) {
             (Ok(value), _) => json::show(&value),
             (Err((KEY_DOES_NOT_EXIST | PRECONDITION_FAILED, text)), Op::Cas(..)) => text,
@@ -196,7 +196,7 @@ impl Session<'_> {
         fields["process"] = self.process.into();
         let source = format!("a reply of {}", self.node);
         let at = self.clients.network.driver.now();
-        let is_client = self.client < self.clients.network.driver.client_count();
+        let is_client = self.client < self.clients.network.driver.clients().count();
         let by = if is_client { Role::Client(self.client) } else { Role::Final };
         let entries = &mut lock(&self.clients.history).entries;
         entries.push(Entry { fields, at, by, client: self.client, call: self.call, source });

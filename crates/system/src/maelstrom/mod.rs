@@ -135,7 +135,7 @@ async fn conclude(
                 // An earlier read would stand in for it, and may lack what was still on its way.
                 let verdict = clients.history().judge(driver, check).await;
                 let why = format!("the final read of n{index} failed: {why}");
-                driver.add_fact(Fact::Unchecked(one_line(&why)));
+                driver.evidence().add_fact(Fact::Unchecked(one_line(&why)));
                 let is_certain = verdict.anomaly().is_some_and(|it| it.class != "lost");
                 return if is_certain { verdict } else { Verdict::Holds };
             }

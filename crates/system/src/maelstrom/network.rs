@@ -37,22 +37,22 @@ pub(super) struct Network {
 impl Network {
     pub(super) fn new(driver: &Driver, machines: &[Machine]) -> Self {
         let nodes: Vec<_> = (0..machines.len() as u16).map(|it| NodeId(it).to_string()).collect();
-        let services = services::NAMES.map(|name| (name.to_owned(), driver.address()));
+        let services = services::NAMES.map(|name| (name.to_owned(), driver.network().address()));
         let addresses = nodes.iter().cloned().zip(machines.iter().map(Machine::address));
         let addresses = Mutex::new(addresses.chain(services).collect());
-        driver.count_messages(0);
-        driver.lift_udp_buffer_limit();
+        driver.story().count_messages(0);
+        driver.network().lift_udp_buffer_limit();
         let (ready, sent) = Default::default();
         Self { driver: driver.clone(), nodes, ready, addresses, sent }
     }
 
     pub(super) fn set_ready(&self, id: NodeId) {
-        let incarnation = self.driver.incarnation(id);
+        let incarnation = self.driver.machines().incarnation(id);
         lock(&self.ready).insert((id, incarnation));
     }
 
     pub(super) fn is_ready(&self, id: NodeId) -> bool {
-        let incarnation = self.driver.incarnation(id);
+        let incarnation = self.driver.machines().incarnation(id);
         lock(&self.ready).contains(&(id, incarnation))
     }
 
@@ -71,7 +71,9 @@ impl Network {
 
     pub(super) async fn send(&self, socket: &UdpSocket, message: Message) -> io::Result<()> {
         let to = lock(&self.addresses).get(&message.dest).copied();
-        self.driver.count_messages((!is_client(&message.src) && !is_client(&message.dest)).into());
+        self.driver
+            .story()
+            .count_messages((!is_client(&message.src) && !is_client(&message.dest)).into());
         let datagram = {
             let (summary, mut sent) = (message.summary(), lock(&self.sent));
             sent.push(message);

@@ -82,7 +82,7 @@ impl Relay {
             self.network.is_ready(id)
         };
         let lack = "it has not answered `init`, or `topology`: does it flush its output?";
-        driver.await_ready(id, until(is_ready), lack).await;
+        driver.readiness().await_ready(id, until(is_ready), lack).await;
     }
 
     /// Runs one incarnation of a node. The error says how its program has ended.
@@ -95,7 +95,7 @@ impl Relay {
             let (replies, replied) = unbounded_channel();
             tokio::select! {
                 biased;
-                ended = driver.exec_piped(id, &self.command, streams) => Ok(ended),
+                ended = driver.commands().exec_piped(id, &self.command, streams) => Ok(ended),
                 Err(error) = self.feed(id, &socket, input, replied) => Err(error),
                 Err(error) = self.drain(id, &socket, output, replies) => Err::<_, io::Error>(error),
             }
@@ -179,7 +179,11 @@ impl Relay {
             let dest = &message.dest;
             if dest != OPERATOR && !self.network.knows(dest) {
                 let what = format!("{id} sent a message to {dest:?}, which does not exist");
-                self.network.driver.violate(Verdict::violated("maelstrom", "no such node", what));
+                self.network.driver.evidence().violate(Verdict::violated(
+                    "maelstrom",
+                    "no such node",
+                    what,
+                ));
             } else if !self.network.may_send(&id.to_string(), &message) {
                 return Err(refuse(&format!("\"{id}\" as the message's src")));
             } else if dest == OPERATOR {

@@ -22,7 +22,7 @@ const MAX_STALENESS: usize = 32;
 
 /// Answers the requests to all services. `lww-kv` never misses a change older than `merge_time`.
 pub(super) async fn serve(network: Arc<Network>, merge_time: Duration) -> io::Result<()> {
-    let socket = UdpSocket::bind(network.driver.address()).await?;
+    let socket = UdpSocket::bind(network.driver.network().address()).await?;
     let mut rng = Rng::new(network.driver.seed().unwrap_or(0));
     let ([mut linearizable, mut sequential, mut eventual], mut timestamps) =
         (<[Store; 3]>::default(), 0_u64..);

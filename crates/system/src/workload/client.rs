@@ -43,17 +43,17 @@ impl<'a> Client<'a> {
     fn number(&self) -> u16 {
         match self.role {
             Role::Client(number) => number,
-            Role::Final => self.run.driver.client_count(),
-            Role::Setup => self.run.driver.client_count() + 1,
-            Role::Script => self.run.driver.client_count() + 2,
+            Role::Final => self.run.driver.clients().count(),
+            Role::Setup => self.run.driver.clients().count() + 1,
+            Role::Script => self.run.driver.clients().count() + 2,
         }
     }
 
     /// Runs the program, and records what it reports. Returns `None` if a fault has killed it.
     pub(super) async fn run(&mut self, command: &Command) -> Option<Output> {
         let (driver, client, turns) = (self.run.driver, self.role.client(), self.turns);
-        let mut program = Box::pin(maybe_done(driver.exec(self.role, command)));
-        match client.filter(|_| driver.is_loading()) {
+        let mut program = Box::pin(maybe_done(driver.commands().exec(self.role, command)));
+        match client.filter(|_| driver.clients().is_loading()) {
             Some(client) => self.load(client, program.as_mut()).await,
             None => turns.start(true).await,
         }
@@ -67,7 +67,7 @@ impl<'a> Client<'a> {
             Role::Final => Some("final command".to_owned()),
         };
         let whole = match whole {
-            Some(text) => Some(driver.begin(client, turns.take(true).await, text)),
+            Some(text) => Some(driver.calls().begin(client, turns.take(true).await, text)),
             None => None,
         };
         let run = self.run;
@@ -77,7 +77,9 @@ impl<'a> Client<'a> {
             loop {
                 tokio::select! {
                     biased;
-                    written = driver.read_from(client, HISTORY) => self.read(&written.text).await,
+                    written = driver.reports().read_from(client, HISTORY) => {
+                        self.read(&written.text).await;
+                    }
                     () = &mut program => break program.as_mut().take_output(),
                 }
             }
@@ -91,14 +93,14 @@ impl<'a> Client<'a> {
         };
         for open in std::mem::take(&mut self.open).into_values() {
             run.note_response(self.role, &open.fields, open.start, &Value::Null);
-            driver.end(open.operation, Err(Failure::Info("the client has exited".into())));
+            driver.calls().end(open.operation, Err(Failure::Info("the client has exited".into())));
         }
         if let Some(whole) = whole {
             let result = match output.as_ref().map(|output| output.status) {
                 Some(status) if status.success() => Ok(status.to_string()),
                 status => Err(Failure::Info(status.map_or("killed".into(), |it| it.to_string()))),
             };
-            driver.end(whole, result);
+            driver.calls().end(whole, result);
         }
         output
     }
@@ -107,14 +109,14 @@ impl<'a> Client<'a> {
     async fn load(&self, client: u16, program: impl Future) {
         let driver = self.run.driver;
         // A program that writes a history stops by itself, at its first line.
-        driver.gate(client, self.run.workload.check.is_none());
+        driver.clients().gate(client, self.run.workload.check.is_none());
         tokio::select! {
             biased;
             ((), never) = join(program.map(drop), pending()) => never,
-            () = driver.bound() => {}
+            () = driver.clients().bound() => {}
         }
-        self.turns.start(driver.is_paced()).await;
-        driver.gate(client, false);
+        self.turns.start(driver.calls().is_paced()).await;
+        driver.clients().gate(client, false);
     }
 
     /// Handles the lines of one write.
@@ -137,7 +139,7 @@ impl<'a> Client<'a> {
                     call,
                     source,
                 }),
-                Err(_) if self.run.driver.is_added() => {}
+                Err(_) if self.run.driver.recovery().is_added() => {}
                 Err(why) => {
                     self.run
                         .driver
@@ -197,11 +199,11 @@ impl<'a> Client<'a> {
     async fn invoke(&mut self, process: u32, fields: &Value) {
         let turn = self.turns.take(!self.open.is_empty()).await;
         let text = describe(fields, &["key", "value"], json::show);
-        let operation = self.run.driver.begin(self.role.client(), turn, text);
+        let operation = self.run.driver.calls().begin(self.role.client(), turn, text);
         let (line, fields, start) = (self.lines, fields.clone(), self.run.driver.now());
         if fields["admin"] == true {
             let kind = Some(json::word(&fields["f"]));
-            self.run.driver.report(Event::Attempt { by: self.role, kind });
+            self.run.driver.evidence().report(Event::Attempt { by: self.role, kind });
         }
         self.open.insert(process, Open { operation, line, fields, start });
     }
@@ -214,7 +216,9 @@ impl<'a> Client<'a> {
         }
         let driver = self.run.driver;
         if kind == "ok" && open.fields["admin"] == true {
-            driver.report(Event::Success { by: self.role, kind: json::word(&open.fields["f"]) });
+            driver
+                .evidence()
+                .report(Event::Success { by: self.role, kind: json::word(&open.fields["f"]) });
         }
         if !fields["refused"].is_null() && !fields["refused"].is_boolean() {
             return Err(r#"expected true or false for "refused""#.into());
@@ -227,7 +231,7 @@ impl<'a> Client<'a> {
             "fail" => Err(Failure::Fail(describe(fields, &["error"], json::word))),
             _ => Err(Failure::Info(describe(fields, &["error"], json::word))),
         };
-        driver.end(open.operation, result);
+        driver.calls().end(open.operation, result);
         Ok(())
     }
 }

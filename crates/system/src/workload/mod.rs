@@ -1,4 +1,11 @@
 //! The trial of machines and client programs.
+//!
+//! Programs report through files whose writes block until the trial's body has handled them. A call
+//! of the case means "this client's next operation may start", so the scheduler and the shrinker of
+//! services apply unchanged. Faults wait until the machines are ready.
+//!
+//! The body also serves a script's `fault` commands, and repeats the HTTP requests that the kernel
+//! reports from tapped links. A script's calls and faults belong to the body, not to the case.
 
 mod client;
 mod http;
@@ -55,7 +62,8 @@ pub(crate) async fn run(
     driver: &Driver,
     assertions: &Assertions,
 ) -> Verdict {
-    let create_container = async || driver.use_container(workload.container.as_ref()?).await;
+    let create_container =
+        async || driver.commands().use_container(workload.container.as_ref()?).await;
     // A prepared system has files in that container too.
     let entrypoint = if file.prepare { create_container().await } else { None };
     let machines = &Machines::start(file, trial, driver, assertions).await;
@@ -77,17 +85,20 @@ pub(crate) async fn run(
         history,
         fresh_line,
     };
-    if let Some(name) = workload.template.as_ref().filter(|_| !driver.only_prepares()) {
+    if let Some(name) = workload.template.as_ref().filter(|_| !driver.preparation().only_prepares())
+    {
         run.start_template(name.get_ref()).await;
     }
     let has_template = workload.template.is_some();
     if let Some(setup) = workload.setup.as_ref().filter(|_| !machines.is_prepared()) {
         run.within_limit("the workload's setup", run.exec(Role::Setup, Some(setup.get_ref()), 0))
             .await;
-    } else if let Some(requester) = run.requester().filter(|_| !driver.only_prepares()) {
+    } else if let Some(requester) =
+        run.requester().filter(|_| !driver.preparation().only_prepares())
+    {
         requester.warm_up().await;
     }
-    if driver.only_prepares() {
+    if driver.preparation().only_prepares() {
         if !run.history.borrow().entries.is_empty() {
             let why = "with `prepare`, the workload's setup cannot write to the history, because \
                        no case runs it: give the checker the initial state instead";
@@ -95,21 +106,21 @@ pub(crate) async fn run(
         }
         machines.keep().await
     }
-    driver.report(Event::Start(Parts {
+    driver.evidence().report(Event::Start(Parts {
         clients: workload.has_clients() && !file.allow_unchecked.iter().any(|it| it == "clients"),
         checker: workload.check.is_some(),
         only_script: !workload.makes_calls() && workload.r#final.is_none(),
     }));
     if !workload.makes_calls() {
-        driver.hide_clients();
+        driver.clients().hide();
     }
     let reads_state = workload.r#final.is_some() || has_template || workload.state.is_some();
     let faults = async {
         let clients = async |quotas: &[u16]| run.clients(quotas).await;
-        let quotas = driver.clients(workload.clients(), clients).await;
+        let quotas = driver.clients().run(workload.clients(), clients).await;
         match reads_state {
             true => trial.heal().await,
-            false => driver.heal_briefly().await,
+            false => driver.faults().heal_briefly().await,
         }
         quotas
     };
@@ -119,13 +130,16 @@ pub(crate) async fn run(
         quotas = faults => quotas,
         never = machines.watch_upgrades(), if has_upgrade => never,
     };
-    if let Some((requester, serial)) = run.requester().zip(driver.serial()) {
+    if let Some((requester, serial)) = run.requester().zip(driver.requests().serial()) {
         requester.run_serially(serial).await;
         return Verdict::Holds;
     }
     machines.recover(true).await;
     let wait = workload.recovery_time.filter(|_| reads_state).map(|it| it.0);
-    driver.allow_recovery(wait.or(driver.requests().map(|it| it.wait)).unwrap_or_default()).await;
+    driver
+        .recovery()
+        .allow(wait.or(driver.requests().declared().map(|it| it.wait)).unwrap_or_default())
+        .await;
     if has_template {
         run.finish_template().await;
     }
@@ -141,12 +155,12 @@ async fn conclude(run: &Run<'_>, operations: u16) -> Verdict {
     let (Run { driver, workload, .. }, began) = (run, run.driver.now());
     match &workload.r#final {
         // It may wait forever for the work of clients that a control does not have.
-        Some(_) if operations == 0 && driver.is_control() => {
-            driver.round(Role::Final, run.ask(Role::Final, 0, LIMIT)).await
+        Some(_) if operations == 0 && driver.recovery().is_control() => {
+            driver.recovery().round(Role::Final, run.ask(Role::Final, 0, LIMIT)).await
         }
         Some(last) => {
             let command = run.exec(Role::Final, Some(last.get_ref()), operations);
-            driver.round(Role::Final, command.map(|()| true)).await;
+            driver.recovery().round(Role::Final, command.map(|()| true)).await;
         }
         None => {}
     }
@@ -155,11 +169,11 @@ async fn conclude(run: &Run<'_>, operations: u16) -> Verdict {
         _ if history.entries.is_empty() => Verdict::Holds,
         Some(check) => history.judge(driver, check).await,
         None => {
-            driver.add_fact(Fact::UnjudgedHistory);
+            driver.evidence().add_fact(Fact::UnjudgedHistory);
             Verdict::Holds
         }
     };
-    let is_control = driver.is_control();
+    let is_control = driver.recovery().is_control();
     if is_control || verdict.holds() {
         run.check_recovery(operations, driver.now() - began).await;
     }
@@ -176,7 +190,7 @@ impl Drop for Run<'_> {
 
 impl Run<'_> {
     fn requester(&self) -> Option<Requester<'_>> {
-        self.driver.requests().map(|requests| Requester { run: self, requests })
+        self.driver.requests().declared().map(|requests| Requester { run: self, requests })
     }
 
     async fn clients(&self, quotas: &[u16]) {
@@ -189,7 +203,7 @@ impl Run<'_> {
             None if self.workload.is_idle() => self.idle(id, *quota).await,
             None => self.exec(Role::Client(id), client, *quota).await,
         }));
-        let all = join4(all, requests, self.script(), self.driver.end_start());
+        let all = join4(all, requests, self.script(), self.driver.clients().end_start());
         if self.driver.seed().is_some() {
             all.await;
             return;
@@ -198,13 +212,14 @@ impl Run<'_> {
         // The first run measures the clients, and ends if a machine fails.
         tokio::select! {
             biased;
-            () = self.driver.failure() => {}
+            () = self.driver.machines().failure() => {}
             () = self.within_limit("a client", all) => {}
         }
-        let is_served = |client| self.driver.has_sent_to(client, began);
-        if let Some(why) = self.driver.unreachable_listener()
+        let is_served = |client| self.driver.network().has_sent_to(client, began);
+        if let Some(why) = self.driver.network().unreachable_listener()
             && self.workload.template.is_none()
-            && (self.driver.has_failures() || !(0..self.workload.clients()).any(is_served))
+            && (self.driver.evidence().has_failures()
+                || !(0..self.workload.clients()).any(is_served))
         {
             self.driver.refuse(why).await
         }
@@ -212,17 +227,18 @@ impl Run<'_> {
 
     /// Stands for the client of a test without a workload. It needs no program of the host.
     async fn idle(&self, client: u16, quota: u16) {
-        self.driver.bound().await;
+        self.driver.clients().bound().await;
         let turns = Turns::new(self, Role::Client(client), quota);
         turns.start(true).await;
-        let operation = self.driver.begin(Some(client), turns.take(true).await, "wait".into());
-        self.driver.end(operation, Ok(String::new()));
+        let operation =
+            self.driver.calls().begin(Some(client), turns.take(true).await, "wait".into());
+        self.driver.calls().end(operation, Ok(String::new()));
         turns.skip_unused().await;
     }
 
     async fn script(&self) {
         let Some(script) = &self.workload.script else { return };
-        self.driver.bound().await;
+        self.driver.clients().bound().await;
         self.install_fault();
         // Events are given to the setup or to the script by their time.
         tokio::time::sleep(Duration::from_millis(1)).await;
@@ -232,16 +248,19 @@ impl Run<'_> {
             () = self.exec(Role::Script, Some(&script), 0) => {}
             never = self.serve_faults() => never,
         }
-        self.driver.end_scripted_faults();
+        self.driver.faults().end_scripted();
     }
 
     /// Limits the time of something that no fault but an early crash can hit.
     async fn within_limit(&self, name: &str, work: impl Future) {
         let limit = self.file.finish_timeout();
         if timeout(limit, work).await.is_err() {
-            if self.driver.has_crashed_early() {
+            if self.driver.faults().has_crashed_early() {
                 let why = format!("{name} is still running after {limit:?}");
-                return self.driver.violate(Verdict::violated("progress", "no end", why));
+                return self
+                    .driver
+                    .evidence()
+                    .violate(Verdict::violated("progress", "no end", why));
             }
             let why = format!("{name} is still running after {limit:?} without faults");
             self.driver.refuse(why + ": it must exit, within `finish_timeout`").await
@@ -264,7 +283,7 @@ impl Run<'_> {
                 return command;
             }
         };
-        shell::with_variables(command, self.file, env, &self.driver.project(), true)
+        shell::with_variables(command, self.file, env, &self.driver.commands().project(), true)
     }
 
     /// Returns that command with the variables of its role.
@@ -291,27 +310,31 @@ impl Run<'_> {
             }
         };
         if output.status.success() {
-            driver.report(Event::Exit(role));
+            driver.evidence().report(Event::Exit(role));
             return turns.skip_unused().await;
         }
         let message = format!("{} ends with {}", name_of(role), describe_output(&output));
         // With these statuses, the shell could not start the program.
         let is_missing = matches!(output.status.code(), Some(126 | 127));
         let who = match role {
-            Role::Setup => Some("setup").filter(|_| driver.has_crashed_early()),
-            _ if is_missing || did_not_load(&output, !driver.has_contact(role, start)) => None,
+            Role::Setup => Some("setup").filter(|_| driver.faults().has_crashed_early()),
+            _ if is_missing
+                || did_not_load(&output, !driver.evidence().has_contact(role, start)) =>
+            {
+                None
+            }
             Role::Client(_) => Some("client"),
             Role::Script => Some("script"),
             Role::Final => Some("final"),
         };
         let Some(who) = who else {
-            let hint = driver.unreachable_listener().map(|why| format!("\n  {why}"));
+            let hint = driver.network().unreachable_listener().map(|why| format!("\n  {why}"));
             return driver.refuse(message + &hint.unwrap_or_default()).await;
         };
         let place = format!("{who}, {} {}", output.status, gist(&error_line(&output)));
         let anomaly = Anomaly::new("workload", "nonzero exit", message);
         let place = place.trim_end().to_owned().into();
-        driver.violate(Verdict::Violated(Anomaly { place, ..anomaly }));
+        driver.evidence().violate(Verdict::Violated(Anomaly { place, ..anomaly }));
         turns.skip_unused().await;
     }
 }

@@ -32,7 +32,7 @@ struct Held<'a>(&'a Driver, u16, NodeId);
 
 impl Drop for Held<'_> {
     fn drop(&mut self) {
-        self.0.hold(self.1, self.2, false, false);
+        self.0.network().hold(self.1, self.2, false, false);
     }
 }
 
@@ -60,22 +60,23 @@ impl Run<'_> {
             return std::future::pending().await;
         };
         for member in &members {
-            self.driver.tap(client, member.id);
+            self.driver.network().tap(client, member.id);
             marks(member, None)
                 .into_iter()
-                .for_each(|it| self.driver.add_fact(Fact::Duplicated(it)));
+                .for_each(|it| self.driver.evidence().add_fact(Fact::Duplicated(it)));
         }
         let mut connections = BTreeMap::<u64, Connection>::new();
         // Requests that were sent during a copy may belong to operations that have ended.
         let mut is_behind = false;
         loop {
-            let queued = self.driver.sent_by(client).now_or_never();
+            let queued = self.driver.network().sent_by(client).now_or_never();
             is_behind &= queued.is_some();
             let Sent { stream, to, bytes } = match queued {
                 Some(sent) => sent,
-                None => self.driver.sent_by(client).await,
+                None => self.driver.network().sent_by(client).await,
             };
-            let is_it = |it: &&&Member<'_>| self.driver.address_of(it.id, to.port()) == to;
+            let is_it =
+                |it: &&&Member<'_>| self.driver.network().address_of(it.id, to.port()) == to;
             let Some(member) = members.iter().find(is_it) else { continue };
             let requests = match connections.entry(stream).or_default().add(&bytes) {
                 Ok(requests) => requests,
@@ -92,8 +93,8 @@ impl Run<'_> {
                 if marks.is_empty() {
                     continue;
                 }
-                marks.into_iter().for_each(|mark| self.driver.mark(mark));
-                self.driver.note_repeatable();
+                marks.into_iter().for_each(|mark| self.driver.story().mark(mark));
+                self.driver.requests().note_repeatable();
                 if let Some((call, fault)) = turns.repeat().await.filter(|_| !is_behind) {
                     let copy = self.copy_target(member, call);
                     let text = match fault.kind {
@@ -105,11 +106,15 @@ impl Run<'_> {
                         request.frame.title(),
                         self.driver.name(copy)
                     );
-                    if self.driver.inject(&fault, client, &explorer::output::one_line(&text)) {
+                    if self.driver.faults().inject(
+                        &fault,
+                        client,
+                        &explorer::output::one_line(&text),
+                    ) {
                         turns.has_copy.set(true);
                         let (held, to) = (
                             Held(self.driver, client, member.id),
-                            self.driver.address_of(copy, to.port()),
+                            self.driver.network().address_of(copy, to.port()),
                         );
                         // The copy fails like any request if its machine is down.
                         let _outcome = self.deliver(&held, &fault, &request, to).await;
@@ -136,25 +141,27 @@ impl Run<'_> {
     ) -> io::Result<()> {
         let began = driver.now();
         if let Kind::Retry { .. } = fault.kind {
-            driver.hold(client, node, false, true);
-            timeout(REPLY_TIMEOUT, until(|| driver.has_sent_to(client, began))).await?;
-        } else if let (Kind::DuplicateRequest { after }, true) = (&fault.kind, driver.is_swept()) {
+            driver.network().hold(client, node, false, true);
+            timeout(REPLY_TIMEOUT, until(|| driver.network().has_sent_to(client, began))).await?;
+        } else if let (Kind::DuplicateRequest { after }, true) =
+            (&fault.kind, driver.requests().is_swept())
+        {
             // The sweep holds a step of the first attempt, which the copy is to overtake.
-            driver.hold(client, node, false, true);
+            driver.network().hold(client, node, false, true);
             sleep(*after).await;
         } else {
             // The first attempt waits for the copy's connection, or it would be over by then.
-            driver.hold(client, node, true, true);
+            driver.network().hold(client, node, true, true);
         }
         let limit = TIMEOUT.max(2 * (driver.now() - began));
         let mut stream = timeout(TIMEOUT, TcpStream::connect(to)).await??;
         let answer = async {
             stream.write_all(&request.bytes).await?;
             if let Kind::DuplicateRequest { after } = fault.kind
-                && !driver.is_swept()
+                && !driver.requests().is_swept()
             {
                 sleep(after).await;
-                driver.hold(client, node, false, true);
+                driver.network().hold(client, node, false, true);
             }
             // An interim response, such as `100 Continue`, does not end the request.
             let mut reply = Vec::new();

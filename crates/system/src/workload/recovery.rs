@@ -1,4 +1,12 @@
 //! The recovery phase: watches the machines, and repeats `final` or runs a client again.
+//!
+//! A system that fails every request after a crash has a consistent history, so no checker objects.
+//! This phase collects the evidence for such an outage, once all faults have ended. It *watches*
+//! for machines that keep exiting, and asks the system again in *rounds*, each one run of a
+//! command. The results are later compared with those of *controls*, which are runs without faults.
+//!
+//! This file decides which command asks, and whether an operation counts as answered. The driver
+//! decides the number of rounds and their times.
 
 use super::Run;
 use super::client::Client;
@@ -14,16 +22,21 @@ use std::time::Duration;
 /// The number of fresh lines of the plan in one round.
 const FRESH_LINES: u16 = 6;
 
+/// Returns the key of an operation, as the checkers read it.
 fn key_of(fields: &Value) -> Option<String> {
     let text = json::text(fields);
     let key = read(Format::Json, &text).next().and_then(|line| line.ok()?.key);
     key.map(|key| one_line(&key.to_string()))
 }
 
-/// Hashes an error without the words that vary by themselves: its key, and those with digits. A
-/// number of three digits stays, because it may be a status.
+/// Hashes an error, so that it can be compared with that of a control.
+///
+/// Words that vary by themselves are left out: the key, and those with digits. So "timeout after
+/// 1002ms" equals "timeout after 1017ms". Three digits stay, because they may be a status like 503.
 fn fingerprint(fields: &Value) -> u64 {
-    let [error, key] = ["error", "key"].map(|name| json::word(&fields[name]));
+    let error = json::word(&fields["error"]);
+    let key = json::word(&fields["key"]);
+
     let is_kept =
         |word: &&str| *word != key && (word.len() == 3 || !word.contains(char::is_numeric));
     let words = error.split(|c: char| !c.is_alphanumeric()).filter(is_kept);
@@ -34,62 +47,88 @@ impl Run<'_> {
     /// Runs the phase. The final command, if any, has been told of `operations` and `took` a time.
     pub(super) async fn check_recovery(&self, operations: u16, took: Duration) {
         let Self { driver, workload, file, .. } = *self;
+        let recovery = driver.recovery();
         let has_final = workload.r#final.is_some();
         let is_idle = workload.is_idle() && !has_final;
-        // The user wants to see what the workload has seen, before anything expires.
-        if driver.is_inspected_at_end() && !is_idle {
+
+        // `tribunal exec` must show what the workload has seen, before anything expires.
+        if driver.inspection().is_at_end() && !is_idle {
             return;
         }
+
+        // Without a workload, exits are all that there is to check, so the watch always happens.
         let must_recover =
-            driver.has_recovery_phase() && !file.allow_unchecked.iter().any(|it| it == "recovery");
-        if (must_recover || is_idle)
-            && driver.watch(workload.recovery_time.filter(|_| is_idle).map(|it| it.0)).await
-        {
-            self.machines.recover(false).await;
+            recovery.is_enabled() && !file.allow_unchecked.iter().any(|name| name == "recovery");
+        if must_recover || is_idle {
+            let time = if is_idle { workload.recovery_time.map(|time| time.0) } else { None };
+            if recovery.watch(time).await {
+                // A machine may have restarted meanwhile, so wait until all are ready.
+                self.machines.recover(false).await;
+            }
         }
         self.history.borrow_mut().seal();
+
+        // Answers after the last fault make another client unnecessary. A control always runs one,
+        // because the case needs results to compare with.
         let needs_client =
-            workload.has_clients() && (driver.is_control() || !driver.has_shown_recovery());
-        if must_recover
-            && (has_final || needs_client && (driver.reads_plan() || driver.is_control()))
-        {
-            let (role, count) =
-                if has_final { (Role::Final, operations) } else { (Role::Client(0), FRESH_LINES) };
-            while let Some(pause) = driver.next_round() {
-                driver.add_requests(pause, WELL + took).await;
-                driver.round(role, self.ask(role, count, WELL + took)).await;
-            }
-            if has_final && driver.is_added() {
-                let judged =
-                    workload.check.as_ref().map(|it| it.judge(&self.history.borrow().text(driver)));
-                driver.end_repeats(
-                    judged.is_none_or(|it| {
-                        it.is_ok_and(|it| it.verdict.holds() && it.checked.is_ok())
-                    }),
-                );
-            }
-            if driver.is_added() && !driver.is_control() {
-                driver.watch(None).await;
-            }
+            workload.has_clients() && (recovery.is_control() || !recovery.has_shown_recovery());
+        if must_recover && has_final {
+            self.ask_in_rounds(Role::Final, operations, WELL + took).await;
         } else if must_recover && needs_client {
-            driver.add_fact(Fact::UnaskedRecovery);
+            // Only a client that reads its operations from the plan can be given fresh ones.
+            if driver.calls().reads_plan() || recovery.is_control() {
+                self.ask_in_rounds(Role::Client(0), FRESH_LINES, WELL + took).await;
+            } else {
+                driver.evidence().add_fact(Fact::UnaskedRecovery);
+            }
         }
+
         // A control without calls must still show which of a client's operations can be refused.
         if needs_client && operations == 0 && file.available_during.is_some() {
-            driver.add_requests(Duration::ZERO, WELL).await;
+            recovery.add_requests(Duration::ZERO, WELL).await;
             self.ask(Role::Client(0), 2 * FRESH_LINES, WELL).await;
         }
+    }
+
+    /// Repeats a command for as long as the driver wants another round. Each may take `limit`.
+    async fn ask_in_rounds(&self, role: Role, operations: u16, limit: Duration) {
+        let recovery = self.driver.recovery();
+        while let Some(pause) = recovery.next_round() {
+            recovery.add_requests(pause, limit).await;
+            recovery.round(role, self.ask(role, operations, limit)).await;
+        }
+        if !recovery.is_added() {
+            return;
+        }
+
+        if role == Role::Final {
+            recovery.end_repeats(self.is_history_accepted());
+        }
+        // The added requests may have made a machine exit, such as by using a dead connection.
+        if !recovery.is_control() {
+            recovery.watch(None).await;
+        }
+    }
+
+    /// Returns whether the checker, if there is one, has checked the history and found it correct.
+    fn is_history_accepted(&self) -> bool {
+        let Some(check) = &self.workload.check else { return true };
+        let judged = check.judge(&self.history.borrow().text(self.driver));
+        judged.is_ok_and(|judged| judged.verdict.holds() && judged.checked.is_ok())
     }
 
     /// Runs `final` or a client once more. Returns whether it has ended within the limit.
     pub(super) async fn ask(&self, role: Role, operations: u16, limit: Duration) -> bool {
         let script = if role == Role::Final { &self.workload.r#final } else { &self.workload.run };
-        let command =
-            self.command_of(role, script.as_ref().map(|it| it.get_ref().as_str()), operations);
+        let script = script.as_ref().map(|script| script.get_ref().as_str());
+        let command = self.command_of(role, script, operations);
         let turns = Turns::new(self, role, operations).added(limit);
+
         let output = Client::new(self, role, &turns).run(&command).await;
+        // During added requests, a violation is only noted as an objection, and needs no message.
         if output.as_ref().is_some_and(|output| !output.status.success()) {
-            self.driver.violate(Verdict::violated("workload", "nonzero exit", String::new()));
+            let verdict = Verdict::violated("workload", "nonzero exit", String::new());
+            self.driver.evidence().violate(verdict);
         }
         output.is_some()
     }
@@ -102,40 +141,40 @@ impl Run<'_> {
         start: Duration,
         end: &Value,
     ) {
-        let (driver, history, check) = (self.driver, self.history.borrow(), &self.workload.check);
+        let recovery = self.driver.recovery();
+        let is_final = role == Role::Final;
         let function = one_line(&json::word(&invocation["f"]).to_lowercase());
-        let is_conditional = check.iter().any(|check| check.may_refuse(&function));
-        let must_refuse = || {
-            let mut success = invocation.clone();
-            (success["type"], success["time"]) =
-                ("ok".into(), (driver.now().as_nanos() as u64).into());
-            let text = history.text(driver) + &json::text(&success);
-            check.iter().any(|check| check.must_refuse(&function, &text))
-        };
-        let machine = driver.replier(role, start);
+        // A healthy system can refuse a conditional operation, such as a compare-and-set.
+        let is_conditional = self.workload.check.iter().any(|check| check.may_refuse(&function));
+        let machine = recovery.replier(role, start);
+
         let response = match (end["type"].as_str(), end["refused"].as_bool()) {
+            // A success, or a refusal that the client vouches for, shows a working system.
             (Some("ok"), _) | (_, Some(true)) => Response::Answered,
+            // No machine has replied, as after a timeout, or the client has reported no result.
             _ if machine.is_none() || end.is_null() => Response::Silent,
-            (Some("fail"), None)
-                if is_conditional
-                    && (role == Role::Final || driver.is_added())
-                    && must_refuse() =>
-            {
-                Response::Answered
+            // A plain failure may be a refusal or an outage. The checker can sometimes tell, but
+            // that takes a whole check, so it is asked only after the workload.
+            (Some("fail"), None) => {
+                let asks_checker = is_conditional && (is_final || recovery.is_added());
+                if asks_checker && self.must_refuse(&function, invocation) {
+                    Response::Answered
+                } else {
+                    Response::Fail(fingerprint(end))
+                }
             }
-            (Some("fail"), None) => Response::Fail(fingerprint(end)),
             _ => Response::Error(fingerprint(end)),
         };
-        let key = Some(invocation).filter(|_| role == Role::Final).and_then(key_of);
-        let mut successes = history
-            .entries
-            .iter()
-            .filter(|it| it.by.client().is_some() && it.fields["type"] == "ok");
-        let is_touched = role == Role::Final
+
+        // A final read may fail just because its key was never written. The judge therefore needs
+        // to know whether a client has used the key successfully.
+        let key = if is_final { key_of(invocation) } else { None };
+        let is_touched = is_final
             && !is_conditional
             && response != Response::Answered
-            && successes.any(|it| key_of(&it.fields) == key);
-        driver.note_response(Asked {
+            && self.has_client_success(key.as_deref());
+
+        recovery.note_response(Asked {
             function,
             key,
             start,
@@ -144,5 +183,25 @@ impl Run<'_> {
             is_conditional,
             is_touched,
         });
+    }
+
+    /// Returns whether the checker would reject a success of this operation now. Its failure is
+    /// then the correct answer, as for a compare-and-set that expects a value never written.
+    fn must_refuse(&self, function: &str, invocation: &Value) -> bool {
+        let mut success = invocation.clone();
+        success["type"] = "ok".into();
+        success["time"] = (self.driver.now().as_nanos() as u64).into();
+
+        let text = self.history.borrow().text(self.driver) + &json::text(&success);
+        self.workload.check.iter().any(|check| check.must_refuse(function, &text))
+    }
+
+    /// Returns whether a client's operation on a key has succeeded.
+    fn has_client_success(&self, key: Option<&str>) -> bool {
+        self.history.borrow().entries.iter().any(|entry| {
+            entry.by.client().is_some()
+                && entry.fields["type"] == "ok"
+                && key_of(&entry.fields).as_deref() == key
+        })
     }
 }

@@ -49,7 +49,7 @@ impl Run<'_> {
     /// Carries out each call of `fault`. The call returns once that is done.
     pub(super) async fn serve_faults<T>(&self) -> T {
         loop {
-            let written = self.driver.read_from(None, COMMANDS).await;
+            let written = self.driver.reports().read_from(None, COMMANDS).await;
             let line = written.text.trim_end_matches('\n');
             if let Err(why) = self.fault(line).await {
                 self.driver.refuse(format!("`fault {}`: {why}", one_line(line))).await
@@ -60,25 +60,25 @@ impl Run<'_> {
     /// Creates the command.
     pub(super) fn install_fault(&self) {
         let text = format!("#!/bin/sh\nprintf '%s\\n' \"$*\" >{COMMANDS}\n");
-        self.driver.add_script(&format!("{DIRECTORY}/fault"), &text);
+        self.driver.commands().add_script(&format!("{DIRECTORY}/fault"), &text);
     }
 
     async fn fault(&self, line: &str) -> Result<(), String> {
         let machine = |name| Ok::<_, String>(&self.member(name)?.machine);
         match line.splitn(3, ' ').collect::<Vec<_>>()[..] {
-            _ if self.driver.is_control() => {}
-            ["restart", name] if self.driver.is_stopped(self.member(name)?.id) => {
+            _ if self.driver.recovery().is_control() => {}
+            ["restart", name] if self.driver.machines().is_stopped(self.member(name)?.id) => {
                 machine(name)?.restart()
             }
-            [verb, ..] if kind_of(verb).is_some_and(|kind| self.driver.omits(kind)) => {}
-            ["heal"] => self.driver.end_scripted_faults(),
+            [verb, ..] if kind_of(verb).is_some_and(|kind| self.driver.faults().omits(kind)) => {}
+            ["heal"] => self.driver.faults().end_scripted(),
             ["crash", name] => machine(name)?.crash(),
             [verb @ ("kill" | "stop"), name] => {
                 let Member { id, machine, .. } = self.member(name)?;
-                self.driver.plan_stops(*id, Some(verb == "stop"));
+                self.driver.services().plan_stops(*id, Some(verb == "stop"));
                 machine.crash();
-                self.driver.plan_stops(*id, None);
-                until(|| !self.driver.is_stopping(*id)).await;
+                self.driver.services().plan_stops(*id, None);
+                until(|| !self.driver.machines().is_stopping(*id)).await;
             }
             ["power-loss", name] => machine(name)?.cut_power(),
             ["restart", name] => machine(name)?.restart(),
@@ -86,16 +86,16 @@ impl Run<'_> {
             ["resume", name] => machine(name)?.resume(),
             ["isolate", name] => machine(name)?.isolate(),
             ["rejoin", name] => machine(name)?.rejoin(),
-            ["wait-ready", name] if self.driver.is_stopped(self.member(name)?.id) => {
+            ["wait-ready", name] if self.driver.machines().is_stopped(self.member(name)?.id) => {
                 return Err(format!("{name} stays down until `fault restart {name}`"));
             }
             ["wait-ready", name] => self.machines.await_ready(self.member(name)?).await,
             ["wait-for-output", name, text] => {
                 // This must end before the script's own time does.
                 let limit = self.file.finish_timeout() * 2 / 3;
-                self.driver.await_line(self.member(name)?.id, text, limit).await;
+                self.driver.readiness().await_line(self.member(name)?.id, text, limit).await;
                 let sent = nanos(self.driver.now());
-                self.driver.report(Event::Reply { to: Role::Script, sent });
+                self.driver.evidence().report(Event::Reply { to: Role::Script, sent });
             }
             ["partition", a, b] => self.trial.partition(machine(a)?, machine(b)?),
             ["partition-one-way", a, b] => self.trial.partition_one_way(machine(a)?, machine(b)?),
@@ -133,7 +133,7 @@ impl Run<'_> {
 
     fn disturb_lookups(&self, machine: &Machine, how: &str) -> Result<(), String> {
         match (how, how.strip_prefix("slow ")) {
-            _ if !self.driver.has_name_server() => {
+            _ if !self.driver.network().has_name_server() => {
                 return Err("set `name_server = true` at the top of the file".into());
             }
             ("fail", _) => machine.fail_lookups(),
@@ -150,7 +150,7 @@ impl Run<'_> {
         let rng = &mut Rng::new(mix(self.driver.seed().unwrap_or(0), nanos(self.driver.now())));
         let moment = Duration::from_nanos(rng.below(nanos(member.startup.get()).max(1)));
         self.machines.wipe(member).await;
-        until(|| !self.driver.is_stopping(member.id)).await;
+        until(|| !self.driver.machines().is_stopping(member.id)).await;
         tokio::time::sleep(after.unwrap_or(moment)).await;
         member.machine.restart();
     }

@@ -102,19 +102,22 @@ impl Run<'_> {
             );
             return self.driver.refuse(why).await;
         };
-        if self.driver.follows_docker() {
-            self.driver.add_report_file(QUIET);
-            self.driver.add_script(STOP_FAULTS, &format!("#!/bin/sh\necho >{QUIET}\n"));
+        if self.driver.services().follows_docker() {
+            self.driver.reports().add_file(QUIET);
+            self.driver.commands().add_script(STOP_FAULTS, &format!("#!/bin/sh\necho >{QUIET}\n"));
         }
         let is_set_up = until(|| self.assertions.is_any_set_up());
         self.driver
+            .readiness()
             .await_ready(member.id, is_set_up, "no machine has called `setup_complete`")
             .await;
         if let firsts @ [_, _, ..] = &self.steps(&[Phase::First])[..]
             && firsts.iter().any(|it| it.1 != firsts[0].1)
         {
-            self.driver.vary_starts();
-            firsts.iter().for_each(|it| self.driver.add_fact(Fact::Required(success_of(it.1))));
+            self.driver.services().vary_starts();
+            firsts
+                .iter()
+                .for_each(|it| self.driver.evidence().add_fact(Fact::Required(success_of(it.1))));
         }
         // Cases may share this part of the run, so the choice must not depend on the case's seed.
         let mut random = [0; 8];
@@ -127,8 +130,8 @@ impl Run<'_> {
 
     /// Runs a command for each call of a client.
     pub(super) async fn drive_template(&self, client: u16, quota: u16) {
-        self.driver.note_independent_calls();
-        self.driver.bound().await;
+        self.driver.calls().note_independent_calls();
+        self.driver.clients().bound().await;
         let (turns, seed) =
             (Turns::new(self, Role::Client(client), quota), self.driver.seed().unwrap_or(0));
         // A singleton is the only driver of its case.
@@ -138,7 +141,7 @@ impl Run<'_> {
             Some(Phase::Singleton) => &[Phase::Singleton, Phase::Anytime],
             _ => &[Phase::Parallel, Phase::Serial, Phase::Anytime],
         };
-        while let Some(id) = turns.advance(self.driver.is_paced()).await {
+        while let Some(id) = turns.advance(self.driver.calls().is_paced()).await {
             let Some(step) = self.choose(phases, mix(seed, id.into())) else { continue };
             let Template { drivers, has_run_singleton, .. } = &self.template;
             let _guards = match phase(step.1) {
@@ -153,9 +156,9 @@ impl Run<'_> {
 
     /// Runs one `eventually_` or `finally_` command.
     pub(super) async fn finish_template(&self) {
-        self.driver.take_role(Role::Final);
+        self.driver.commands().take_role(Role::Final);
         for (_, name) in self.steps(LAST) {
-            self.driver.add_fact(Fact::Required(success_of(name)));
+            self.driver.evidence().add_fact(Fact::Required(success_of(name)));
         }
         // A `finally_` command may assume that every other one has run to its end.
         let phases = if self.template.has_killed.get() { &[Phase::Eventually] } else { LAST };
@@ -168,8 +171,8 @@ impl Run<'_> {
     /// Lets each call of `$ANTITHESIS_STOP_FAULTS` return once the case's faults are over.
     async fn serve_quiet_periods<T>(&self) -> T {
         loop {
-            self.driver.end_of_faults().await;
-            self.driver.read(QUIET).await;
+            self.driver.faults().ended().await;
+            self.driver.reports().read(QUIET).await;
         }
     }
 
@@ -177,26 +180,30 @@ impl Run<'_> {
     async fn execute(&self, (member, name): Step<'_>, client: Option<u16>, turn: Option<Turn>) {
         let template = self.workload.template.as_ref().map_or("", |it| it.get_ref());
         let path = Path::new("/").join(DIRECTORY).join(template).join(name);
-        let (driver, incarnation) = (self.driver, self.driver.incarnation(member.id));
-        let (operation, began) = (driver.begin(client, turn, name.to_owned()), driver.now());
+        let (driver, incarnation) = (self.driver, self.driver.machines().incarnation(member.id));
+        let (operation, began) =
+            (driver.calls().begin(client, turn, name.to_owned()), driver.now());
         let is_last = phase(name).is_some_and(|it| LAST.contains(&it));
         let mut command = self.machines.contained(member, Command::new(path));
-        command.envs(driver.follows_docker().then_some(("ANTITHESIS_STOP_FAULTS", STOP_FAULTS)));
+        command.envs(
+            driver.services().follows_docker().then_some(("ANTITHESIS_STOP_FAULTS", STOP_FAULTS)),
+        );
         let output = tokio::select! {
             biased;
-            output = driver.exec_on(member.id, &command) => output,
+            output = driver.commands().exec_on(member.id, &command) => output,
             never = self.serve_quiet_periods() => never,
         };
-        let was_crashed = !driver.is_up(member.id) || driver.incarnation(member.id) != incarnation;
+        let was_crashed = !driver.machines().is_up(member.id)
+            || driver.machines().incarnation(member.id) != incarnation;
         let output = match output {
             Some(output) if output.status.success() => {
                 if let Some(role) = client.map(Role::Client).or(is_last.then_some(Role::Final)) {
-                    driver.note_success(role, member.id, began);
+                    driver.evidence().note_success(role, member.id, began);
                 }
                 if client.is_none() {
-                    driver.mark(success_of(name));
+                    driver.story().mark(success_of(name));
                 }
-                return driver.end(operation, Ok(output.status.to_string()));
+                return driver.calls().end(operation, Ok(output.status.to_string()));
             }
             Some(output) if !(was_crashed && output.status.signal().is_some()) => output,
             _ if is_last => {
@@ -205,17 +212,19 @@ impl Run<'_> {
             }
             _ => {
                 self.template.has_killed.set(true);
-                return driver.end(operation, Err(Failure::Info("its machine has crashed".into())));
+                return driver
+                    .calls()
+                    .end(operation, Err(Failure::Info("its machine has crashed".into())));
             }
         };
-        driver.end(operation, Err(Failure::Info(output.status.to_string())));
+        driver.calls().end(operation, Err(Failure::Info(output.status.to_string())));
         let message = format!("{name} ends with {}", describe_output(&output));
         if phase(name) == Some(Phase::First) || matches!(output.status.code(), Some(126 | 127)) {
             return driver.refuse(message).await;
         }
         let place = format!("{name}, {} {}", output.status, gist(&error_line(&output)));
         let anomaly = Anomaly::new("workload", "nonzero exit", message);
-        driver.violate(Verdict::Violated(Anomaly {
+        driver.evidence().violate(Verdict::Violated(Anomaly {
             place: place.trim_end().to_owned().into(),
             ..anomaly
         }));

@@ -61,7 +61,7 @@ impl<'a> Turns<'a> {
     /// Takes the next call, and returns its id. With `waits`, first waits for its time.
     pub(super) async fn advance(&self, waits: bool) -> Option<u32> {
         let (driver, nth) = (self.run.driver, self.taken.get());
-        self.ready.take().into_iter().for_each(|unused| driver.skip(unused));
+        self.ready.take().into_iter().for_each(|unused| driver.calls().skip(unused));
         let client = self.client.filter(|_| nth < self.count)?;
         let id = match driver.seed() {
             _ if self.limit.is_some() => Some(self.run.fresh_line.get()),
@@ -70,14 +70,14 @@ impl<'a> Turns<'a> {
                 Some(u32::from(nth) * u32::from(self.run.workload.clients()) + u32::from(client))
             }
             Some(_) => {
-                self.ready.replace(driver.turn(client, waits).await);
+                self.ready.replace(driver.calls().turn(client, waits).await);
                 self.ready.borrow().as_ref().map(Turn::id)
             }
         };
         self.run.fresh_line.update(|fresh| fresh.max(id.unwrap_or(0) + 1));
         self.taken.set(nth + 1);
         self.repeat.take();
-        for fault in id.into_iter().flat_map(|id| driver.faults_of(id)) {
+        for fault in id.into_iter().flat_map(|id| driver.faults().on_call(id)) {
             match fault.kind {
                 Kind::ClientCrash { after } => self.crash.set(Some((driver.now() + after, fault))),
                 _ => _ = self.repeat.replace(id.map(|id| (id, fault))),
@@ -107,7 +107,10 @@ impl<'a> Turns<'a> {
             let (at, fault) =
                 poll_fn(|_| self.crash.take().map_or(Poll::Pending, Poll::Ready)).await;
             tokio::time::sleep(at.saturating_sub(driver.now())).await;
-            if self.client.is_some_and(|client| driver.inject(&fault, client, "client crash")) {
+            if self
+                .client
+                .is_some_and(|client| driver.faults().inject(&fault, client, "client crash"))
+            {
                 return;
             }
         }
@@ -127,7 +130,7 @@ impl<'a> Turns<'a> {
     pub(super) async fn take(&self, is_busy: bool) -> Option<Turn> {
         // The first run has no calls to take, and advancing would drop lines of its plan.
         self.run.driver.seed()?;
-        let is_paced = self.run.driver.is_paced();
+        let is_paced = self.run.driver.calls().is_paced();
         // A wait would also stall the client's other operations, if it has only one thread.
         if !self.reads_plan.get() && self.ready.borrow().is_none() && !(is_paced && is_busy) {
             self.first.take();
@@ -140,15 +143,15 @@ impl<'a> Turns<'a> {
     pub(super) async fn serve_plan<T>(&self) -> T {
         let driver = self.run.driver;
         loop {
-            let request = driver.plan_request(self.client).await;
+            let request = driver.calls().plan_request(self.client).await;
             self.reads_plan.set(true);
             let id = match self.first.take() {
-                None => self.advance(driver.is_paced()).await,
+                None => self.advance(driver.calls().is_paced()).await,
                 first => first,
             };
             let Some((id, client)) = id.zip(self.client) else { continue };
             if self.run.workload.check.is_none() {
-                driver.note_turn(client, id);
+                driver.calls().note_turn(client, id);
             }
             // With 31 bits, it is a valid integer in any language.
             let seed = mix(driver.seed().unwrap_or(0), id.into()) >> 33;
@@ -158,6 +161,6 @@ impl<'a> Turns<'a> {
 
     /// Uses up the calls of a client that has made fewer operations than it was asked for.
     pub(super) async fn skip_unused(&self) {
-        while self.advance(self.run.driver.is_paced()).await.is_some() {}
+        while self.advance(self.run.driver.calls().is_paced()).await.is_some() {}
     }
 }

@@ -2,8 +2,8 @@
 
 use super::sample::Sample;
 use super::{MILLISECOND, Scheduler, odds};
-use crate::execution::causes::Transfer;
 use crate::execution::state::State;
+use crate::execution::story::causes::Transfer;
 use node::NodeId;
 use world::parts::nanos;
 use world::{Address, Call};

@@ -1,7 +1,7 @@
 //! The case that the scheduler starts from, and the case that its decisions amount to.
 
 use super::{KEY, MILLISECOND, odds};
-use crate::execution::adversary::Adversary;
+use crate::execution::faults::adversary::Adversary;
 use crate::execution::state::State;
 use crate::options::{ClientKind, Options};
 use crate::scenario::ServiceCase;

@@ -2,8 +2,8 @@
 
 use super::calls::AddedCall;
 use super::{MILLISECOND, Scheduler, odds};
-use crate::execution::agenda::Due;
 use crate::execution::state::State;
+use crate::execution::timeline::agenda::Due;
 use crate::kinds::AIMED_KINDS;
 use crate::scenario::timing::length;
 use kernel::control;

@@ -1,0 +1,154 @@
+//! The driver's controls for running commands on the simulated machines.
+
+use super::Driver;
+use crate::container::Container;
+use crate::evidence::judge::Role;
+use crate::execution::machines::containers::Contained;
+use crate::execution::state::SharedRun;
+use kernel::{Program, control};
+use node::NodeId;
+use std::os::fd::{AsRawFd as _, OwnedFd};
+use std::path::PathBuf;
+use std::process::{Command, Output};
+
+/// The output of a command, with its network traffic.
+pub struct Recorded {
+    /// The exit status and the printed bytes.
+    pub output: Output,
+    /// The traffic of each connection on which the command has sent something.
+    pub connections: Vec<Transcript>,
+}
+
+/// The traffic of one connection, as its client has seen it.
+pub struct Transcript {
+    /// The bytes that the client has sent.
+    pub sent: Vec<u8>,
+    /// The bytes that the client has read.
+    pub read: Vec<u8>,
+}
+
+/// The controls for running commands on the simulated machines.
+#[derive(Clone, Copy)]
+pub struct CommandsHandle<'a> {
+    driver: &'a Driver,
+    shared: &'a SharedRun,
+}
+
+impl Driver {
+    /// Returns the controls for running commands on the simulated machines.
+    pub fn commands(&self) -> CommandsHandle<'_> {
+        CommandsHandle { driver: self, shared: &self.shared }
+    }
+}
+
+impl CommandsHandle<'_> {
+    /// Makes all commands of the workload run in one container. Returns its entrypoint, if any.
+    pub async fn use_container(self, container: &Container) -> Option<Command> {
+        match Contained::new(None, "client".to_owned(), container, self.driver.seed().is_none()) {
+            Ok(container) => self.shared.state().driven.container.insert(container).entrypoint(),
+            Err(why) => self.driver.refuse(format!("the workload: {why}")).await,
+        }
+    }
+
+    /// Returns the path at which containers see the test's working directory.
+    pub fn project(self) -> PathBuf {
+        control::project()
+    }
+
+    /// Returns the entrypoint of a machine's container. If there is none, the run ends.
+    pub async fn entrypoint(self, node: NodeId) -> Command {
+        let entrypoint = self.shared.state().entrypoint(node);
+        let Some(command) = entrypoint else { return std::future::pending().await };
+        command
+    }
+
+    /// Creates an executable script below `/dev`.
+    pub fn add_script(self, path: &str, text: &str) {
+        control::add_script(path, text);
+    }
+
+    /// Attributes what the body's machine does from now on to a command.
+    pub fn take_role(self, role: Role) {
+        self.driver.evidence().observe_commands();
+        self.shared.state().collector.own_commands.push((kernel::now(), role));
+    }
+
+    /// Runs a command of the workload to its end.
+    pub async fn exec(self, role: Role, command: &Command) -> Output {
+        struct Running<'a>(&'a SharedRun, Option<u16>);
+        impl Drop for Running<'_> {
+            fn drop(&mut self) {
+                self.0.state().driven.running.retain(|other| *other != self.1);
+            }
+        }
+        let client = role.client();
+        if client.is_none() {
+            self.take_role(role);
+        }
+        self.shared.state().driven.running.push(client);
+        let _running = Running(self.shared, client);
+        self.shared.run_job(self.driver.machine(client), &self.program(command), false).await
+    }
+
+    fn program(self, command: &Command) -> Program {
+        let contained = self.shared.state().driven.container.as_ref().map(|it| it.program(command));
+        contained.unwrap_or_else(|| Program::new(command, "/tmp".as_ref()))
+    }
+
+    /// Runs a command to its end beside a machine's closure, with this standard input and output.
+    pub async fn exec_piped(self, on: NodeId, command: &Command, streams: [OwnedFd; 2]) -> Output {
+        let [stdin, stdout] = streams.each_ref().map(OwnedFd::as_raw_fd);
+        let program = Program::new(command, &self.shared.folder(on)).with_streams(stdin, stdout);
+        let machine = self.shared.state().kernel_id(on);
+        self.shared.run_job(machine, &program, false).await
+    }
+
+    /// Runs a command to its end as a machine's program. It starts again if a fault kills it.
+    pub async fn run_once(self, node: NodeId, command: &Command) -> Output {
+        loop {
+            let (machine, program) = {
+                let mut state = self.shared.state();
+                state.machines[node.index()].note_start();
+                if state.machines[node.index()].is_job_running.replace(true).is_none() {
+                    state.plan_early_crashes(node);
+                }
+                (state.kernel_id(node), state.program(node, command).as_init())
+            };
+            let output = self.shared.run_job(machine, &program, false).await;
+            control::crash(machine);
+            let machine = &mut self.shared.state().machines[node.index()];
+            if machine.is_job_running.replace(false) == Some(true) {
+                machine.note_exit(output.status.success());
+                return output;
+            }
+        }
+    }
+
+    /// Like `Machine::exec`, without a line in the story. Returns `None` if the machine is down.
+    pub async fn exec_on(self, node: NodeId, command: &Command) -> Option<Output> {
+        self.shared.exec_on(node, command, false).await.ok()
+    }
+
+    /// Like [`exec_on`](Self::exec_on), but the output stays out of the story.
+    pub async fn exec_quietly(self, node: NodeId, command: &Command) -> Option<Output> {
+        self.shared.exec_on(node, command, true).await.ok()
+    }
+
+    /// Runs a command of the workload, whose output stays out of the story. Also returns what it
+    /// has sent and read on each of its connections.
+    pub async fn exec_recorded(self, client: Option<u16>, command: &Command) -> Recorded {
+        let machine = self.driver.machine(client);
+        // Start with an empty transcript.
+        control::take_transcript(machine);
+        let output = self.shared.run_job(machine, &self.program(command), true).await;
+        let streams = control::take_transcript(machine);
+
+        // A client sends on an odd stream, and reads from the even one before it.
+        let mut connections = Vec::new();
+        for (stream, sent) in streams.iter().filter(|(stream, _)| *stream % 2 == 1) {
+            let read = streams.get(&(stream - 1)).cloned().unwrap_or_default();
+            connections.push(Transcript { sent: sent.clone(), read });
+        }
+        Recorded { output, connections }
+    }
+}

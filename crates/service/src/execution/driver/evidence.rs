@@ -1,0 +1,99 @@
+//! The driver's controls for violations, and the evidence that a case has checked something.
+
+use super::Driver;
+use crate::evidence::Fact;
+use crate::evidence::judge::{Actor, Event, Role};
+use crate::execution::state::SharedRun;
+use checkers::Verdict;
+use node::NodeId;
+use std::time::Duration;
+use world::parts::nanos;
+
+/// The controls for violations, and the evidence that a case has checked something.
+#[derive(Clone, Copy)]
+pub struct EvidenceHandle<'a> {
+    driver: &'a Driver,
+    shared: &'a SharedRun,
+}
+
+impl Driver {
+    /// Returns the controls for violations, and the evidence that a case has checked something.
+    pub fn evidence(&self) -> EvidenceHandle<'_> {
+        EvidenceHandle { driver: self, shared: &self.shared }
+    }
+}
+
+impl EvidenceHandle<'_> {
+    /// Ends the run with a violation. The first run only records it, and goes on.
+    pub fn violate(self, verdict: Verdict) {
+        let mut state = self.shared.state();
+        // A script may check that its faults have an effect.
+        let lacks_faults = !state.omitted().is_empty();
+        match state.case {
+            Some(_) if state.recovery.counted.is_some() => {
+                state.recovery.observed.has_objection = true
+            }
+            Some(_) if lacks_faults => {}
+            Some(_) => state.found(verdict),
+            None => state.driven.failures.extend(verdict.anomaly().cloned()),
+        }
+    }
+
+    /// Returns whether anything has failed in the first run.
+    pub fn has_failures(self) -> bool {
+        !self.shared.state().driven.failures.is_empty()
+    }
+
+    /// Adds to the case's evidence.
+    pub fn add_fact(self, fact: Fact) {
+        if !self.driver.recovery().is_added() {
+            self.shared.add_fact(fact);
+        }
+    }
+
+    /// Reports something that has happened at a time.
+    pub fn report_at(self, at: Duration, event: Event) {
+        self.shared.state().collector.report(nanos(at), event);
+    }
+
+    /// Reports something that happens now, after all that the commands have done so far.
+    pub fn report(self, event: Event) {
+        self.observe_commands();
+        self.report_at(self.driver.now(), event);
+    }
+
+    pub(super) fn observe_commands(self) {
+        let mut state = self.shared.state();
+        let clients = (0..state.clients.count()).map(Role::Client);
+        let own = state.collector.own_commands.last().map(|(_, command)| *command);
+        clients.chain(own).for_each(|command| state.observe(command));
+    }
+
+    /// Returns the program that is running on a machine.
+    pub fn actor(self, node: NodeId) -> Actor {
+        self.shared.state().actor(node, kernel::now())
+    }
+
+    /// Returns whether a command has used the network since this time.
+    pub fn has_contact(self, command: Role, since: Duration) -> bool {
+        self.observe_commands();
+        self.shared.state().collector.has_contact(command, nanos(since))
+    }
+
+    /// Reports that a command on a machine has succeeded. Its evidence is what other machines have
+    /// sent there since it began, on new connections.
+    pub fn note_success(self, role: Role, node: NodeId, began: Duration) {
+        let mut state = self.shared.state();
+        state.catch_up();
+        let all = &state.trace.transfers;
+        let (old, new) = all.split_at(all.partition_point(|it| it.at < nanos(began)));
+        let replies = new.iter().filter(|it| it.is_send && it.address.to == node);
+        let mut replies = replies.filter(|it| it.address.from != node);
+        let reply =
+            replies.rfind(|it| old.iter().all(|old| old.message.stream != it.message.stream));
+        if let Some(sent) = reply.map(|it| it.at) {
+            state.collector.report(kernel::now(), Event::Reply { to: role, sent });
+            state.collector.report(kernel::now(), Event::Exit(role));
+        }
+    }
+}

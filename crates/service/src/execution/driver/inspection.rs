@@ -1,0 +1,139 @@
+//! Stops a case at some moment, and runs the user's command there, as `tribunal exec` does.
+//!
+//! The user wants to see the system as it was at that moment, but a command such as `psql` needs
+//! servers that still run. So an *inspection* stops only the sources of change: it cancels the
+//! remaining faults and calls, pauses the clients, and briefly holds the open connections. It also
+//! heals the network, so that the command can reach other machines.
+
+use super::Driver;
+use crate::execution::state::{SharedRun, State};
+use crate::execution::timeline::agenda::Due;
+use explorer::story::time;
+use kernel::control;
+use node::NodeId;
+use std::future::poll_fn;
+use std::io;
+use std::process::{Command, ExitStatus};
+use std::task::Poll;
+use std::time::Duration;
+use world::parts::{Act, nanos};
+
+/// For this long, nothing arrives on the connections that were open. A query then sees their
+/// transactions as they were, although it takes virtual time itself.
+const STANDSTILL: Duration = Duration::from_millis(500);
+
+/// The time of an inspection that begins only when the case has ended.
+const AT_END: u64 = u64::MAX;
+
+/// The state of a run that is inspected.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::execution) enum Inspection {
+    /// The inspection begins at this time, in nanoseconds.
+    At(u64),
+    Begun,
+}
+
+impl State {
+    /// Begins the inspection if its time has come. No further fault or call then starts.
+    pub(in crate::execution) fn inspect_if_due(&mut self, now: u64) {
+        let is_due = matches!(self.driven.inspection, Some(Inspection::At(at)) if at <= now);
+        if !is_due {
+            return;
+        }
+        self.driven.inspection = Some(Inspection::Begun);
+
+        // Faults in progress still end, so that a crashed machine comes back.
+        self.cancel_faults();
+        self.agenda
+            .cancel(|due| !matches!(due, Due::Act(Act::Lift(_) | Act::Boot { .. } | Act::Heal)));
+        for client in &self.clients.machines {
+            control::pause(*client, true);
+        }
+
+        control::heal_network();
+        control::hold_connections(nanos(STANDSTILL));
+        self.notify();
+    }
+
+    /// Checks that the case has reached the planned moment, and that the machine is up then.
+    fn check_inspectable(&self, node: NodeId) -> io::Result<()> {
+        let now = time(kernel::now());
+        let invalid = |why| Err(io::Error::new(io::ErrorKind::InvalidInput, why));
+
+        if let Some(checkers::Verdict::Unknown(why)) = &self.wrong {
+            return Err(io::Error::other(why.clone()));
+        }
+        if matches!(self.driven.inspection, Some(Inspection::At(at)) if at < AT_END) {
+            return invalid(format!("the case ends at {now}: choose an earlier time"));
+        }
+        if !self.machines[node.index()].is_started() {
+            let name = self.name(node);
+            return invalid(format!(
+                "{name} is down at {now}: choose a time after its start, or `export` its disk"
+            ));
+        }
+        Ok(())
+    }
+}
+
+/// The controls for stopping a case for `tribunal exec`.
+#[derive(Clone, Copy)]
+pub struct InspectionHandle<'a> {
+    shared: &'a SharedRun,
+}
+
+impl Driver {
+    /// Returns the controls for stopping a case for `tribunal exec`.
+    pub fn inspection(&self) -> InspectionHandle<'_> {
+        InspectionHandle { shared: &self.shared }
+    }
+}
+
+impl InspectionHandle<'_> {
+    /// Plans an inspection, at a time or else at the end. Call this before anything has run.
+    pub fn plan(self, at: Option<Duration>) {
+        let mut state = self.shared.state();
+        state.driven.inspection = Some(Inspection::At(at.map_or(AT_END, nanos)));
+        if let Some(at) = at {
+            state.agenda.add(nanos(at), Due::Wake);
+        }
+    }
+
+    /// Returns whether an inspection without a time is planned.
+    pub fn is_at_end(self) -> bool {
+        self.shared.state().driven.inspection == Some(Inspection::At(AT_END))
+    }
+
+    /// Waits until the planned time has come, or a failure has ended the case.
+    pub async fn due(self) {
+        self.shared
+            .until(|state| {
+                state.driven.inspection == Some(Inspection::Begun) || state.wrong.is_some()
+            })
+            .await;
+    }
+
+    /// Runs a command on a machine, with the standard streams of this process.
+    ///
+    /// # Errors
+    /// `NotFound` if the program cannot start, and `InvalidInput` if the moment does not allow it.
+    pub async fn run(self, node: NodeId, command: &Command) -> io::Result<ExitStatus> {
+        let job = {
+            let mut state = self.shared.state();
+            state.check_inspectable(node)?;
+            state.inspect_if_due(AT_END);
+
+            // A fault may have paused the machine.
+            let machine = state.kernel_id(node);
+            control::pause(machine, false);
+            control::start_job(machine, &state.program(node, command).attached(), false)
+        };
+        let job = job.map_err(|why| io::Error::new(io::ErrorKind::NotFound, why))?;
+
+        let output = poll_fn(|cx| match control::job_output(job) {
+            Some(output) => Poll::Ready(output),
+            None => self.shared.wait(cx),
+        });
+        Ok(output.await.status)
+    }
+}

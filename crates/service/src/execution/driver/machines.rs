@@ -1,0 +1,80 @@
+//! The driver's controls for the state of the machines, and their restart policies.
+
+use super::Driver;
+use crate::execution::state::SharedRun;
+use kernel::control;
+use node::NodeId;
+use std::time::Duration;
+
+/// The controls for the state of the machines, and their restart policies.
+#[derive(Clone, Copy)]
+pub struct MachinesHandle<'a> {
+    shared: &'a SharedRun,
+}
+
+impl Driver {
+    /// Returns the controls for the state of the machines, and their restart policies.
+    pub fn machines(&self) -> MachinesHandle<'_> {
+        MachinesHandle { shared: &self.shared }
+    }
+}
+
+impl MachinesHandle<'_> {
+    /// Returns how often a machine has started.
+    pub fn incarnation(self, node: NodeId) -> u32 {
+        self.shared.state().machines.get(node.index()).map_or(0, |it| it.incarnation)
+    }
+
+    /// Returns whether a machine's program has failed soon after its start, and has not worked
+    /// since.
+    pub fn keeps_exiting(self, node: NodeId) -> bool {
+        self.shared.state().keeps_exiting(node)
+    }
+
+    /// Restarts a machine's program when it exits: with any status, or with one of these.
+    pub fn supervise(self, node: NodeId, statuses: Option<Vec<i32>>) {
+        self.shared.state().driven.supervised.insert(node, statuses);
+    }
+
+    /// Restarts a machine's program whenever it fails. An exit with status 0 is unexpected.
+    pub fn supervise_failures(self, node: NodeId) {
+        self.supervise(node, None);
+        self.shared.state().driven.never_succeed.insert(node);
+    }
+
+    /// Returns whether a scripted fault keeps a machine down.
+    pub fn is_stopped(self, node: NodeId) -> bool {
+        self.shared.state().machines[node.index()].scripted.is_stopped
+    }
+
+    /// Returns whether a machine's program has got `SIGTERM`, and is still there.
+    pub fn is_stopping(self, node: NodeId) -> bool {
+        self.shared.state().machines[node.index()].stopping.is_some()
+    }
+
+    /// Returns the time since a machine's process has started.
+    pub fn uptime(self, node: NodeId) -> Duration {
+        Duration::from_nanos(kernel::now() - self.shared.state().machines[node.index()].started_at)
+    }
+
+    /// Returns whether a machine's process is running.
+    pub fn is_up(self, node: NodeId) -> bool {
+        self.shared.state().machines[node.index()].up
+    }
+
+    /// Makes all changes to a machine's disk durable.
+    pub fn flush(self, node: NodeId) {
+        control::flush(self.shared.state().kernel_id(node));
+    }
+
+    /// Returns the machine with a name.
+    pub fn find(self, name: &str) -> Option<NodeId> {
+        let state = self.shared.state();
+        (0..state.machines.len() as u16).map(NodeId).find(|node| state.name(*node) == name)
+    }
+
+    /// Waits until a machine has failed, such as by an exit.
+    pub async fn failure(self) {
+        self.shared.until(|state| state.wrong.is_some()).await;
+    }
+}

@@ -1,0 +1,179 @@
+//! The controls that a trial from a `tribunal.toml` needs besides `Trial`. With them, the body
+//! runs programs as its clients, and tells the run what they report.
+//!
+//! [`Driver`] itself has only the methods that every job needs. The others are on one handle for
+//! each job, as in `driver.machines().is_up(node)`. A handle only borrows the run.
+//!
+//! - `machines`: the state of the machines, and their restart policies
+//! - `readiness`: waiting until a machine is ready
+//! - `services`: the life cycle of Compose services
+//! - `preparation`: the disks that are prepared once for all cases
+//! - `commands`: running commands on the simulated machines
+//! - `clients`: starting the clients of the workload
+//! - `calls`: handing the case's calls to clients, and recording their operations
+//! - `reports`: the files below `/dev` through which programs report
+//! - `requests`: the commands of `[requests]`, and their log
+//! - `network`: addresses, and the links between clients and machines
+//! - `faults`: limiting, injecting and ending faults
+//! - `recovery`: checking that a system recovers after the heal
+//! - `evidence`: violations, and the evidence that a case has checked something
+//! - `story`: a run's story, and the campaign's statistics
+//! - `inspection`: stopping a case for `tribunal exec`
+
+mod calls;
+mod clients;
+mod commands;
+mod evidence;
+mod faults;
+mod inspection;
+mod machines;
+mod network;
+mod preparation;
+mod readiness;
+pub(super) mod recovery;
+mod reports;
+mod requests;
+mod services;
+mod story;
+
+pub use crate::evidence::Fact;
+pub use crate::evidence::judge::{Actor, Event, Parts, Role};
+pub use crate::evidence::recovery::{Asked, LIMIT, Response, WELL};
+pub use crate::execution::machines::images::{Image, find_image, load_image};
+pub use crate::execution::story::secrets::masked;
+pub use crate::kinds::LATENCY;
+pub use calls::{CallsHandle, Operation, PLAN, Turn};
+pub use clients::ClientsHandle;
+pub use commands::{CommandsHandle, Recorded, Transcript};
+pub use evidence::EvidenceHandle;
+pub use faults::{CallFault, FaultsHandle};
+pub use inspection::InspectionHandle;
+pub use kernel::{DEFAULT_PATH, check_error_name, host_fingerprint, set_project_root};
+pub use machines::MachinesHandle;
+pub use network::{NetworkHandle, Sent};
+pub use preparation::PreparationHandle;
+pub use readiness::ReadinessHandle;
+pub use recovery::RecoveryHandle;
+pub use reports::{ReportsHandle, Written};
+pub use requests::RequestsHandle;
+pub use services::ServicesHandle;
+pub use story::StoryHandle;
+
+use crate::execution::machines::containers::Contained;
+use crate::execution::state::SharedRun;
+use crate::requests::Entry;
+use crate::scenario::programs::OPERATION;
+use crate::sequence::sequence;
+use crate::workload::Workload;
+use checkers::Anomaly;
+use explorer::Sample;
+use inspection::Inspection;
+use kernel::control;
+use node::NodeId;
+use proptest::strategy::Just;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// What a [`Driver`] has told its run.
+#[derive(Default)]
+pub(in crate::execution) struct Driven {
+    /// The machines whose programs may exit: with any status, or with those listed.
+    pub(in crate::execution) supervised: BTreeMap<NodeId, Option<Vec<i32>>>,
+    /// Those of them that must not exit with status 0.
+    pub(in crate::execution) never_succeed: BTreeSet<NodeId>,
+    /// While a case without a recovery phase watches exits, the machines that have failed.
+    pub(in crate::execution) watched: Option<BTreeSet<NodeId>>,
+    /// How long the clients have taken in the first run.
+    pub(in crate::execution) calm_length: Duration,
+    /// The clients whose commands have not ended.
+    pub(in crate::execution) running: Vec<Option<u16>>,
+    /// For each machine, when a packet to or from it was last lost or delayed.
+    pub(in crate::execution) packet_fault_at: BTreeMap<NodeId, u64>,
+    /// The failures of the first run, which goes on after them.
+    pub(in crate::execution) failures: Vec<Anomaly>,
+    /// When the clients start, if they are programs.
+    pub(in crate::execution) setup_end: Option<u64>,
+    /// How long the machines can idle at an acceptable cost, as measured in the first run.
+    pub(in crate::execution) idle_limit: Duration,
+    pub(in crate::execution) varies_starts: bool,
+    /// Whether a client has read the plan.
+    pub(in crate::execution) reads_plan: bool,
+    /// The text of [`Tag::History`](world::parts::Tag::History).
+    pub(in crate::execution) history: Option<String>,
+    /// The calls that a history's checker has cited.
+    pub(in crate::execution) cited: Vec<u32>,
+    /// Whether the clients do nothing, because the test has only a script.
+    pub(in crate::execution) hides_clients: bool,
+    /// The container in which all commands of the workload run.
+    pub(in crate::execution) container: Option<Contained>,
+    pub(in crate::execution) messages: Option<u64>,
+    pub(in crate::execution) samples: Vec<Sample>,
+    /// The results of `[requests]` and `state`.
+    pub(in crate::execution) log: Vec<Entry>,
+    /// When clients have sent requests that `duplicate` selects.
+    pub(in crate::execution) repeatable: Vec<u64>,
+    pub(in crate::execution) inspection: Option<Inspection>,
+}
+
+/// A handle to one run. Clients are numbered from 0, and `None` stands for the body's machine,
+/// which no fault affects.
+#[derive(Clone)]
+pub struct Driver {
+    shared: SharedRun,
+}
+
+/// Returns the workload of clients that choose their own operations.
+fn workload() -> Workload {
+    let unused = async |_, _: String| Ok(());
+    Workload { show: Arc::new(|op| op.to::<String>()), ..Workload::new(unused) }
+}
+
+/// Returns that workload with the calls of this many clients.
+fn generated(clients: u16) -> Workload {
+    workload().generating(clients, || sequence(|_| Just(OPERATION.to_owned())))
+}
+
+impl Driver {
+    /// Takes control of a run, and creates the files below `/dev` through which programs report.
+    pub(crate) fn of(shared: &SharedRun, files: &[&'static str]) -> Self {
+        files.iter().copied().for_each(control::add_report_file);
+        if shared.options().client_kind.is_program() {
+            shared.declare_script(workload());
+            shared.state().driven.setup_end = Some(u64::MAX);
+            control::add_feed(PLAN);
+        }
+        Self { shared: shared.clone() }
+    }
+
+    /// Returns the case's seed, or `None` in the first run, which has no case.
+    pub fn seed(&self) -> Option<u64> {
+        self.shared.state().case.as_ref().map(|case| case.seed.0)
+    }
+
+    /// Returns the time since the run started.
+    pub fn now(&self) -> Duration {
+        Duration::from_nanos(kernel::now())
+    }
+
+    /// Returns a machine's name.
+    pub fn name(&self, node: NodeId) -> String {
+        self.shared.state().name(node)
+    }
+
+    /// Ends the run without a verdict, because the test has a mistake.
+    pub async fn refuse<T>(&self, why: String) -> T {
+        self.shared.refuse(why).await
+    }
+
+    fn machine(&self, client: Option<u16>) -> kernel::Id {
+        client.map_or(kernel::Id::TEST, |client| {
+            self.shared.state().clients.machines[usize::from(client)]
+        })
+    }
+
+    /// Polls a condition until it is true, less often the longer that takes.
+    pub async fn poll(&self, is_done: impl Fn() -> bool) {
+        self.shared.poll(is_done).await;
+    }
+}

@@ -1,0 +1,70 @@
+//! The driver's controls for waiting until a machine is ready.
+
+use super::Driver;
+use crate::execution::state::SharedRun;
+use crate::execution::timeline::agenda::Due;
+use crate::execution::timeline::script::Watcher;
+use crate::scenario::faults::ROLLOUT_PAUSE;
+use kernel::control;
+use node::NodeId;
+use std::time::Duration;
+use world::parts::nanos;
+
+/// The controls for waiting until a machine is ready.
+#[derive(Clone, Copy)]
+pub struct ReadinessHandle<'a> {
+    shared: &'a SharedRun,
+}
+
+impl Driver {
+    /// Returns the controls for waiting until a machine is ready.
+    pub fn readiness(&self) -> ReadinessHandle<'_> {
+        ReadinessHandle { shared: &self.shared }
+    }
+}
+
+impl ReadinessHandle<'_> {
+    /// Waits until a machine's current process has printed the text that means that it is ready.
+    pub async fn await_ready_line(self, node: NodeId, text: &str) {
+        let limit = crate::execution::machines::readiness::ready_timeout(self.shared.options());
+        self.shared.await_line(node, text, Watcher::Readiness, limit).await;
+    }
+
+    /// Waits for a machine's next line with a text, on behalf of the script.
+    pub async fn await_line(self, node: NodeId, text: &str, limit: Duration) {
+        self.shared.await_line(node, text, Watcher::Script, limit).await;
+    }
+
+    /// Waits for a machine, with the time limit of `Machine::wait_for_port`. `lack` says what it
+    /// has not done by then.
+    pub async fn await_ready(self, node: NodeId, ready: impl Future, lack: &str) {
+        self.shared.await_ready(node, ready, || lack.to_owned()).await;
+    }
+
+    /// Records that a machine is ready. That lets a rolling upgrade go on.
+    pub fn note_ready(self, node: NodeId) {
+        let mut state = self.shared.state();
+        state.note_ready(node);
+        if state.deployed() == Some(node) {
+            state.service.is_settling = true;
+            state.agenda.add(kernel::now() + nanos(ROLLOUT_PAUSE), Due::Deployed);
+            control::interrupt();
+        }
+    }
+
+    /// Waits until a rolling upgrade has restarted a machine, and returns that machine.
+    pub async fn deployment(self) -> Option<NodeId> {
+        self.shared.until(|state| state.deployed().is_some()).await;
+        self.shared.state().deployed()
+    }
+
+    /// Like `Machine::wait_until_healthy`. Returns whether there was anything to wait for.
+    pub async fn await_health(self, node: NodeId) -> bool {
+        self.shared.await_health(node).await
+    }
+
+    /// Like [`await_health`](Self::await_health), without the health check.
+    pub async fn await_listener(self, node: NodeId) {
+        self.shared.await_listener(node, false).await;
+    }
+}

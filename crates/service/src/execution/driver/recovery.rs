@@ -1,0 +1,334 @@
+//! Paces the recovery phase, and records how the system behaves during it.
+//!
+//! A system can keep its data safe and still never work again after a fault. So after the *heal*,
+//! when all faults end, a run does two things:
+//!
+//! - It *watches* the machines: it lets them idle, to see whether one keeps exiting.
+//! - It asks the system again, in *rounds*. A round is one run of the final command or of a client.
+//!   Requests that the case itself would not have made are *added*. They decide only recovery.
+//!
+//! An error alone proves no outage, because the system may return it without any fault too. A
+//! *control* is a run without faults that shows this. Controls cost time, so a case first runs
+//! without them, and takes only a brief look. If that look is suspicious, the case runs again with
+//! the controls' results, and goes on until the system does as well as they did, or time runs out.
+//!
+//! This file decides how long to wait. `evidence::recovery` judges the observations.
+
+use super::Driver;
+use crate::evidence::judge::{Event, Role};
+use crate::evidence::recovery::{
+    Asked, Controls, Health, LateExit, Observed, Response, WELL, Watch, end_of_watch,
+    shows_recovery,
+};
+use crate::execution::calls::clients::OperationCounts;
+use crate::execution::state::{SharedRun, State};
+use crate::execution::story::secrets::SECRETS;
+use crate::protocol::Patience;
+use kernel::control;
+use std::time::Duration;
+use world::EventKind;
+use world::parts::nanos;
+
+/// The most dead connections that the rounds try to use up.
+const MAX_POOL: usize = 200;
+/// How long a case without a recovery phase watches a system that has no workload.
+const OLD_WATCH: Duration = Duration::from_secs(30);
+/// The shortest time between two looks at the exits during a watch.
+const WATCH_INTERVAL: Duration = Duration::from_secs(1);
+/// A watch that ends within this time has not let the machines run.
+const EMPTY_WATCH: Duration = Duration::from_millis(1);
+/// The `throttle` of a run without controls. Restarts are costly to simulate, so they soon slow.
+const BRIEF_THROTTLE: u32 = 2;
+/// The `throttle` of a run with controls, which gives a machine more attempts to start.
+const PATIENT_THROTTLE: u32 = 8;
+
+/// The state of a run's recovery.
+#[derive(Default)]
+pub(in crate::execution) struct Recovery {
+    /// The observations that are judged after the run.
+    pub(in crate::execution) observed: Observed,
+    /// The exits that a watch considers.
+    pub(in crate::execution) exits: Vec<LateExit>,
+    /// The operation that is about to end.
+    pub(in crate::execution) ending: Option<Asked>,
+    /// When the machines were ready again after the heal.
+    ready_at: Duration,
+    /// The connections that they held then. Each may be dead, and make one request fail.
+    held_connections: usize,
+    /// When the latest round began.
+    round_began: Duration,
+    is_in_round: bool,
+    /// During a watch: the number of restarts after which their delay has grown sixteenfold.
+    pub(in crate::execution) throttle: Option<u32>,
+    /// Once added requests have begun: the counts of operations before them, for the report.
+    pub(in crate::execution) counted: Option<OperationCounts>,
+}
+
+/// The controls for checking that a system recovers after the heal.
+#[derive(Clone, Copy)]
+pub struct RecoveryHandle<'a> {
+    driver: &'a Driver,
+    shared: &'a SharedRun,
+}
+
+impl Driver {
+    /// Returns the controls for checking that a system recovers after the heal.
+    pub fn recovery(&self) -> RecoveryHandle<'_> {
+        RecoveryHandle { driver: self, shared: &self.shared }
+    }
+}
+
+impl RecoveryHandle<'_> {
+    /// Returns whether this run shows what the case does without any faults, even scripted ones.
+    pub fn is_control(self) -> bool {
+        self.shared.state().omitted() == crate::kinds::ALL_KINDS
+    }
+
+    /// Returns whether the case has a recovery phase. Those of earlier releases do not.
+    pub fn is_enabled(self) -> bool {
+        self.shared.state().settings().watch_s.is_some()
+    }
+
+    /// Returns whether the requests that only decide recovery have begun.
+    pub fn is_added(self) -> bool {
+        self.shared.state().recovery.counted.is_some()
+    }
+
+    /// Returns the results of the controls, if the case is running again with them.
+    fn controls(self) -> Option<Box<Controls>> {
+        match self.shared.state().patience() {
+            Patience::Repeats(controls) => Some(controls),
+            _ => None,
+        }
+    }
+
+    /// Records that the machines are ready again. Then gives them this time to recover, and the
+    /// case's extra wait if this run has that.
+    pub async fn allow(self, time: Duration) {
+        let driver = self.driver;
+        driver.evidence().report(Event::Recovered);
+
+        let mut extra = Duration::ZERO;
+        {
+            let mut state = self.shared.state();
+            state.recovery.ready_at = driver.now();
+            state.recovery.held_connections = control::held_connections();
+            if let Some(seconds) = state.settings().extra_wait_s
+                && state.patience() == Patience::Waits
+            {
+                extra = Duration::from_secs(seconds.into());
+            }
+        }
+
+        // Without a fault, no lease or backoff has to run out.
+        let is_race = driver.requests().declared().is_some() && !driver.faults().has_injected();
+        if is_race {
+            extra = extra.min(WELL);
+        }
+        self.shared.recover_until(nanos(driver.now() + time + extra)).await;
+    }
+
+    /// Lets the machines run until none has exited for a while, or one keeps exiting. A system
+    /// without a workload may set that `time`. Returns whether they have run, and are well.
+    pub async fn watch(self, time: Option<Duration>) -> bool {
+        let began = self.driver.now();
+        let is_idle = self.shared.options().has_no_workload;
+        let Some(usual_seconds) = self.shared.state().settings().watch_s else {
+            // A case from an earlier release keeps its fixed wait, so that it replays as saved.
+            self.shared.state().driven.watched = Some(Default::default());
+            self.shared.recover_until(nanos(began + time.unwrap_or(OLD_WATCH))).await;
+            return true;
+        };
+
+        let controls = self.controls();
+        let rule = QuietRule {
+            long: time.unwrap_or(WELL),
+            usual: Duration::from_secs(usual_seconds.into()),
+            is_idle,
+            is_control: self.is_control(),
+        };
+        let throttle = if controls.is_some() { PATIENT_THROTTLE } else { BRIEF_THROTTLE };
+        self.shared.state().recovery.throttle = Some(throttle);
+
+        loop {
+            let wait = {
+                let mut state = self.shared.state();
+                let well = rule.quiet_time(&state);
+                let recovery = &mut state.recovery;
+                let ready = recovery.ready_at;
+                let now = self.driver.now();
+
+                if let Some(exits) =
+                    end_of_watch(&recovery.exits, controls.as_deref(), Watch { ready, well, now })
+                {
+                    recovery.observed.exits = exits;
+                    recovery.throttle = None;
+                    return recovery.observed.exits.is_empty() && now > began + EMPTY_WATCH;
+                }
+                (ready + well).saturating_sub(now).max(WATCH_INTERVAL)
+            };
+            self.shared.recover_until(nanos(self.driver.now() + wait)).await;
+        }
+    }
+
+    /// Returns whether the results after the last fault show that the system has recovered.
+    pub fn has_shown_recovery(self) -> bool {
+        let state = self.shared.state();
+        let last_change = state.trace.events.iter().rfind(|event| {
+            matches!(event.what, EventKind::Fault | EventKind::Lifted | EventKind::Boot)
+        });
+        let since = last_change.map_or(0, |event| event.at);
+
+        let operations = &state.recovery.observed.workload;
+        if !operations.is_empty() {
+            return shows_recovery(operations.iter().filter(|asked| nanos(asked.start) >= since));
+        }
+
+        // The workload reports no operations, so its network traffic has to stand in for them.
+        let roles = (0..state.clients.count()).map(Role::Client).chain([Role::Script]);
+        let traffic = roles
+            .filter_map(|role| state.collector.traffic(role, since))
+            .max_by_key(|asked| asked.response);
+        shows_recovery(traffic.iter())
+    }
+
+    /// Returns the pause before another round, if this run needs one. A control has two, because
+    /// the first may change what the second gets.
+    pub fn next_round(self) -> Option<Duration> {
+        let controls = self.controls();
+        let min_rounds = if self.is_control() { 2 } else { 1 };
+        let recovery = &self.shared.state().recovery;
+        if recovery.observed.rounds.len() < min_rounds {
+            return Some(Duration::ZERO);
+        }
+
+        // Further rounds are useful only if there are controls to compare them with.
+        let controls = controls?;
+        let pool = recovery.held_connections.min(MAX_POOL);
+        let elapsed = recovery.round_began - recovery.ready_at;
+        let pause = recovery.observed.next_round(&controls, pool, elapsed)?;
+        Some((recovery.round_began + pause).saturating_sub(self.driver.now()))
+    }
+
+    /// Ends all evidence and all checks but that of recovery, and waits for a pause. The requests
+    /// that follow may take `limit`.
+    pub async fn add_requests(self, pause: Duration, limit: Duration) {
+        self.driver.evidence().report(Event::Added);
+        self.shared.recover_until(nanos(self.driver.now() + pause) + 1).await;
+        let state = &mut *self.shared.state();
+        state.recovery.counted.get_or_insert(state.clients.operations);
+        state.faults.recovered_at = nanos(self.driver.now() + limit);
+    }
+
+    /// Runs a command as one round. `command` returns whether it has ended within its time limit.
+    pub async fn round(self, role: Role, command: impl Future<Output = bool>) {
+        let began = self.driver.now();
+        self.shared.state().recovery.observed.rounds.push(Vec::new());
+        {
+            let recovery = &mut self.shared.state().recovery;
+            recovery.round_began = began;
+            recovery.is_in_round = true;
+        }
+
+        let has_ended = command.await;
+
+        let state = &mut *self.shared.state();
+        state.observe(role);
+        state.recovery.is_in_round = false;
+
+        // A command that reports no operations is judged by its traffic. If it hangs, it counts as
+        // unanswered, even if it has read a server's greeting first.
+        if let Some(round) = state.recovery.observed.rounds.last_mut()
+            && round.is_empty()
+            && let Some(mut traffic) = state.collector.traffic(role, nanos(began))
+        {
+            if !has_ended {
+                traffic.response = Response::Silent;
+            }
+            round.push(traffic);
+        }
+    }
+
+    /// Returns the machine whose reply a command has read last, if it has since this time.
+    pub fn replier(self, command: Role, since: Duration) -> Option<u16> {
+        let mut state = self.shared.state();
+        state.observe(command);
+        let (at, node) = state.collector.repliers.get(&command)?;
+        (*at >= nanos(since)).then_some(node.0)
+    }
+
+    /// Records how an operation is about to end: in the current round, or else in the workload.
+    pub fn note_response(self, mut asked: Asked) {
+        let is_exempt = self.shared.options().allow_unchecked.contains(&&*asked.function);
+        if let Some(key) = &mut asked.key {
+            SECRETS.mask(key);
+        }
+        SECRETS.mask(&mut asked.function);
+
+        let recovery = &mut self.shared.state().recovery;
+        recovery.ending = Some(asked.clone());
+        if recovery.is_in_round
+            && let Some(round) = recovery.observed.rounds.last_mut()
+        {
+            // With `allow_unchecked = ["cas"]`, no `cas` has to succeed, so none shows an outage.
+            if is_exempt {
+                asked.response = Response::Answered;
+            }
+            round.push(asked);
+        } else {
+            recovery.observed.workload.push(asked);
+        }
+    }
+
+    /// Ends the repeats of the final command. `is_accepted` is the checker's view of their results.
+    ///
+    /// The repeats are confirmed as evidence only if the system is as healthy as in the controls,
+    /// and no check objects. A store that answers again but has lost a write confirms nothing.
+    pub fn end_repeats(self, is_accepted: bool) {
+        let controls = self.controls();
+        let state = &mut *self.shared.state();
+        let observed = &mut state.recovery.observed;
+        observed.has_objection |= !is_accepted;
+        if observed.has_objection {
+            return;
+        }
+
+        if controls.is_some_and(|controls| observed.health(&controls) == Health::Healthy) {
+            state.collector.report(kernel::now(), Event::Confirmed);
+        }
+    }
+}
+
+/// The settings that decide how long a watch must see no exit.
+struct QuietRule {
+    /// The quiet time if late exits are likely, or are all that the test can check.
+    long: Duration,
+    /// The quiet time after other faults.
+    usual: Duration,
+    /// Whether the system has no workload.
+    is_idle: bool,
+    is_control: bool,
+}
+
+impl QuietRule {
+    /// Returns how long the machines must run without an exit. Idling costs CPU time, so the long
+    /// wait needs a reason.
+    fn quiet_time(&self, state: &State) -> Duration {
+        // A restart policy can hide a crash loop, such as a worker that dies 20 s after each start.
+        let mut supervised = state.driven.supervised.keys();
+        let may_loop = supervised.any(|node| state.machines[node.index()].incarnation > 1);
+
+        // A control must show whether a service, such as a migration, also exits without faults.
+        let mut lifecycles = state.machines.iter().flat_map(|machine| &machine.life);
+        let may_finish = lifecycles.any(|life| life.rules.may_finish);
+
+        if may_loop || self.is_idle || (self.is_control && may_finish) {
+            self.long
+        } else if self.is_control || !state.service.injected.is_empty() {
+            self.usual
+        } else {
+            // There was no fault to recover from.
+            Duration::ZERO
+        }
+    }
+}

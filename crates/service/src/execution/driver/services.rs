@@ -1,0 +1,137 @@
+//! Runs the machines of a Compose file as Docker would.
+//!
+//! Each service has a [`Lifecycle`], a pure state machine with Docker's rules for restarts and
+//! health. This file attaches it to a machine, runs the health checks at the times that it asks
+//! for, and feeds it their results. A service that Docker would give up on thus fails here too.
+//! One run of a health check is a *probe*.
+
+use super::Driver;
+use crate::evidence::recovery::LIMIT;
+use crate::execution::machines::readiness::ready_timeout;
+use crate::execution::state::SharedRun;
+use crate::lifecycle::{HealthTimes, Lifecycle, Rules, Status};
+use explorer::output::describe_output;
+use node::NodeId;
+use std::process::Command;
+use std::time::Duration;
+use tokio::time::{sleep, timeout};
+
+/// The controls for the life cycle of Compose services.
+#[derive(Clone, Copy)]
+pub struct ServicesHandle<'a> {
+    driver: &'a Driver,
+    shared: &'a SharedRun,
+}
+
+impl Driver {
+    /// Returns the controls for the life cycle of Compose services.
+    pub fn services(&self) -> ServicesHandle<'_> {
+        ServicesHandle { driver: self, shared: &self.shared }
+    }
+}
+
+impl ServicesHandle<'_> {
+    /// Returns whether services live as under Docker. In the cases of earlier releases, they have
+    /// only the keys of a `tribunal.toml`.
+    pub fn follows_docker(self) -> bool {
+        self.shared.state().settings().revision > 0
+    }
+
+    /// Gives a machine's container a life cycle.
+    pub fn manage(self, node: NodeId, mut rules: Rules) {
+        let machine = &mut self.shared.state().machines[node.index()];
+        let image_times =
+            machine.container.as_ref().map(|container| container.image.health).unwrap_or_default();
+
+        // The Compose file overrides the image, which overrides Docker's defaults.
+        rules.health = rules.health.or(image_times).or(HealthTimes::DEFAULT);
+        machine.life = Some(Lifecycle::new(rules));
+    }
+
+    /// Returns the state of a machine that has a life cycle.
+    pub fn status(self, node: NodeId) -> Option<Status> {
+        self.shared.state().machines[node.index()].life.as_ref().map(|life| life.status)
+    }
+
+    /// Waits until a machine has ended as a one-off task.
+    pub async fn finished(self, node: NodeId) {
+        self.shared.until(|state| state.machines[node.index()].is_finished()).await;
+    }
+
+    /// Returns how long a service waits for the readiness of a dependency that only has to start.
+    ///
+    /// Docker does not wait, and neither does an *eager* case. The other cases do, so that one
+    /// race at the start does not hide all other bugs.
+    pub fn dependency_wait(self) -> Duration {
+        let is_eager = self.shared.state().settings().eager;
+        if is_eager { Duration::ZERO } else { ready_timeout(self.shared.options()) / 2 }
+    }
+
+    /// Says that the start has a random choice, so that more cases need one of their own.
+    pub fn vary_starts(self) {
+        self.shared.state().driven.varies_starts = true;
+    }
+
+    /// Runs a container's health check at Docker's times until it is healthy. Failures do not count
+    /// while `is_excused`. Returns whether it has a check.
+    ///
+    /// # Errors
+    /// If it becomes unhealthy, with the result of the last probe.
+    pub async fn monitor_health(
+        self,
+        node: NodeId,
+        is_excused: impl Fn() -> bool,
+    ) -> Result<bool, String> {
+        let Some(command) = self.shared.state().health_check(node) else { return Ok(false) };
+        let machines = self.driver.machines();
+        let began = self.driver.now();
+        let times = self.lifecycle(node).rules.health;
+
+        loop {
+            sleep(self.lifecycle(node).next_probe(machines.uptime(node))).await;
+            let uptime = machines.uptime(node);
+            let result = self.probe(node, &command, times.timeout).await;
+
+            let counts = result.is_ok() || !is_excused();
+            let is_unhealthy = match &mut self.shared.state().machines[node.index()].life {
+                Some(life) if counts => life.probe(uptime, result.is_ok()) == Status::Unhealthy,
+                _ => false,
+            };
+
+            // Each restart resets the count of failures, so a crash loop needs a time limit too.
+            let is_late = self.driver.now() > began + times.limit() + LIMIT;
+            match result {
+                Ok(()) => return Ok(true),
+                Err(why) if is_late || is_unhealthy => return Err(why),
+                Err(_) => {}
+            }
+        }
+    }
+
+    /// Returns a copy of a machine's life cycle.
+    fn lifecycle(self, node: NodeId) -> Lifecycle {
+        self.shared.state().machines[node.index()].life.clone().unwrap_or_default()
+    }
+
+    /// Runs a health check once. The error says how it has failed.
+    async fn probe(self, node: NodeId, command: &Command, limit: Duration) -> Result<(), String> {
+        match timeout(limit, self.shared.exec_on(node, command, true)).await {
+            Ok(Ok(output)) if output.status.success() => Ok(()),
+            Ok(Ok(output)) => {
+                Err(format!("its health check ends with {}", describe_output(&output)))
+            }
+            Ok(Err(_)) => Err("it keeps exiting".to_owned()),
+            Err(_) => Err(format!("its health check takes over {limit:?}")),
+        }
+    }
+
+    /// Makes the stops of a machine planned ones, or kills, until this is called with `None`.
+    pub fn plan_stops(self, node: NodeId, is_planned: Option<bool>) {
+        self.shared.state().machines[node.index()].is_stop_planned = is_planned;
+    }
+
+    /// Gives a machine that is down the disk that it had before its first start.
+    pub fn wipe_disk(self, node: NodeId) {
+        self.shared.state().restore_first_disk(node);
+    }
+}

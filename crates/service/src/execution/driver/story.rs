@@ -1,0 +1,58 @@
+//! The driver's controls for a run's story, and the campaign's statistics.
+
+use super::Driver;
+use crate::execution::state::SharedRun;
+use explorer::Sample;
+use explorer::output::one_line;
+use node::NodeId;
+use world::EventKind;
+
+/// The controls for a run's story, and the campaign's statistics.
+#[derive(Clone, Copy)]
+pub struct StoryHandle<'a> {
+    driver: &'a Driver,
+    shared: &'a SharedRun,
+}
+
+impl Driver {
+    /// Returns the controls for a run's story, and the campaign's statistics.
+    pub fn story(&self) -> StoryHandle<'_> {
+        StoryHandle { driver: self, shared: &self.shared }
+    }
+}
+
+impl StoryHandle<'_> {
+    /// Adds a line to the story.
+    pub fn note(self, node: NodeId, text: &str) {
+        let mut state = self.shared.state();
+        let cause = state.clients.cause();
+        state.note(EventKind::Mark, node, cause, &text, || one_line(text));
+    }
+
+    /// Counts a mark.
+    pub fn mark(self, label: String) {
+        if !self.driver.recovery().is_added() {
+            *self.shared.state().marks.entry(label).or_default() += 1;
+        }
+    }
+
+    /// Attaches a history to the run, with the flags that check it.
+    pub fn keep_history(self, flags: &str, lines: &str) {
+        self.shared.state().driven.history = Some(format!("{flags}\n{lines}"));
+    }
+
+    /// Records that the verdict cites the operation of a call.
+    pub fn cite(self, call: u32) {
+        self.shared.state().driven.cited.push(call);
+    }
+
+    /// Adds to the campaign's metrics.
+    pub fn sample(self, sample: Sample) {
+        self.shared.state().driven.samples.push(sample);
+    }
+
+    /// Counts messages. The report then has this count instead of the nodes' sends.
+    pub fn count_messages(self, count: u64) {
+        *self.shared.state().driven.messages.get_or_insert(0) += count;
+    }
+}

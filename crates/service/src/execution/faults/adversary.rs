@@ -1,0 +1,503 @@
+//! Applies faults to the kernel's machines.
+//!
+//! The report counts how often each kind of fault was *effective*. In general, a fault is effective
+//! if a client's call was in progress while it lasted. A fault that ends a process is effective if
+//! a call had started during that process's lifetime, or if the fault was placed at a system call.
+//! A disk fault is effective if it affected a system call.
+
+use super::service_faults::FIRST_STOP;
+use crate::execution::machines::machine::Code;
+use crate::execution::scheduler::{self, Scheduling};
+use crate::execution::state::{SharedRun, State};
+use crate::execution::timeline::agenda::Due;
+use crate::execution::timeline::anchors::FIRST_CALL_STOP;
+use crate::scenario::ServiceCase;
+use crate::scenario::starts::is_wrong_clock;
+use crate::scenario::timing::length;
+use checkers::Verdict;
+use kernel::{Loss, control};
+use node::NodeId;
+use std::collections::BTreeMap;
+use std::task::{Context, Waker};
+use std::time::Duration;
+use world::parts::{
+    Act, Change, Cluster, Ending, Host, Links, OriginId, Origins, Plan, STOPPING, act, nanos,
+};
+use world::{EventKind, Fault, FaultKind, Faults, Kind, Origin};
+
+/// How long to keep running a test's body that has exceeded the default time limit, in case it is
+/// only sleeping.
+const OVERTIME: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// The state of a run's faults.
+pub(in crate::execution) struct Adversary {
+    pub(in crate::execution) plan: Plan,
+    pub(in crate::execution) origins: Origins,
+    heal_origin: OriginId,
+    pub(in crate::execution) links: Links,
+    deferred: Vec<MachineAction>,
+    /// When each fault was injected, by its index.
+    pub(in crate::execution) injected_at: BTreeMap<usize, u64>,
+    pub(in crate::execution) healed: bool,
+    /// The time until which `Trial::heal` waits. The body's time limit does not run before.
+    pub(in crate::execution) recovered_at: u64,
+    /// The time from which the run goes on without faults, and its new seed.
+    pub(in crate::execution) branch: Option<(u64, u64)>,
+    /// Whether that time has come.
+    pub(in crate::execution) has_branched: bool,
+}
+
+impl Adversary {
+    pub(in crate::execution) fn new(case: Option<&ServiceCase>) -> Self {
+        let nodes = case.map_or(0, |case| case.nodes.len());
+        let mut origins = Origins::new(nodes, nodes + 1);
+        for node in 0..nodes {
+            origins.add(Origin::Boot(node as u16));
+        }
+        let heal_origin = origins.add(Origin::Heal);
+        let network = case.map(|case| case.network.clone()).unwrap_or_default();
+        let machines = nodes + case.map_or(0, |case| case.clients.count.into());
+        Self {
+            plan: Plan::new(case.map_or(&[], |case| &case.faults), &mut origins),
+            origins,
+            heal_origin,
+            links: Links::new(&network, 0, machines),
+            deferred: Vec::new(),
+            injected_at: BTreeMap::new(),
+            healed: false,
+            recovered_at: 0,
+            branch: None,
+            has_branched: false,
+        }
+    }
+
+    /// Returns whether no further fault may be injected.
+    pub(in crate::execution) fn are_over(&self) -> bool {
+        self.healed || self.has_branched
+    }
+}
+
+/// An action on a machine. It is deferred until the run's state is unlocked, because the machine's
+/// threads also lock that state.
+#[derive(Clone, Debug)]
+enum MachineAction {
+    Boot(NodeId),
+    Crash(kernel::Id),
+    Terminate { node: NodeId, grace: Duration },
+    LosePower { node: NodeId, machine: kernel::Id, cause: Origin, loss: Loss },
+}
+
+/// Performs the scheduled actions in order. Between actions, a thread may stop at a system call
+/// that has a fault placed on it. This function then injects that fault. It also polls the
+/// scheduler, if there is one, whenever it has woken up.
+pub(in crate::execution) fn drive(shared: &SharedRun) {
+    let mut scheduling: Option<Scheduling> = None;
+    loop {
+        let draft = shared.state().binding.draft.take();
+        scheduling = scheduling.or(draft.map(|draft| scheduler::start(draft, shared.clone())));
+        let cx = &mut Context::from_waker(Waker::noop());
+        scheduling.take_if(|scheduler| scheduler.as_mut().poll(cx).is_ready());
+        let next = {
+            let mut state = shared.state();
+            if scheduling.is_none() && !state.binding.is_pending {
+                state.clients.dismiss_if_idle();
+            }
+            state.agenda.next_time()
+        };
+        let stop = kernel::next_stop(next).map(|stop| match stop {
+            FIRST_CALL_STOP.. => Due::Release((stop - FIRST_CALL_STOP) as u32),
+            FIRST_STOP.. => Due::ServiceFault((stop - FIRST_STOP) as u32),
+            _ => Due::Act(Act::Strike(stop)),
+        });
+        let (mut state, now) = (shared.state(), kernel::now());
+        if let Some((_, seed)) = state.faults.branch.take_if(|(at, _)| *at <= now) {
+            state.branch_off(seed);
+        }
+        state.inspect_if_due(now);
+        if state.script.awaits_output {
+            state.catch_up();
+        }
+        if control::has_news() {
+            state.notify();
+        }
+        match stop.or_else(|| state.agenda.pop(now)) {
+            Some(Due::Act(Act::Heal)) => {
+                act(&mut *state, Act::Heal);
+                state.finish_rollout();
+            }
+            Some(Due::Act(Act::Strike(fault))) => state.strike_or_postpone(fault),
+            Some(Due::Act(due)) => act(&mut *state, due),
+            Some(Due::LoseFailedSync(fault)) => state.lose_failed_sync(fault),
+            Some(Due::ServiceFault(id)) => state.strike_service_fault(id),
+            Some(Due::Deployed) => state.end_deployment(),
+            Some(Due::Call(client)) => state.clients.queues.wake(client),
+            Some(Due::Release(call)) => state.release(call),
+            Some(Due::End) => state.reach_end(),
+            Some(Due::Wake) | None => {}
+        }
+        drop(state);
+        shared.perform_deferred();
+    }
+}
+
+impl SharedRun {
+    /// Performs the deferred actions. The caller must not hold the state's lock.
+    pub(in crate::execution) fn perform_deferred(&self) {
+        let deferred = std::mem::take(&mut self.state().faults.deferred);
+        for action in deferred {
+            match action {
+                MachineAction::Boot(node) => {
+                    self.boot(node);
+                    self.state().notify();
+                }
+                MachineAction::Crash(machine) => control::crash(machine),
+                MachineAction::Terminate { node, grace } => self.terminate(node, grace),
+                MachineAction::LosePower { node, machine, cause, loss } => {
+                    let writes = control::lose_power(machine, &loss);
+                    self.state().note_losses(node, cause, writes);
+                }
+            }
+        }
+    }
+}
+
+impl State {
+    /// Schedules the case's preemptions, its end, its faults at system calls, and those at a time
+    /// that `is_due` selects.
+    pub(in crate::execution) fn plan_all(&mut self, is_due: fn(&Fault) -> bool) {
+        self.set_schedules();
+        self.arm(None, None);
+        self.plan_faults(is_due);
+        self.plan_service_faults(None);
+        self.plan_end();
+    }
+
+    pub(in crate::execution) fn plan_faults(&mut self, is_due: fn(&Fault) -> bool) {
+        for fault in 0..self.faults.plan.len() {
+            if let Some(at) =
+                self.fault_time(fault).filter(|_| is_due(self.faults.plan.fault(fault)))
+            {
+                self.later(at, Act::Strike(fault));
+            }
+        }
+    }
+
+    fn strike_or_postpone(&mut self, fault: usize) {
+        let sheltered = (fault < self.faults.plan.len()).then(|| self.faults.plan.fault(fault));
+        let until = sheltered.and_then(|fault| match fault.kind {
+            Kind::Crash { node, .. } | Kind::Restart { node } => {
+                self.machines.get(node.index())?.sheltered_until()
+            }
+            _ => None,
+        });
+        match until {
+            Some(at) => self.later(at, Act::Strike(fault)),
+            None => act(self, Act::Strike(fault)),
+        }
+    }
+
+    /// Returns whether a fault that begins now hits a call. Without a workload, every fault counts.
+    pub(in crate::execution) fn is_busy(&self) -> bool {
+        self.clients.open > 0 || self.options.has_no_workload
+    }
+
+    /// Ends the start of a system. Faults that are overdue are injected at once.
+    pub(in crate::execution) fn allow_faults(&mut self) {
+        if std::mem::take(&mut self.is_starting)
+            && let Some(case) = &self.case
+        {
+            control::set_conditions(case.network.clone(), case.sync);
+            self.plan_all(|fault| !is_wrong_clock(fault));
+        }
+    }
+
+    /// Schedules the heal and the deadline at the case's times, and at no others.
+    pub(in crate::execution) fn plan_end(&mut self) {
+        let Some((heal_at, end_at)) = self.case.as_ref().map(|case| (case.heal_at, case.end_at))
+        else {
+            return;
+        };
+        self.agenda.cancel(|due| matches!(due, Due::End | Due::Act(Act::Heal)));
+        self.later(nanos(heal_at), Act::Heal);
+        self.agenda.add(nanos(end_at), Due::End);
+    }
+
+    /// Cancels all faults that have not been injected.
+    pub(in crate::execution) fn cancel_faults(&mut self) {
+        self.faults.has_branched = true;
+        self.set_schedules();
+        self.faults.plan.replace(&[], &mut self.faults.origins);
+        control::disarm();
+    }
+
+    /// Goes on without faults, and with another seed.
+    fn branch_off(&mut self, seed: u64) {
+        self.cancel_faults();
+        control::reseed(seed);
+        self.wake_anchored();
+    }
+
+    /// Handles the deadline of the run, which counts from the end of the faults and the calls.
+    ///
+    /// The default limit is set by the harness and not by the test, so exceeding it is a violation
+    /// only if the body is stuck. To find out, the machines are paused and the body runs on alone.
+    fn reach_end(&mut self) {
+        let Some(case) = &self.case else { return };
+        let limit = self.options.finish_timeout;
+        let waiting = if self.clients.open > 0 { nanos(case.clients.give_up) } else { 0 };
+        let planned = case.calls.iter().map(|call| call.at).fold(case.heal_at, Duration::max);
+        let held = self.clients.queues.queued().filter_map(|call| self.wait_limit(call));
+        let idle_from = held
+            .fold(nanos(planned), u64::max)
+            .max(self.clients.last_call + waiting)
+            .max(self.faults.recovered_at);
+        let due = idle_from + nanos(limit.unwrap_or(case.end_at - case.heal_at));
+        if self.overtime.is_none() && due > kernel::now() {
+            self.agenda.add(due, Due::End);
+        } else if self.overtime.is_none() && limit.is_none() {
+            self.overtime = Some(0);
+            self.kernel_ids().for_each(|machine| control::pause(machine, true));
+            self.agenda.add(kernel::now() + nanos(OVERTIME), Due::End);
+        } else {
+            self.give_up();
+        }
+    }
+
+    /// Ends the run because the body is stuck.
+    pub(in crate::execution) fn give_up(&mut self) {
+        const ADVICE: &str = ": check that its requests have a timeout";
+        let (who, advice) = match self.driven.running.first() {
+            None => ("the test's body".to_owned(), ""),
+            Some(None) => ("final".to_owned(), ADVICE),
+            Some(Some(client)) => (format!("client {client}"), ADVICE),
+        };
+        let what = format!(
+            "{who} is still running long after the faults ended (see `finish_timeout`){advice}"
+        );
+        self.found(Verdict::violated("progress", "no end", what));
+    }
+
+    /// Marks the faults in progress as effective, because a call is starting.
+    pub(in crate::execution) fn meets_call(&mut self) {
+        let mut met = Faults::NONE;
+        if self.faults.links.has_cuts() {
+            met.add(FaultKind::Cut);
+        }
+        for machine in self.machines.iter_mut().filter(|machine| machine.up) {
+            machine.host.busy = true;
+            if machine.host.paused.is_some() {
+                met.add(FaultKind::Pause);
+            }
+        }
+        if let Some(case) = self.case.as_ref().filter(|_| !self.faults.healed) {
+            let random = Faults::of(&[FaultKind::Delay, FaultKind::Loss]);
+            met = met.and(case.network.fates().only(random));
+        }
+        self.faults.plan.count(met);
+    }
+
+    /// Passes the current partitions and link delays to the kernel.
+    pub(in crate::execution) fn set_links(&self) {
+        let machines =
+            || (0..self.machines.len() + self.clients.machines.len()).map(|id| NodeId(id as u16));
+        for from in machines() {
+            for to in machines().filter(|to| *to != from) {
+                let (sender, receiver) = (self.kernel_id(from), self.kernel_id(to));
+                control::connect(sender, receiver, self.is_connected(from, to));
+                if self.case.is_some() {
+                    control::slow_link(sender, receiver, self.faults.links.slowness(from, to));
+                }
+            }
+        }
+    }
+
+    /// Returns whether neither a fault of the case nor the script has cut a link.
+    pub(in crate::execution) fn is_connected(&self, from: NodeId, to: NodeId) -> bool {
+        let is_spared = from.max(to).index() >= self.machines.len()
+            && !self.options.client_kind.can_be_partitioned();
+        is_spared
+            || self.faults.links.cut_by(from, to).is_none()
+                && !self.script.cuts.contains(&(from, to))
+    }
+
+    /// Passes a node's disk faults to the kernel. After a failed sync, the node gets time to react
+    /// and then loses power. The power loss exposes any data that the node wrongly assumed durable.
+    fn set_disk(&mut self, node: NodeId) {
+        let machine = &mut self.machines[node.index()];
+        machine.allow_startup();
+        // A sync that is in progress keeps the delay with which it began.
+        let delay = std::mem::replace(&mut machine.sync_delay, machine.host.slow);
+        machine.ready_at = machine.ready_at.max(kernel::now().saturating_add(delay));
+        control::fill(machine.id, machine.host.full.is_some());
+        control::slow_sync(machine.id, machine.host.slow);
+        if let Some(failing) = machine.host.failing.take() {
+            control::fail_sync(machine.id);
+            let at = kernel::now().saturating_add(nanos(failing.down));
+            self.agenda.add(at, Due::LoseFailedSync(failing.fault));
+        }
+    }
+
+    fn lose_failed_sync(&mut self, index: usize) {
+        let Kind::FailedSync { node, .. } = self.faults.plan.fault(index).kind else { return };
+        if !control::has_failed(self.machines[node.index()].id) {
+            return;
+        }
+        self.faults.plan.effective(index);
+        if !self.faults.healed && self.is_up(node) {
+            let text = || "power loss after the failed sync".to_owned();
+            self.note(EventKind::Fault, node, None, &index, text);
+            self.machines[node.index()].power = Some(Loss::Everything);
+            world::parts::stop(self, node, index);
+            world::parts::boot_later(self, node, Duration::ZERO);
+        }
+    }
+}
+
+impl Cluster for State {
+    fn now(&self) -> u64 {
+        kernel::now()
+    }
+
+    fn size(&self) -> usize {
+        self.machines.len()
+    }
+
+    fn plan(&mut self) -> &mut Plan {
+        &mut self.faults.plan
+    }
+
+    fn links(&mut self) -> &mut Links {
+        &mut self.faults.links
+    }
+
+    fn host(&mut self, node: NodeId) -> &mut Host {
+        &mut self.machines[node.index()].host
+    }
+
+    fn is_up(&self, node: NodeId) -> bool {
+        self.machines[node.index()].up
+    }
+
+    fn later(&mut self, at: u64, act: Act) {
+        self.agenda.add(at, Due::Act(act));
+    }
+
+    fn boot(&mut self, node: NodeId) {
+        self.faults.deferred.push(MachineAction::Boot(node));
+    }
+
+    fn kill(&mut self, node: NodeId, origin: OriginId) {
+        let cause = self.faults.origins.get(origin);
+        self.set_down(node);
+        self.binding.has_lost_power |= self.machines[node.index()].power.is_some();
+        let (grace, machine) = (self.grace(node, cause), &mut self.machines[node.index()]);
+        machine.scripted.is_paused = false;
+        let grace = grace.filter(|_| matches!(machine.code, Some(Code::Program(_))));
+        let action = match (machine.id, machine.power.take()) {
+            (id, None) => grace
+                .map_or(MachineAction::Crash(id), |grace| MachineAction::Terminate { node, grace }),
+            (machine, Some(usual)) => MachineAction::LosePower {
+                node,
+                machine,
+                cause,
+                loss: self.loss(node, cause, usual),
+            },
+        };
+        self.faults.deferred.push(action);
+    }
+
+    /// Only records that the node loses power. The kernel discards the unsynced data later, when
+    /// the process has ended.
+    fn strike_disk(&mut self, node: NodeId, _: usize, end: Ending) -> bool {
+        let machine = &mut self.machines[node.index()];
+        if machine.up && end != Ending::Crash {
+            machine.power = Some(Loss::Part);
+        }
+        false
+    }
+
+    /// Returns false: for a service, a pause counts as effective only when it overlaps a call.
+    fn was_held_up(&mut self, _: NodeId) -> bool {
+        false
+    }
+
+    fn resume(&mut self, node: NodeId, _: usize) {
+        let machine = &mut self.machines[node.index()];
+        control::pause(machine.id, machine.scripted.is_paused);
+        machine.allow_startup();
+    }
+
+    fn changed(&mut self, change: Change) {
+        match change {
+            Change::Links => self.set_links(),
+            Change::Clock(node) => {
+                let machine = &self.machines[node.index()];
+                control::set_clock(machine.id, machine.host.clock.clone());
+            }
+            Change::Disk(node) => self.set_disk(node),
+            Change::Pause(node) => {
+                control::pause(self.machines[node.index()].id, true);
+                if self.is_busy() {
+                    self.faults.plan.count(Faults::of(&[FaultKind::Pause]));
+                }
+            }
+        }
+    }
+
+    fn note_fault(&mut self, what: EventKind, node: NodeId, fault: usize) {
+        let Fault { id, kind, .. } = self.faults.plan.fault(fault).clone();
+        let begins = what == EventKind::Fault;
+        if begins && (LASTING.has(kind.kind()) || kind.kind() == FaultKind::Cut && self.is_busy()) {
+            self.faults.plan.effective(fault);
+        }
+        let origin = self.faults.origins.get(self.faults.plan.origin(fault));
+        let (mut shown, heal_at) = (kind.clone(), self.case.as_ref().map(|case| case.heal_at));
+        if let Some((lasts, heal_at)) = length(&mut shown).zip(heal_at).filter(|_| begins) {
+            *lasts =
+                heal_at.saturating_sub(Duration::from_micros(kernel::now() / 1000)).min(*lasts);
+        }
+        let text = world::describe_with(&shown, |node| self.name(node));
+        self.note(what, node, Some(origin), &id, || text);
+        if begins {
+            self.faults.injected_at.insert(fault, kernel::now());
+            // The count of a node that this fault stops begins at its restart.
+            let stopped = Some(kind.clone()).filter(|kind| STOPPING.has(kind.kind()));
+            let stopped = stopped.map(|mut kind| kind.nodes_mut().iter().map(|it| **it).collect());
+            let stopped: Vec<NodeId> = stopped.unwrap_or_default();
+            self.note_injection(kind.kind(), &stopped, false);
+            for node in (0..self.size() as u16).map(NodeId).filter(|it| !stopped.contains(it)) {
+                self.arm(Some(origin), Some(node));
+            }
+            self.reach(origin, false);
+        }
+    }
+
+    fn tell_harm(&mut self, _: NodeId, _: OriginId, _: &str) {}
+
+    fn end_faults(&mut self) -> OriginId {
+        self.faults.healed = true;
+        self.set_schedules();
+        self.catch_up();
+        control::disarm();
+        control::heal_network();
+        self.machines.iter().for_each(|machine| control::repair_disk(machine.id));
+        let text = || "all faults end".to_owned();
+        self.note(EventKind::Heal, NodeId(0), Some(Origin::Heal), &0u8, text);
+        self.notify();
+        self.wake_anchored();
+        self.faults.heal_origin
+    }
+
+    fn is_healed(&self) -> bool {
+        self.faults.healed
+    }
+}
+
+/// The kinds of faults that affect every later call.
+const LASTING: Faults = Faults::of(&[
+    FaultKind::SlowLink,
+    FaultKind::WallOffset,
+    FaultKind::WallJump,
+    FaultKind::WallDrift,
+    FaultKind::Rate,
+]);

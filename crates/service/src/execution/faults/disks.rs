@@ -1,0 +1,168 @@
+//! Tells the kernel which system calls and packets trigger a case's faults, and carries out the
+//! case's power losses.
+
+use crate::execution::state::State;
+use crate::execution::story::secrets::SECRETS;
+use crate::execution::story::trace::RunEvent;
+use crate::scenario::anchors;
+use crate::scenario::config::{Config, LostWrite, PlacedError};
+use crate::scenario::event::EventData;
+use kernel::{Action, Fate, Loss, PacketFault, PacketTrigger, Profile, Trigger, Unsynced, control};
+use node::{NodeId, mix};
+use std::collections::BTreeMap;
+use world::parts::{Lost, Syscall, Tag, nanos};
+use world::{Address, EventKind, Kind, Origin, Place};
+
+/// An event that shows a lost write.
+pub(in crate::execution) struct LostEvent {
+    /// Its index in the trace.
+    index: usize,
+    node: NodeId,
+    at: u64,
+    write: Unsynced,
+    /// The indices of the events with the evidence for the rules that it is the first to use.
+    evidence: Vec<usize>,
+}
+
+impl State {
+    /// Sets up the disks.
+    pub(in crate::execution) fn set_disks(&self) {
+        let nodes = self.case.iter().flat_map(|case| &case.nodes);
+        for (machine, Config { choices, .. }) in self.machines.iter().zip(nodes) {
+            control::set_profile(machine.id, Profile::of_case(choices.disk, choices.posix));
+            control::evict_failed_pages(machine.id, choices.evict);
+        }
+    }
+
+    /// Arms the faults whose count of system calls starts at `origin`. If `only` is given, arms
+    /// just the faults of that node.
+    pub(in crate::execution) fn arm(&self, origin: Option<Origin>, only: Option<NodeId>) {
+        let Some(case) = self.case.as_ref().filter(|_| !self.faults.are_over()) else { return };
+        let is_due = |start: Option<Origin>, node: NodeId| {
+            start.filter(|start| !matches!(start, Origin::Boot(_))) == origin
+                && only.is_none_or(|only| only == node)
+        };
+        for (index, fault) in case.faults.iter().enumerate() {
+            match fault.place {
+                _ if anchors::find(case, Origin::Fault(fault.id)).is_some() => {}
+                Place::Effect { edge, node, ref effect, origin, nth } if is_due(origin, node) => {
+                    let Some(machine) = self.machines.get(node.index()) else { continue };
+                    let (calls, action) = (Syscall::matching(effect), Action::Stop(edge, index));
+                    control::arm(machine.id, Trigger { calls, nth, action });
+                }
+                Place::Message(Address { from, to, origin, nth }) if is_due(Some(origin), from) => {
+                    let fault = match fault.kind {
+                        Kind::Delay { by } => PacketFault::Delay(nanos(by)),
+                        Kind::Loss => PacketFault::Loss,
+                        _ => continue,
+                    };
+                    let link = (self.kernel_id(from), self.kernel_id(to));
+                    control::arm_packet(PacketTrigger { link, nth, fault, number: index });
+                }
+                _ => {}
+            }
+        }
+        for (machine, node) in self.machines.iter().zip(&case.nodes) {
+            for &PlacedError { since_call, syscall, nth, error } in &node.choices.io_errors {
+                if since_call.map(Origin::Call) == origin {
+                    let (calls, action) = (vec![syscall], Action::Fail(error));
+                    control::arm(machine.id, Trigger { calls, nth, action });
+                }
+            }
+        }
+    }
+
+    /// Returns which writes a node's power loss discards: those that the case selects, or else
+    /// `usual`.
+    pub(in crate::execution) fn loss(&self, node: NodeId, cause: Origin, usual: Loss) -> Loss {
+        let Some(case) = &self.case else { return usual };
+        let choices = &case.nodes[node.index()].choices;
+        match (&choices.lost, choices.loss_seed, usual) {
+            (Some(lost), ..) => {
+                let now = lost.iter().filter(|it| Origin::Fault(it.fault) == cause);
+                let convert = |it: &LostWrite| {
+                    (it.file.clone(), Lost { write: it.write, sectors: it.sectors })
+                };
+                Loss::ByFile(now.map(convert).collect())
+            }
+            (None, ..) if choices.loses_all => Loss::Everything,
+            (None, Some(seed), Loss::Part) => Loss::Drawn(mix(case.seed.0, seed.into())),
+            (None, _, usual) => usual,
+        }
+    }
+
+    /// Adds the fate of each unsynced write to the trace, unless all were kept.
+    pub(in crate::execution) fn note_losses(
+        &mut self,
+        node: NodeId,
+        cause: Origin,
+        writes: Vec<Unsynced>,
+    ) {
+        if writes.iter().all(|write| write.fate == Fate::Kept) {
+            return;
+        }
+        self.catch_up();
+        let mut counts = BTreeMap::<String, u32>::new();
+        for write in writes {
+            let in_file = *counts.entry(write.path.clone()).and_modify(|it| *it += 1).or_default();
+            let index = self.trace.events.len();
+            let (kept, (text, path)) = (write.fate == Fate::Kept, write.describe());
+            self.note(EventKind::Mark, node, Some(cause), &text, || text.clone());
+            if let Some(event) = self.trace.events.last_mut() {
+                event.set_tag(Tag::Unsynced { kept, path });
+            }
+            if kept {
+                continue;
+            }
+            if let Origin::Fault(fault) = cause {
+                let sectors = if let Fate::Torn { sectors, .. } = write.fate { sectors } else { 0 };
+                // A saved case must not contain a secret.
+                let file = Some(write.path.clone()).filter(|it| SECRETS.masked(it) == *it);
+                let write = if file.is_some() { in_file } else { write.index };
+                self.trace.tag(EventData::LostWrite(LostWrite { fault, file, write, sectors }));
+            }
+            // Evidence has a line of its own, because a story cuts long lines off.
+            let mut evidence = Vec::new();
+            for rule in write.rules() {
+                if !self.trace.lost.iter().any(|lost| lost.write.rules().any(|it| it == rule)) {
+                    evidence.push(self.trace.events.len());
+                    let text = format!("rule {}: {}", rule.describe().0, rule.evidence());
+                    self.note(EventKind::Mark, node, Some(cause), &text, || text.clone());
+                }
+            }
+            self.trace.lost.push(LostEvent { index, node, at: kernel::now(), write, evidence });
+        }
+    }
+
+    /// Returns whether a node has lost a change to a file, or a rename to it, before this time.
+    pub(in crate::execution) fn has_lost(&self, node: NodeId, path: &str, before: u64) -> bool {
+        let lost = self.trace.lost.iter().filter(|it| it.node == node && it.at <= before);
+        lost.map(|it| &it.write)
+            .any(|it| it.path == path || it.what.rsplit(' ').next() == Some(path))
+    }
+
+    /// Fills in the details of the trace events for lost writes. Call this after the run.
+    pub(in crate::execution) fn describe_losses(
+        &self,
+        events: &mut [RunEvent],
+        with_sources: bool,
+    ) {
+        let Some(case) = &self.case else { return };
+        for LostEvent { index, write, evidence, .. } in &self.trace.lost {
+            for evidence in evidence {
+                events[*evidence].what = EventKind::Fault;
+            }
+            let event = &mut events[*index];
+            // A failure's printed story shows every `Fault` event. To keep it short, use `Fault`
+            // only if the case lists its lost writes explicitly.
+            if case.nodes[event.node.index()].choices.lost.is_some() {
+                event.what = EventKind::Fault;
+            }
+            let Some(change) = write.change else { continue };
+            event.text += if write.is_syncing { " · sync unfinished" } else { " · not synced" };
+            if with_sources && let Some(line) = kernel::call_site(change, 1).last() {
+                event.text += &format!(" · {line}");
+            }
+        }
+    }
+}

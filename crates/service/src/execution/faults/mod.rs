@@ -1,0 +1,15 @@
+//! Applies faults to the simulated machines, their network and their disks.
+//!
+//! The case, the scheduler or the test's body chooses a fault. These modules carry it out.
+//!
+//! - `adversary`: injects the faults, and ends them at the heal
+//! - `service_faults`: injects the faults that only services have
+//! - `disks`: faults at system calls and on packets, and what power losses discard
+//! - `preemptions`: of the nodes' and clients' threads
+//! - `probes`: `mark` and `buggify`
+
+pub(super) mod adversary;
+pub(super) mod disks;
+pub(super) mod preemptions;
+pub(super) mod probes;
+pub(super) mod service_faults;

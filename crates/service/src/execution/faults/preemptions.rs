@@ -1,0 +1,66 @@
+//! Passes a case's preemptions to the kernel, and describes those that have happened.
+
+use crate::execution::state::State;
+use crate::execution::story::trace::RunEvent;
+use crate::scenario::config::{Choices, Preemption};
+use crate::scenario::event::EventData;
+use kernel::{Schedule, control};
+use node::NodeId;
+use std::time::Duration;
+use world::EventKind;
+
+/// A slow machine is held up at one in this many system calls.
+const SLOW_ONE_IN: u32 = 8;
+
+impl State {
+    /// Sets the preemption schedule of each node and client. The clients' schedules are stored in
+    /// the first node's configuration.
+    pub(in crate::execution) fn set_schedules(&self) {
+        let Some(case) = &self.case else { return };
+        for (machine, node) in self.machines.iter().zip(&case.nodes) {
+            control::set_schedule(machine.id, self.schedule_of(&node.choices, None));
+        }
+        let Some(first) = case.nodes.first() else { return };
+        for (client, machine) in (0..).zip(&self.clients.machines) {
+            control::set_schedule(*machine, self.schedule_of(&first.choices, Some(client)));
+        }
+    }
+
+    /// Ends a node's preemptions, and returns whether it had any left. They can
+    /// make a server with many threads take a hundred times as long to start.
+    pub(in crate::execution) fn stop_preemptions(&self, node: NodeId) -> bool {
+        control::clear_schedule(self.machines[node.index()].id)
+    }
+
+    /// Fills in the details of the trace events for preemptions. Call this after the run.
+    pub(in crate::execution) fn describe_preemptions(&self, events: &mut [RunEvent]) {
+        let Some(case) = &self.case else { return };
+        // A failure's printed story shows every `Fault` event. To keep it short, use `Fault` only
+        // if the case lists its preemptions explicitly.
+        let listed = case.nodes.iter().all(|node| !node.choices.preempts_at_random());
+        for (index, (_, it)) in self.trace.preempted.iter().zip(&self.trace.preemptions) {
+            let kernel::Preemption { incarnation, thread, call, after, delay } = *it;
+            let (incarnation, delay_us) = (incarnation + 1, delay.as_micros() as u64);
+            let event = &mut events[*index];
+            let client = event.node.0.checked_sub(case.nodes.len() as u16);
+            let full = Preemption { client, incarnation, thread, call, after, delay_us };
+            event.text = full.to_string();
+            event.data = Some(EventData::Preempt(full));
+            event.what = if listed { EventKind::Fault } else { EventKind::Mark };
+        }
+    }
+
+    fn schedule_of(&self, choices: &Choices, client: Option<u16>) -> Schedule {
+        let own = choices.preempt.iter().filter(|it| it.client == client);
+        let convert = |it: &Preemption| kernel::Preemption {
+            incarnation: it.incarnation.saturating_sub(1),
+            thread: it.thread,
+            call: it.call,
+            after: it.after,
+            delay: Duration::from_micros(it.delay_us),
+        };
+        let is_slow = choices.slow && client.is_none() && !self.faults.are_over();
+        let one_in = if is_slow { SLOW_ONE_IN } else { choices.preempt_one_in.unwrap_or(0) };
+        Schedule { one_in, is_slow, preemptions: own.map(convert).collect() }
+    }
+}

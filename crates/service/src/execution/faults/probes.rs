@@ -1,0 +1,73 @@
+//! Implements `mark` and `buggify` for the service's code.
+
+use crate::evidence::Fact;
+use crate::execution::state::{SharedRun, State};
+use crate::scenario::config::Firing;
+use crate::scenario::event::EventData;
+use node::NodeId;
+use world::EventKind;
+
+/// How long a thread waits at a mark for the script to act, in nanoseconds.
+const SCRIPT_TIME: u64 = 100_000;
+
+/// Routes the calls of `mark` and `buggify` to the current run.
+pub(in crate::execution) fn install() {
+    probe::install(probe::Handler {
+        mark: |label| {
+            if in_run(|state, machine| state.mark(machine, label)) {
+                kernel::sleep_until(kernel::now() + SCRIPT_TIME);
+            }
+        },
+        buggify: |site| in_run(|state, machine| state.buggify(machine, site)),
+    });
+}
+
+/// Runs `action` with the calling thread's machine, if the thread is part of a run.
+fn in_run<T: Default>(action: impl FnOnce(&mut State, kernel::Id) -> T) -> T {
+    match (kernel::here(), SharedRun::current()) {
+        (Some(machine), Some(shared)) => {
+            kernel::uninterrupted(|| action(&mut shared.state(), machine))
+        }
+        _ => T::default(),
+    }
+}
+
+impl State {
+    /// Returns whether the script has been waiting for this mark.
+    fn mark(&mut self, machine: kernel::Id, label: &str) -> bool {
+        *self.marks.entry(label.to_owned()).or_default() += 1;
+        // A body without a script is neither a node nor a client, so its marks are not traced.
+        let Some(node) = self.column(machine) else { return false };
+        self.note(EventKind::Mark, node, self.clients.cause(), &label, || label.to_owned());
+        self.reach_mark(node, label)
+    }
+
+    fn buggify(&mut self, machine: kernel::Id, site: &str) -> bool {
+        let node = self.column(machine).filter(|_| !self.faults.are_over());
+        let Some((case, node)) = self.case.as_ref().zip(node) else { return false };
+        let Some(choices) = case.nodes.get(node.index()).map(|it| &it.choices) else {
+            return false;
+        };
+        let calls = self.machines[node.index()].sites.entry(site.to_owned()).or_default();
+        *calls += 1;
+        let nth = *calls;
+        if !choices.fires(case.seed.0, site, nth) {
+            return false;
+        }
+        // A failure's printed story shows every `Fault` event. To keep it short, use `Fault` only
+        // if the case explicitly lists the calls that fire.
+        let what = if choices.buggify_seed.is_some() { EventKind::Mark } else { EventKind::Fault };
+        self.collector.add(Fact::Buggify(site.to_owned()));
+        self.note(what, node, self.clients.cause(), &(site, nth), || {
+            format!("buggify {site} #{nth}")
+        });
+        self.trace.tag(EventData::Buggify(Firing { site: site.to_owned(), nth: Some(nth) }));
+        true
+    }
+
+    /// Returns the id of a node, a client or the script in the trace.
+    pub(in crate::execution) fn column(&self, machine: kernel::Id) -> Option<NodeId> {
+        let script = self.script.workload.as_ref().map(|_| kernel::Id::TEST);
+        self.kernel_ids().chain(script).position(|id| id == machine).map(|at| NodeId(at as u16))
+    }
+}

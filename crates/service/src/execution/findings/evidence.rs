@@ -1,0 +1,225 @@
+//! Collects the events from which [`judge`] derives a run's evidence.
+
+use crate::evidence::judge::{Actor, Event, Role, judge};
+use crate::evidence::recovery::Asked;
+use crate::evidence::{Evidence, Fact};
+use crate::execution::state::State;
+use crate::options::ClientKind;
+use kernel::control;
+use node::NodeId;
+use std::collections::{BTreeMap, BTreeSet};
+use world::parts::{AnyKind, STOPPING};
+use world::{EventKind, FaultKind, Faults};
+
+#[derive(Default)]
+pub(in crate::execution) struct Collector {
+    client_kind: ClientKind,
+    pub(in crate::execution) facts: BTreeSet<Fact>,
+    events: Vec<(u64, Event)>,
+    /// The commands that have run on the body's machine, each with its start.
+    pub(in crate::execution) own_commands: Vec<(u64, Role)>,
+    /// When each command has last read a reply, and whose.
+    pub(in crate::execution) repliers: BTreeMap<Role, (u64, NodeId)>,
+    /// The start of each operation, and its kind if that is known.
+    operations: Vec<(u64, Option<String>)>,
+    /// The number of times that a closure has started as a node.
+    pub(in crate::execution) closures: u32,
+}
+
+impl Collector {
+    pub(in crate::execution) fn new(client_kind: ClientKind) -> Self {
+        Self { client_kind, ..Self::default() }
+    }
+
+    pub(in crate::execution) fn add(&mut self, fact: Fact) {
+        match fact {
+            Fact::Unchecked(why) => self.report(kernel::now(), Event::Unchecked(why)),
+            fact => _ = self.facts.insert(fact),
+        }
+    }
+
+    pub(in crate::execution) fn report(&mut self, at: u64, event: Event) {
+        self.events.push((at, event));
+    }
+
+    /// Records a response to a Rust test. Its body may do anything with it, so it counts as
+    /// checked.
+    pub(in crate::execution) fn respond(&mut self, started: u64, end: u64) {
+        if !self.client_kind.is_system() {
+            self.report(end, Event::Response { started });
+        }
+    }
+
+    /// Records the start of an operation, given as its `Debug` text. The kinds of a Rust test's
+    /// operations are their enum's variants.
+    pub(in crate::execution) fn begin(&mut self, text: &str) {
+        let name = text.split(|c: char| !c.is_alphanumeric() && c != '_').next();
+        let is_kind = |name: &&str| name.starts_with(char::is_uppercase);
+        let kind = name.filter(is_kind).filter(|_| !self.client_kind.is_system());
+        let (now, kind) = (kernel::now(), kind.map(str::to_owned));
+        if kind.is_some() {
+            self.report(now, Event::Attempt { by: Role::Client(0), kind: kind.clone() });
+        }
+        self.operations.push((now, kind));
+    }
+
+    /// Records that the operation with this number has succeeded.
+    pub(in crate::execution) fn succeed(&mut self, number: u32) {
+        let (start, kind) = self.operations[number as usize].clone();
+        if let Some(kind) = kind {
+            self.report(kernel::now(), Event::Success { by: Role::Client(0), kind });
+        }
+        self.respond(start, kernel::now());
+    }
+
+    /// Returns all that a command has sent since this time, as one operation.
+    pub(in crate::execution) fn traffic(&self, command: Role, since: u64) -> Option<Asked> {
+        let events: Vec<_> = self.events.iter().filter(|(at, _)| *at >= since).collect();
+        Asked::of_traffic(&events, command, kernel::now())
+    }
+
+    /// Returns whether a command has used the network or seen a machine's file since this time.
+    pub(in crate::execution) fn has_contact(&self, command: Role, since: u64) -> bool {
+        self.events.iter().rev().take_while(|(at, _)| *at >= since).any(|(_, event)| match *event {
+            Event::Reply { to: by, .. }
+            | Event::Request(by)
+            | Event::FileSeen { by, writer: Actor::Machine(_), .. } => by == command,
+            _ => false,
+        })
+    }
+}
+
+impl State {
+    /// Records the injection of a fault, and the nodes that it stops.
+    pub(in crate::execution) fn note_injection(
+        &mut self,
+        kind: FaultKind,
+        stops: &[NodeId],
+        is_scripted: bool,
+    ) {
+        self.note_injection_at(kernel::now(), kind.into(), stops, is_scripted);
+    }
+
+    pub(in crate::execution) fn note_injection_at(
+        &mut self,
+        at: u64,
+        kind: AnyKind,
+        stops: &[NodeId],
+        is_scripted: bool,
+    ) {
+        self.service.injected = self.service.injected.with(kind);
+        let groups = stops.iter().filter_map(|node| self.names.get(node.index()));
+        let groups = groups.map(|name| name.0.clone()).collect();
+        self.collector.report(at, Event::Fault { kind, groups, is_scripted });
+    }
+
+    /// Returns the program that was running on a machine at a time.
+    pub(in crate::execution) fn actor(&self, node: NodeId, at: u64) -> Actor {
+        match node.0.checked_sub(self.machines.len() as u16) {
+            None => Actor::Machine(node),
+            Some(client) if client < self.clients.count() => Actor::Command(Role::Client(client)),
+            Some(_) => {
+                let own = self.collector.own_commands.iter().rfind(|(start, _)| *start <= at);
+                Actor::Command(own.map_or(Role::Setup, |(_, command)| *command))
+            }
+        }
+    }
+
+    /// Reports what the kernel has seen a command do since this was last called for it.
+    pub(in crate::execution) fn observe(&mut self, by: Role) {
+        self.catch_up();
+        let client = by.client().unwrap_or(self.clients.count());
+        let (machine, now) = (self.kernel_id(self.client(client)), kernel::now());
+        if control::take_has_sent(machine) {
+            self.collector.report(now, Event::Request(by));
+        }
+        for change in control::take_sightings(machine) {
+            let Some(node) = self.column(change.writer) else { continue };
+            let (writer, written) = (self.actor(node, change.at), change.at);
+            self.collector.report(now, Event::FileSeen { by, writer, written });
+        }
+    }
+
+    /// Reports the latest transfer, if a command sends or reads what a node has sent.
+    pub(in crate::execution) fn note_reply(&mut self) {
+        let [earlier @ .., read] = &self.trace.transfers[..] else { return };
+        if !self.options.client_kind.is_program() {
+            return;
+        }
+        let Actor::Command(to) = self.actor(read.address.from, read.at) else { return };
+        if read.is_send {
+            return self.collector.report(read.at, Event::Sent(to));
+        }
+        let send = earlier.iter().rfind(|it| {
+            it.is_send
+                && it.message.stream == read.message.stream
+                && it.message.bytes.start < read.message.bytes.end
+        });
+        if let Some(send) = send.filter(|it| it.address.from.index() < self.machines.len()) {
+            self.collector.repliers.insert(to, (read.at, send.address.from));
+            self.collector.report(read.at, Event::Reply { to, sent: send.at });
+        }
+    }
+
+    /// Returns a warning if a machine has refused a connection because it listens on loopback.
+    pub(in crate::execution) fn unreachable_listener(&self) -> Option<String> {
+        let (machine, port) = control::unreachable_listener()?;
+        Some(format!(
+            "{} refused another machine on port {port}, where it listens only on an address such \
+             as 127.0.0.1: a server must listen on 0.0.0.0",
+            self.name(self.column(machine)?)
+        ))
+    }
+
+    /// Records the errors that calls which are not simulated have returned.
+    pub(in crate::execution) fn add_assumptions(&mut self) {
+        self.collector.facts.extend(assumptions());
+    }
+
+    /// Returns the evidence of a run that has ended.
+    pub(in crate::execution) fn take_evidence(&mut self) -> Evidence {
+        let effects = self.faults.plan.effects().without(Faults::of(&[FaultKind::ClientCrash]));
+        let effects = effects.and(self.service.effects());
+        self.add_drawn_kinds();
+        let mut evidence = judge(&self.take_reported(effects));
+        let heal = self.trace.events.iter().rfind(|event| event.what == EventKind::Heal);
+        evidence.faults_end = heal.filter(|_| !effects.is_empty()).map_or(0, |event| event.at);
+        let facts = &mut evidence.facts;
+        facts.extend(self.collector.facts.iter().cloned());
+        facts.extend(self.unreachable_listener().map(Fact::Unreachable));
+        facts.extend(control::fallbacks().into_iter().map(|call| Fact::Fallback(call.to_owned())));
+        let filter = || Fact::Note("a seccomp filter was accepted, but is not enforced".to_owned());
+        facts.extend(control::has_seccomp_filter().then(filter));
+        facts.extend((!effects.is_empty()).then_some(Fact::Effect));
+        evidence
+    }
+
+    /// Takes the events in order, with only the faults that need evidence. `effects` are the kinds
+    /// of generated faults that have had an effect.
+    fn take_reported(&mut self, effects: Faults) -> Vec<(u64, Event)> {
+        let Collector { client_kind, events, operations, .. } = &mut self.collector;
+        let (mut events, mut untimed) = (std::mem::take(events), effects);
+        let last_call = operations.last().map_or(0, |(start, _)| *start);
+        events.retain(|(at, event)| match *event {
+            Event::Fault { kind, is_scripted: false, .. } => {
+                untimed = untimed.without(Faults::NONE.with(kind));
+                effects.includes(kind)
+            }
+            // A Rust body can check its own fault in other ways, such as by a call that must fail.
+            Event::Fault { kind, .. } => {
+                client_kind.is_system() || STOPPING.includes(kind) && *at <= last_call
+            }
+            _ => true,
+        });
+        // Random delays and losses have no time of their own.
+        let fault = |kind| (0, Event::Fault { kind, groups: Vec::new(), is_scripted: false });
+        events.splice(0..0, untimed.all().map(fault));
+        events.sort_by_key(|(at, _)| *at);
+        events
+    }
+}
+
+/// Returns the errors that calls which are not simulated have returned so far.
+pub(in crate::execution) fn assumptions() -> impl Iterator<Item = Fact> {
+    control::assumptions().into_iter().map(|(call, error)| Fact::Unsimulated(call, error.into()))
+}

@@ -1,0 +1,64 @@
+//! Detects runs that hit a limitation of the harness: shared statics, or writes outside the disks.
+
+use crate::evidence::Fact;
+use crate::evidence::strays::stray_warning;
+use crate::execution::state::State;
+use crate::execution::story::trace::RunEvent;
+use checkers::Verdict;
+use kernel::control;
+use world::TraceEvent;
+
+/// The maximum number of stray paths to report for one case.
+const MAX_STRAY_PATHS: usize = 5;
+
+/// Substrings of the errors that libraries report when a global is initialized twice.
+const SET_TWICE: [&str; 5] = [
+    "global default trace dispatcher has already been set",
+    "SetLoggerError",
+    "logging system was already initialized",
+    "should not be called after logger initialized",
+    "GlobalPoolAlreadyInitialized",
+];
+
+impl State {
+    /// Turns a violation into an unknown verdict if it was evidently caused by nodes sharing a
+    /// static, which real processes would not do.
+    pub(in crate::execution) fn discount_statics(&self, verdict: Verdict) -> Verdict {
+        let Verdict::Violated(anomaly) = &verdict else { return verdict };
+        let processes = self.collector.closures;
+        let cause = if processes > 1 && SET_TWICE.iter().any(|it| anomaly.message.contains(it)) {
+            "a second process set a global that the first had set: use `try_init`"
+        } else if kernel::is_stuck_on_static() {
+            "a restarted node depends on a lock or a thread from before its crash: keep those in \
+             values that the node creates"
+        } else {
+            return verdict;
+        };
+        Verdict::Unknown(format!(
+            "the harness shares statics between machines and across crashes, and {cause}, or \
+             start the service's binary with `machine.run` (the failure was `{anomaly}`)"
+        ))
+    }
+
+    /// Records each path that a node has changed outside its folder.
+    pub(in crate::execution) fn add_stray_writes(&mut self) {
+        let is_node = |id: &kernel::Id| self.machines.iter().any(|machine| machine.id == *id);
+        let stray = control::stray_writes().into_iter().filter(|(id, _)| is_node(id));
+        let mut paths: Vec<_> = stray.map(|(_, path)| path).collect();
+        paths.sort_by_key(|path| path.starts_with("/tmp"));
+        for path in paths.iter().take(MAX_STRAY_PATHS) {
+            self.collector.add(Fact::StrayWrite(path.display().to_string()));
+        }
+    }
+
+    /// Appends a warning to `events` if nodes have changed paths outside their folders.
+    pub(in crate::execution) fn warn_of_stray_writes(&self, events: &mut Vec<RunEvent>) {
+        let warning = stray_warning(&self.collector.facts, self.options.client_kind, false);
+        if let (Some(warning), Some(last)) = (warning, events.last()) {
+            let mut event = TraceEvent { origin: None, peer: None, ..last.trace.clone() };
+            event.node = node::NodeId(0);
+            event.set_log(format!("WARNING nodes wrote {warning}"));
+            events.push(event.into());
+        }
+    }
+}

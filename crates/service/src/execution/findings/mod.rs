@@ -1,0 +1,11 @@
+//! Collects the inputs of a verdict other than the body's own result.
+//!
+//! They show whether the run has checked anything, has panicked, or cannot be trusted.
+//!
+//! - `evidence`: the events from which a case's evidence is derived
+//! - `panics`: the panic hook
+//! - `limits`: shared statics, and writes outside the disks
+
+pub(super) mod evidence;
+pub(super) mod limits;
+pub(super) mod panics;

@@ -1,0 +1,110 @@
+//! Commands that run to their end on a machine.
+
+use crate::evidence::Fact;
+use crate::execution::state::SharedRun;
+use checkers::Verdict;
+use kernel::{Job, Program, control};
+use node::NodeId;
+use std::ffi::OsStr;
+use std::future::poll_fn;
+use std::io;
+use std::os::unix::process::ExitStatusExt as _;
+use std::process::{Command, Output};
+use std::task::Poll;
+use world::EventKind;
+
+/// The number of characters of a command that a message shows.
+const MAX_COMMAND: usize = 80;
+
+/// Kills a job when the future that waits for it is dropped.
+struct Running(Option<Job>);
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        self.0.into_iter().for_each(control::kill_job);
+    }
+}
+
+/// Runs a command on the machine of the calling thread.
+pub(crate) async fn exec_here(command: &Command) -> io::Result<Output> {
+    let outside = || io::Error::other("`exec` works only in a trial");
+    let (shared, machine) = SharedRun::current().zip(kernel::here()).ok_or_else(outside)?;
+    Ok(shared.run_job(machine, &Program::new(command, "/tmp".as_ref()), false).await)
+}
+
+impl SharedRun {
+    pub(crate) async fn exec(&self, node: NodeId, command: &Command) -> io::Result<Output> {
+        let text = format!("runs {}", show(command));
+        self.state().note(EventKind::Mark, node, None, &(), || text);
+        let start = kernel::now();
+        let output = self.exec_on(node, command, false).await?;
+        if output.status.success() {
+            self.state().collector.respond(start, kernel::now());
+        }
+        Ok(output)
+    }
+
+    pub(in crate::execution) async fn exec_on(
+        &self,
+        node: NodeId,
+        command: &Command,
+        is_quiet: bool,
+    ) -> io::Result<Output> {
+        let (machine, is_started) = {
+            let machine = &self.state().machines[node.index()];
+            (machine.id, machine.is_started())
+        };
+        if !is_started {
+            return Err(io::Error::other(format!("{} is down", self.state().name(node))));
+        }
+        let program = self.state().program(node, command);
+        Ok(self.run_job(machine, &program, is_quiet).await)
+    }
+
+    pub(in crate::execution) async fn run_job(
+        &self,
+        machine: kernel::Id,
+        program: &Program,
+        is_quiet: bool,
+    ) -> Output {
+        self.state().collector.add(Fact::Program);
+        let job = match control::start_job(machine, program, is_quiet) {
+            Ok(job) => job,
+            Err(why) => return self.refuse(why).await,
+        };
+        let mut running = Running(Some(job));
+        let output =
+            poll_fn(|cx| control::job_output(job).map_or_else(|| self.wait(cx), Poll::Ready));
+        let output = output.await;
+        // A job that has printed too much is still running.
+        running.0.take_if(|_| output.status.signal() != Some(libc::SIGXFSZ));
+        output
+    }
+
+    /// Ends the run without a verdict.
+    pub(in crate::execution) async fn refuse<T>(&self, why: String) -> T {
+        {
+            let mut state = self.state();
+            state.is_refused |= state.wrong.is_none();
+            state.found(Verdict::Unknown(why));
+        }
+        std::future::pending().await
+    }
+}
+
+/// Formats a command for a message. A shell's script stands for the whole command.
+pub(in crate::execution) fn show(command: &Command) -> String {
+    let words: Vec<_> = std::iter::once(command.get_program()).chain(command.get_args()).collect();
+    let words = match words[..] {
+        [shell, flag, script] if (shell == "sh" || shell == "/bin/sh") && flag == "-c" => {
+            vec![script]
+        }
+        _ => words,
+    };
+    let line = words.join(OsStr::new(" ")).to_string_lossy().replace(char::is_control, " ");
+    let line = line.split_whitespace().collect::<Vec<_>>().join(" ");
+    match line.char_indices().nth(MAX_COMMAND) {
+        Some((end, _)) => format!("`{}…`", &line[..end]),
+        None => format!("`{line}`"),
+    }
+}

@@ -1,0 +1,23 @@
+//! Runs the machines under test, from their prepared disks to the exits of their processes.
+//!
+//! A machine runs a Rust closure, a program of the host, or a container.
+//!
+//! - `machine`: a node's machine, and the start of its process
+//! - `programs`: unmodified executables as nodes
+//! - `images`: the trial's container images
+//! - `containers`: the machines that run in those images
+//! - `services`: planned stops, kills, and the end of a one-off task
+//! - `readiness`: waits for a port, a command or a line of output
+//! - `exits`: the end of a node's process
+//! - `jobs`: commands that run to their end
+//! - `setup`: disks that are prepared once for all cases
+
+pub(super) mod containers;
+pub(super) mod exits;
+pub(super) mod images;
+pub(super) mod jobs;
+pub(super) mod machine;
+pub(super) mod programs;
+pub(super) mod readiness;
+pub(super) mod services;
+pub(super) mod setup;

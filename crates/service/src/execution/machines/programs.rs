@@ -1,0 +1,124 @@
+//! Nodes that are unmodified programs: how they start and stop.
+
+use super::machine::Code;
+use crate::execution::state::{SharedRun, State};
+use crate::execution::story::trace::RunEvent;
+use crate::scenario::role;
+use checkers::Verdict;
+use kernel::{Program, ProgramCall, control};
+use node::NodeId;
+use std::process::Command;
+use std::time::Duration;
+use world::parts::nanos;
+use world::{EventKind, TraceEvent};
+
+/// A program that has been sent `SIGTERM`, and has not ended yet.
+#[derive(Clone, Copy)]
+pub(in crate::execution) struct Stopping {
+    /// Whether a restart became due while it was stopping. If so, it restarts as soon as it ends.
+    pub(in crate::execution) restart: bool,
+}
+
+impl SharedRun {
+    pub(crate) fn run(&self, id: NodeId, command: &Command) {
+        {
+            let mut state = self.state();
+            let (program, machine) = (state.program(id, command), &mut state.machines[id.index()]);
+            machine.code = Some(Code::Program(program));
+            machine.runs_entrypoint = machine.container.iter().any(|it| it.is_entrypoint(command));
+        }
+        self.boot(id);
+    }
+
+    pub(crate) fn run_versions(&self, id: NodeId, old: &Command, new: &Command) {
+        let new = Code::Program(self.state().program(id, new));
+        self.state().set_upgrade(id, new, true);
+        self.run(id, old);
+    }
+
+    pub(crate) fn set_grace(&self, id: NodeId, grace: Duration) {
+        self.state().machines[id.index()].grace = Some(grace);
+    }
+
+    /// Starts one incarnation of a program.
+    pub(in crate::execution) fn start_program(
+        &self,
+        id: NodeId,
+        machine: kernel::Id,
+        program: &Program,
+    ) {
+        if let Err(why) = control::run(machine, program) {
+            let mut state = self.state();
+            let why = format!("{}: {why}", role(&state.names, id));
+            state.found(Verdict::Unknown(why));
+        }
+    }
+
+    /// Sends a program its stop signal, and kills it if it is still there after `grace`.
+    pub(in crate::execution) fn terminate(&self, id: NodeId, grace: Duration) {
+        let (machine, incarnation, signal, passes_shell) = {
+            let mut state = self.state();
+            let container = state.machines[id.index()].container.as_ref();
+            let (name, signal) = container.map_or(("TERM", libc::SIGTERM), |it| it.stop_signal);
+            state.note(EventKind::Mark, id, None, &(), || format!("SIG{name}"));
+            let machine = &mut state.machines[id.index()];
+            machine.stopping = Some(Stopping { restart: false });
+            (machine.id, machine.incarnation, signal, !machine.runs_entrypoint)
+        };
+        control::terminate(machine, signal, passes_shell);
+        let (shared, deadline) = (self.clone(), kernel::now().saturating_add(nanos(grace)));
+        kernel::start(kernel::Id::TEST, move || {
+            kernel::sleep_until(deadline);
+            if shared.state().machines[id.index()].incarnation == incarnation {
+                shared.stopped(id, "is killed at the end of its grace period");
+            }
+        });
+    }
+
+    /// Handles the exit of a program that was asked to stop. Returns `false` if it was not asked,
+    /// or if it crashed while shutting down.
+    pub(in crate::execution) fn exits_on_request(&self, id: NodeId, status: Option<i32>) -> bool {
+        /// The statuses of a Rust panic, `SIGILL`, `SIGABRT`, `SIGBUS`, `SIGFPE` and `SIGSEGV`.
+        const CRASHES: [i32; 6] = [101, 132, 134, 135, 136, 139];
+        let (machine, was_asked) = {
+            let machine = &self.state().machines[id.index()];
+            (machine.id, (machine.grace.is_some() || machine.stopping.is_some()) && !machine.up)
+        };
+        let status = status.unwrap_or_default();
+        let is_orderly = was_asked && (!CRASHES.contains(&status) || control::was_refused(machine));
+        if is_orderly {
+            self.stopped(id, &format!("exits with status {status}"));
+        }
+        is_orderly
+    }
+
+    /// Ends a program's grace period, unless it is over already.
+    fn stopped(&self, id: NodeId, how: &str) {
+        let mut state = self.state();
+        let machine = &mut state.machines[id.index()];
+        let (Some(stopping), machine) = (machine.stopping.take(), machine.id) else { return };
+        state.note(EventKind::Mark, id, None, &how, || how.to_owned());
+        drop(state);
+        control::crash(machine);
+        if stopping.restart {
+            self.boot(id);
+            self.state().notify();
+        }
+    }
+}
+
+impl State {
+    /// Adds the programs' system calls to a run's events, by time.
+    pub(in crate::execution) fn merge_calls(
+        &self,
+        calls: &[ProgramCall],
+        events: &mut Vec<RunEvent>,
+    ) {
+        let called = |call: &ProgramCall| {
+            let node = self.column(call.machine)?;
+            Some(TraceEvent::new(call.at, node, EventKind::Mark, call.to_string()).into())
+        };
+        events.extend(calls.iter().filter_map(called));
+        events.sort_by_key(|event| event.at);
+    }
+}

@@ -1,0 +1,187 @@
+//! Waits until a machine is ready, and explains why it never is.
+
+use super::jobs::show;
+use super::machine::Code;
+use crate::evidence::recovery::LIMIT;
+use crate::execution::state::SharedRun;
+use crate::execution::timeline::script::Watcher;
+use crate::lifecycle::HealthTimes;
+use crate::options::Options;
+use checkers::Verdict;
+use explorer::output::{describe_output, quote};
+use kernel::control;
+use node::NodeId;
+use std::cell::Cell;
+use std::future::poll_fn;
+use std::pin::pin;
+use std::process::Command;
+use std::task::Poll;
+use std::time::Duration;
+use tokio::time::{sleep, timeout};
+
+/// How long a machine may take to get ready, unless `startup_time` is longer.
+const READY_TIMEOUT: Duration = Duration::from_secs(60);
+/// The time between two looks at a machine, and the fraction of a long wait to which it grows.
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
+const POLL_DIVISOR: u32 = 50;
+/// The first and the longest time between two runs of a command. Each run costs real time.
+const COMMAND_INTERVALS: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(5));
+/// How long one run of that command may take.
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
+
+pub(in crate::execution) fn ready_timeout(options: &Options) -> Duration {
+    options.startup_time.unwrap_or_default().max(READY_TIMEOUT)
+}
+
+impl SharedRun {
+    /// Polls a condition until it is true.
+    pub(in crate::execution) async fn poll(&self, is_done: impl Fn() -> bool) {
+        let (mut waited, slows_down) = (Duration::ZERO, self.state().settings().revision > 0);
+        while !is_done() {
+            let interval =
+                if slows_down { POLL_INTERVAL.max(waited / POLL_DIVISOR) } else { POLL_INTERVAL };
+            sleep(interval).await;
+            waited += interval;
+        }
+    }
+
+    pub(crate) async fn await_port(&self, node: NodeId, port: u16) {
+        let machine = self.state().machines[node.index()].id;
+        let listens = self.poll(|| control::listeners(machine).iter().any(|it| it.port() == port));
+        let explain = || {
+            let open: Vec<_> =
+                control::listeners(machine).iter().map(ToString::to_string).collect();
+            match open[..] {
+                [] => format!("it listens neither on port {port} nor on any other"),
+                _ => format!("it listens on {}, but not on port {port}", open.join(", ")),
+            }
+        };
+        self.await_ready(node, listens, explain).await;
+    }
+
+    pub(crate) async fn await_command(&self, node: NodeId, command: &Command) {
+        self.await_success(node, command, &show(command), None).await;
+    }
+
+    /// Repeats a command until it succeeds. Messages call it `name`.
+    pub(in crate::execution) async fn await_success(
+        &self,
+        node: NodeId,
+        command: &Command,
+        name: &str,
+        times: Option<HealthTimes>,
+    ) {
+        let failure = Cell::new(None);
+        let limit = times.map_or(COMMAND_TIMEOUT, |times| times.timeout);
+        let succeeds = async {
+            let (mut interval, longest) = COMMAND_INTERVALS;
+            loop {
+                sleep(interval).await;
+                match timeout(limit, self.exec_on(node, command, true)).await {
+                    Ok(Ok(output)) if output.status.success() => return,
+                    result => failure.set(result.ok().and_then(Result::ok)),
+                }
+                interval = longest.min(2 * interval);
+            }
+        };
+        let explain = || match failure.take() {
+            Some(output) => format!("{name} ends with {}", describe_output(&output)),
+            None => format!("{name} does not end within {limit:?}"),
+        };
+        self.await_ready(node, succeeds, explain).await;
+    }
+
+    pub(crate) async fn await_output(&self, node: NodeId, text: &str) -> String {
+        self.await_line(node, text, Watcher::Script, ready_timeout(self.options())).await
+    }
+
+    pub(in crate::execution) async fn await_line(
+        &self,
+        node: NodeId,
+        text: &str,
+        by: Watcher,
+        limit: Duration,
+    ) -> String {
+        let is_closure = matches!(self.state().machines[node.index()].code, Some(Code::Closure(_)));
+        assert!(!is_closure, "`wait_for_output` needs `machine.run`: in a closure, use a mark");
+        control::watch_output();
+        self.state().script.awaits_output = true;
+        let prints = poll_fn(|cx| {
+            let line = self.state().find_output(node, text, by);
+            line.map_or_else(|| self.wait(cx), Poll::Ready)
+        });
+        self.await_within(limit, node, prints, || format!("it has not printed {text:?}")).await
+    }
+
+    pub(in crate::execution) async fn await_ready<T>(
+        &self,
+        node: NodeId,
+        ready: impl Future<Output = T>,
+        explain: impl FnOnce() -> String,
+    ) -> T {
+        let own = self.state().health_times(node).map(HealthTimes::limit).unwrap_or_default();
+        self.await_within(ready_timeout(self.options()).max(own), node, ready, explain).await
+    }
+
+    /// Waits for `ready`. If that takes longer than `limit` without faults, ends the run with what
+    /// `explain` returns.
+    async fn await_within<T>(
+        &self,
+        mut limit: Duration,
+        node: NodeId,
+        ready: impl Future<Output = T>,
+        explain: impl FnOnce() -> String,
+    ) -> T {
+        let mut ready = pin!(ready);
+        self.state().awaits_readiness += 1;
+        // After a disk error, a server may take as long to exit as its successor does to start.
+        let mut may_exit = control::was_refused(self.state().machines[node.index()].id);
+        loop {
+            let is_calm = {
+                let state = self.state();
+                if state.faults.healed && state.settings().watch_s.is_some() {
+                    limit = limit.max(LIMIT);
+                }
+                state.case.is_none() || state.faults.healed || state.is_starting
+            };
+            match timeout(limit, &mut ready).await {
+                Ok(value) => {
+                    let mut state = self.state();
+                    state.awaits_readiness -= 1;
+                    state.note_ready(node);
+                    return value;
+                }
+                Err(_) if !is_calm || std::mem::take(&mut may_exit) => {}
+                Err(_) if self.state().stop_preemptions(node) => {}
+                Err(_) => break,
+            }
+        }
+        {
+            let mut state = self.state();
+            let (name, machine) = (state.name(node), state.machines[node.index()].id);
+            let mut text = format!("{name} is not ready after {limit:?}: {}", explain());
+            if let lines @ [_, ..] = &control::last_output(machine)[..] {
+                let is_up = state.machines[node.index()].up && !state.keeps_exiting(node);
+                let status = if is_up { "is still running" } else { "keeps exiting" };
+                text += &format!("\n  {name} {status}{}", quote(lines));
+            }
+            // A machine that never gets ready is a mistake in the test. One that does not recover,
+            // or a system's that has got ready in the first run, is a finding.
+            let is_system = self.options().client_kind.is_system();
+            let is_mistake = match is_system {
+                true => state.case.is_none() && state.is_starting,
+                false => state.case.is_none() || state.is_starting,
+            };
+            let verdict = match is_mistake {
+                true if is_system => Verdict::Unknown(
+                    text + "\n  If it needs longer, set `startup_time`. `ready` sets what to \
+                            wait for",
+                ),
+                true => Verdict::Unknown(text),
+                false => Verdict::violated("progress", "not ready", text),
+            };
+            state.found(verdict);
+        }
+        std::future::pending().await
+    }
+}

@@ -1,0 +1,201 @@
+//! Prepared disks. The first run of a test's body makes them, and every later run starts from them.
+//!
+//! Each step, a setup command or a host directory, gives an image of the whole disk. All fork
+//! servers map one file with the images, so cases share their pages until they change one.
+
+use super::jobs::show;
+use crate::execution::state::{SharedRun, State};
+use checkers::Verdict;
+use explorer::engine::Disk;
+use explorer::output::describe_output;
+use kernel::{Image, control};
+use node::NodeId;
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io;
+use std::os::fd::AsRawFd as _;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::OnceLock;
+
+/// The images of this process's trial, by the names of their steps.
+pub(in crate::execution) static PREPARED: OnceLock<BTreeMap<String, Image>> = OnceLock::new();
+
+/// Why a case cannot run if it has no image for a step.
+const UNPREPARED: &str =
+    "a disk was not prepared: call `setup` and `load_disk` in every run, before the clients start";
+
+/// What the first run has done to prepare the disks.
+#[derive(Default)]
+pub(in crate::execution) struct Setups {
+    pub(in crate::execution) images: BTreeMap<String, Image>,
+    /// The time during which a setup command ran. Cases do not spend it.
+    pub(in crate::execution) time: u64,
+    /// See [`FirstRun`](crate::scenario::FirstRun).
+    pub(in crate::execution) host_reads: Vec<(std::ffi::OsString, u8)>,
+    pub(in crate::execution) date: Option<u64>,
+    /// When the latest such command ended.
+    until: u64,
+    /// The state of the volumes that each running step must not change.
+    omitted: BTreeMap<kernel::Id, Vec<(String, u64)>>,
+}
+
+/// Keeps the images that a run has made for all later runs.
+pub(in crate::execution) fn keep(state: &mut State) {
+    PREPARED.get_or_init(|| std::mem::take(&mut state.setups.images));
+}
+
+/// Returns the names and the bytes of the images, for another process.
+pub(crate) fn export_disks() -> (Vec<String>, Vec<u8>) {
+    let (names, images): (_, Vec<_>) = PREPARED.get().cloned().into_iter().flatten().unzip();
+    (names, Image::encode(&images))
+}
+
+/// Takes over the result of [`export_disks`].
+pub(crate) fn import_disks(names: Vec<String>, bytes: &[u8]) {
+    PREPARED
+        .get_or_init(|| names.into_iter().zip(Image::decode(bytes).unwrap_or_default()).collect());
+}
+
+/// Writes the images to a temporary file, if there are any. Returns their names, and a path at
+/// which other processes can open the file for as long as it stays open here.
+pub(crate) fn store_disks() -> io::Result<Option<(Vec<String>, PathBuf, File)>> {
+    let (names, images): (_, Vec<_>) = PREPARED.get().cloned().into_iter().flatten().unzip();
+    if images.is_empty() {
+        return Ok(None);
+    }
+    let file = Image::store(&images)?;
+    let path = format!("/proc/{}/fd/{}", std::process::id(), file.as_raw_fd());
+    Ok(Some((names, path.into(), file)))
+}
+
+/// Takes over the result of [`store_disks`].
+pub(crate) fn map_disks(stored: Option<(Vec<String>, PathBuf)>) -> io::Result<()> {
+    let mut images = BTreeMap::new();
+    if let Some((names, path)) = stored {
+        images.extend(names.into_iter().zip(Image::map(&File::open(path)?)?));
+    }
+    PREPARED.get_or_init(|| images);
+    Ok(())
+}
+
+/// Returns the name and the hash of each image.
+pub(crate) fn disk_hashes() -> Vec<(String, u64)> {
+    let images = PREPARED.get().into_iter().flatten();
+    images.map(|(name, image)| (name.clone(), image.digest())).collect()
+}
+
+impl SharedRun {
+    pub(crate) async fn set_up(&self, node: NodeId, command: &Command) {
+        let Some(step) = self.state().begin_step(node) else { return };
+        let began = kernel::now();
+        let output = self.exec_on(node, command, true).await;
+        let (machine, name) = {
+            let state = self.state();
+            (state.machines[node.index()].id, state.name(node))
+        };
+        if let Some(output) = output.ok().filter(|output| !output.status.success()) {
+            let (command, how) = (show(command), describe_output(&output));
+            return self.refuse(format!("{name}: the setup {command} ends with {how}")).await;
+        }
+        self.end_step(machine, step, began);
+    }
+
+    /// Keeps the disk that a step has left, which has begun at this time.
+    pub(in crate::execution) fn end_step(&self, machine: kernel::Id, step: String, began: u64) {
+        // The command may have left a server running.
+        control::crash(machine);
+        let state = &mut self.state();
+        let before = state.setups.omitted.remove(&machine).unwrap_or_default();
+        let mut after = control::omitted_volumes(machine).into_iter();
+        if let Some((path, _)) = after.find(|volume| !before.contains(volume)) {
+            let name = state.column(machine).map(|node| state.name(node)).unwrap_or_default();
+            state.found(Verdict::Unknown(format!(
+                "{name}: its `setup` or `prepare` writes to {path}, which cases would not see, \
+                 because other machines share that volume. Remove the step, or make the volume \
+                 read-only for the others"
+            )));
+        }
+        let setups = &mut state.setups;
+        setups.time += kernel::now() - began.max(setups.until);
+        setups.until = kernel::now();
+        // Cases start from a synced image, and so must the rest of this run.
+        let image = control::image(machine);
+        control::restore(machine, &image);
+        setups.images.insert(step, image);
+    }
+
+    pub(crate) fn load_disk(&self, node: NodeId, directory: &Path) {
+        let mut state = self.state();
+        let Some(step) = state.begin_step(node) else { return };
+        match control::import(directory) {
+            Ok(image) => {
+                control::restore(state.machines[node.index()].id, &image);
+                state.setups.images.insert(step, image);
+            }
+            Err(error) => {
+                let why = format!("{}: cannot load {directory:?}: {error}", state.name(node));
+                state.found(Verdict::Unknown(why));
+            }
+        }
+    }
+}
+
+impl State {
+    /// Restores the image of a machine's next step. If this run has to make it, returns its name.
+    pub(in crate::execution) fn begin_step(&mut self, node: NodeId) -> Option<String> {
+        let (group, earlier) = (&self.names[node.index()], &self.names[..node.index()]);
+        // A machine's display name depends on the size of its group, which differs between cases.
+        let member = earlier.iter().filter(|name| *name == group).count() + 1;
+        let machine = &mut self.machines[node.index()];
+        assert!(machine.code.is_none(), "{}: prepare its disk before it runs", group.0);
+        machine.setup_steps += 1;
+        let name = format!("the disk of {}-{member} after step {}", group.0, machine.setup_steps);
+        machine.last_step = Some(name.clone());
+        match PREPARED.get().and_then(|images| images.get(&name)) {
+            Some(image) => control::restore(machine.id, image),
+            None if self.case.is_none() => {
+                self.setups.omitted.insert(machine.id, control::omitted_volumes(machine.id));
+                return Some(name);
+            }
+            None => self.found(Verdict::Unknown(UNPREPARED.into())),
+        }
+        None
+    }
+
+    /// Gives a machine the disk that its last step has left, or an empty one.
+    pub(in crate::execution) fn restore_first_disk(&self, node: NodeId) {
+        let (machine, images) =
+            (&self.machines[node.index()], PREPARED.get().unwrap_or(&self.setups.images));
+        let image = machine.last_step.as_ref().and_then(|step| images.get(step));
+        control::restore(machine.id, image.unwrap_or(&Image::default()));
+    }
+
+    /// Keeps the disk that is to be exported, if its time has come. `boot` is the node that is
+    /// about to start, or `None` at the end of the run.
+    pub(in crate::execution) fn keep_disk(&mut self, boot: Option<NodeId>) {
+        let Some((Disk { node, crash, .. }, image @ None)) = &mut self.export else { return };
+        let machine = &self.machines[node.index()];
+        let is_due = match crash {
+            None => boot.is_none(),
+            Some(nth) => {
+                *nth == machine.incarnation as usize
+                    && !machine.up
+                    && boot.is_none_or(|it| it == *node)
+            }
+        };
+        *image = is_due.then(|| control::image(machine.id));
+    }
+
+    /// Writes that disk to the host. Call this after the run.
+    pub(in crate::execution) fn export_disk(&self) -> Option<Result<(), String>> {
+        let (Disk { node, to, .. }, image) = self.export.as_ref()?;
+        let Some(image) = image else {
+            let machine = &self.machines[node.index()];
+            let crashes = machine.incarnation - u32::from(machine.up);
+            return Some(Err(format!("--crash: {} has only {crashes}", self.name(*node))));
+        };
+        let written = std::fs::create_dir_all(to).and_then(|()| image.export(to));
+        Some(written.map_err(|error| format!("{}: {error}", to.display())))
+    }
+}

@@ -1,0 +1,90 @@
+//! Adds to a finished run's events what only its report needs.
+
+use super::trace::RunEvent;
+use crate::evidence::judge::Role;
+use crate::execution::state::State;
+use checkers::Verdict;
+use kernel::Lookup;
+use node::NodeId;
+use world::parts::Tag;
+use world::{EventKind, Origin, TraceEvent};
+
+impl State {
+    /// Annotates the events of a run that has ended with `verdict`.
+    pub(in crate::execution) fn annotate(
+        &mut self,
+        events: &mut Vec<RunEvent>,
+        verdict: &Verdict,
+        lookups: &[Lookup],
+    ) {
+        self.add_rereads(events, lookups);
+        self.add_hangups(events);
+        self.mark_cited(events, verdict);
+        if self.driven.hides_clients {
+            let clients = self.client(0)..self.client(self.clients.count());
+            events.retain(|event| !clients.contains(&event.node));
+        }
+        // A system's setup, script and final command share a machine, but each has its own column.
+        if let Some(setup_end) = self.driven.setup_end {
+            let body = self.client(self.clients.count());
+            let last = self.collector.own_commands.iter().find(|it| it.1 == Role::Final);
+            let final_start = last.map_or(u64::MAX, |(start, _)| *start);
+            for RunEvent { trace: event, .. } in
+                events.iter_mut().take_while(|event| event.at < final_start)
+            {
+                let column = if event.at <= setup_end { 1 } else { 2 };
+                let ends = [&mut event.node].into_iter().chain(&mut event.peer);
+                ends.filter(|node| **node == body).for_each(|node| node.0 += column);
+            }
+        }
+        if let Some(history) = self.driven.history.take() {
+            let at = events.last().map_or(0, |event| event.at);
+            let mut event = TraceEvent::new(at, NodeId(0), EventKind::Mark, history);
+            event.set_tag(Tag::History);
+            events.push(event.into());
+        }
+    }
+
+    /// Adds an event for the first use of each file that a power loss has damaged.
+    fn add_rereads(&self, events: &mut Vec<RunEvent>, lookups: &[Lookup]) {
+        for Lookup { at, machine, path, is_found } in lookups {
+            let node = self.column(*machine);
+            let Some(node) = node.filter(|node| self.has_lost(*node, path, *at)) else { continue };
+            let (verb, end) = match is_found {
+                true => ("opens ", ", which has lost a change"),
+                false => ("misses ", ", which the power loss has removed"),
+            };
+            let index = events.partition_point(|event| event.at < *at);
+            let own = events[..index].iter().rfind(|event| event.node == node);
+            let mut event = TraceEvent::new(*at, node, EventKind::Mark, [verb, path, end].concat());
+            if let Some(own) = own {
+                (event.incarnation, event.origin) = (own.incarnation, own.origin);
+            }
+            event.set_tag(Tag::Reread { path: verb.len()..verb.len() + path.len() });
+            events.insert(index, event.into());
+        }
+    }
+
+    /// Returns the calls that a history's checker has cited, or that the verdict names.
+    pub(in crate::execution) fn cited_calls(&self, verdict: &Verdict) -> Vec<u32> {
+        let number = |text: &str| text.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok();
+        match verdict.anomaly() {
+            None => Vec::new(),
+            Some(_) if self.driven.history.is_some() => self.driven.cited.clone(),
+            Some(anomaly) => anomaly.message.split("call ").skip(1).filter_map(number).collect(),
+        }
+    }
+
+    fn mark_cited(&self, events: &mut [RunEvent], verdict: &Verdict) {
+        // The oracle gives its verdict after the run, and that is about all requests.
+        let calls = match self.options.requests {
+            Some(_) => self.driven.cited.clone(),
+            None => self.cited_calls(verdict),
+        };
+        for event in events.iter_mut().filter(|event| event.what == EventKind::Invoke) {
+            if matches!(event.origin, Some(Origin::Call(id)) if calls.contains(&id)) {
+                event.set_tag(Tag::Cited);
+            }
+        }
+    }
+}

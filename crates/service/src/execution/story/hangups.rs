@@ -1,0 +1,85 @@
+//! Finds the connections that have ended with a request unanswered, and the requests that were sent
+//! again after that. Only stories use this.
+
+use super::causes::Transfer;
+use super::trace::RunEvent;
+use crate::execution::state::State;
+use crate::scenario::event::EventData;
+use explorer::engine::Meaning;
+use kernel::Closing;
+use std::collections::{BTreeMap, BTreeSet};
+use world::{EventKind, TraceEvent};
+
+/// The time within which a fault ends a process and so closes its sockets, in nanoseconds.
+const KILL_TIME: u64 = 1_000_000;
+
+/// Returns the number of a stream's connection, and whether the connecting end sends on it.
+fn connection(stream: u64) -> (u64, bool) {
+    (stream / 2, stream % 2 == 1)
+}
+
+/// Returns the index of each connection's last request, unless its whole reply was read.
+fn unanswered(transfers: &[Transfer]) -> BTreeMap<u64, usize> {
+    let (mut requests, mut reply_ends) = (BTreeMap::new(), BTreeMap::new());
+    let mut answered = BTreeSet::new();
+    for (index, Transfer { message, is_send, .. }) in transfers.iter().enumerate() {
+        let (number, is_request) = connection(message.stream);
+        match (is_request, is_send) {
+            (true, true) => _ = (requests.insert(number, index), answered.remove(&number)),
+            (false, true) => _ = reply_ends.insert(number, message.bytes.end),
+            (false, false) if reply_ends.get(&number) == Some(&message.bytes.end) => {
+                answered.insert(number);
+            }
+            _ => {}
+        }
+    }
+    requests.retain(|number, _| !answered.contains(number));
+    requests
+}
+
+/// Marks each unanswered request that its sender repeats on another connection within the same
+/// operation, and that repetition.
+pub(in crate::execution) fn mark_resent(events: &mut [RunEvent], transfers: &mut [Transfer]) {
+    for first in unanswered(transfers).into_values() {
+        let text = |it: &Transfer| {
+            if it.is_traced { events[it.index].text.clone() } else { it.text.clone() }
+        };
+        let request = &transfers[first];
+        let is_next =
+            |it: &&RunEvent| it.node == request.address.from && it.what == EventKind::Invoke;
+        let end = events.iter().skip(request.index).find(is_next).map_or(u64::MAX, |it| it.at);
+        let mut later = transfers[first..].iter().take_while(|it| it.at < end);
+        let again = later.position(|it| {
+            it.is_send
+                && it.address.from == request.address.from
+                && it.message.stream != request.message.stream
+                && text(it) == text(request)
+        });
+        for index in again.into_iter().flat_map(|offset| [first, first + offset]) {
+            transfers[index].mean(events, Meaning::Resent);
+        }
+    }
+}
+
+impl State {
+    /// Adds an event for each connection that a server closes, or that times out, while a request
+    /// is unanswered.
+    pub(in crate::execution) fn add_hangups(&self, events: &mut Vec<RunEvent>) {
+        let mut waiting = unanswered(&self.trace.transfers);
+        for &Closing { at, machine, peer, stream, verb } in &self.trace.closings {
+            let (number, is_server) = connection(stream);
+            let is_shown = waiting.remove(&number).is_some() && (is_server || verb == "times out");
+            let Some(node) = self.column(machine).filter(|_| is_shown) else { continue };
+            let index = events.partition_point(|event| event.at <= at);
+            let mut recent = events[..index].iter().rev().take_while(|it| it.at + KILL_TIME >= at);
+            if recent.any(|it| it.node == node && it.what == EventKind::Fault) {
+                continue;
+            }
+            let text = format!("{verb} its connection with {}", self.peer_name(peer));
+            let mut trace = TraceEvent::new(at, node, EventKind::Mark, text);
+            let own = events[..index].iter().rfind(|event| event.node == node);
+            trace.incarnation = own.map_or(0, |own| own.incarnation);
+            events.insert(index, RunEvent { trace, data: Some(EventData::Story(Meaning::Hangup)) });
+        }
+    }
+}

@@ -1,0 +1,211 @@
+//! Gives the sends and receives of a finished run the texts of their decoded messages.
+//!
+//! The trace has *transfers*: single sends and receives, each with a range of bytes in a *stream*,
+//! which is one direction of a connection. A reader wants *messages*, such as an SQL statement, and
+//! *exchanges*, which pair a request with its reply. The two do not line up: a large message takes
+//! several transfers, and a pipelined transfer carries several messages.
+//!
+//! So each stream is decoded as a whole, and the messages are matched to transfers by their byte
+//! ranges. A message gets the time and the line of the transfer with its last byte, because only
+//! then is it complete.
+
+use super::causes::Transfer;
+use super::secrets::SECRETS;
+use crate::execution::state::State;
+use crate::wire::{self, Decoder, Language, Message};
+use explorer::engine::{Exchange, Meaning};
+use std::collections::BTreeMap;
+use world::EventKind;
+
+/// The most characters of a message that an event has.
+const MAX_TEXT: usize = 60_000;
+/// The text of a transfer in which no message ends.
+const PART: &str = "(part of a message)";
+
+/// The most characters of a message that a fault on one of its packets quotes.
+const MAX_QUOTE: usize = 60;
+
+/// The decoded traffic of a run.
+#[derive(Default)]
+pub(in crate::execution) struct Decoded {
+    pub(in crate::execution) exchanges: Vec<Exchange>,
+    /// A short name for the message of each transfer, by the transfer's time.
+    pub(in crate::execution) names: BTreeMap<u64, String>,
+}
+
+/// Returns the stream from a connection's client to its server.
+fn request_stream(connection: u64) -> u64 {
+    2 * connection + 1
+}
+
+/// Returns the stream from a connection's server to its client.
+fn reply_stream(connection: u64) -> u64 {
+    2 * connection
+}
+
+/// One end of a stream. Sender and receiver can split the same bytes differently.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum End {
+    Sender { stream: u64 },
+    Receiver { stream: u64 },
+}
+
+/// The transfers that carry a message at one end of its stream, as indices into the trace's list.
+#[derive(Default)]
+struct Carriers<'a> {
+    parts: &'a [usize],
+    /// The part with the last byte, if the message has got that far.
+    completing: Option<usize>,
+}
+
+/// A run's transfers, indexed by stream.
+struct Streams<'a> {
+    transfers: &'a [Transfer],
+    /// The indices of the transfers at each end, in the order of their bytes.
+    by_end: BTreeMap<End, Vec<usize>>,
+}
+
+impl<'a> Streams<'a> {
+    fn new(transfers: &'a [Transfer]) -> Self {
+        let mut by_end = BTreeMap::<End, Vec<usize>>::new();
+        for (index, transfer) in transfers.iter().enumerate() {
+            let stream = transfer.message.stream;
+            let end =
+                if transfer.is_send { End::Sender { stream } } else { End::Receiver { stream } };
+            by_end.entry(end).or_default().push(index);
+        }
+        Self { transfers, by_end }
+    }
+
+    /// Finds the transfers whose bytes overlap those of a message.
+    fn carriers(&self, end: End, message: &Message) -> Carriers<'_> {
+        let Some(all) = self.by_end.get(&end) else { return Carriers::default() };
+        if message.bytes.is_empty() {
+            return Carriers::default();
+        }
+
+        let wanted = message.bytes.start as u64..message.bytes.end as u64;
+        let bytes_of = |index: &usize| &self.transfers[*index].message.bytes;
+        let later = &all[all.partition_point(|index| bytes_of(index).end <= wanted.start)..];
+        let parts = &later[..later.partition_point(|index| bytes_of(index).start < wanted.end)];
+        let completing = parts.last().copied().filter(|index| bytes_of(index).end >= wanted.end);
+        Carriers { parts, completing }
+    }
+
+    /// Returns when the last byte of a message has passed one end of its stream.
+    fn completed_at(&self, end: End, message: &Message) -> Option<u64> {
+        let index = self.carriers(end, message).completing?;
+        Some(self.transfers[index].at)
+    }
+
+    /// Shortens an exchange and adds its times, unless its request was never sent in full.
+    fn summarize(&self, connection: u64, exchange: &wire::Exchange) -> Option<Exchange> {
+        let request_time = |end| self.completed_at(end, &exchange.request);
+        let reply_time = |end| self.completed_at(end, exchange.reply.as_ref()?);
+        let (request, reply) = exchange.shorten();
+
+        Some(Exchange {
+            connection,
+            intent: exchange.intent,
+            object: exchange.object(),
+            is_http: exchange.language == Language::Http,
+            request,
+            reply,
+            is_error: exchange.is_error,
+            sent_at: request_time(End::Sender { stream: request_stream(connection) })?,
+            read_at: request_time(End::Receiver { stream: request_stream(connection) }),
+            replied_at: reply_time(End::Sender { stream: reply_stream(connection) }),
+            received_at: reply_time(End::Receiver { stream: reply_stream(connection) }),
+        })
+    }
+}
+
+/// The texts that the transfers have been given so far.
+#[derive(Default)]
+struct Labels {
+    /// The messages that end in each transfer, by its index. Empty if it has only a part of one.
+    texts: BTreeMap<usize, Vec<String>>,
+    /// Becomes [`Decoded::names`].
+    names: BTreeMap<u64, String>,
+}
+
+impl Labels {
+    /// Labels all sends and receives that carry a message.
+    fn add(&mut self, streams: &Streams<'_>, stream: u64, message: &Message, name: &str) {
+        for end in [End::Sender { stream }, End::Receiver { stream }] {
+            let carriers = streams.carriers(end, message);
+            for &index in carriers.parts {
+                let texts = self.texts.entry(index).or_default();
+                if carriers.completing == Some(index) {
+                    texts.push(format!("{:.MAX_TEXT$}", message.text));
+                }
+                self.names.insert(streams.transfers[index].at, name.to_owned());
+            }
+        }
+    }
+}
+
+impl State {
+    /// Decodes the captured bytes of each connection, and puts the messages into the trace.
+    pub(in crate::execution) fn decode(&mut self) -> Decoded {
+        let captured = std::mem::take(&mut self.trace.captured);
+        let streams = Streams::new(&self.trace.transfers);
+        let mut decoder = Decoder::default();
+        let mut labels = Labels::default();
+        let mut exchanges = Vec::new();
+
+        for (&stream, requests) in captured.iter() {
+            let connection = stream / 2;
+            if stream != request_stream(connection) {
+                continue;
+            }
+
+            let replies = captured.get(&reply_stream(connection)).map_or(&[][..], Vec::as_slice);
+            for mut exchange in decoder.decode(requests, replies) {
+                // Mask before shortening, which could cut a secret in two.
+                for message in exchange.messages() {
+                    SECRETS.mask(&mut message.text);
+                }
+                let Some(summary) = streams.summarize(connection, &exchange) else { continue };
+
+                let name = format!("`{}`", summary.request);
+                labels.add(&streams, stream, &exchange.request, &name);
+                if let Some(reply) = &exchange.reply {
+                    let name = format!("the reply to {name}");
+                    labels.add(&streams, reply_stream(connection), reply, &name);
+                }
+                exchanges.push(summary);
+            }
+        }
+
+        for (index, texts) in labels.texts {
+            let text = if texts.is_empty() { PART.to_owned() } else { texts.join("; ") };
+            self.set_text(index, &text);
+        }
+        Decoded { exchanges, names: labels.names }
+    }
+
+    /// Replaces the raw bytes in a transfer's line with a decoded text.
+    fn set_text(&mut self, index: usize, text: &str) {
+        let transfer = &mut self.trace.transfers[index];
+        let events = &mut self.trace.events;
+        let connection = transfer.message.stream / 2;
+        let text = format!("#{connection} {text}");
+
+        // A fault on one of its packets quotes raw bytes, which may have a password.
+        let later = events.iter_mut().skip(transfer.index);
+        for event in later.take_while(|event| event.at == transfer.at) {
+            if matches!(event.what, EventKind::Fault | EventKind::Mark) && event.peer.is_some() {
+                let fault = event.text.split(": ").next().unwrap_or_default();
+                event.text = format!("{fault}: {text:.MAX_QUOTE$}");
+            }
+        }
+
+        if transfer.is_traced {
+            events[transfer.index].text = text;
+        } else {
+            transfer.text = text;
+        }
+        transfer.mean(events, Meaning::Decoded);
+    }
+}

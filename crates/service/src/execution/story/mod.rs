@@ -1,0 +1,23 @@
+//! Records the events of a run, and prepares them for a reader.
+//!
+//! `trace` does the recording. The other modules explain, shorten or mask the events.
+//!
+//! - `trace`: the events and the digest
+//! - `causes`: the call or fault that each event stems from
+//! - `messages`: decodes the bytes that were sent
+//! - `hangups`: requests that lose their connection
+//! - `repeats`: merges repeated file events in the trace
+//! - `annotations`: adds the details that only a report needs
+//! - `logs`: the service's own `tracing` events
+//! - `start_logs`: explains a first run that has failed
+//! - `secrets`: masks secrets
+
+pub(super) mod annotations;
+pub(super) mod causes;
+pub(super) mod hangups;
+pub(super) mod logs;
+pub(super) mod messages;
+pub(super) mod repeats;
+pub(super) mod secrets;
+pub(super) mod start_logs;
+pub(super) mod trace;

@@ -1,0 +1,55 @@
+//! Shortens a trace by merging repeated file events. A single source line can make a database write
+//! to a file many times.
+
+use super::trace::RunEvent;
+use world::{EventKind, TraceEvent};
+
+/// Where a write or a sync happened.
+#[derive(Clone, PartialEq)]
+pub(in crate::execution) struct Site<'a> {
+    pub(in crate::execution) file: &'a str,
+    /// The source line, as it ends the event's text. It may be empty.
+    pub(in crate::execution) line: String,
+}
+
+/// Merges consecutive writes and syncs of one file, from one source line, into a single event.
+pub(in crate::execution) fn merge_repeats(
+    events: Vec<(RunEvent, Option<Site<'_>>)>,
+) -> Vec<RunEvent> {
+    let mut merged = Vec::new();
+    for run in events.chunk_by(|a, b| a.0.node == b.0.node && a.1 == b.1) {
+        let events = run.iter().map(|(event, _)| event);
+        let [_, _, .., (last, Some(Site { file, line }))] = run else {
+            merged.extend(events.cloned());
+            continue;
+        };
+        let writes = events.filter(|event| event.what == EventKind::Persist).count();
+        let synced = if last.what == EventKind::Force { " and syncs it" } else { "" };
+        let text = format!("{file} {writes} times{synced}{line}");
+        merged.push(TraceEvent { what: EventKind::Persist, text, ..last.trace.clone() }.into());
+    }
+    merged
+}
+
+#[test]
+fn repeated_writes_from_one_line_are_merged() {
+    let event = |node, what, text: &str, line: &str| {
+        let event = TraceEvent::new(0, node::NodeId(node), what, format!("{text} · {line}"));
+        (event.into(), Some(Site { file: "db", line: format!(" · {line}") }))
+    };
+    let write = |node, line| event(node, EventKind::Persist, "9 bytes to db", line);
+    let sync = |node, line| event(node, EventKind::Force, "db", line);
+    let events = vec![
+        write(0, "a:1"),
+        sync(0, "a:1"),
+        write(0, "a:2"),
+        write(0, "a:2"),
+        sync(0, "a:2"),
+        write(1, "a:2"),
+    ];
+    let texts: Vec<String> =
+        merge_repeats(events).into_iter().map(|event| event.trace.text).collect();
+    let expected =
+        ["9 bytes to db · a:1", "db · a:1", "db 2 times and syncs it · a:2", "9 bytes to db · a:2"];
+    assert_eq!(texts, expected);
+}

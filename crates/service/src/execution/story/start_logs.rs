@@ -1,0 +1,46 @@
+//! Explains a first run that has failed.
+//!
+//! The *first run* starts the system once, before any case is generated. If it fails, there is no
+//! saved case that the user could replay to get the logs. So they are written at once, and the
+//! error names their directory, after any likely causes that the run has noticed.
+
+use super::secrets::SECRETS;
+use crate::evidence::suspects;
+use crate::execution::state::State;
+use node::NodeId;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+/// The directory with one subdirectory of logs for each test.
+const LOG_ROOT: &str = "target/tribunal/start";
+
+impl State {
+    /// Writes each machine's log, and returns the lines that follow the error of a test.
+    pub(in crate::execution) fn explain_start(&self, test: &str) -> String {
+        let logs = match self.write_logs(test) {
+            Ok(directory) => directory.display().to_string(),
+            Err(error) => format!("could not be written: {error}"),
+        };
+
+        let mut lines = suspects(&self.collector.facts);
+        for note in self.options.notes.iter() {
+            lines += &format!("\n  note     {note}");
+        }
+        format!("{lines}\n  logs     {logs}")
+    }
+
+    /// Writes one file for each machine, with secrets masked. Returns their directory.
+    fn write_logs(&self, test: &str) -> io::Result<PathBuf> {
+        let name = Path::new(test).file_name().unwrap_or_default();
+        let directory = std::path::absolute(Path::new(LOG_ROOT).join(name))?;
+        fs::create_dir_all(&directory)?;
+
+        for node in (0..self.machines.len() as u16).map(NodeId) {
+            let lines =
+                self.trace.events.iter().filter(|event| event.node == node && event.is_log());
+            let text: String = lines.map(|event| SECRETS.masked(&event.text) + "\n").collect();
+            fs::write(directory.join(format!("{}.log", self.name(node))), text)?;
+        }
+        Ok(directory)
+    }
+}

@@ -1,0 +1,304 @@
+//! The trace of a run, and its digest.
+//!
+//! Every run builds the whole trace, even if nobody asks for it. Otherwise a run that records its
+//! trace would allocate differently from one that does not, and code that hashes addresses would
+//! behave differently in the two.
+
+use super::causes::{Transfer, attribute, mark_late};
+use super::hangups::mark_resent;
+use super::repeats::{Site, merge_repeats};
+use crate::evidence::Fact;
+use crate::execution::faults::disks::LostEvent;
+use crate::execution::machines::machine::Code;
+use crate::execution::state::State;
+use crate::scenario::event::EventData;
+use explorer::engine::Meaning;
+use kernel::{Activity, PacketFault, Record, control};
+use node::NodeId;
+use std::hash::Hash;
+use std::iter::from_fn;
+use std::ops::{Deref, DerefMut};
+use std::path::Path;
+use std::time::Duration;
+use world::parts::{Syscall, Tag, nanos};
+use world::{Address, Drawn, EventKind, Kind, Origin, TraceEvent};
+
+/// The time after which a story points out that a message is still unread, in nanoseconds.
+const SLOW_READ: u64 = 50_000_000;
+
+/// An event with its payload.
+#[derive(Clone)]
+pub(in crate::execution) struct RunEvent {
+    pub(in crate::execution) trace: TraceEvent,
+    pub(in crate::execution) data: Option<EventData>,
+}
+
+impl From<TraceEvent> for RunEvent {
+    fn from(trace: TraceEvent) -> Self {
+        Self { trace, data: None }
+    }
+}
+
+impl Deref for RunEvent {
+    type Target = TraceEvent;
+
+    fn deref(&self) -> &TraceEvent {
+        &self.trace
+    }
+}
+
+impl DerefMut for RunEvent {
+    fn deref_mut(&mut self) -> &mut TraceEvent {
+        &mut self.trace
+    }
+}
+
+/// The events of a run, and what is known about them.
+#[derive(Default)]
+pub(in crate::execution) struct Trace {
+    /// Computes the digest, and records no events of its own.
+    hasher: world::parts::Trace,
+    /// The events so far, without the kernel's pending records.
+    pub(in crate::execution) events: Vec<RunEvent>,
+    /// The number of sends by nodes.
+    pub(in crate::execution) sent: u64,
+    /// For each event that came from a kernel record: its index, the record's number, and the file
+    /// that it wrote or synced.
+    pub(in crate::execution) records: Vec<(usize, u64, Option<String>)>,
+    /// The index of each preemption's event.
+    pub(in crate::execution) preempted: Vec<usize>,
+    /// The kernel's list of those preemptions, once the run has ended.
+    pub(in crate::execution) preemptions: Vec<(kernel::Id, kernel::Preemption)>,
+    /// The ends of connections, once the run has ended.
+    pub(in crate::execution) closings: Vec<kernel::Closing>,
+    /// What was sent on each stream, once the run has ended.
+    pub(in crate::execution) captured: node::Map<u64, Vec<u8>>,
+    pub(in crate::execution) lost: Vec<LostEvent>,
+    /// The sends and receives between machines, including those of clients.
+    pub(in crate::execution) transfers: Vec<Transfer>,
+    /// The random delays and losses of packets.
+    pub(in crate::execution) drawn: Vec<Drawn>,
+    /// The id of the call that started last. Packets are counted from its start.
+    pub(in crate::execution) latest_call: Option<u32>,
+}
+
+impl Trace {
+    /// Records what the last event means.
+    pub(in crate::execution) fn tag(&mut self, data: EventData) {
+        if let Some(event) = self.events.last_mut() {
+            event.data = Some(data);
+        }
+    }
+
+    pub(in crate::execution) fn digest(&self) -> u64 {
+        self.hasher.digest.value()
+    }
+
+    /// Adds something that has no event to the digest.
+    pub(in crate::execution) fn hash(&mut self, about: &impl Hash) {
+        about.hash(&mut self.hasher.digest);
+    }
+
+    /// Appends an event, and adds it to the digest.
+    pub(in crate::execution) fn push(&mut self, event: TraceEvent, about: &impl Hash) {
+        self.hasher.hash(event.at, event.what, event.node, about);
+        self.events.push(TraceEvent { digest: self.digest(), ..event }.into());
+    }
+}
+
+impl State {
+    /// Adds an event to the digest and to the trace.
+    pub(in crate::execution) fn note(
+        &mut self,
+        what: EventKind,
+        node: NodeId,
+        origin: Option<Origin>,
+        about: &impl Hash,
+        text: impl FnOnce() -> String,
+    ) {
+        self.catch_up();
+        self.add(
+            TraceEvent { origin, ..TraceEvent::new(kernel::now(), node, what, text()) },
+            about,
+        );
+    }
+
+    /// Moves the kernel's pending records into the trace.
+    pub(in crate::execution) fn catch_up(&mut self) {
+        for record in control::records() {
+            self.add_record(record);
+        }
+    }
+
+    fn add_record(&mut self, record: Record) {
+        let Record { at, machine, activity, peer, mut text, file, payload, number, .. } = record;
+        if activity == Activity::Send && peer == Some(kernel::Id(0)) {
+            self.collector.respond(at, at);
+        }
+        if activity == Activity::Send && peer.is_some() {
+            self.collector.add(Fact::Traffic);
+        }
+        let column = |id| self.column(id);
+        let (node, peer) = (column(machine), peer.and_then(column));
+        let address = node.zip(peer).map(|(from, to)| {
+            let origin = self.trace.latest_call.map_or(Origin::Boot(from.0), Origin::Call);
+            Address { from, to, origin, nth: record.packet }
+        });
+        let mut origin = None;
+        let (what, syscall) = match activity {
+            Activity::Write => (EventKind::Persist, Some(Syscall::Write)),
+            Activity::Sync => (EventKind::Force, Some(Syscall::Sync)),
+            Activity::Create => (EventKind::Mark, Some(Syscall::Create)),
+            Activity::Rename => (EventKind::Mark, Some(Syscall::Rename)),
+            Activity::Unlink => (EventKind::Mark, Some(Syscall::Unlink)),
+            Activity::Send => (EventKind::Send, Some(Syscall::Send)),
+            Activity::Receive => (EventKind::Receive, None),
+            Activity::Preempt | Activity::Output => (EventKind::Mark, None),
+            Activity::Error | Activity::Hold => (EventKind::Fault, None),
+            Activity::Break(id) | Activity::Lookup(id) => {
+                origin = Some(Origin::Fault(id));
+                if let Some(peer) = record.peer {
+                    text = format!("connection with {} {text}", self.peer_name(peer));
+                }
+                (if self.note_hit(id, at, None) { EventKind::Fault } else { EventKind::Mark }, None)
+            }
+            Activity::Packet(fault, index) => {
+                let ends = node.into_iter().chain(peer);
+                self.driven.packet_fault_at.extend(ends.map(|end| (end, at)));
+                origin = self.add_packet_fault(address, fault, index, &mut text);
+                // A story shows every `Fault` event, so random faults are marks.
+                (if origin.is_some() { EventKind::Fault } else { EventKind::Mark }, None)
+            }
+        };
+        // A client's calls and results are traced separately, and the test's body is not
+        // traced.
+        let is_shown = |node: &NodeId| match activity {
+            Activity::Preempt | Activity::Packet(..) | Activity::Output => true,
+            Activity::Break(_) | Activity::Lookup(_) => true,
+            Activity::Send | Activity::Receive if peer.is_none() => false,
+            _ => node.index() < self.machines.len(),
+        };
+        let (index, node) = (self.trace.events.len(), node.filter(is_shown));
+        if let Some((message, address)) = record.message.zip(address) {
+            let (is_send, is_traced) = (activity == Activity::Send, node.is_some());
+            let text = if !is_traced { text.clone() } else { String::new() };
+            self.trace.transfers.push(Transfer {
+                index,
+                at,
+                is_send,
+                is_traced,
+                message,
+                text,
+                address,
+                meaning: None,
+            });
+            self.note_reply();
+        }
+        let Some(node) = node else {
+            return self.trace.hash(&(activity, &text, payload));
+        };
+        self.trace.sent += u64::from(what == EventKind::Send);
+        self.trace.records.push((index, number, file));
+        match activity {
+            // A machine that serves a client has started.
+            Activity::Send if peer.is_some_and(|peer| peer.index() >= self.machines.len()) => {
+                self.machines[node.index()].was_ready |= self.case.is_some();
+            }
+            Activity::Preempt => self.trace.preempted.push(index),
+            Activity::Error => self.collector.add(Fact::IoError),
+            Activity::Write => self.collector.add(Fact::DiskWrite),
+            _ => {}
+        }
+        let peer = peer.filter(|_| !matches!(activity, Activity::Break(_)));
+        let mut event = TraceEvent { peer, origin, ..TraceEvent::new(at, node, what, &text) };
+        if activity == Activity::Output {
+            event.set_tag(Tag::Log);
+            if self.script.awaits_output {
+                self.notify();
+            }
+        }
+        self.add(event, &(&text, payload));
+        let hold = (activity == Activity::Hold).then_some(EventData::Story(Meaning::Preemption));
+        syscall.map(EventData::Syscall).or(hold).into_iter().for_each(|it| self.trace.tag(it));
+    }
+
+    /// Records a fault on a packet, and adds it to the packet's description. `index` is `None` for
+    /// a random fault. Otherwise this returns the fault as an origin.
+    fn add_packet_fault(
+        &mut self,
+        address: Option<Address>,
+        fault: PacketFault,
+        index: Option<usize>,
+        text: &mut String,
+    ) -> Option<Origin> {
+        let kind = match fault {
+            PacketFault::Delay(by) => Kind::Delay { by: Duration::from_nanos(by) },
+            PacketFault::Loss => Kind::Loss,
+        };
+        *text = format!("{}: {text}", world::describe(&kind));
+        let Some(index) = index else {
+            self.trace.drawn.extend(address.map(|address| Drawn { address, kind }));
+            return None;
+        };
+        self.faults.plan.strike(index);
+        self.faults.plan.effective(index);
+        Some(Origin::Fault(self.faults.plan.fault(index).id))
+    }
+
+    /// Takes the events. With `package`, each gets the line of that package which caused it, and
+    /// repeated writes are merged. Call this after the run.
+    pub(in crate::execution) fn take_events(&mut self, package: Option<&Path>) -> Vec<RunEvent> {
+        let mut events = std::mem::take(&mut self.trace.events);
+        self.describe_preemptions(&mut events);
+        self.describe_losses(&mut events, package.is_some());
+        let Some(lines) = package.map(kernel::source_lines) else { return events };
+        // A reaction may have to connect first, which takes a round trip.
+        let slowest = self.case.as_ref().map_or(0, |case| nanos(case.network.slowest));
+        let has_programs = self.machines.iter().any(|it| matches!(it.code, Some(Code::Program(_))));
+        let is_disturbed = |it: &&RunEvent| {
+            matches!(it.what, EventKind::Fault | EventKind::Lifted | EventKind::Boot)
+        };
+        mark_resent(&mut events, &mut self.trace.transfers);
+        if let Some(last) = events.iter().rfind(is_disturbed).filter(|_| has_programs) {
+            let until = last.at;
+            mark_late(&mut events, &mut self.trace.transfers, 2 * slowest + SLOW_READ, until);
+        }
+        let nodes = self.machines.len();
+        let added = attribute(&mut events, &self.trace.transfers, nodes, 2 * slowest, has_programs);
+        let mut sites = vec![None; events.len()];
+        for (index, number, file) in &self.trace.records {
+            let line = lines.get(number).map(|line| format!(" · {line}")).unwrap_or_default();
+            events[*index].text += &line;
+            sites[*index] = file.as_deref().map(|file| Site { file, line });
+        }
+        let (mut added, mut merged) = (added.into_iter().peekable(), Vec::new());
+        for (index, event) in events.into_iter().zip(sites).enumerate() {
+            merged.extend(from_fn(|| added.next_if(|it| it.0 == index)).map(|it| (it.1, None)));
+            merged.push(event);
+        }
+        merge_repeats(merged)
+    }
+
+    /// Takes the events, without their text. Each send has the address of its packet, and the
+    /// clients' sends come last. Call this after the run.
+    pub(in crate::execution) fn take_data(&mut self) -> Vec<RunEvent> {
+        let mut events = self.take_events(None);
+        events.iter_mut().for_each(|event| event.text.clear());
+        for send in self.trace.transfers.iter().filter(|transfer| transfer.is_send) {
+            let Address { from, to, origin, nth } = send.address;
+            let index = if send.is_traced { send.index } else { events.len() };
+            events.extend(
+                (!send.is_traced)
+                    .then(|| TraceEvent::new(send.at, from, EventKind::Send, "").into()),
+            );
+            let event = &mut events[index].trace;
+            (event.peer, event.origin, event.nth) = (Some(to), Some(origin), nth);
+        }
+        events
+    }
+
+    fn add(&mut self, mut event: TraceEvent, about: &impl Hash) {
+        event.incarnation = self.machines.get(event.node.index()).map_or(0, |it| it.incarnation);
+        self.trace.push(event, about);
+    }
+}

@@ -1,0 +1,71 @@
+//! The actions of a run that are due at fixed times.
+
+use std::collections::BTreeMap;
+use world::parts::Act;
+
+/// The ranks of a bound case's faults and calls among simultaneous actions. They come before all
+/// others, so that their order is the same whenever they are bound.
+pub(in crate::execution) const FAULT_RANKS: u64 = 0;
+pub(in crate::execution) const CALL_RANKS: u64 = 1 << 32;
+const LATER_RANKS: u64 = 2 << 32;
+
+/// A scheduled action.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::execution) enum Due {
+    /// A fault starts or ends.
+    Act(Act),
+    /// Cuts the power of a node after its sync has failed. Holds the fault's index.
+    LoseFailedSync(usize),
+    /// The moment of the service's own fault with this id has come.
+    ServiceFault(u32),
+    /// The machine that has got another version is ready.
+    Deployed,
+    /// A call of this client may start.
+    Call(u16),
+    /// The call with this id need not wait for its anchor any longer.
+    Release(u32),
+    /// Nothing happens, but the scheduler or the branch point waits for this time.
+    Wake,
+    /// The deadline of the run.
+    End,
+}
+
+/// The scheduled actions.
+#[derive(Default)]
+pub(in crate::execution) struct Agenda {
+    /// The actions, by time and rank.
+    actions: BTreeMap<(u64, u64), Due>,
+    /// The number of calls of [`add`](Self::add).
+    added: u64,
+}
+
+impl Agenda {
+    /// Schedules an action, after all others at that time.
+    pub(in crate::execution) fn add(&mut self, at: u64, due: Due) {
+        self.added += 1;
+        self.actions.insert((at, LATER_RANKS + self.added), due);
+    }
+
+    /// Replaces the actions of a bound case with these: all, or those `after` a time.
+    pub(in crate::execution) fn replace_case(
+        &mut self,
+        actions: impl Iterator<Item = ((u64, u64), Due)>,
+        after: Option<u64>,
+    ) {
+        self.actions.retain(|(_, rank), _| *rank >= LATER_RANKS);
+        self.actions.extend(actions.filter(|((at, _), _)| Some(*at) > after));
+    }
+
+    pub(in crate::execution) fn cancel(&mut self, is_canceled: fn(&Due) -> bool) {
+        self.actions.retain(|_, due| !is_canceled(due));
+    }
+
+    pub(in crate::execution) fn next_time(&self) -> Option<u64> {
+        self.actions.first_key_value().map(|((at, _), _)| *at)
+    }
+
+    /// Takes the next action, if its time has come.
+    pub(in crate::execution) fn pop(&mut self, now: u64) -> Option<Due> {
+        Some(self.actions.first_entry().filter(|it| it.key().0 <= now)?.remove())
+    }
+}

@@ -1,0 +1,342 @@
+//! When a run learns its case, and which other cases it could still become.
+//!
+//! A case with a [`Start`] runs on its [`prefix`](starts::prefix) until the clients have loaded,
+//! and is only then *bound* to the run. So nothing earlier can depend on the rest of the case. A
+//! snapshot of a bound run can be *rebound* to a case that differs only in the future. A run
+//! without a shared start keeps its case, and can change only where it branches.
+//!
+//! [`Start`]: crate::scenario::config::Start
+
+use super::agenda::{CALL_RANKS, Due, FAULT_RANKS};
+use crate::execution::scheduler::Draft;
+use crate::execution::state::{SharedRun, State};
+use crate::job::Job;
+use crate::protocol::Snapshots;
+use crate::protocol::{Attempt, Course, Patience};
+use crate::requests::Serial;
+use crate::scenario::anchors::{self, Anchor};
+use crate::scenario::timing::recovery_time;
+use crate::scenario::{ServiceCase, faults, starts, sweep};
+use kernel::control;
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use world::parts::{Act, Links, nanos};
+use world::{Fault, Faults, Origin, Place};
+
+/// A job, with the draft that the scheduler needs for it.
+#[derive(Clone)]
+pub(in crate::execution) struct Order {
+    pub(in crate::execution) job: Job,
+    pub(in crate::execution) draft: Option<Draft>,
+}
+
+impl Order {
+    pub(in crate::execution) fn new(mut job: Job) -> Self {
+        job.case.seed = sweep::run_seed(&job.case);
+        let draft = match job.course {
+            Course::Scheduled(bounds, steps, idle_limit, unlisted_faults) => {
+                let mut draft = Draft::new(&mut job.case, &job.options, bounds, steps, idle_limit);
+                draft.unlisted_faults = unlisted_faults;
+                Some(draft)
+            }
+            _ => None,
+        };
+        Self { job, draft }
+    }
+
+    /// Returns the number of operations of each client program, which is at most `most`.
+    fn quotas(&self, most: u16) -> Vec<u16> {
+        let case = &self.job.case;
+        let count = |client| case.calls.iter().filter(|call| call.client == client).count() as u16;
+        let quota = |client| if self.draft.is_some() { most } else { count(client).min(most) };
+        (0..case.clients.count).map(quota).collect()
+    }
+}
+
+/// The order that a process serves. A fork of a snapshot replaces it.
+#[derive(Clone)]
+pub(in crate::execution) struct SharedOrder(Arc<Mutex<Order>>);
+
+impl SharedOrder {
+    pub(in crate::execution) fn new(order: Order) -> Self {
+        Self(Arc::new(Mutex::new(order)))
+    }
+
+    pub(in crate::execution) fn lock(&self) -> MutexGuard<'_, Order> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// What a run has learned of its order.
+#[derive(Default)]
+pub(in crate::execution) struct Binding {
+    /// `None` in the run that only collects declarations.
+    order: Option<SharedOrder>,
+    /// Whether the run knows only the prefix of its case.
+    pub(in crate::execution) is_pending: bool,
+    has_loaded: bool,
+    /// The limit and the numbers of operations that client programs have been told.
+    quotas: Option<(u16, Vec<u16>)>,
+    /// What the body has been told about its [`Attempt`].
+    omitted: Option<Faults>,
+    patience: Option<Patience>,
+    /// The draft for a scheduler that has not started yet.
+    pub(in crate::execution) draft: Option<Draft>,
+    /// Whether the case has chosen the writes that a power loss discards.
+    pub(in crate::execution) has_lost_power: bool,
+}
+
+impl SharedRun {
+    /// Creates the run of an order.
+    pub(in crate::execution) fn of_order(order: &SharedOrder) -> Self {
+        let locked = order.lock();
+        let Job { case, options, .. } = &locked.job;
+        let prefix = starts::prefix(case);
+        let shared = Self::new(Some(prefix.as_ref().unwrap_or(case)), *options);
+        let mut state = shared.state();
+        (state.binding.order, state.binding.is_pending) = (Some(order.clone()), prefix.is_some());
+        if prefix.is_none() {
+            state.set_course(&locked);
+        }
+        drop(state);
+        shared
+    }
+
+    /// Waits until the clients of a shared start are due. Returns whether the run has one.
+    pub(in crate::execution) async fn await_clients(&self) -> bool {
+        let Some(start) = self.state().case.as_ref().and_then(starts::of) else { return false };
+        let at = Duration::from_micros(start.clients_at_us.into());
+        tokio::time::sleep(at.saturating_sub(Duration::from_nanos(kernel::now()))).await;
+        true
+    }
+
+    /// Ends a shared start, with an offer of a snapshot.
+    pub(in crate::execution) fn bind(&self) {
+        self.state().binding.has_loaded = true;
+        kernel::offer_snapshot();
+        self.state().bind();
+    }
+
+    /// Offers a snapshot from which clients with other numbers of operations can start. A search
+    /// never changes those, but the shrinker that follows it does. Without a shared start, this is
+    /// the run's first offer.
+    pub(in crate::execution) fn offer_before_clients(&self) {
+        let state = self.state();
+        let wanted = state.binding.order.as_ref().and_then(|it| it.lock().job.snapshots);
+        let is_pending = state.binding.is_pending;
+        drop(state);
+        let is_early = matches!(wanted, Some(Snapshots::Until(end)) if kernel::now() < end);
+        if is_early || is_pending && wanted.is_some() {
+            kernel::offer_snapshot();
+        }
+    }
+}
+
+impl State {
+    fn set_course(&mut self, Order { job, draft }: &Order) {
+        self.binding.draft.clone_from(draft);
+        self.faults.branch =
+            if let Course::Branched(at, seed) = job.course { Some((at, seed)) } else { None };
+        if let Some((at, _)) = self.faults.branch {
+            self.agenda.add(at, Due::Wake);
+        }
+    }
+
+    /// Returns the number of operations of each client program, which is at most `most`.
+    pub(in crate::execution) fn tell_quotas(&mut self, most: u16) -> Vec<u16> {
+        let quotas = self.binding.order.iter().flat_map(|it| it.lock().quotas(most)).collect();
+        self.binding.quotas.insert((most, quotas)).1.clone()
+    }
+
+    fn attempt(&self) -> Attempt {
+        self.binding.order.as_ref().map(|it| it.lock().job.attempt.clone()).unwrap_or_default()
+    }
+
+    /// Returns [`Attempt::omitted`].
+    pub(in crate::execution) fn omitted(&mut self) -> Faults {
+        let omitted = self.attempt().omitted;
+        *self.binding.omitted.insert(omitted)
+    }
+
+    /// Returns [`Attempt::serial`]. Only a snapshot from before the binding serves such a run.
+    pub(in crate::execution) fn serial(&self) -> Option<Serial> {
+        self.attempt().serial
+    }
+
+    pub(in crate::execution) fn patience(&mut self) -> Patience {
+        let patience = self.attempt().patience;
+        self.binding.patience.insert(patience).clone()
+    }
+
+    /// Returns whether the start is over, so that the case is bound or is about to be.
+    pub(in crate::execution) fn has_loaded(&self) -> bool {
+        self.binding.has_loaded
+    }
+
+    fn bind(&mut self) {
+        let Some(order) = self.binding.order.as_ref().map(|it| it.lock().clone()) else { return };
+        let case = &order.job.case;
+        control::reseed(case.seed.0);
+        control::set_conditions(case.network.clone(), case.sync);
+        self.faults.links =
+            Links::new(&case.network, 0, self.machines.len() + self.clients.machines.len());
+        (self.binding.is_pending, self.is_starting) = (false, false);
+        self.take_over(&order, None);
+        self.set_disks();
+        self.set_schedules();
+        self.arm(None, None);
+        self.plan_service_faults(None);
+        self.plan_end();
+    }
+
+    /// Gives a run that has ended during its shared start the case that it was meant for.
+    pub(in crate::execution) fn bind_for_report(&mut self) {
+        if let Some(order) = self.binding.order.clone().filter(|_| self.binding.is_pending) {
+            self.take_over(&order.lock(), None);
+        }
+    }
+
+    /// Returns whether a cold run of this order would be in this state at the time `now`.
+    pub(in crate::execution) fn fits(&self, order: &Order, now: u64) -> bool {
+        let (Some(old), new) = (&self.case, &order.job.case) else { return false };
+        if self.binding.quotas.as_ref().is_some_and(|(most, told)| order.quotas(*most) != *told) {
+            return false;
+        }
+        let Attempt { omitted, patience, serial } = &order.job.attempt;
+        if self.binding.omitted.is_some_and(|told| told != *omitted)
+            || self.binding.patience.as_ref().is_some_and(|told| told != patience)
+        {
+            return false;
+        }
+        if self.binding.is_pending {
+            return starts::prefix(new).as_ref() == Some(old);
+        }
+        let is_on_course = match order.job.course {
+            Course::Planned => serial.is_none(),
+            Course::Branched(at, _) => at > now,
+            Course::Scheduled(..) => false,
+        };
+        if starts::of(old).is_none() {
+            return is_on_course && !self.faults.has_branched && old == new;
+        }
+        let settings = |case| starts::settings(case, self.binding.has_lost_power);
+        let taken = self.taken_calls();
+        // A deadline that was extended depends on the last call. A client without exact calls exits
+        // as soon as it has no more.
+        let has_looked_ahead = now >= nanos(old.end_at) || !self.has_exact_calls();
+        is_on_course
+            && !has_looked_ahead
+            && !self.faults.has_branched
+            && settings(old) == settings(new)
+            && self.has_same_past_faults(old, new, &taken, now)
+            && self.has_same_past_calls(old, new, &taken, now)
+            && (!self.faults.healed || recovery_time(old) == recovery_time(new))
+    }
+
+    /// Returns the ids of the calls that clients have taken.
+    fn taken_calls(&self) -> BTreeSet<u32> {
+        let queued: BTreeSet<u32> = self.clients.queues.queued().map(|call| call.id).collect();
+        let all = self.case.iter().flat_map(|case| &case.calls).map(|call| call.id);
+        all.filter(|id| !queued.contains(id)).collect()
+    }
+
+    fn has_same_past_faults(
+        &self,
+        old: &ServiceCase,
+        new: &ServiceCase,
+        taken: &BTreeSet<u32>,
+        now: u64,
+    ) -> bool {
+        // A fault can also count from an operation of the body's, which may have begun.
+        let is_planned = |id| old.calls.iter().chain(&new.calls).any(|call| call.id == id);
+        let is_ahead = |origin| match origin {
+            Origin::Call(id) => is_planned(id) && !taken.contains(&id),
+            Origin::Fault(id) => {
+                let index = old.faults.iter().position(|fault| fault.id == id);
+                index.is_some_and(|index| !self.faults.plan.was_injected(index))
+            }
+            Origin::Boot(_) | Origin::Heal => false,
+        };
+        let is_future = |case: &ServiceCase, fault: &Fault| match (
+            anchors::find(case, Origin::Fault(fault.id)),
+            &fault.place,
+        ) {
+            (Some(anchor), _) => is_ahead(anchor.since),
+            (None, Place::At(at)) => nanos(*at) > now,
+            (None, Place::Call(id)) => is_ahead(Origin::Call(*id)),
+            (None, Place::Effect { origin, .. }) => origin.is_some_and(is_ahead),
+            (None, Place::Message(address)) => is_ahead(address.origin),
+        };
+        // An anchor has also acted if it has held back a call that is due, or a service's fault.
+        let started = |case: &ServiceCase| {
+            let is_due = |part| match part {
+                Origin::Fault(id) => faults::find(case, id).is_some(),
+                _ => case.calls.iter().any(|it| Origin::Call(it.id) == part && nanos(it.at) <= now),
+            };
+            let has_acted = |it: &&Anchor| !is_ahead(it.since) || it.places.is_some_and(is_due);
+            anchors::of(case).filter(has_acted).cloned().collect::<Vec<_>>()
+        };
+        let is_same = |index: usize| {
+            let pair =
+                [old, new].map(|case| case.faults.get(index).map(|it| (it, is_future(case, it))));
+            pair[0] == pair[1] || pair.into_iter().flatten().all(|(_, is_future)| is_future)
+        };
+        (0..old.faults.len().max(new.faults.len())).all(is_same) && started(old) == started(new)
+    }
+
+    fn has_same_past_calls(
+        &self,
+        old: &ServiceCase,
+        new: &ServiceCase,
+        taken: &BTreeSet<u32>,
+        now: u64,
+    ) -> bool {
+        // A client takes its calls in order, so each call before one that is due belongs here too.
+        let past = |case: &ServiceCase| {
+            let is_past = |it: &world::Call<_>| taken.contains(&it.id) || nanos(it.at) <= now;
+            let last =
+                |client| case.calls.iter().rposition(|it| it.client == client && is_past(it));
+            let ends: Vec<_> = (0..case.clients.count).map(last).collect();
+            let is_before = |index, client: u16| Some(index) <= ends[usize::from(client)];
+            let calls = case.calls.iter().enumerate().filter(|(at, it)| is_before(*at, it.client));
+            calls.map(|(_, call)| call.clone()).collect::<Vec<_>>()
+        };
+        // The clients are dismissed as soon as no call is left.
+        let goes_on = |case: &ServiceCase| case.calls.len() > self.clients.queues.ends.len();
+        goes_on(old) == goes_on(new) && past(old) == past(new)
+    }
+
+    /// Continues with an order that [`fits`](Self::fits). Returns the time of the next action, if
+    /// that may have changed. This makes no call of the simulation.
+    pub(in crate::execution) fn rebind(&mut self, order: &Order, now: u64) -> Option<u64> {
+        if self.binding.is_pending {
+            return None;
+        }
+        self.agenda.cancel(|due| matches!(due, Due::Wake));
+        match starts::of(&order.job.case) {
+            Some(_) => self.take_over(order, Some(now)),
+            None => self.set_course(order),
+        }
+        self.agenda.next_time()
+    }
+
+    /// Replaces the case, and schedules its faults and calls: all, or those `after` a time.
+    fn take_over(&mut self, order: &Order, after: Option<u64>) {
+        let (case, taken) = (&order.job.case, self.taken_calls());
+        self.faults.plan.revise(&case.faults, &mut self.faults.origins);
+        self.clients.queues.replace(case.calls.iter().filter(|call| !taken.contains(&call.id)));
+        self.case = Some(case.clone());
+        let faults = (0..case.faults.len()).filter_map(|index| {
+            let key = (self.fault_time(index)?, FAULT_RANKS + index as u64);
+            Some((key, Due::Act(Act::Strike(index))))
+        });
+        let calls = (CALL_RANKS..).zip(&case.calls).flat_map(|(rank, call)| {
+            let times = [nanos(call.at)].into_iter().chain(self.wait_limit(call));
+            times.map(move |at| ((at, rank), Due::Call(call.client)))
+        });
+        let actions: Vec<_> = faults.chain(calls).collect();
+        self.agenda.replace_case(actions.into_iter(), after);
+        self.set_course(order);
+    }
+}
