@@ -1,7 +1,14 @@
 //! Gets a system's prepared disks: from the cache, or by running the steps that make them.
 //!
-//! An entry's key has all that is known beforehand. What the steps read on the host is known only
-//! afterwards, so the entry lists it, with fingerprints.
+//! A *step* is a `setup` or a `prepare`, such as `initdb` or a migration. Steps are slow, so their
+//! disks are cached. Stale disks would test old code, so an entry must pass two checks:
+//!
+//! - Its *key* has all that is known beforehand: Tribunal's build, the settings and the images.
+//! - The files that the steps read on the host are known only afterwards. The entry lists them,
+//!   each with a *fingerprint*, a hash that must still match. Editing a migration changes one.
+//!
+//! An entry is one line of JSON, followed by the bytes of the disks. The cache only saves time:
+//! whenever it cannot be used, the steps run.
 
 use crate::file::{File, Group};
 use crate::shell;
@@ -15,59 +22,72 @@ use std::time::{Duration, UNIX_EPOCH};
 const UNUSED: &str = "seeds calls faults fault_period deadline_s allow_unchecked ignore expected \
     shrink shrink_runs run script final operations pace recovery_time requests state mask exact";
 
+/// The hint for a failed step on a machine that depends on others.
 const ALONE: &str = "\n  note     no other machine runs during a machine's `setup` or `prepare`. \
     If it needs one, set `prepare = true` at the top of the file instead";
 
 impl Group {
     fn has_steps(&self) -> bool {
-        self.setup.is_some() || self.prepare.as_ref().is_some_and(|it| *it.get_ref())
+        self.setup.is_some() || self.prepare.as_ref().is_some_and(|prepare| *prepare.get_ref())
     }
 }
 
-fn key(file: &File) -> Option<String> {
+/// Returns the file's settings without those that no step depends on. Changing `seeds`, for
+/// example, then keeps the disks.
+fn relevant_settings(file: &File) -> Option<toml::Table> {
     let mut table: toml::Table = file.text.parse().ok()?;
-    let is_used = |key: &str| !UNUSED.split(' ').any(|it| it == key);
+    let is_used = |key: &str| !UNUSED.split(' ').any(|unused| unused == key);
+
+    // The workload takes part only if the whole system is prepared.
     table.retain(|key, _| is_used(key) && (file.prepare || key != "workload"));
     if let Some(toml::Value::Table(workload)) = table.get_mut("workload") {
         workload.retain(|key, _| is_used(key));
     }
-    let path: Vec<_> = file.path.iter().map(|it| shell::in_project(it)).collect();
-    let mut key = format!(
-        "{:?}",
-        (service::build_id()?, shell::project(), table, path, &file.passed, file.has_name_server())
-    );
-    let id = |container: &Option<_>| container.as_ref().and_then(find_image).map(|image| &image.id);
-    for (name, group) in &file.machines {
-        // An image can also fill a volume that another machine's step reads.
-        let image = id(&group.container)
-            .filter(|_| file.prepare || group.has_steps() || group.managed.shares_volume);
-        let aliases: Vec<_> = group.aliases.iter().map(toml::Spanned::get_ref).collect();
-        let grace = group.stop_grace.map(|time| time.0);
-        key += &format!(
-            "{:?}",
-            (
-                name.get_ref(),
-                group.count(),
-                aliases,
-                grace,
-                &group.container,
-                &group.managed,
-                image
-            )
-        );
-    }
-    let workload = file.workload.iter().filter(|_| file.prepare);
-    Some(workload.fold(key, |key, it| key + &format!("{:?}", (&it.container, id(&it.container)))))
+    Some(table)
 }
 
+/// Returns the cache key: the `Debug` text of every input that is known before the steps run.
+fn key(file: &File) -> Option<String> {
+    let settings = relevant_settings(file)?;
+    let path: Vec<_> = file.path.iter().map(|directory| shell::in_project(directory)).collect();
+    let build = service::build_id()?;
+    let inputs = (build, shell::project(), settings, path, &file.passed, file.has_name_server());
+    let mut key = format!("{inputs:?}");
+
+    // Groups can come from a Compose file, and a tag can move to another image. The settings show
+    // neither.
+    let image_id =
+        |container: &Option<_>| container.as_ref().and_then(find_image).map(|image| &image.id);
+    for (name, group) in &file.machines {
+        // An image can also fill a volume that another machine's step reads.
+        let image_matters = file.prepare || group.has_steps() || group.managed.shares_volume;
+        let image = if image_matters { image_id(&group.container) } else { None };
+        let aliases: Vec<_> = group.aliases.iter().map(toml::Spanned::get_ref).collect();
+        let grace = group.stop_grace.map(|time| time.0);
+        let inputs = (
+            name.get_ref(),
+            group.count(),
+            aliases,
+            grace,
+            &group.container,
+            &group.managed,
+            image,
+        );
+        key += &format!("{inputs:?}");
+    }
+
+    if file.prepare
+        && let Some(workload) = &file.workload
+    {
+        key += &format!("{:?}", (&workload.container, image_id(&workload.container)));
+    }
+    Some(key)
+}
+
+/// Hashes the current state of each host file that the steps have read.
 fn fingerprints(prepared: &Prepared) -> Option<Vec<u64>> {
-    Some(
-        prepared
-            .host_reads()?
-            .iter()
-            .map(|(path, kind)| host_fingerprint(path.as_ref(), *kind))
-            .collect(),
-    )
+    let reads = prepared.host_reads()?;
+    Some(reads.iter().map(|(path, kind)| host_fingerprint(path.as_ref(), *kind)).collect())
 }
 
 /// Splits an entry into its line of JSON and its disks, if it is still valid.
@@ -81,10 +101,18 @@ fn decode(mut bytes: Vec<u8>) -> Option<(Prepared, Vec<u8>)> {
 /// Returns the line of JSON for an entry, unless an input has changed since the steps began.
 fn encode(prepared: &Prepared, began: Duration) -> Option<String> {
     let line = serde_json::to_string(&(prepared, fingerprints(prepared)?)).ok()? + "\n";
-    let mut files =
-        prepared.host_reads()?.iter().filter_map(|(path, _)| std::fs::metadata(path).ok());
+
+    // The fingerprints are taken after the steps. If the user has saved a file meanwhile, the entry
+    // would pair its new fingerprint with disks from its old content.
     let began = (began.as_secs() as i64, i64::from(began.subsec_nanos()));
-    files.all(|it| !it.is_file() || (it.ctime(), it.ctime_nsec()) < began).then_some(line)
+    for (path, _) in prepared.host_reads()? {
+        let Ok(metadata) = std::fs::metadata(path) else { continue };
+        let changed = (metadata.ctime(), metadata.ctime_nsec());
+        if metadata.is_file() && changed >= began {
+            return None;
+        }
+    }
+    Some(line)
 }
 
 /// Returns the disks of the test with this name, if it has a step that runs a program.
@@ -96,21 +124,28 @@ pub(crate) fn obtain(
     if !file.prepare && !file.machines.values().any(Group::has_steps) {
         return Ok(None);
     }
-    let cache = Cache::user()
-        .ok()
-        .map(|cache| cache.disks())
-        .zip(key(file))
-        .filter(|_| limits.strace.is_none());
-    if let Some(cached) = cache.as_ref().and_then(|(cache, key)| decode(cache.get(key)?)) {
+
+    let cache = Cache::user().ok().map(|cache| cache.disks());
+    let key = key(file);
+    // A user who traces system calls wants to see those of the steps too.
+    let slot = if limits.strace.is_none() { cache.zip(key) } else { None };
+    if let Some((cache, key)) = &slot
+        && let Some(cached) = cache.get(key).and_then(decode)
+    {
         return Ok(Some(cached));
     }
+
     runner::print(&format!("{name}: preparing the disks"));
     let began = UNIX_EPOCH.elapsed().unwrap_or_default();
     let (prepared, disks) = service::prepare(name, Some(limits)).map_err(|why| {
-        let needs_others = file.machines.values().any(|it| it.has_steps() && !it.after.is_empty());
+        let needs_others =
+            file.machines.values().any(|group| group.has_steps() && !group.after.is_empty());
         if needs_others { why + ALONE } else { why }
     })?;
-    if let Some(((cache, key), line)) = cache.zip(encode(&prepared, began)) {
+
+    if let Some(line) = encode(&prepared, began)
+        && let Some((cache, key)) = slot
+    {
         let label = shell::project().join(name).display().to_string();
         if let Err(error) = cache.put(&key, &label, &[line.as_bytes(), &disks]) {
             runner::print(&format!("warning: {name}: the prepared disks were not cached: {error}"));
