@@ -84,8 +84,10 @@ pub(crate) fn load(file: &File) -> Result<(), String> {
             Ready::Command(text) => Some(text.as_str()),
             _ => None,
         });
-        let state = file.workload.iter().flat_map(|it| &it.state).map(|it| it.get_ref().parts());
-        let state = state.filter(|(_, on)| *on == Some(name.get_ref())).map(|(script, _)| script);
+        let state = file.workload.iter().flat_map(|it| &it.state).map(|state| state.get_ref());
+        let state = state
+            .filter(|state| state.machine() == Some(name.get_ref()))
+            .map(|state| state.script());
         let scripts = texts([&group.setup, &group.run, &group.upgrade]).chain(ready).chain(state);
         check(group.container.as_ref(), scripts)
             .map_err(|why| format!("[machines.{name}]: {why}"))?;

@@ -1,7 +1,17 @@
 //! Finds the machines and volumes that a listed kind of fault cannot reach, and says why.
+//!
+//! A user who lists `power_loss` and sees the test hold will believe that the database survives a
+//! power loss. But defaults and settings can exempt a machine from a fault. Each such exemption is
+//! a *gap*, and gets a line in the report, with the edit that closes it if there is one. This
+//! module only describes gaps: `machines` decides which faults each machine gets.
+//!
+//! A *group* is the machines of one `[machines.NAME]` table or Compose service. A *job* runs to
+//! completion, as a migration does. A *stock* server is a Compose service without `build:`, such as
+//! `postgres`, and so is not the user's own code.
 
 use crate::compose::table_name;
 use crate::file::{File, Group};
+use crate::machines::HARSH;
 use service::Service;
 use service::scenario::SHARED_KINDS;
 use world::parts::ServiceKind;
@@ -16,75 +26,111 @@ const DISK: Faults = Faults::of(&[
     FaultKind::SlowSync,
 ]);
 
+const NEW_ADDRESS: Faults = Faults::of_service(&[ServiceKind::NewAddress]);
+const EARLY_CRASH: Faults = Faults::of_service(&[ServiceKind::EarlyCrash]);
+
 /// Returns a line for each gap. `listed` are the kinds of the whole test.
 pub(crate) fn gaps(file: &File, service: &Service, listed: Faults) -> Vec<String> {
+    // The shared kinds hit packets or calls instead of machines, and an upgrade applies only where
+    // there is a new version. So no machine is said to miss those.
     let listed = listed.without(SHARED_KINDS.with(ServiceKind::Upgrade));
-    let machines = file
-        .machines
-        .iter()
-        .filter(|it| !(file.prepare && it.1.is_job()))
-        .map(|(name, group)| (name.get_ref(), group));
-    let mut gaps: Vec<_> =
-        machines.filter_map(|(name, it)| of_machine(name, it, listed, service)).collect();
-    let disk = service.faults.only(DISK);
-    for (volume, writers) in file.composed.diskless.iter().filter(|_| !disk.is_empty()) {
-        gaps.push(format!(
-            "the volume {volume} gets no {}, because several servers may write it ({writers}): \
-             mount it with `:ro` in all but one",
-            disk.list(", ")
-        ));
+
+    let mut gaps = Vec::new();
+    for (name, group) in &file.machines {
+        // The line about `prepare` below covers all jobs.
+        if file.prepare && group.is_job() {
+            continue;
+        }
+        if let Some(gap) = of_machine(name.get_ref(), group, listed, service) {
+            gaps.push(gap);
+        }
     }
-    gaps.extend(file.composed.skipped.iter().map(|name| {
-        format!("{name} is skipped: remove `skip = true` from [machines.{}]", table_name(name))
-    }));
-    gaps.extend(file.composed.unread.iter().map(|path| {
-        format!(
+
+    // A disk fault hits one machine's disk, and a volume with several writers is on none.
+    let disk_faults = service.faults.only(DISK);
+    if !disk_faults.is_empty() {
+        for (volume, writers) in &file.composed.diskless {
+            gaps.push(format!(
+                "the volume {volume} gets no {}, because several servers may write it ({writers}): \
+                 mount it with `:ro` in all but one",
+                disk_faults.list(", ")
+            ));
+        }
+    }
+
+    // These parts of a Compose project are not simulated at all.
+    for name in &file.composed.skipped {
+        let table = table_name(name);
+        gaps.push(format!("{name} is skipped: remove `skip = true` from [machines.{table}]"));
+    }
+    if let Some(path) = &file.composed.unread {
+        gaps.push(format!(
             "{} is not read, although `docker compose` would: list it in `compose`",
             path.display()
-        )
-    }));
-    let prepared = "the first starts, the jobs and the workload's setup get no faults, because \
-                    they are prepared: remove `prepare = true` from the top of the file";
-    gaps.extend(file.prepare.then(|| prepared.to_owned()));
+        ));
+    }
+
+    // Prepared steps run once, before any case, and the cases start from the resulting disks.
+    if file.prepare {
+        let gap = "the first starts, the jobs and the workload's setup get no faults, because \
+                   they are prepared: remove `prepare = true` from the top of the file";
+        gaps.push(gap.to_owned());
+    }
     gaps
 }
 
+/// Describes the listed kinds that a group does not get, if that is a gap.
 fn of_machine(name: &str, group: &Group, listed: Faults, service: &Service) -> Option<String> {
-    let (reached, is_task) = (
-        service.faults_on(group.host(name)),
-        service.is_spared(group.host(name)) && group.managed.rules.may_finish,
-    );
-    let (missing, mut wanted) =
-        (listed.without(reached), listed.and(reached).without(SHARED_KINDS));
-    let fixed = Faults::NONE.with(ServiceKind::NewAddress);
-    let why = match group.faults {
-        _ if group.managed.has_fixed_address && missing == fixed => {
-            return Some(format!("{name} gets no new_address, because it has an `ipv4_address`"));
-        }
-        None if is_task && !group.is_job() && !missing.is_empty() => {
-            return Some(format!(
-                "{name} gets no faults, because it is a one-off task. To interrupt it, set \
-                 `job = true` and `faults = \"early_crash\"` in [machines.{}]",
-                table_name(name)
-            ));
-        }
-        // An early crash is the only fault that a job can get.
-        _ if group.is_job() && !reached.is_empty() => return None,
-        _ if group.is_job() => {
-            wanted = Faults::NONE.with(ServiceKind::EarlyCrash);
-            "it is a job"
-        }
-        Some(_) => "it has its own list",
-        None if group.is_stock && missing.without(crate::machines::HARSH.and(fixed)).is_empty() => {
-            "it has no `build:`"
-        }
-        None => "it has the template's commands",
-    };
-    let (kinds, wanted, table) = (missing.list(", "), wanted.list(","), table_name(name));
-    (!missing.is_empty()).then(|| {
-        format!(
-            "{name} gets no {kinds}, because {why}. If it should survive that, set \
-             `faults = {wanted:?}` in [machines.{table}]"
-        )
-    })
+    let reached = service.faults_on(group.host(name));
+    let missing = listed.without(reached);
+    if missing.is_empty() {
+        return None;
+    }
+
+    // The address cannot change in production either, so there is no edit to suggest.
+    if group.managed.has_fixed_address && missing == NEW_ADDRESS {
+        return Some(format!("{name} gets no new_address, because it has an `ipv4_address`"));
+    }
+
+    // A task is a service that finishes by itself without being declared a job, such as one that
+    // creates a bucket. A list of faults is not enough to interrupt it.
+    let table = table_name(name);
+    let is_task = service.is_spared(group.host(name)) && group.managed.rules.may_finish;
+    if is_task && group.faults.is_none() && !group.is_job() {
+        return Some(format!(
+            "{name} gets no faults, because it is a one-off task. To interrupt it, set \
+             `job = true` and `faults = \"early_crash\"` in [machines.{table}]"
+        ));
+    }
+
+    // An early crash is the only fault that a job can get, so a job that gets any misses nothing.
+    if group.is_job() && !reached.is_empty() {
+        return None;
+    }
+
+    // A group's list replaces its defaults, so suggest the union with what it already gets.
+    let suggested =
+        if group.is_job() { EARLY_CRASH } else { listed.and(reached).without(SHARED_KINDS) };
+    let suggested = suggested.list(",");
+    let kinds = missing.list(", ");
+    let why = reason(group, missing);
+    Some(format!(
+        "{name} gets no {kinds}, because {why}. If it should survive that, set \
+         `faults = {suggested:?}` in [machines.{table}]"
+    ))
+}
+
+/// Returns why a group does not get the `missing` kinds.
+fn reason(group: &Group, missing: Faults) -> &'static str {
+    if group.is_job() {
+        "it is a job"
+    } else if group.faults.is_some() {
+        "it has its own list"
+    } else if group.is_stock && missing.without(HARSH.and(NEW_ADDRESS)).is_empty() {
+        // A stock server is spared the kinds that it is not expected to survive, like `power_loss`.
+        "it has no `build:`"
+    } else {
+        // A machine that runs the commands of an Antithesis test template gets only network faults.
+        "it has the template's commands"
+    }
 }

@@ -1,4 +1,17 @@
-//! The keys `[requests]` and `state`, and their mistakes.
+//! Reads and validates the keys `[requests]` and `state`, which describe a test without a client.
+//!
+//! ```toml
+//! [requests]
+//! pay = { run = "curl web:8000/pay -d key=a", retry = true }
+//!
+//! [workload]
+//! state = "curl web:8000/orders"
+//! ```
+//!
+//! Each *request* is a command, and `state` is a command that prints their effects. The *sweep*
+//! runs the requests in pairs and under faults. The *oracle* then compares the replies and the
+//! state with those of serial runs. That replaces the user's own clients and check, so a file that
+//! has both is refused: one of them would silently be ignored.
 
 use crate::file::{File, Script, Workload};
 use crate::validate::{Mistake, mistake};
@@ -13,6 +26,8 @@ const MAX_REQUESTS: usize = 8;
 /// The time in which the state settles, unless the file has a `recovery_time`.
 const WAIT: Duration = Duration::from_secs(2);
 
+/// A value in `[requests]`. `retry` says that callers repeat the request until it succeeds, and
+/// `reply = false` that its reply is not compared.
 #[derive(Deserialize)]
 #[serde(untagged, deny_unknown_fields)]
 #[serde(expecting = "expected a command, or { run = \"COMMAND\", retry = true, reply = false }")]
@@ -21,6 +36,7 @@ pub(crate) enum Request {
     Table { run: String, retry: Option<bool>, reply: Option<bool> },
 }
 
+/// The value of `state`. Its command runs where the requests do, unless it names a `machine`.
 #[derive(Deserialize)]
 #[serde(untagged, deny_unknown_fields)]
 #[serde(expecting = "expected a command, or { run = \"COMMAND\", machine = \"db\" }")]
@@ -30,71 +46,109 @@ pub(crate) enum State {
 }
 
 impl State {
-    /// Returns its script, and the machine on which that runs.
-    pub(crate) fn parts(&self) -> (&str, Option<&str>) {
+    /// Returns the command that prints the state.
+    pub(crate) fn script(&self) -> &str {
         match self {
-            Self::Command(run) => (run, None),
-            Self::Table { run, machine } => (run, machine.as_deref()),
+            Self::Command(run) | Self::Table { run, .. } => run,
+        }
+    }
+
+    /// Returns the machine on which that command runs, if the file names one.
+    pub(crate) fn machine(&self) -> Option<&str> {
+        match self {
+            Self::Command(_) => None,
+            Self::Table { machine, .. } => machine.as_deref(),
         }
     }
 }
 
 impl Request {
-    fn named(&self, name: &str) -> requests::Request {
-        let (run, retry, reply) = match self {
-            Self::Command(run) => (run.clone(), false, true),
-            Self::Table { run, retry, reply } => {
-                (run.clone(), *retry == Some(true), *reply != Some(false))
-            }
-        };
-        requests::Request { name: name.to_owned(), run, retry, reply }
+    fn script(&self) -> &str {
+        match self {
+            Self::Command(run) | Self::Table { run, .. } => run,
+        }
+    }
+
+    /// Fills in the defaults: a request is not retried, and its reply is compared.
+    fn resolve(&self, name: &str) -> requests::Request {
+        requests::Request {
+            name: name.to_owned(),
+            run: self.script().to_owned(),
+            retry: matches!(self, Self::Table { retry: Some(true), .. }),
+            reply: !matches!(self, Self::Table { reply: Some(false), .. }),
+        }
     }
 }
 
 /// Returns the requests of a file, if it has any.
 pub(crate) fn of(file: &File) -> Option<Requests> {
-    let Workload { mask, exact, recovery_time, .. } =
-        file.workload.as_ref().filter(|it| it.state.is_some())?;
-    let mut all = Vec::from_iter(&file.requests);
-    all.sort_by_key(|(name, _)| name.span().start);
-    let list = all.iter().map(|(name, it)| it.named(name.get_ref())).collect();
-    let wait = recovery_time.map_or(WAIT, |time| time.0);
-    Some(Requests { list, mask: mask.clone(), exact: exact.clone(), wait })
+    // `apply` has checked that a file has requests exactly if it has a `state`.
+    let workload = file.workload.as_ref().filter(|workload| workload.state.is_some())?;
+
+    // The map is sorted by name, but requests are numbered in the order of the file.
+    let mut entries = Vec::from_iter(&file.requests);
+    entries.sort_by_key(|(name, _)| name.span().start);
+
+    Some(Requests {
+        list: entries.iter().map(|(name, request)| request.resolve(name.get_ref())).collect(),
+        mask: workload.mask.clone(),
+        exact: workload.exact.clone(),
+        wait: workload.recovery_time.map_or(WAIT, |time| time.0),
+    })
 }
 
 /// Returns the scripts of the requests, and that of the state unless it runs on a machine.
 pub(crate) fn scripts(file: &File) -> Vec<Script> {
-    let requests =
-        file.requests.iter().map(|(name, it)| Spanned::new(name.span(), it.named("").run));
-    let state =
-        file.workload.iter().flat_map(|it| &it.state).filter(|it| it.get_ref().parts().1.is_none());
-    requests
-        .chain(state.map(|it| Spanned::new(it.span(), it.get_ref().parts().0.to_owned())))
-        .collect()
+    let mut scripts = Vec::new();
+    for (name, request) in &file.requests {
+        scripts.push(Spanned::new(name.span(), request.script().to_owned()));
+    }
+
+    if let Some(workload) = &file.workload
+        && let Some(state) = &workload.state
+        && state.get_ref().machine().is_none()
+    {
+        scripts.push(Spanned::new(state.span(), state.get_ref().script().to_owned()));
+    }
+    scripts
 }
 
 /// Checks these keys, and removes those that they replace.
 pub(crate) fn apply(file: &mut File) -> Result<(), Mistake> {
-    let workload = file.workload.as_ref();
-    let (workload, state) = match (
-        file.requests.keys().next(),
-        workload.and_then(|it| Some((it, it.state.as_ref()?))),
-    ) {
-        (Some(_), Some(both)) => both,
-        (Some(name), None) => {
-            return mistake(
-                name,
-                "[requests] needs a command that prints their effects: add `state` to [workload]",
-            );
-        }
-        (None, Some((_, state))) => {
-            return mistake(state, "`state` needs a [requests] table with a request");
-        }
-        (None, None) if workload.is_some_and(|it| it.mask.len() + it.exact.len() > 0) => {
-            return Err(Mistake(None, "`mask` and `exact` need [requests] and `state`".into()));
-        }
-        (None, None) => return Ok(()),
-    };
+    let Some(workload) = &file.workload else { return check_without_state(file) };
+    let Some(state) = &workload.state else { return check_without_state(file) };
+    if file.requests.is_empty() {
+        return mistake(state, "`state` needs a [requests] table with a request");
+    }
+
+    check_conflicts(file, workload)?;
+    check_names(file)?;
+    check_state(file, state)?;
+
+    remove_repeats(file);
+    Ok(())
+}
+
+/// Checks that a file without `state` has none of the keys that need it.
+fn check_without_state(file: &File) -> Result<(), Mistake> {
+    // Replies alone would not show an update that was acknowledged and then lost.
+    if let Some(name) = file.requests.keys().next() {
+        return mistake(
+            name,
+            "[requests] needs a command that prints their effects: add `state` to [workload]",
+        );
+    }
+
+    if let Some(workload) = &file.workload
+        && (!workload.mask.is_empty() || !workload.exact.is_empty())
+    {
+        return Err(Mistake(None, "`mask` and `exact` need [requests] and `state`".into()));
+    }
+    Ok(())
+}
+
+/// Refuses the keys of a test with clients, and settings that contradict each other.
+fn check_conflicts(file: &File, workload: &Workload) -> Result<(), Mistake> {
     let keys = [
         ("run", workload.run.is_some()),
         ("script", workload.script.is_some()),
@@ -111,23 +165,40 @@ pub(crate) fn apply(file: &mut File) -> Result<(), Mistake> {
             format!("[requests] replaces the clients and their check: remove `{key}`"),
         ));
     }
+
+    // `mask` leaves a value out of the comparison, and `exact` insists on comparing it.
     if let Some(key) = workload.mask.iter().find(|key| workload.exact.contains(key)) {
         return Err(Mistake(None, format!("{key:?} cannot be in both `mask` and `exact`")));
     }
-    check_names(file)?;
-    if let (run, Some(name)) = state.get_ref().parts() {
-        let servers = file.machines.iter().filter(|(_, group)| !group.is_job());
-        let names = Vec::from_iter(servers.map(|(name, _)| name.get_ref().as_str()));
-        if !names.contains(&name) {
-            return mistake(
-                state,
-                format!("`state` cannot run on {name:?}: expected one of {}", names.join(", ")),
-            );
-        } else if run.trim().is_empty() || run.contains('\0') {
-            return mistake(state, "expected a command");
-        }
+    Ok(())
+}
+
+/// Checks a `state` that runs on a machine. Any other is checked as one of the [`scripts`].
+fn check_state(file: &File, state: &Spanned<State>) -> Result<(), Mistake> {
+    let Some(name) = state.get_ref().machine() else { return Ok(()) };
+
+    // A job, such as a migration, has ended by the time the state is read.
+    let servers = file.machines.iter().filter(|(_, group)| !group.is_job());
+    let names = Vec::from_iter(servers.map(|(name, _)| name.get_ref().as_str()));
+    if !names.contains(&name) {
+        return mistake(
+            state,
+            format!("`state` cannot run on {name:?}: expected one of {}", names.join(", ")),
+        );
     }
+
+    let script = state.get_ref().script();
+    if script.trim().is_empty() || script.contains('\0') {
+        return mistake(state, "expected a command");
+    }
+    Ok(())
+}
+
+/// Turns off the faults that deliver a request again. Each request is sent twice anyway, and the
+/// oracle must know of every copy.
+fn remove_repeats(file: &mut File) {
     file.faults = file.faults.map(|kinds| kinds.without(REPEATS));
+
     for (name, group) in &mut file.machines {
         if group.duplicate.take().is_some() {
             let warning =
@@ -135,9 +206,9 @@ pub(crate) fn apply(file: &mut File) -> Result<(), Mistake> {
             file.composed.warnings.push(warning);
         }
     }
-    Ok(())
 }
 
+/// Checks the number of requests, and that a report can show each name.
 fn check_names(file: &File) -> Result<(), Mistake> {
     if file.requests.len() > MAX_REQUESTS {
         let why = format!(
@@ -148,11 +219,14 @@ fn check_names(file: &File) -> Result<(), Mistake> {
         );
         return Err(Mistake(None, why));
     }
+
     for key in file.requests.keys() {
         let name = key.get_ref();
+        // This is probably a line in the wrong table, and reports use that name for the state.
         if name == STATE {
             return mistake(key, "`state` belongs in [workload]");
-        } else if name.is_empty() || name.contains(char::is_control) {
+        }
+        if name.is_empty() || name.contains(char::is_control) {
             return mistake(key, "expected a name, such as `pay`");
         }
     }

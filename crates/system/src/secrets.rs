@@ -1,78 +1,162 @@
 //! Finds the values to mask that the file does not list: by their names, and in URLs.
+//!
+//! Reports and saved cases end up in CI logs and in repositories, so `service` *masks* each secret:
+//! it replaces the value by the name of its variable. A test *lists* some secrets, in `pass_env`
+//! and in Compose's `secrets`. Others are among ordinary settings, as in `.env`, and masking all of
+//! those would make a report unreadable. So three heuristics choose:
+//!
+//! | rule | variable | secret |
+//! |---|---|---|
+//! | the name suggests a secret | `API_KEY=abc123` | `abc123` |
+//! | a URL has a password | `DB=postgres://app:hunter22@db` | `hunter22` |
+//! | an option's name suggests a secret | `DB=host=db password=hunter22` | `hunter22` |
+//!
+//! Variables and secrets are `(name, value)` pairs, as in `std::env::vars`.
 
 use crate::file::File;
 
-/// Parts of the names of secrets, and their last words.
+/// Words that suggest a secret anywhere in a name.
 const PARTS: [&str; 7] = ["PASSW", "PASSPHRASE", "SECRET", "TOKEN", "CREDENTIAL", "KEY_", "_PASS_"];
+/// Words that do so only at its end: `API_KEY` is a secret, but `KEYCLOAK_URL` is not.
 const ENDS: [&str; 8] = ["KEY", "KEYS", "PASS", "PWD", "_PW", "SALT", "AUTH", "PEPPER"];
+/// Endings of names that only say where a secret is, such as `TOKEN_FILE`.
+const LOCATION_ENDS: [&str; 2] = ["_FILE", "_PATH"];
+/// The length of the shortest value that `service` masks. Shorter ones also occur by chance.
+const MIN_MASKED_LEN: usize = 6;
 
 /// Returns the names and values in a text of the form of `.env`.
+///
+/// The parser is lenient, because it also reads secret files of unknown format. It accepts
+/// `NAME=value`, `export NAME = 'value'` and `"name": "value"`, and skips comments.
 pub(crate) fn assignments(mut text: &str) -> Vec<(&str, &str)> {
-    let mut all = Vec::new();
-    while let Some((before, rest)) = text.split_once(['=', ':']) {
-        let line = before.rsplit('\n').next().unwrap_or_default().trim();
-        let rest = rest.trim_start_matches([' ', '\t']);
-        let quote = rest.chars().next().filter(|c| "\"'".contains(*c) && !line.starts_with('#'));
-        let (plain, later) = rest.split_once('\n').unwrap_or((rest, ""));
-        let plain = (plain.split(" #").next().unwrap_or_default().trim(), later);
-        let (value, later) = quote.and_then(|quote| rest[1..].split_once(quote)).unwrap_or(plain);
-        let name = line
-            .rsplit(' ')
-            .next()
-            .unwrap_or_default()
-            .trim_matches(|c: char| !c.is_alphanumeric());
-        all.extend((!line.starts_with('#')).then_some((name, value)));
-        text = later;
+    let mut found = Vec::new();
+    while let Some((before, after)) = text.split_once(['=', ':']) {
+        let line_start = before.rsplit('\n').next().unwrap_or_default().trim();
+        text = after.trim_start_matches([' ', '\t']);
+
+        // A quote in a comment opens no value, so it must not swallow the next lines.
+        if line_start.starts_with('#') {
+            take_line(&mut text);
+            continue;
+        }
+
+        let last_word = line_start.rsplit(' ').next().unwrap_or_default();
+        let name = last_word.trim_matches(|c: char| !c.is_alphanumeric());
+        found.push((name, take_value(&mut text)));
     }
-    all
+    found
 }
 
+/// Removes a value from the start of `text`. One in quotes may span lines. Any other ends with its
+/// line, or at a comment: `a#b #c` has the value `a#b`.
+fn take_value<'a>(text: &mut &'a str) -> &'a str {
+    for quote in ['"', '\''] {
+        if let Some(opened) = text.strip_prefix(quote)
+            && let Some((value, rest)) = opened.split_once(quote)
+        {
+            *text = rest;
+            return value;
+        }
+    }
+
+    take_line(text).split(" #").next().unwrap_or_default().trim()
+}
+
+/// Removes the first line from `text`, and returns it without its newline.
+fn take_line<'a>(text: &mut &'a str) -> &'a str {
+    let (line, rest) = text.split_once('\n').unwrap_or((*text, ""));
+    *text = rest;
+    line
+}
+
+/// Returns whether the name of a variable or an option suggests that its value is secret.
 fn suggests_secret(name: &str) -> bool {
     let name = name.to_uppercase();
-    (PARTS.iter().any(|it| name.contains(it)) || ENDS.iter().any(|it| name.ends_with(it)))
-        && !["_FILE", "_PATH"].iter().any(|it| name.ends_with(it))
+    if LOCATION_ENDS.iter().any(|end| name.ends_with(end)) {
+        return false;
+    }
+
+    PARTS.iter().any(|part| name.contains(part)) || ENDS.iter().any(|end| name.ends_with(end))
 }
 
-fn percent_decoded(text: &str) -> String {
+/// Decodes a URL's escapes, such as `%40` for `@`. A `%` that starts no escape stays.
+fn percent_decode(text: &str) -> String {
     let mut parts = text.split('%');
     let mut bytes = parts.next().unwrap_or_default().as_bytes().to_vec();
     for part in parts {
-        let byte = part.get(..2).and_then(|digits| u8::from_str_radix(digits, 16).ok());
-        bytes.push(byte.unwrap_or(b'%'));
-        bytes.extend(part.bytes().skip(if byte.is_some() { 2 } else { 0 }));
+        let escaped = part.get(..2).and_then(|digits| u8::from_str_radix(digits, 16).ok());
+        if let Some(byte) = escaped {
+            bytes.push(byte);
+            bytes.extend(part.bytes().skip(2));
+        } else {
+            bytes.push(b'%');
+            bytes.extend(part.bytes());
+        }
     }
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
-/// Returns the secrets in a variable, each with the name that replaces it.
-pub(crate) fn of_variable(name: &str, value: &str) -> Vec<(String, String)> {
-    let mut found = Vec::from_iter(suggests_secret(name).then(|| value.to_owned()));
-    for url in value.split("://").skip(1).filter_map(|rest| rest.split_whitespace().next()) {
-        let login = url.rsplit_once('@').and_then(|(login, _)| login.split_once(':'));
-        match login.filter(|(user, password)| !user.contains('/') && !password.is_empty()) {
+/// Returns the texts to mask for each `://user:password@` in a value.
+fn url_passwords(value: &str) -> Vec<String> {
+    let mut found = Vec::new();
+    for after_scheme in value.split("://").skip(1) {
+        let Some(url) = after_scheme.split_whitespace().next() else { continue };
+        let Some((login, _host)) = url.rsplit_once('@') else { continue };
+        let Some((user, password)) = login.split_once(':') else { continue };
+        // In `http://web/a:b@c`, the colon belongs to the path.
+        if user.contains('/') || password.is_empty() {
+            continue;
+        }
+
+        if password.len() < MIN_MASKED_LEN {
             // A short password is only recognized in its place.
-            Some((user, password)) if password.len() < 6 => {
-                found.push(format!("://{user}:{password}@"))
-            }
-            Some((_, password)) => found.extend([password.to_owned(), percent_decoded(password)]),
-            None => {}
+            found.push(format!("://{user}:{password}@"));
+        } else {
+            // A program may print the URL as it is, or send the decoded password.
+            found.push(password.to_owned());
+            found.push(percent_decode(password));
         }
     }
-    let options = value.split(['?', '&', ';', ' ']).filter_map(|option| option.split_once('='));
-    found.extend(options.filter(|it| suggests_secret(it.0)).map(|it| it.1.to_owned()));
+    found
+}
+
+/// Returns the secrets in a variable, each with the name that replaces it.
+pub(crate) fn of_variable(name: &str, value: &str) -> Vec<(String, String)> {
+    let mut found = Vec::new();
+    if suggests_secret(name) {
+        found.push(value.to_owned());
+    }
+
+    found.extend(url_passwords(value));
+
+    // These characters separate the options of a URL's query, or of a connection string.
+    for option in value.split(['?', '&', ';', ' ']) {
+        if let Some((key, setting)) = option.split_once('=')
+            && suggests_secret(key)
+        {
+            found.push(setting.to_owned());
+        }
+    }
+
     found.dedup();
     found.into_iter().map(|secret| (name.to_owned(), secret)).collect()
 }
 
 /// Returns the secrets from `.env` and `env_file`, and those inside the values that a file lists.
 pub(crate) fn unlisted(file: &File) -> Vec<(String, String)> {
-    let mut all = file.composed.private.clone();
-    for (name, text) in file.passed.iter().chain(&file.composed.secrets) {
-        let variables = assignments(text).into_iter().chain([(&**name, &**text)]);
-        let found = variables.flat_map(|(name, value)| of_variable(name, value));
-        all.extend(found.filter(|(_, secret)| secret != text));
+    let mut secrets = file.composed.private.clone();
+    for (listed_name, listed_value) in file.passed.iter().chain(&file.composed.secrets) {
+        // A listed value may be a whole file of settings, or one setting such as a URL.
+        let mut variables = assignments(listed_value);
+        variables.push((listed_name, listed_value));
+
+        for (name, value) in variables {
+            // The listed value as a whole is masked already.
+            let found = of_variable(name, value).into_iter();
+            secrets.extend(found.filter(|(_, secret)| secret != listed_value));
+        }
     }
-    all
+    secrets
 }
 
 #[test]
