@@ -11,6 +11,10 @@
 //! - `process`, `observer`, `clients`: the shell's servers and clients, as madsim tasks
 //! - `adversary`, `view`: the interfaces for faults and for checks
 //! - `run`: the event loop and the verdict
+//!
+//! `--cfg madsim` applies to a whole program, so for a user's scenarios the worker is the user's
+//! own program, built again with that flag. A worker that hangs or is killed makes the case
+//! unknown, and one that crashes by itself fails it.
 
 mod adversary;
 mod clients;

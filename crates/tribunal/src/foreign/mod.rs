@@ -14,6 +14,9 @@
 //!
 //! `examples/crates` has adapters for published crates, and `examples/crates/README.md` shows
 //! how to write one.
+//!
+//! Crates that do their own I/O, such as redb and openraft, need no kit. They run as services, on
+//! the tokio that their users deploy.
 
 pub mod document;
 mod journal;

@@ -3,6 +3,15 @@
 //! A program that was built in a checkout runs `cargo build` there, and shares its target
 //! directory. One that was installed from git or a registry runs `cargo install` for the same
 //! commit or version, below `~/.cache/tribunal`.
+//!
+//! Each build has only the named scenarios.
+//!
+//! | request | build |
+//! |---|---|
+//! | `--engine madsim` | a worker with `--cfg madsim` |
+//! | `--engine real`, `serve` | the command line with the `real` feature |
+//! | `--mutant A1` | the command line with the `copies` feature |
+//! | `observe TRIAL` | `tribunal-observe`, with that server's client |
 
 pub mod cargo;
 mod own;

@@ -3,6 +3,10 @@
 //! Saved files contain these hashes, so the function must never change, and is implemented here
 //! instead of taken from a dependency. It computes what `rustc-hash` 2.1 computes on a 64-bit
 //! target (the algorithm is by Orson Peters), followed by a final [`mix`].
+//!
+//! A run's digest covers every event, as little-endian words with `usize` widened. It ends at
+//! `end_at`, even if `World::prolong` gives a late operation more time. Debug and release builds
+//! agree, because overflow checks are on in every profile and a run observes no floats.
 
 use node::mix;
 use std::hash::Hasher;

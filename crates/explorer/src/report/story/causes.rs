@@ -1,4 +1,8 @@
 //! Ties a protocol's lines to their causes, so that hiding lines does not hide why a node acted.
+//!
+//! A story names the input that caused each write. The heap engine traces a message when it
+//! arrives, not when it is handled, so it tags each write with the number of inputs that still
+//! wait.
 
 use super::lines::about;
 use super::terse::terse;
