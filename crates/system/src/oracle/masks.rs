@@ -1,7 +1,7 @@
 //! Removes from a reply what differs between correct runs: generated values, and the order of rows.
 
 use super::document::{self, Node, Style, is_id};
-use crate::requests::{Outcome, Part, Reply, Requests};
+use service::requests::{Outcome, Part, Reply, Requests};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The key under which a reply's outcome is compared.

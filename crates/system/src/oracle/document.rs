@@ -1,0 +1,318 @@
+//! Parses the output of a command into JSON values, tables and lines.
+//!
+//! The oracle cannot compare outputs as text, because correct runs differ in their generated ids
+//! and in the order of their rows. To mask the ids and sort the rows, it must know where each row
+//! ends, and the *key* of each value. Users declare no format, so this file infers it.
+//!
+//! An output is a sequence of *documents*. Each is the first of these that fits:
+//!
+//! | document | example | keys |
+//! |---|---|---|
+//! | a JSON object or array | `{"id": 1}` | the names of its fields |
+//! | a table with a header | the output of `psql`, or CSV | the names of its columns |
+//! | a line | `order id=1 paid` | names before `=`, or else positions: `#1`, `id`, `#3` |
+//!
+//! Parsing never fails: any other text, including malformed JSON, is compared as lines.
+
+use serde_json::Value;
+use std::fmt;
+use std::ops::RangeInclusive;
+
+/// The Unicode block of the characters with which some database shells frame their tables.
+const BOX_DRAWING: RangeInclusive<char> = '─'..='╿';
+/// The first characters of JSON arrays and objects. A bare number or string is read as text.
+const JSON_OPENERS: [char; 2] = ['[', '{'];
+
+/// A document, or a part of one.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(super) enum Node {
+    /// A JSON string.
+    Text(String),
+    /// Any other single value.
+    Word(String),
+    /// The items of an array or the rows of a table. By default, their order is not compared.
+    List(Vec<Node>),
+    /// Keys with their values. A value without a name has its position for a key, such as `#2`.
+    Record(Style, Vec<(String, Node)>),
+}
+
+/// The syntax in which a record is shown.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(super) enum Style {
+    /// A JSON object, or a row of a table.
+    Object,
+    /// An array within an array, which is usually a row of a query.
+    Tuple,
+    /// A line of text with this separator.
+    Line(char),
+}
+
+/// Returns whether a key usually holds a value from a sequence: `pk`, `user_id` and `userId` do,
+/// but `paid` does not.
+pub(super) fn is_id(key: &str) -> bool {
+    let last_word = key.rsplit('_').next().unwrap_or(key);
+    let is_snake_case_id = ["id", "ids", "pk"].contains(&last_word);
+    let is_camel_case_id = ["Id", "Ids", "ID"].iter().any(|suffix| key.ends_with(suffix));
+    is_snake_case_id || is_camel_case_id
+}
+
+/// Splits an output into its documents.
+pub(super) fn parse(text: &str) -> Vec<Node> {
+    // Convert Unicode frames to ASCII, so that one parser reads both.
+    let text = text.replace('│', "|").replace(|c| BOX_DRAWING.contains(&c), "-");
+
+    let mut documents = Vec::new();
+    let mut rest = text.trim_start();
+    while !rest.is_empty() {
+        if let Some(document) = take_document(&mut rest) {
+            documents.push(document);
+        }
+        rest = rest.trim_start();
+    }
+    documents
+}
+
+/// Consumes the next document. Returns `None` if it has only skipped a horizontal rule.
+fn take_document(rest: &mut &str) -> Option<Node> {
+    if let Some(value) = take_json(rest) {
+        return Some(convert_json(value));
+    }
+
+    let line = take_line(rest);
+    if is_rule(line) {
+        return None;
+    }
+    match table_separator(line, rest) {
+        Some(separator) => Some(take_table(line, separator, rest)),
+        None => Some(parse_line(line)),
+    }
+}
+
+/// Consumes a JSON array or object, if `rest` starts with a valid one.
+fn take_json(rest: &mut &str) -> Option<Value> {
+    if !rest.starts_with(JSON_OPENERS) {
+        return None;
+    }
+
+    let mut values = serde_json::Deserializer::from_str(rest).into_iter::<Value>();
+    let Some(Ok(value)) = values.next() else {
+        return None;
+    };
+    *rest = &rest[values.byte_offset()..];
+    Some(value)
+}
+
+fn convert_json(value: Value) -> Node {
+    match value {
+        Value::String(text) => Node::Text(text),
+        Value::Array(items) => Node::List(items.into_iter().map(convert_array_item).collect()),
+        Value::Object(fields) => {
+            let fields = fields.into_iter().map(|(key, value)| (key, convert_json(value)));
+            Node::Record(Style::Object, fields.collect())
+        }
+        other => Node::Word(other.to_string()),
+    }
+}
+
+/// Converts an item of an array. An inner array without objects is taken for a row, whose columns
+/// must not be sorted: `[[1, 2]]` differs from `[[2, 1]]`.
+fn convert_array_item(item: Value) -> Node {
+    match item {
+        Value::Array(cells) if !cells.iter().any(Value::is_object) => {
+            let mut fields = Vec::new();
+            for (index, cell) in cells.into_iter().enumerate() {
+                fields.push((positional_key(index), convert_json(cell)));
+            }
+            Node::Record(Style::Tuple, fields)
+        }
+        other => convert_json(other),
+    }
+}
+
+/// Returns the key of a value without a name. The first is `#1`.
+fn positional_key(index: usize) -> String {
+    format!("#{}", index + 1)
+}
+
+/// Consumes a line, and trims it. Tabs stay, because one at either end delimits an empty cell.
+fn take_line<'a>(rest: &mut &'a str) -> &'a str {
+    let (line, after_line) = rest.split_once('\n').unwrap_or((rest, ""));
+    *rest = after_line;
+    line.trim_matches([' ', '\r'])
+}
+
+/// Returns whether a line is a horizontal rule, such as `----+---`. Rules are not compared, because
+/// their width depends on masked values.
+fn is_rule(line: &str) -> bool {
+    line.contains("--") && line.chars().all(|c| "-+|".contains(c))
+}
+
+/// Returns whether a line is the count with which `psql` ends a table, such as `(2 rows)`.
+fn is_footer(line: &str) -> bool {
+    line.starts_with('(') && (line.ends_with(" row)") || line.ends_with(" rows)"))
+}
+
+/// Returns whether a word is an identifier, such as `address_2`.
+fn is_name(word: &str) -> bool {
+    word.starts_with(|c: char| c.is_alphabetic() || c == '_')
+        && word.chars().all(|c| c.is_alphanumeric() || c == '_')
+}
+
+/// Infers the separator of a line's cells. A comma before a space suggests prose rather than CSV.
+fn infer_separator(line: &str) -> char {
+    if line.contains('|') {
+        '|'
+    } else if line.contains('\t') {
+        '\t'
+    } else if line.contains(',') && !line.contains(", ") {
+        ','
+    } else {
+        ' '
+    }
+}
+
+/// Returns the separator of a table, if `line` is its header.
+///
+/// The tests are strict because a header is compared only through the keys of its rows. If an
+/// underlined `total 5` were the header of an empty table, it would equal an underlined `total 6`.
+fn table_separator(line: &str, mut following: &str) -> Option<char> {
+    let is_underlined = is_rule(take_line(&mut following));
+    let is_title = |cell: &str| !cell.contains(char::is_numeric) || is_name(cell.trim());
+    if is_underlined && line.split('|').all(is_title) {
+        return Some('|');
+    }
+
+    if is_plain_header(line) { Some(infer_separator(line)) } else { None }
+}
+
+/// Returns whether a line is a header even without a rule below it, such as `id,status`. It must
+/// name an id, because a row of data such as `ann,paid` also consists of names.
+fn is_plain_header(line: &str) -> bool {
+    let separator = infer_separator(line);
+    separator != ' ' && line.split(separator).all(is_name) && line.split(separator).any(is_id)
+}
+
+/// Consumes the rows that follow a header, and the footer or rule that closes them.
+fn take_table(header: &str, separator: char, rest: &mut &str) -> Node {
+    let keys: Vec<String> = header.split(separator).map(|key| key.trim().to_owned()).collect();
+
+    let mut rows = Vec::new();
+    loop {
+        let before_line = *rest;
+        let line = take_line(rest);
+        // A rule before the first row underlines the header. A later one closes the table.
+        if is_rule(line) && rows.is_empty() {
+            continue;
+        }
+        if is_rule(line) || is_footer(line) {
+            break;
+        }
+
+        let has_all_cells = line.split(separator).count() >= keys.len();
+        if !has_all_cells || line.is_empty() || is_plain_header(line) {
+            // Leave this line for the next document.
+            *rest = before_line;
+            break;
+        }
+
+        // Any further separators are part of the last cell.
+        let cells = line.splitn(keys.len(), separator).map(parse_cell);
+        rows.push(Node::Record(Style::Object, keys.iter().cloned().zip(cells).collect()));
+    }
+    Node::List(rows)
+}
+
+/// Parses a cell. It may hold JSON, as from a `jsonb` column, whose fields need masks of their own.
+fn parse_cell(cell: &str) -> Node {
+    let cell = cell.trim();
+    if cell.starts_with(JSON_OPENERS)
+        && let Ok(value) = serde_json::from_str(cell)
+    {
+        return convert_json(value);
+    }
+    Node::Word(cell.to_owned())
+}
+
+/// Parses a line that is no part of a table.
+fn parse_line(line: &str) -> Node {
+    let separator = infer_separator(line);
+    // Repeated spaces are padding, but two other separators in a row enclose an empty cell.
+    let cells = line.split(separator).filter(|cell| separator != ' ' || !cell.is_empty());
+
+    let mut fields = Vec::new();
+    for (index, cell) in cells.enumerate() {
+        // `total=5` has a key. The padding of Base64, as in `YQ==`, does not make one.
+        if let Some((key, value)) = cell.split_once('=')
+            && is_name(key)
+            && !value.trim_matches('=').is_empty()
+        {
+            fields.push((key.to_owned(), parse_cell(value.trim_end_matches([',', ';']))));
+        } else {
+            fields.push((positional_key(index), parse_cell(cell)));
+        }
+    }
+    Node::Record(Style::Line(separator), fields)
+}
+
+impl Node {
+    /// Returns the lines in which a diff shows this node: one for each item of its outermost lists.
+    pub(super) fn rows(&self) -> Vec<String> {
+        match self {
+            Self::List(items) => items.iter().map(Self::to_string).collect(),
+            Self::Record(Style::Object, fields) if self.has_rows() => object_rows(fields),
+            _ => vec![self.to_string()],
+        }
+    }
+
+    /// Returns whether this node is a list of records, or an object that contains one.
+    fn has_rows(&self) -> bool {
+        match self {
+            Self::List(items) => items.iter().all(|item| matches!(item, Self::Record(..))),
+            Self::Record(Style::Object, fields) => fields.iter().any(|(_, value)| value.has_rows()),
+            _ => false,
+        }
+    }
+}
+
+/// Splits an object into one row for its plain fields, and the rows of its lists. For example,
+/// `{"count": 1, "orders": [{"total": 5}]}` gives `{"count": 1}` and `orders: {"total": 5}`.
+fn object_rows(fields: &[(String, Node)]) -> Vec<String> {
+    let mut plain_fields = Vec::new();
+    let mut rows = Vec::new();
+    for (key, value) in fields {
+        if value.has_rows() {
+            rows.extend(value.rows().iter().map(|row| format!("{key}: {row}")));
+        } else {
+            plain_fields.push((key.clone(), value.clone()));
+        }
+    }
+
+    if !plain_fields.is_empty() {
+        rows.insert(0, Node::Record(Style::Object, plain_fields).to_string());
+    }
+    rows
+}
+
+impl fmt::Display for Node {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Text(text) => write!(f, "{text:?}"),
+            Self::Word(word) => f.write_str(word),
+            Self::List(_) => write!(f, "[{}]", self.rows().join(", ")),
+            Self::Record(style, fields) => {
+                let format_field = |(key, value): &(String, Self)| match style {
+                    Style::Object => format!("{key:?}: {value}"),
+                    _ if key.starts_with('#') => value.to_string(),
+                    _ => format!("{key}={value}"),
+                };
+                let fields: Vec<_> = fields.iter().map(format_field).collect();
+
+                match style {
+                    Style::Object => write!(f, "{{{}}}", fields.join(", ")),
+                    Style::Tuple => write!(f, "[{}]", fields.join(", ")),
+                    Style::Line(separator) => f.write_str(&fields.join(&separator.to_string())),
+                }
+            }
+        }
+    }
+}
