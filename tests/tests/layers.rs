@@ -70,9 +70,25 @@ fn service_is_layered() {
         "workload",
         "connections",
     ];
-    let cases = ["wire", "evidence", "scenario", "protocol", "job", "execution nowhere"];
+    let cases = ["wire", "evidence", "judging", "scenario", "protocol", "job", "execution nowhere"];
     let api = ["trial", "script", "commands", "driver", "engine", "report", "subject"];
     assert_layered("service", &[&base[..], &cases, &api].concat(), &[]);
+}
+
+/// The oracle gets its logs as arguments, so it may name only their types, and nothing that runs.
+#[test]
+fn the_oracle_is_pure() {
+    let oracle = Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates/system/src/oracle");
+    let impure = ["crate::", "service::", "runner::", "worker::", "tokio::", "std::fs", "std::env"];
+
+    for entry in fs::read_dir(oracle).expect("a directory") {
+        let path = entry.expect("a readable directory").path();
+        let text = fs::read_to_string(&path).expect("text").replace("service::requests", "");
+
+        for line in text.lines().filter(|line| !line.trim_start().starts_with("//")) {
+            assert!(!impure.iter().any(|name| line.contains(name)), "{}: {line}", path.display());
+        }
+    }
 }
 
 #[test]

@@ -38,6 +38,7 @@ mod execution;
 #[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64", not(madsim)))]
 mod execution;
 mod job;
+pub mod judging;
 mod kinds;
 pub mod lifecycle;
 mod options;

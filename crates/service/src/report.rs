@@ -6,6 +6,7 @@ use crate::evidence::{Check, Count, Fact, Hit};
 use crate::execution;
 use crate::kinds::{ALL_KINDS, LATENCY, NOT_EXERCISED, REPEATS};
 use crate::options::{ClientKind, Options};
+use crate::scenario::sweep::Size;
 use explorer::story::plural;
 use explorer::{Counterexample, Report};
 use serde_json::{Value, json};
@@ -91,8 +92,8 @@ impl Campaign<'_> {
         lines.into_iter().chain((!paths.is_empty()).then_some(later))
     }
 
-    /// Formats how much of a sweep has run, given its number of cases and the `seeds` for all.
-    pub(crate) fn swept(&self, (all, seeds): (u64, u64)) -> String {
+    /// Formats how much of a sweep has run.
+    pub(crate) fn swept(&self, Size { cases: all, seeds }: Size) -> String {
         let [struck, missed] = [true, false].map(|it| self.totals.cases(&Fact::Swept(it)));
         let count = if struck == all { "all".to_owned() } else { format!("{struck} of") };
         let mut line = format!("  swept    {count} {all} single-fault cases");

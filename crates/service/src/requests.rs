@@ -1,10 +1,18 @@
 //! The `[requests]` of a system, and what one run of them shows.
+//!
+//! Such a test has no client program and no model. Its body runs commands, such as `curl`, and logs
+//! an [`Entry`] for each. A [judge](crate::judging) then compares that log with those of [`Serial`]
+//! runs. These types are the data that the two exchange, so they decide nothing themselves.
 
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
 /// The name of the command that prints the state.
 pub const STATE: &str = "state";
+
+/// The first variant of a serial run whose machines also start with another seed. A process seeds
+/// its generators only once, so an earlier variant may repeat its random ids.
+pub const OTHER_START: u32 = 2;
 
 /// The requests of a test, and the settings for comparing their results.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -108,7 +116,7 @@ impl Requests {
     }
 
     /// Describes an order of requests.
-    pub(crate) fn describe(&self, order: &[usize]) -> String {
+    pub fn describe(&self, order: &[usize]) -> String {
         let names: Vec<_> = order.iter().map(|index| &*self.list[*index].name).collect();
         if names.is_empty() { "no request".to_owned() } else { names.join(", then ") }
     }

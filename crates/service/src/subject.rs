@@ -4,6 +4,7 @@ use crate::evidence::rules::{Campaign, Reason};
 use crate::evidence::{Count, Entries, Fact, Totals};
 use crate::execution::mask_signature;
 use crate::report;
+use crate::scenario::sweep::Size;
 use crate::scenario::{SHARED_KINDS, Service};
 use explorer::page::Inside;
 use explorer::subject::{
@@ -206,7 +207,8 @@ impl Subject for Trials<'_> {
         }
         lines.push(campaign.tried());
         let has_swept = totals.facts.keys().any(|fact| matches!(fact, Fact::Swept(_)));
-        let sweep = has_swept.then(|| self.service.sweep_size());
+        let sweep = self.service.sweep.as_ref().filter(|_| has_swept);
+        let sweep = sweep.map(|sweep| sweep.size(self.service));
         if report.findings.is_empty() {
             lines.extend(sweep.map(|size| campaign.swept(size)));
             lines.extend(campaign.checked());
@@ -235,7 +237,7 @@ impl Subject for Trials<'_> {
         let gaps = [self.service.gaps.clone(), Vec::from_iter(campaign.undelivered())].concat();
         let mut evidence = campaign.json();
         evidence["unreached"] = gaps.clone().into();
-        if let Some((cases, seeds)) = sweep {
+        if let Some(Size { cases, seeds }) = sweep {
             let struck = totals.cases(&Fact::Swept(true));
             evidence["sweep"] =
                 serde_json::json!({ "cases": cases, "struck": struck, "seeds": seeds });

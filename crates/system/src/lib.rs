@@ -13,6 +13,9 @@
 //! - `reach`: what the listed faults cannot hit
 //! - `secrets`: the values to mask
 //! - `workload`: client programs and requests
+//! - `oracle`: compares a log of requests with serial runs, as a pure function
+//! - `serial`: gets the oracle its runs, and turns its finding into a verdict
+//! - `sweep`: plans one fault or hold at each step of a call
 //! - `history`, `assertions`: what programs report
 //! - `json`: JSON that keeps every number exact
 //! - `maelstrom`: nodes that speak Maelstrom's protocol
@@ -30,11 +33,14 @@ mod history;
 mod json;
 mod machines;
 mod maelstrom;
+mod oracle;
 mod prepared;
 mod reach;
 mod requests;
 mod secrets;
+mod serial;
 mod shell;
+mod sweep;
 mod test;
 mod validate;
 mod workload;

@@ -13,6 +13,7 @@ pub use server::answer;
 use crate::evidence::Evidence;
 use crate::execution;
 use crate::job::{CUT_SHORT, Job, REPORT_TIME};
+use crate::judging::Judge;
 use crate::kinds::{AIMED_KINDS, ALL_KINDS, NAME};
 use crate::options::{self, Options};
 use crate::protocol::{Attempt, Course, Detail, Opening, Prepared, Ran, Request, Shown};
@@ -20,6 +21,7 @@ use crate::scenario::anchors;
 use crate::scenario::config::Settings;
 use crate::scenario::event::RunData;
 use crate::scenario::faults::are_alone;
+use crate::scenario::sweep::Rehearsals;
 use crate::scenario::timing::races_idle_timers;
 use crate::scenario::{AnyService, FirstRun, ServiceCase};
 use crate::trial::{Body, Trial};
@@ -79,10 +81,11 @@ pub fn campaign(
     body: Body<'_>,
     limits: Limits,
 ) -> Result<(Service, Arc<dyn Engine>), Error> {
-    campaign_from(name, body, limits, None)
+    let (service, engine) = campaign_from(name, body, limits, None, None)?;
+    Ok((service, engine))
 }
 
-/// Like [`campaign`], with the result of [`prepare()`].
+/// Like [`campaign`], with the result of [`prepare()`] and the judge of `[requests]`.
 ///
 /// # Errors
 /// As for [`campaign`].
@@ -91,7 +94,8 @@ pub fn campaign_from(
     body: Body<'_>,
     mut limits: Limits,
     prepared: Option<(Prepared, Vec<u8>)>,
-) -> Result<(Service, Arc<dyn Engine>), Error> {
+    judge: Option<Arc<dyn Judge>>,
+) -> Result<(Service, Arc<dyn Rehearsals>), Error> {
     let (mut options, mut earlier) = (options::current(), FirstRun::default());
     if let Some((Prepared { names, run, .. }, disks)) = prepared {
         execution::import_disks(names, &disks);
@@ -134,8 +138,7 @@ pub fn campaign_from(
         })
     });
     let engine =
-        Arc::new(Processes::new(limits, Pools { quiet, loud, warm, usual }, &service, mode));
-    service.sweep.runs = options.has_sweep.then(|| engine.clone() as _);
+        Arc::new(Processes::new(limits, Pools { quiet, loud, warm, usual }, &service, mode, judge));
     Ok((service, engine))
 }
 

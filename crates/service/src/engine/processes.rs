@@ -1,9 +1,20 @@
 //! Sends runs to fork servers. It decides which may use snapshots, and remembers recent results.
+//!
+//! A snapshot may only save time: every case also runs *cold*, from the beginning, with the same
+//! digest. The exception is a closure that depends on heap addresses, because it shares its heap
+//! with the harness, and later snapshots change that.
+//!
+//! - A search uses only the snapshot of a start, because branching from later ones finds known bugs
+//!   no sooner than new cases do.
+//! - Shrinking and `why` also take later snapshots, before a run leaves the failing case.
+//! - Replays, exports and a failure's story always run cold. So does every failure before it is
+//!   reported, in its shrunk form at least, and a sample of the passing cases.
+//! - If only the run from a snapshot differs, the engine says so and stops using snapshots.
 
 use super::Limits;
-use super::serial::Model;
 use crate::evidence::{Fact, Ledger, suspects};
 use crate::job::{MAX_DEADLINES, REPORT_TIME};
+use crate::judging::Judge;
 use crate::options::Options;
 use crate::protocol::{Attempt, Course, Detail, Ran, Reply, Request, Shown, Snapshots};
 use crate::requests::Serial;
@@ -83,6 +94,8 @@ pub(super) struct Processes {
     pub(super) source: Option<(String, u64)>,
     /// Whether a case has run a program.
     pub(super) has_programs: AtomicBool,
+    /// The judge of `[requests]`, if the test has them.
+    judge: Option<Arc<dyn Judge>>,
     memory: Mutex<Memory>,
 }
 
@@ -108,8 +121,6 @@ pub(super) struct Memory {
     pub(super) shown: Option<Ran>,
     /// The runs without faults.
     pub(super) controls: BTreeMap<(u64, Option<Serial>), Ran>,
-    /// The serial runs, by the case from which they start.
-    pub(super) models: BTreeMap<u64, Model>,
 }
 
 pub(super) fn hash(case: &str) -> u64 {
@@ -133,14 +144,13 @@ pub(super) fn message_of(verdict: &mut Verdict) -> Option<&mut String> {
 
 /// Records whether a swept case's fault has struck, and names its step and the faults in a failure.
 fn note_faults(case: &ServiceCase, Ran { outcome, evidence, struck, log, .. }: &mut Ran) {
-    let step = sweep::step_of(case);
+    let step = sweep::step_name(case);
     evidence
         .facts
         .extend(sweep::has(case).then_some(Fact::Swept(step.is_none() || !struck.is_empty())));
     let Verdict::Violated(Anomaly { message, .. }) = &mut outcome.verdict else { return };
-    let step = step
-        .filter(|_| !struck.is_empty())
-        .map(|(_, name)| format!("\n  step     {}", one_line(name)));
+    let step =
+        step.filter(|_| !struck.is_empty()).map(|name| format!("\n  step     {}", one_line(name)));
     let faults = struck.iter().filter(|_| !log.is_empty()).take(MAX_FAULTS);
     let lines: String =
         step.into_iter().chain(faults.map(|it| format!("\n  fault    {it}"))).collect();
@@ -171,7 +181,13 @@ pub(super) fn ask(servers: &Pool, request: &Request) -> Result<Ran, String> {
 }
 
 impl Processes {
-    pub(super) fn new(limits: Limits, pools: Pools, service: &super::Service, mode: Mode) -> Self {
+    pub(super) fn new(
+        limits: Limits,
+        pools: Pools,
+        service: &super::Service,
+        mode: Mode,
+        judge: Option<Arc<dyn Judge>>,
+    ) -> Self {
         let memory = Memory { mode, ..Memory::default() };
         Self {
             options: service.options,
@@ -183,6 +199,7 @@ impl Processes {
             idle_limit: service.idle_limit,
             source: super::source_of(service),
             has_programs: service.runs_programs.into(),
+            judge,
             memory: Mutex::new(memory),
         }
     }
@@ -335,8 +352,8 @@ impl Processes {
 
     pub(super) fn run(&self, request: Request) -> Ran {
         let case = self.options.has_sweep.then(|| toml::from_str(&request.case).ok()).flatten();
-        let mut ran = match self.options.requests.zip(case.as_ref()) {
-            Some((requests, case)) => self.run_requests(requests, &request, case),
+        let mut ran = match self.judge.as_deref().zip(case.as_ref()) {
+            Some((judge, case)) => self.run_judged(judge, &request, case),
             None => self.check_recovery(&request, self.run_once(request.clone())),
         };
         case.iter().for_each(|case| note_faults(case, &mut ran));

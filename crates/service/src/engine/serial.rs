@@ -1,191 +1,158 @@
-//! Makes the runs without faults that [`evidence::serial`](crate::evidence::serial) and the sweep
-//! need. All of them may continue from the snapshot of one start.
+//! Makes the runs that a [`Judge`] and the sweep ask for, and applies the judge's ruling to a case.
+//!
+//! A *serial run* has no faults, and makes one request at a time. A judge needs dozens of them, so
+//! they continue from the snapshot of a *start*: the time in which the machines get ready.
 
 use super::processes::{Processes, hash};
 use super::recovery::idle;
 use crate::evidence::Fact;
-use crate::evidence::serial::{Finding, OTHER_START, Oracle, Survey};
+use crate::judging::{Judge, Run, Runs};
 use crate::protocol::{Attempt, Course, Detail, Patience, Ran, Request, Snapshots};
-use crate::requests::{Part, Reply, Requests, Serial};
-use crate::scenario::anchors::Insight;
-use crate::scenario::config::{Settings, Start};
-use crate::scenario::{ServiceCase, sweep};
+use crate::requests::{Entry, OTHER_START, Serial};
+use crate::scenario::ServiceCase;
+use crate::scenario::config::Settings;
+use crate::scenario::sweep::{Insight, Rehearsals};
 use checkers::Verdict;
 use explorer::Outcome;
-use explorer::output::one_line;
-use std::collections::BTreeMap;
+use std::cell::OnceCell;
 use world::Seed;
+use world::parts::nanos;
 
-/// What is known about the serial runs from one start.
-#[derive(Debug, Default)]
-pub(super) struct Model {
-    survey: Option<Result<Survey, Verdict>>,
-    /// The last reply and the last state of each run, and of each of its prefixes.
-    results: BTreeMap<Serial, [Reply; 2]>,
+/// The runs of one case.
+struct CaseRuns<'a> {
+    engine: &'a Processes,
+    /// The request for the case itself, and its result once the judge has asked for it.
+    request: Request,
+    ran: OnceCell<Ran>,
+    /// The case without calls and faults, from which serial runs derive, and the request for it.
+    idle: ServiceCase,
+    idle_request: Request,
 }
 
-impl sweep::Runs for Processes {
-    fn contexts(&self, case: &ServiceCase) -> Vec<Vec<usize>> {
-        let survey = |requests| self.with_oracle(requests, case, |_, it| it.contexts).ok();
-        self.options.requests.and_then(survey).unwrap_or_default()
+impl<'a> CaseRuns<'a> {
+    fn new(engine: &'a Processes, request: Request, case: &ServiceCase) -> Self {
+        // Only a start with a seed is shared. Serial runs from any other would be too slow.
+        let mut shared = case.clone();
+        Settings::update(&mut shared.nodes, |settings| {
+            let shared_start = settings.start.filter(|start| start.seed.is_some());
+            settings.start = shared_start.or(engine.usual_start);
+            settings.eager = false;
+        });
+
+        let idle = idle(&shared);
+        let text = toml::to_string(&idle).unwrap_or_default();
+        let idle_request = engine.warm_request(&text, Detail::Outcome);
+
+        Self { engine, request, ran: OnceCell::new(), idle, idle_request }
+    }
+
+    /// Returns the run of the case itself, and makes it if the judge has not.
+    fn into_ran(self) -> Ran {
+        self.ran.into_inner().unwrap_or_else(|| self.engine.run_once(self.request))
+    }
+
+    fn run_patiently(&self) -> Ran {
+        let original = &self.request;
+        let warm = self.engine.warm_request(&original.case, Detail::Outcome);
+
+        self.engine.run_once(Request {
+            attempt: Attempt { patience: Patience::Waits, ..original.attempt.clone() },
+            course: original.course,
+            snapshots: original.snapshots.or(warm.snapshots),
+            ..warm
+        })
+    }
+
+    fn run_serially(&self, serial: &Serial) -> Ran {
+        // Each variant has other random numbers, which shows the judge what is generated.
+        let mut case = self.idle.clone();
+        case.seed = Seed(case.seed.0.wrapping_add(serial.variant.into()));
+        if serial.variant >= OTHER_START {
+            Settings::update(&mut case.nodes, |settings| {
+                if let Some(start) = &mut settings.start {
+                    start.seed = start.seed.map(|seed| seed ^ 1);
+                }
+            });
+        }
+
+        // The recovery check needs a run without calls too. That run reads the initial state, so
+        // it can serve as the serial run of no requests.
+        let wait = self.engine.options.requests.map(|requests| requests.wait);
+        let is_idle = *serial == Serial { order: Vec::new(), wait, variant: 0 };
+
+        self.engine.control(&self.idle_request, case, (!is_idle).then(|| serial.clone()))
+    }
+}
+
+impl Runs for CaseRuns<'_> {
+    fn log(&self, run: Run<'_>) -> Result<Vec<Entry>, Verdict> {
+        let ran = match run {
+            Run::Case => self.ran.get_or_init(|| self.engine.run_once(self.request.clone())),
+            Run::Patient => &self.run_patiently(),
+            Run::Serial(serial) => &self.run_serially(serial),
+        };
+
+        match &ran.outcome.verdict {
+            Verdict::Holds => Ok(ran.log.clone()),
+            verdict => Err(verdict.clone()),
+        }
+    }
+
+    fn start_id(&self) -> u64 {
+        hash(&self.idle_request.case)
+    }
+}
+
+impl Rehearsals for Processes {
+    fn runs(&self, case: &ServiceCase) -> Box<dyn Runs + '_> {
+        let text = toml::to_string(case).unwrap_or_default();
+        Box::new(CaseRuns::new(self, self.warm_request(&text, Detail::Outcome), case))
     }
 
     fn insight(&self, case: &ServiceCase) -> Option<Insight> {
-        let ran = self.run_once(self.warm_request(&toml::to_string(case).ok()?, Detail::Data));
+        let text = toml::to_string(case).ok()?;
+        let ran = self.run_once(self.warm_request(&text, Detail::Data));
         ran.outcome.verdict.holds().then_some(ran.insight)
     }
 }
 
 impl Processes {
+    /// Returns the request for a run from the snapshot of the case's start, if it can have one.
     fn warm_request(&self, case: &str, detail: Detail) -> Request {
         let snapshots = self.with_start(case).map(|_| Snapshots::Start);
         Request { snapshots, ..self.request(case, Course::Planned, detail) }
     }
 
-    /// Calls `work` with the oracle for a case.
-    fn with_oracle<T>(
+    /// Runs a case, and gives it the judge's verdict.
+    pub(super) fn run_judged(
         &self,
-        requests: &Requests,
-        case: &ServiceCase,
-        work: impl FnOnce(&mut Oracle<'_>, Survey) -> T,
-    ) -> Result<T, Verdict> {
-        // Serial runs from a start that no other case shares would be too slow.
-        let mut shared = case.clone();
-        Settings::update(&mut shared.nodes, |it| {
-            it.start = it.start.filter(|it| it.seed.is_some()).or(self.usual_start);
-            it.eager = false;
-        });
-        let idle = idle(&shared);
-        let request =
-            self.warm_request(&toml::to_string(&idle).unwrap_or_default(), Detail::Outcome);
-        let key = hash(&request.case);
-        let runs = |serial: &Serial, count: usize| {
-            let prefix = Serial { order: serial.order[..count].to_vec(), ..serial.clone() };
-            if !self.memory().models.entry(key).or_default().results.contains_key(&prefix) {
-                let whole = if count == 0 { &prefix } else { serial };
-                let results = self.run_serial(requests, &request, idle.clone(), whole)?;
-                self.memory().models.entry(key).or_default().results.extend(results);
-            }
-            Ok(self.memory().models[&key].results[&prefix].clone())
-        };
-        let mut oracle = Oracle::new(requests, &runs);
-        let known = self.memory().models.entry(key).or_default().survey.clone();
-        let survey = known.unwrap_or_else(|| oracle.survey(self.options.allow_unchecked));
-        self.memory().models.entry(key).or_default().survey = Some(survey.clone());
-        let survey = survey?;
-        oracle.learned.clone_from(&survey.learned);
-        Ok(work(&mut oracle, survey))
-    }
-
-    /// Returns the results of a serial run and of its prefixes.
-    fn run_serial(
-        &self,
-        requests: &Requests,
-        request: &Request,
-        mut case: ServiceCase,
-        serial: &Serial,
-    ) -> Result<BTreeMap<Serial, [Reply; 2]>, Verdict> {
-        case.seed = Seed(case.seed.0.wrapping_add(serial.variant.into()));
-        if serial.variant >= OTHER_START {
-            let other = |it: Start| Start { seed: it.seed.map(|seed| seed ^ 1), ..it };
-            Settings::update(&mut case.nodes, |it| it.start = it.start.map(other));
-        }
-        // The recovery check's control without calls reads the initial state too.
-        let is_idle =
-            *serial == Serial { order: Vec::new(), wait: Some(requests.wait), variant: 0 };
-        let Ran { outcome, log, .. } =
-            self.control(request, case, (!is_idle).then(|| serial.clone()));
-        let mut verdict = outcome.verdict;
-        if let Some(message) = super::processes::message_of(&mut verdict) {
-            let order = requests.describe(&serial.order);
-            *message +=
-                &format!("\n  note     this happened without faults, in the serial run of {order}");
-            return Err(verdict);
-        }
-        let (mut prefix, mut results) =
-            (Serial { order: Vec::new(), ..serial.clone() }, BTreeMap::new());
-        for entry in log {
-            prefix.order.extend(entry.part.request());
-            let pair: &mut [Reply; 2] = results.entry(prefix.clone()).or_default();
-            pair[usize::from(entry.part == Part::State)] = entry.reply;
-        }
-        Ok(results)
-    }
-
-    /// Runs a case of `[requests]`, and replaces its verdict by the oracle's.
-    pub(super) fn run_requests(
-        &self,
-        requests: &Requests,
+        judge: &dyn Judge,
         request: &Request,
         case: &ServiceCase,
     ) -> Ran {
-        let judged = self.with_oracle(requests, case, |oracle, survey| {
-            let (mut ran, mut facts) = (self.run_once(request.clone()), Vec::new());
-            if ran.outcome.verdict.holds() {
-                match self.compare_serially(oracle, &survey, request, &mut ran) {
-                    Ok(fact) => facts.extend(fact),
-                    Err(verdict) => ran.outcome.verdict = verdict,
-                }
-            }
-            let mut ran = self.check_recovery(request, ran);
-            if let [Fact::Unchecked(_)] = facts[..] {
-                ran.evidence.forget_checks();
-            }
-            facts.extend(oracle.learned_since(&survey).map(|path| Fact::Masked(one_line(path))));
-            facts.extend(survey.warnings.iter().cloned().map(Fact::Warning));
-            facts.push(Fact::Serial(survey.lines.join("\n")));
-            ran.evidence.facts.extend(facts);
-            ran
-        });
-        judged.unwrap_or_else(|verdict| match verdict {
-            // A case that is shown has the output which explains this.
-            Verdict::Unknown(why) if !self.limits.loud => Outcome::unknown(why).into(),
-            verdict => {
-                let mut ran = self.run_once(request.clone());
+        let runs = CaseRuns::new(self, request.clone(), case);
+        let ruling = match judge.judge(&runs) {
+            Ok(ruling) => ruling,
+            // No case can be judged, so a search need not run this one.
+            Err(Verdict::Unknown(why)) if !self.limits.loud => return Outcome::unknown(why).into(),
+            // A failure, or a case that the user watches, runs for the output that explains it.
+            Err(verdict) => {
+                let mut ran = runs.into_ran();
                 ran.outcome.verdict = ran.outcome.verdict.and(verdict);
-                ran
+                return ran;
             }
-        })
-    }
-
-    /// Returns what there is to say about a run that passes, or else its verdict.
-    fn compare_serially(
-        &self,
-        oracle: &mut Oracle<'_>,
-        survey: &Survey,
-        request: &Request,
-        ran: &mut Ran,
-    ) -> Result<Option<Fact>, Verdict> {
-        survey.correct(&mut ran.log);
-        let (anomaly, end) = match survey.repeated(&ran.log) {
-            Some(anomaly) => return Err(Verdict::Violated(anomaly.clone())),
-            None => match oracle.judge(&ran.log, true)? {
-                Finding::Matches => return Ok(None),
-                Finding::Differs(anomaly, end) => (anomaly, end),
-                Finding::Expired(keys) => {
-                    let why = format!("the case took so long that time alone changes {keys}");
-                    return Ok(Some(Fact::Unchecked(why)));
-                }
-            },
         };
-        let attempt = Attempt { patience: Patience::Waits, ..request.attempt.clone() };
-        let warm = self.warm_request(&request.case, Detail::Outcome);
-        let snapshots = request.snapshots.or(warm.snapshots);
-        let mut late =
-            self.run_once(Request { attempt, course: request.course, snapshots, ..warm });
-        survey.correct(&mut late.log);
-        match late.outcome.verdict {
-            Verdict::Holds if oracle.judge(&late.log, false)? == Finding::Matches => {
-                Ok(Some(Fact::SlowState))
-            }
-            Verdict::Unknown(why) => Err(Verdict::Unknown(format!(
-                "the case differs from the serial runs, but the run with more time to settle \
-                 failed: {why}"
-            ))),
-            _ => {
-                ran.horizon = Some(world::parts::nanos(end));
-                Err(Verdict::Violated(anomaly))
-            }
+
+        let mut ran = runs.into_ran();
+        ran.outcome.verdict = ruling.verdict;
+        ran.horizon = ruling.decided_at.map(nanos).or(ran.horizon);
+        let mut ran = self.check_recovery(request, ran);
+
+        // Results that the judge could not compare are no evidence that a fault was survived.
+        if ruling.facts.iter().any(|fact| matches!(fact, Fact::Unchecked(_))) {
+            ran.evidence.forget_checks();
         }
+        ran.evidence.facts.extend(ruling.facts);
+        ran
     }
 }

@@ -2,13 +2,11 @@
 //!
 //! A case in which nothing fails may still have checked nothing. So every run returns its
 //! [`Evidence`], which `judge` derives from the run's events. `rules` decides from the totals
-//! whether the campaign holds, and `recovery` whether a system has recovered. `serial` is the
-//! oracle for `[requests]`.
+//! whether the campaign holds, and `recovery` whether a system has recovered.
 
 pub(crate) mod judge;
 pub(crate) mod recovery;
 pub(crate) mod rules;
-pub(crate) mod serial;
 pub(crate) mod strays;
 
 use checkers::Verdict;

@@ -10,7 +10,7 @@ pub(crate) mod programs;
 mod shrink;
 mod spared;
 pub(crate) mod starts;
-pub(crate) mod sweep;
+pub mod sweep;
 pub(crate) mod timing;
 
 pub use config::{Config, Name};
@@ -110,7 +110,8 @@ pub struct Service {
     pub(crate) first_run: FirstRun,
     /// The evidence of the current campaign, which the engine adds to.
     pub(crate) ledger: Arc<Ledger>,
-    pub(crate) sweep: sweep::Sweep,
+    /// The planned cases that a campaign mixes with its random ones.
+    pub sweep: Option<Box<dyn sweep::Sweep>>,
 }
 
 /// The results of the run that precedes all cases. Only it runs the machines' setup commands.
@@ -230,11 +231,11 @@ impl Scenario for Service {
     }
 
     fn planned_seed(&self, index: u64) -> Result<Seed, u64> {
-        self.swept_seed(index)
+        self.sweep.as_ref().map_or(Err(index), |sweep| sweep.seed(self, index))
     }
 
     fn planned_case(&self, seed: Seed) -> Option<ServiceCase> {
-        self.swept_case(seed)
+        self.sweep.as_ref()?.case(self, seed)
     }
 
     fn own_faults(&self, nodes: &[Config]) -> Vec<(u32, String)> {

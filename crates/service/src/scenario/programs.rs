@@ -19,7 +19,7 @@ use world::{Call, Fault, FaultKind, Kind, Network, Origin, Place};
 const KEY: u64 = u64::from_be_bytes(*b"programs");
 
 /// The operation of a client that chooses its own.
-pub(crate) const OPERATION: &str = "another operation";
+pub const OPERATION: &str = "another operation";
 
 /// The limits of a long outage.
 const MIN_OUTAGE: Duration = Duration::from_secs(10);

@@ -60,7 +60,7 @@ pub(crate) fn races_idle_timers(case: &ServiceCase) -> bool {
 }
 
 /// Returns when the calls can begin, after the test has started its clients.
-pub(super) fn setup_time(Service { options, setup, .. }: &Service) -> Duration {
+pub fn setup_time(Service { options, setup, .. }: &Service) -> Duration {
     let startup = options.startup_time.filter(|_| !options.client_kind.is_system());
     startup.unwrap_or_default().max(*setup)
 }
@@ -108,7 +108,7 @@ pub(super) fn start(fault: &Fault) -> Option<Duration> {
 }
 
 /// Returns how long a fault lasts, if it ends by itself.
-pub(crate) fn length(kind: &mut Kind) -> Option<&mut Duration> {
+pub fn length(kind: &mut Kind) -> Option<&mut Duration> {
     match kind {
         Kind::Cut { lasts: time, .. }
         | Kind::SlowLink { lasts: time, .. }

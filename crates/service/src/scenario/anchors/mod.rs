@@ -18,7 +18,7 @@ pub(super) use derive::{Fit, anchored, anchored_breaks, holds, isolated, paced};
 pub(crate) use drift::{lost_anchors, witnesses};
 pub(super) use neighbors::neighbors;
 pub(super) use timeline::Timeline;
-pub(crate) use timeline::{Effect, Insight};
+pub use timeline::{Effect, Insight, Invocation, Transmission};
 
 use super::{ServiceCase, config, faults, starts};
 use serde::{Deserialize, Serialize};
@@ -30,40 +30,43 @@ use world::{Edge, Origin};
 const FIRST_SCRIPTED: u32 = 1000;
 
 /// How long past its own time a call waits for its anchor, whose event may never come.
-pub(crate) const LONGEST_WAIT: Duration = Duration::from_secs(10);
+pub const LONGEST_WAIT: Duration = Duration::from_secs(10);
 
 /// The address of one part of a case.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Anchor {
+pub struct Anchor {
     /// The fault or the call. Without one, the event's thread is preempted for `delay`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) places: Option<Origin>,
+    pub places: Option<Origin>,
     /// The call, the fault or the first boot from which events and time count.
-    pub(crate) since: Origin,
+    pub since: Origin,
     /// Whether they count from the end of that call instead.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) has_ended: bool,
+    pub has_ended: bool,
+    /// The time after the event, or after `since` if there is none.
     #[serde(with = "humantime_serde")]
-    pub(crate) delay: Duration,
+    pub delay: Duration,
+    /// The event to wait for.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) event: Option<Event>,
+    pub event: Option<Event>,
 }
 
 /// One of a machine's [effects](kernel::Effect).
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Event {
+pub struct Event {
     /// Where its thread stops for a fault without a delay.
-    pub(crate) edge: Edge,
-    pub(crate) machine: String,
+    pub edge: Edge,
+    /// The machine's name.
+    pub machine: String,
     /// Its label.
-    pub(crate) does: String,
+    pub does: String,
     /// Its position among those with that label, from 1.
-    pub(crate) nth: u32,
+    pub nth: u32,
     /// Its name in the sweep, such as `4 of 6 of buy, at shop: write orders`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) step: Option<String>,
+    pub step: Option<String>,
 }
 
 impl fmt::Display for Event {
@@ -100,7 +103,7 @@ impl Anchor {
 }
 
 /// Iterates over the anchors of a case that have an effect.
-pub(crate) fn of(case: &ServiceCase) -> impl Iterator<Item = &Anchor> {
+pub fn of(case: &ServiceCase) -> impl Iterator<Item = &Anchor> {
     config::anchors(&case.nodes).iter().filter(|it| it.is_live(case))
 }
 
@@ -110,7 +113,7 @@ pub(crate) fn find(case: &ServiceCase, part: Origin) -> Option<&Anchor> {
 }
 
 /// Returns a case with these anchors.
-pub(super) fn with(case: &ServiceCase, anchors: impl IntoIterator<Item = Anchor>) -> ServiceCase {
+pub fn with(case: &ServiceCase, anchors: impl IntoIterator<Item = Anchor>) -> ServiceCase {
     let mut case = case.clone();
     config::set_anchors(&mut case.nodes, anchors.into_iter().collect());
     case

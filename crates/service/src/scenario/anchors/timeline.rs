@@ -13,33 +13,55 @@ use world::{Edge, EventKind, Origin};
 
 /// A [`kernel::Effect`] on a node or a client.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Effect {
-    pub(crate) at: u64,
-    pub(crate) node: NodeId,
+pub struct Effect {
+    /// Its time, in nanoseconds.
+    pub at: u64,
+    /// Its machine.
+    pub node: NodeId,
     pub(crate) thread: u32,
-    pub(crate) label: String,
+    /// What it does, as an anchor names it.
+    pub label: String,
     /// The id of the fault that was placed at it.
     pub(crate) fault: Option<u32>,
-    /// For a send over TCP, its receiver and its stream.
-    pub(crate) sent: Option<(NodeId, u64)>,
+    /// Where it goes, if it is a send over TCP.
+    pub sent: Option<Transmission>,
+}
+
+/// The way of a send over TCP.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Transmission {
+    /// The receiver.
+    pub to: NodeId,
+    /// One direction of a connection. It is even toward the end that has connected.
+    pub stream: u64,
+}
+
+/// The start of a call's operation.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Invocation {
+    /// Its time, in nanoseconds.
+    pub at: u64,
+    /// The operation, as a story shows it.
+    pub text: String,
 }
 
 /// What a recorded run tells about its case, besides its events.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Insight {
-    pub(crate) effects: Vec<Effect>,
+pub struct Insight {
+    /// What the machines have done, in order.
+    pub effects: Vec<Effect>,
     /// The calls that the verdict cites.
     pub(crate) cited: Vec<u32>,
     /// When a client has taken each call.
     pub(crate) taken: BTreeMap<u32, u64>,
     /// When the operation of each call has begun, and its text.
-    pub(crate) invoked: BTreeMap<u32, (u64, String)>,
+    pub invoked: BTreeMap<u32, Invocation>,
     /// When a system's setup has ended.
-    pub(crate) setup_end: u64,
+    pub setup_end: u64,
     /// When clients have sent requests that `duplicate` selects.
-    pub(crate) repeatable: Vec<u64>,
+    pub repeatable: Vec<u64>,
     /// Describes each decoded send, by its time.
-    pub(crate) names: BTreeMap<u64, String>,
+    pub names: BTreeMap<u64, String>,
 }
 
 /// The times of a run. Calls and faults are known by their ids.

@@ -1,0 +1,60 @@
+//! The interface between the engine and a judge of `[requests]`.
+//!
+//! The body of such a test only logs what each command returns. Whether that log is correct depends
+//! on other runs, so the engine hands the case to a [`Judge`], which asks for the logs that it
+//! needs through [`Runs`]. The judge is in the crate `system`, and a Rust test does not compile it.
+
+use crate::evidence::Fact;
+use crate::requests::{Entry, Serial};
+use checkers::Verdict;
+use std::fmt::Debug;
+use std::time::Duration;
+
+/// A way to run one case.
+#[derive(Clone, Copy, Debug)]
+pub enum Run<'a> {
+    /// The case as it is. This is the run that a report shows.
+    Case,
+    /// The case, with more time for the state to settle before it is read.
+    Patient,
+    /// The case's machines, with these requests in place of its calls and faults.
+    Serial(&'a Serial),
+}
+
+/// The runs of one case.
+pub trait Runs {
+    /// Runs the case, and returns the commands that have ended.
+    ///
+    /// # Errors
+    /// If the run has a verdict of its own, for example because a server has exited.
+    fn log(&self, run: Run<'_>) -> Result<Vec<Entry>, Verdict>;
+
+    /// Identifies the start of the serial runs. Cases with the same id have the same serial runs.
+    fn start_id(&self) -> u64;
+}
+
+/// Decides whether the log of a case is correct.
+pub trait Judge: Debug + Send + Sync {
+    /// Judges one case.
+    ///
+    /// # Errors
+    /// If no case of this system can be judged, because its serial runs are no model.
+    fn judge(&self, runs: &dyn Runs) -> Result<Ruling, Verdict>;
+}
+
+/// A judge's decision on one case.
+#[derive(Debug)]
+pub struct Ruling {
+    /// The verdict. If it holds, the engine still checks that the system has recovered.
+    pub verdict: Verdict,
+    /// When the first wrong result was complete. Nothing later can have caused the failure.
+    pub decided_at: Option<Duration>,
+    /// What the campaign's report should know about the case.
+    pub facts: Vec<Fact>,
+}
+
+impl From<Verdict> for Ruling {
+    fn from(verdict: Verdict) -> Self {
+        Self { verdict, decided_at: None, facts: Vec::new() }
+    }
+}

@@ -1,0 +1,178 @@
+//! What a service knows of the *sweep*, which places one fault or hold at each step of a call.
+//!
+//! The crate `system` plans the sweep. This module has the interface through which it does, and the
+//! parts from which it builds its cases. Those are ordinary cases with anchors, so they run, shrink
+//! and replay without the plan. Only their seeds set them apart.
+
+pub use super::anchors::{Anchor, Effect, Event, Insight, Invocation, LONGEST_WAIT, Transmission};
+pub use super::anchors::{of as anchors_of, with as with_anchors};
+pub use super::programs::OPERATION;
+pub use super::timing::{length as fault_length, setup_time};
+
+use super::config::{Config, Name, Settings};
+use super::faults::{self, FIRST_ID, ServiceFault};
+use super::timing::{CALL_TIMEOUT, FINISH_TIMEOUT};
+use super::{Service, ServiceCase, programs, starts};
+use crate::judging::Runs;
+use crate::options::Options;
+use explorer::{Data, Engine};
+use std::time::Duration;
+use world::case::{CASE_VERSION, Clients};
+use world::parts::{AnyKind, Breakage, Phase};
+use world::{Call, Network, Origin, Seed};
+
+/// The seed of the plan's first case. The seeds of the others follow it.
+const FIRST_SEED: u64 = 0x57e9 << 48;
+/// How many seeds are reserved for the plan.
+const MAX_CASES: u64 = 1 << 24;
+
+/// A plan of cases, which a campaign mixes with its random ones.
+pub trait Sweep: Send + Sync {
+    /// Returns the size of the plan.
+    fn size(&self, service: &Service) -> Size;
+
+    /// Returns the seed of a campaign's case, if that case is from the plan.
+    ///
+    /// # Errors
+    /// Otherwise returns the case's index among the random ones.
+    fn seed(&self, service: &Service, index: u64) -> Result<Seed, u64>;
+
+    /// Returns the case of a seed, if it is in the plan.
+    fn case(&self, service: &Service, seed: Seed) -> Option<ServiceCase>;
+
+    /// Returns the cases with the requests and the fault of a saved one, at each of today's steps.
+    fn other_steps(&self, service: &Service, saved: &ServiceCase) -> Vec<ServiceCase>;
+}
+
+/// The size of a sweep.
+#[derive(Clone, Copy, Debug)]
+pub struct Size {
+    /// The number of its cases.
+    pub cases: u64,
+    /// The length of the shortest campaign that runs them all.
+    pub seeds: u64,
+}
+
+/// An engine that makes the runs from which a sweep is planned.
+pub trait Rehearsals: Engine {
+    /// Returns the runs of a case, as its judge gets them.
+    fn runs(&self, case: &ServiceCase) -> Box<dyn Runs + '_>;
+
+    /// Runs a case, and returns what its machines did. Returns `None` unless it passes.
+    fn insight(&self, case: &ServiceCase) -> Option<Insight>;
+}
+
+/// Returns the seed of the case at this position in the plan.
+pub fn seed_at(position: u64) -> Seed {
+    Seed(FIRST_SEED + position)
+}
+
+/// Returns a seed's position in the plan, unless it is a random seed.
+pub fn position(Seed(seed): Seed) -> Option<u64> {
+    seed.checked_sub(FIRST_SEED).filter(|position| *position < MAX_CASES)
+}
+
+/// Returns whether a case is from the sweep.
+pub(crate) fn has(case: &ServiceCase) -> bool {
+    position(case.seed).is_some()
+}
+
+/// Returns the seed with which a case runs. Every swept case runs with the seed of the runs that
+/// it was planned from, because other random numbers could lead to other steps.
+pub(crate) fn run_seed(case: &ServiceCase) -> Seed {
+    if has(case) { seed_at(0) } else { case.seed }
+}
+
+/// Returns the event at which a swept case has its fault or hold.
+pub fn step_of(case: &ServiceCase) -> Option<&Event> {
+    anchors_of(case).flat_map(|anchor| &anchor.event).find(|event| event.step.is_some())
+}
+
+/// Returns the name of that step.
+pub(crate) fn step_name(case: &ServiceCase) -> Option<&str> {
+    step_of(case)?.step.as_deref()
+}
+
+impl Service {
+    /// Returns the test's settings.
+    pub fn options(&self) -> &Options {
+        &self.options
+    }
+
+    /// Returns the number of clients.
+    pub fn client_count(&self) -> u16 {
+        self.workload.clients
+    }
+
+    /// Returns how long the clients run without faults.
+    pub fn calm_length(&self) -> Duration {
+        self.calm_length
+    }
+
+    /// Returns whether the test allows a kind of fault on a machine.
+    pub fn allows_fault(&self, machine: &Config, kind: impl Into<AnyKind> + Copy) -> bool {
+        self.can_hit(&machine.name, kind)
+    }
+
+    /// Returns how long a machine first took to get ready, or zero if the test does not wait.
+    pub fn start_time(&self, machine: &Config) -> Duration {
+        let first_start = self.group(&machine.name).and_then(|group| group.first_start);
+        first_start.map_or(Duration::ZERO, |(time, _changes)| time)
+    }
+
+    /// Returns a case without faults, whose network has a constant latency.
+    pub fn calm_case(&self, calls: Vec<Call<Data>>, heal_at: Duration) -> ServiceCase {
+        let mut nodes = Vec::new();
+        for group in &self.groups {
+            let mut machine = Config::from(Name(group.name.clone()));
+            machine.choices.disk = Some(self.options.disk_model());
+            nodes.extend(vec![machine; (*group.count.end()).into()]);
+        }
+
+        self.set_rules(&mut nodes);
+        programs::set_recovery(&mut nodes, self);
+        Settings::update(&mut nodes, |settings| settings.start = starts::usual(self));
+
+        let network = Network::default();
+        ServiceCase {
+            version: CASE_VERSION,
+            scenario: self.name.clone(),
+            mutant: None,
+            seed: seed_at(0),
+            heal_at,
+            end_at: heal_at + FINISH_TIMEOUT,
+            sync: Duration::from_micros(200),
+            clients: Clients {
+                count: self.client_count(),
+                give_up: CALL_TIMEOUT,
+                deduplicated: false,
+            },
+            network: Network { slowest: network.fastest, ..network },
+            nodes,
+            calls,
+            faults: Vec::new(),
+        }
+    }
+
+    /// Returns the cases of [`Sweep::other_steps`], each after its description.
+    pub(super) fn other_steps(&self, saved: &ServiceCase) -> Vec<(String, ServiceCase)> {
+        let cases = self.sweep.iter().flat_map(|sweep| sweep.other_steps(self, saved));
+        let describe =
+            |case| Some((format!("the fault moves to step {}", step_name(&case)?), case));
+        cases.filter_map(describe).collect()
+    }
+}
+
+impl Config {
+    /// Adds the case's only reset of a connection. Returns the fault, for its anchor.
+    pub fn add_reset(&mut self, phase: Phase, at: Duration) -> Origin {
+        let effect = faults::Effect::Break { phase, nth: 1, breakage: Breakage::Reset };
+        self.faults.push(ServiceFault { id: FIRST_ID, since_call: None, at, effect });
+        Origin::Fault(FIRST_ID)
+    }
+
+    /// Makes each power loss discard all of the machine's unsynced writes.
+    pub fn lose_all_unsynced_writes(&mut self) {
+        self.choices.loses_all = true;
+    }
+}

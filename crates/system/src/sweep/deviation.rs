@@ -1,0 +1,286 @@
+//! Builds a swept case: a call's case without faults, plus one fault or hold at one of its steps.
+//!
+//! A *step* is a message or a write of a server. A *hold* only delays it while another call runs,
+//! which exposes a race. Each is tied to its step by an *anchor*, such as "the second `send COMMIT`
+//! since call 1", because a time would miss the step after any edit of the code.
+//!
+//! There is no case if the test does not allow the fault, or if another step has the same effect.
+
+use super::steps::Step;
+use super::targets::{Target, call};
+use explorer::Scenario as _;
+use node::NodeId;
+use service::Service;
+use service::requests::Requests;
+use service::scenario::ServiceCase;
+use service::scenario::sweep::{Anchor, Event, LONGEST_WAIT, with_anchors};
+use std::time::Duration;
+use world::parts::{AnyKind, Phase, ServiceKind};
+use world::{Edge, Fault, FaultKind, Kind, Origin, Place};
+
+/// How long a step is held while another call runs.
+const HOLD: Duration = Duration::from_millis(500);
+/// The same for client programs that need not tolerate pauses.
+const SHORT_HOLD: Duration = Duration::from_millis(50);
+/// How long a machine is down.
+const DOWN: Duration = Duration::from_millis(200);
+/// The time from the end of a fault to the heal.
+const MARGIN: Duration = Duration::from_secs(1);
+const MILLISECOND: Duration = Duration::from_millis(1);
+
+/// What happens at a step.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Deviation {
+    /// A second copy of the request follows the first. This needs no step.
+    Retry,
+    /// The step waits while a second copy runs, as after a double click.
+    Duplicate,
+    /// The step waits while the request with this index runs, or else the clients' next operation.
+    Hold(Option<usize>),
+    /// The step waits until the state has settled, and then while a second copy runs. By then, a
+    /// lock of the first copy may have expired.
+    Stall,
+    /// The step's connection is reset.
+    Reset,
+    /// The step's machine crashes before it.
+    Crash,
+    /// The same, and the machine stays down until the state has settled. That outlasts most retries.
+    Outage,
+    /// After the step, its machine loses all that is not durable.
+    PowerLoss,
+}
+
+/// Returns the case with a deviation at the target's step with this index, if there is one.
+pub(super) fn case(
+    service: &Service,
+    target: &Target,
+    deviation: Deviation,
+    index: usize,
+) -> Option<ServiceCase> {
+    let requests = service.options().requests;
+    let case = with_calls(target, deviation, requests)?;
+    if deviation == Deviation::Retry {
+        return (target.repeatable.is_some() && index == 0).then_some(case);
+    }
+
+    let step = target.steps.get(index)?;
+    let mut builder = Builder { service, target, step, index, case, anchors: Vec::new() };
+    let length = match deviation {
+        Deviation::Duplicate if requests.is_none() => builder.duplicate(),
+        Deviation::Retry | Deviation::Duplicate | Deviation::Hold(_) => {
+            builder.overtake(Duration::ZERO)
+        }
+        Deviation::Stall => builder.stall(requests?.wait),
+        Deviation::Reset => builder.reset(),
+        Deviation::Crash => {
+            builder.stop(Edge::Before, &[FaultKind::Crash, FaultKind::Restart], DOWN)
+        }
+        Deviation::Outage => builder.outage(requests?.wait),
+        Deviation::PowerLoss => builder.power_loss(),
+    }?;
+
+    Some(builder.finish(length + MARGIN))
+}
+
+/// Returns the target's case with all calls that a deviation needs, unless it does not apply.
+fn with_calls(
+    target: &Target,
+    deviation: Deviation,
+    requests: Option<&Requests>,
+) -> Option<ServiceCase> {
+    let rival = match (deviation, requests) {
+        (Deviation::Retry | Deviation::Duplicate | Deviation::Stall, Some(_)) => Some(&target.name),
+        // A request that races with itself is `Duplicate`.
+        (Deviation::Hold(Some(other)), Some(Requests { list, .. }))
+            if list[other].name != target.name =>
+        {
+            Some(&list[other].name)
+        }
+        // The clients' next operation is in the case already.
+        (Deviation::Hold(None), None) => None,
+        (Deviation::Hold(_) | Deviation::Retry, _) => return None,
+        _ if target.gets_faults => None,
+        _ => return None,
+    };
+
+    // The rival has a client of its own, so that it can overtake the target.
+    let mut case = target.case.clone();
+    case.calls.extend(rival.map(|name| call(target.call.id + 1, target.case.heal_at, 1, name)));
+    Some(case)
+}
+
+/// A case in the making. Each method that adds a deviation returns how long that lasts, or `None`
+/// if the case should be dropped.
+struct Builder<'a> {
+    service: &'a Service,
+    target: &'a Target,
+    step: &'a Step,
+    /// The index of `step` among the target's.
+    index: usize,
+    case: ServiceCase,
+    anchors: Vec<Anchor>,
+}
+
+impl Builder<'_> {
+    /// Returns the time of the step in the run without faults.
+    fn step_time(&self) -> Duration {
+        Duration::from_nanos(self.step.effect.at)
+    }
+
+    fn allows(&self, node: NodeId, kind: impl Into<AnyKind> + Copy) -> bool {
+        let server = self.case.nodes.get(node.index());
+        server.is_some_and(|server| self.service.allows_fault(server, kind))
+    }
+
+    /// Returns the step's machine or its peer, if one allows a kind of fault.
+    fn end_that_allows(&self, kind: impl Into<AnyKind> + Copy) -> Option<NodeId> {
+        let mut ends = std::iter::once(self.step.effect.node).chain(self.step.peer());
+        ends.find(|end| self.allows(*end, kind))
+    }
+
+    /// Returns whether the system must tolerate a long hold. A hold is not a fault, so
+    /// `available_during` would require answers despite it.
+    fn may_pause(&self) -> bool {
+        self.end_that_allows(FaultKind::Pause).is_some()
+            && self.service.options().available_during.is_empty()
+    }
+
+    /// Places a fault or a call `delay` after the step. With neither, holds the step that long.
+    fn anchor(&mut self, places: Option<Origin>, edge: Edge, delay: Duration) {
+        let Target { name, steps, call, .. } = self.target;
+        let Step { effect, nth, text, .. } = self.step;
+        let machine = self.service.role(&self.case.nodes, effect.node);
+
+        // The case's first anchor names the step, for the report.
+        let number = self.index + 1;
+        let step_name = format!("{number} of {} of {name}, at {machine}: {text}", steps.len());
+        let step = self.anchors.is_empty().then_some(step_name);
+
+        let event = Some(Event { edge, machine, does: effect.label.clone(), nth: *nth, step });
+        let since = Origin::Call(call.id);
+        self.anchors.push(Anchor { places, since, has_ended: false, delay, event });
+    }
+
+    /// Holds the step for `wait`, and then long enough for another call to run.
+    fn hold(&mut self, wait: Duration) -> Option<Duration> {
+        // Holding a reply has the same effect as holding the request that follows it.
+        if self.step.is_reply() {
+            return None;
+        }
+
+        let is_long = self.service.options().requests.is_some() || self.may_pause();
+        let length = wait + if is_long { HOLD } else { SHORT_HOLD };
+
+        // A message is held on its way, so that its thread can serve the other call meanwhile.
+        let edge = if self.step.peer().is_some() { Edge::During } else { Edge::Before };
+        self.anchor(None, edge, length);
+        Some(length)
+    }
+
+    /// Holds the step, and starts the next call after `wait`.
+    fn overtake(&mut self, wait: Duration) -> Option<Duration> {
+        let length = self.hold(wait)?;
+
+        // A client makes one call at a time, so it cannot overtake itself.
+        let held = &self.target.call;
+        let next = self.case.calls.iter().find(|call| call.at > held.at)?.clone();
+        if next.client == held.client {
+            return None;
+        }
+        self.anchor(Some(Origin::Call(next.id)), Edge::Before, wait + MILLISECOND);
+
+        // A call waits for its anchor only from its own time on, and only for so long. The step
+        // should fall in the middle of that window.
+        let due = (self.step_time() + wait).saturating_sub(LONGEST_WAIT / 2).max(held.at);
+        for call in self.case.calls.iter_mut().filter(|call| call.at == next.at) {
+            call.at = due;
+        }
+        Some(length)
+    }
+
+    /// Like [`Self::overtake`], for so long that it amounts to a pause.
+    fn stall(&mut self, wait: Duration) -> Option<Duration> {
+        if self.may_pause() { self.overtake(wait) } else { None }
+    }
+
+    /// Holds the step, while the harness repeats the request of a client program.
+    fn duplicate(&mut self) -> Option<Duration> {
+        let at = self.step.effect.at;
+        let request = self.target.repeatable.as_ref()?;
+        if !request.contains(&at) || !self.service.faults.has(FaultKind::DuplicateRequest) {
+            return None;
+        }
+
+        let kind = Kind::DuplicateRequest { after: Duration::from_nanos(at - request.start) };
+        self.case.faults.push(Fault { id: 0, place: Place::Call(self.target.call.id), kind });
+        self.hold(Duration::ZERO)
+    }
+
+    /// Resets the connection of a message, so that the message is lost.
+    fn reset(&mut self) -> Option<Duration> {
+        let node = self.step.peer().and(self.end_that_allows(ServiceKind::Reset))?;
+        let phase = if self.step.is_reply() { Phase::Reply { bytes: 0 } } else { Phase::Request };
+
+        let at = self.step_time();
+        let fault = self.case.nodes[node.index()].add_reset(phase, at);
+        self.anchor(Some(fault), Edge::During, Duration::ZERO);
+        Some(Duration::ZERO)
+    }
+
+    /// Crashes a server that has committed, before it tells the server that called it. That caller
+    /// must then give up without knowing the outcome.
+    fn outage(&mut self, down: Duration) -> Option<Duration> {
+        let confirms_commit = self.step.is_near_sync && self.step.is_reply();
+        let is_for_server = self.step.peer()?.index() < self.case.nodes.len();
+        if !confirms_commit || !is_for_server {
+            return None;
+        }
+
+        self.stop(Edge::Before, &[FaultKind::Crash], down)
+    }
+
+    /// Stops a machine after its last message or its last write. Only those can leave a promise
+    /// that is not kept, such as a 200 for an order that was never synced.
+    fn power_loss(&mut self) -> Option<Duration> {
+        let is_alike = |later: &Step| {
+            later.effect.node == self.step.effect.node
+                && later.peer().is_some() == self.step.peer().is_some()
+        };
+        if self.target.steps[self.index + 1..].iter().any(is_alike) {
+            return None;
+        }
+
+        self.stop(Edge::After, &[FaultKind::PowerLoss, FaultKind::Crash, FaultKind::Restart], DOWN)
+    }
+
+    /// Stops the step's machine, with the first of these kinds that it allows.
+    fn stop(&mut self, edge: Edge, kinds: &[FaultKind], down: Duration) -> Option<Duration> {
+        let node = self.step.effect.node;
+        let kind = match kinds.iter().find(|kind| self.allows(node, **kind))? {
+            FaultKind::PowerLoss => {
+                self.case.nodes[node.index()].lose_all_unsynced_writes();
+                Kind::PowerLoss { nodes: vec![node], down }
+            }
+            FaultKind::Crash => Kind::Crash { node, down },
+            _ => Kind::Restart { node },
+        };
+
+        self.case.faults.push(Fault { id: 0, place: Place::At(self.step_time()), kind });
+        self.anchor(Some(Origin::Fault(0)), edge, Duration::ZERO);
+        Some(down + self.service.start_time(&self.case.nodes[node.index()]))
+    }
+
+    /// Heals this long after the step, and postpones the clients' later operations as much.
+    fn finish(mut self, length: Duration) -> ServiceCase {
+        let at = self.step_time();
+        if self.service.options().requests.is_none() {
+            for call in self.case.calls.iter_mut().filter(|call| call.at > at) {
+                call.at += length;
+            }
+        }
+
+        self.case.heal_at = at + length;
+        self.case.end_at += length;
+        with_anchors(&self.case, self.anchors)
+    }
+}

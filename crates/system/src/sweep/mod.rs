@@ -1,0 +1,186 @@
+//! The sweep of a system: one fault or hold at each step of a call, and of its background work.
+//!
+//! A random fault rarely falls into the millisecond between two statements of a handler. So the
+//! sweep runs each call without faults, lists its *steps* (messages and writes), and plans a case
+//! for each step and each *deviation*, such as a crash. This file decides which of a campaign's
+//! cases come from that plan, and which stay random.
+//!
+//! The plan depends only on runs without faults, so every shard and every rerun makes the same one.
+//! A case's seed is its position in the plan.
+//!
+//! - `targets`: the calls to sweep
+//! - `steps`: the steps of one call
+//! - `deviation`: the case for one step
+//! - `plan`: the order of all cases
+
+mod deviation;
+mod plan;
+mod steps;
+mod targets;
+
+use crate::serial::SerialJudge;
+use explorer::Data;
+use plan::Plan;
+use service::Service;
+use service::scenario::ServiceCase;
+use service::scenario::sweep::{
+    Rehearsals, Size, Sweep, anchors_of, fault_length, position, seed_at, step_of,
+};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+use world::{FaultKind, Origin, Seed};
+
+/// A test's sweep. Planning takes several runs, so it waits until the first case is needed.
+pub(crate) struct SystemSweep {
+    engine: Arc<dyn Rehearsals>,
+    /// The judge of `[requests]`, or `None` if the test has client programs instead.
+    judge: Option<Arc<SerialJudge>>,
+    plan: OnceLock<Plan>,
+}
+
+impl SystemSweep {
+    pub(crate) fn new(engine: Arc<dyn Rehearsals>, judge: Option<Arc<SerialJudge>>) -> Self {
+        Self { engine, judge, plan: OnceLock::new() }
+    }
+
+    fn plan(&self, service: &Service) -> &Plan {
+        self.plan.get_or_init(|| {
+            let targets = match &self.judge {
+                Some(judge) => targets::of_requests(service, &*self.engine, judge),
+                None => targets::of_clients(service, &*self.engine),
+            };
+
+            // A system that fails without faults gets only random cases, which report that.
+            Plan::new(service, targets.unwrap_or_default())
+        })
+    }
+
+    fn mix(&self) -> Mix {
+        if self.judge.is_some() { Mix::REQUESTS } else { Mix::CLIENTS }
+    }
+}
+
+impl Sweep for SystemSweep {
+    fn size(&self, service: &Service) -> Size {
+        let cases = self.plan(service).case_count();
+        Size { cases, seeds: self.mix().campaign_length(cases) }
+    }
+
+    fn seed(&self, service: &Service, index: u64) -> Result<Seed, u64> {
+        let mix = self.mix();
+        if index < mix.lead {
+            return Err(index);
+        }
+
+        // Once the plan is used up, every further case is random.
+        let planned = self.plan(service).case_count();
+        let swept_before = mix.swept_before(index).min(planned);
+        let swept_after = mix.swept_before(index.saturating_add(1)).min(planned);
+
+        if swept_after > swept_before {
+            Ok(seed_at(swept_before))
+        } else {
+            Err(index - swept_before)
+        }
+    }
+
+    fn case(&self, service: &Service, seed: Seed) -> Option<ServiceCase> {
+        let position = position(seed)?;
+        let case = self.plan(service).case(service, position)?;
+        Some(ServiceCase { seed, ..case })
+    }
+
+    /// After an edit, a saved case may pass only because its bug has moved to another step.
+    fn other_steps(&self, service: &Service, saved: &ServiceCase) -> Vec<ServiceCase> {
+        // Only `[requests]` names its calls, so only there can we find the same ones again.
+        let Some(saved_step) = step_of(saved).filter(|_| self.judge.is_some()) else {
+            return Vec::new();
+        };
+
+        let outline = Outline::of(saved);
+        let planned = (0..).map_while(|position| self.case(service, seed_at(position)));
+        let mut similar: Vec<_> = planned.filter(|case| Outline::of(case) == outline).collect();
+
+        // Only some may be tried, so start with the same machine, and there with the same label.
+        similar.sort_by_key(|case| {
+            let step = step_of(case)?;
+            Some((step.machine != saved_step.machine, step.does != saved_step.does))
+        });
+        similar
+    }
+}
+
+/// A swept case apart from its step: its requests, and its fault or hold.
+#[derive(PartialEq)]
+struct Outline {
+    requests: Vec<Data>,
+    fault_kind: Option<FaultKind>,
+    fault_length: Option<Duration>,
+    /// What its first anchor places, which is nothing for a hold.
+    anchored: Option<Origin>,
+    /// That anchor's delay, which is the length of a hold.
+    delay: Option<Duration>,
+}
+
+impl Outline {
+    fn of(case: &ServiceCase) -> Self {
+        let fault = case.faults.first();
+        let anchor = anchors_of(case).next();
+
+        Self {
+            requests: case.calls.iter().map(|call| call.op.clone()).collect(),
+            fault_kind: fault.map(|fault| fault.kind.kind()),
+            fault_length: fault.and_then(|fault| fault_length(&mut fault.kind.clone()).copied()),
+            anchored: anchor.and_then(|anchor| anchor.places),
+            delay: anchor.map(|anchor| anchor.delay),
+        }
+    }
+}
+
+/// How a campaign mixes its cases. It keeps random ones, because only those have several faults.
+#[derive(Clone, Copy)]
+struct Mix {
+    /// The number of random cases at its start.
+    lead: u64,
+    /// The number of swept cases before each further random one.
+    streak: u64,
+}
+
+impl Mix {
+    /// Swept, swept, random, and so on.
+    const REQUESTS: Self = Self { lead: 0, streak: 2 };
+
+    /// Random cases of client programs have many operations, so they keep a larger share. A very
+    /// short campaign of them does not repay the planning.
+    const CLIENTS: Self = Self { lead: 4, streak: 1 };
+
+    /// Returns how many cases before this index are swept, if the plan never ends.
+    fn swept_before(self, index: u64) -> u64 {
+        let mixed = index.saturating_sub(self.lead);
+        let random = mixed / (self.streak + 1);
+        mixed - random
+    }
+
+    /// Returns the length of the shortest campaign that has this many swept cases.
+    fn campaign_length(self, swept: u64) -> u64 {
+        let random_between = swept.saturating_sub(1) / self.streak;
+        self.lead + swept + random_between
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_suggested_campaign_is_the_shortest_with_all_cases() {
+        for mix in [Mix::CLIENTS, Mix::REQUESTS] {
+            for cases in 1..50 {
+                let length = mix.campaign_length(cases);
+
+                assert_eq!(mix.swept_before(length), cases);
+                assert_eq!(mix.swept_before(length - 1), cases - 1);
+            }
+        }
+    }
+}

@@ -1,0 +1,151 @@
+//! Finds the *steps* of a call: the places at which the sweep puts a fault or a hold.
+//!
+//! A run without faults records each machine's *effects*, such as sends, writes and syncs. Each
+//! step costs several cases, so most effects are left out: those of clients, those that an idle
+//! system has too, and those that only continue the message or the writes before them.
+
+use node::NodeId;
+use service::scenario::sweep::{Effect, Insight};
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+/// A longer pause between two effects ends a burst, in nanoseconds.
+const BURST_GAP: u64 = 6_000_000;
+/// Sends on one connection that are closer than this are one message, such as a head and a body.
+const MESSAGE_GAP: u64 = 500_000;
+
+/// What a machine does in an effect, regardless of when.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Activity {
+    node: NodeId,
+    label: String,
+}
+
+impl Activity {
+    fn of(effect: &Effect) -> Self {
+        Self { node: effect.node, label: effect.label.clone() }
+    }
+}
+
+/// A message of a machine, or the first of its consecutive writes.
+#[derive(Clone, Debug)]
+pub(super) struct Step {
+    pub(super) effect: Effect,
+    /// Its position among the call's effects with that machine and label, from 1.
+    pub(super) nth: u32,
+    /// Whether it causes a sync, as `COMMIT` does, or is the first to follow one, as its reply is.
+    pub(super) is_near_sync: bool,
+    /// What it does, in the words of its protocol if that is known.
+    pub(super) text: String,
+}
+
+impl Step {
+    /// Returns its receiver, if it is a message.
+    pub(super) fn peer(&self) -> Option<NodeId> {
+        self.effect.sent.map(|sent| sent.to)
+    }
+
+    /// Returns whether it is a message to the end that has connected.
+    pub(super) fn is_reply(&self) -> bool {
+        self.effect.sent.is_some_and(|sent| sent.stream % 2 == 0)
+    }
+}
+
+fn effects_during(run: &Insight, time: Range<u64>) -> Vec<&Effect> {
+    run.effects.iter().filter(|effect| time.contains(&effect.at)).collect()
+}
+
+/// Returns what the machines do by themselves, in a run without calls up to this time.
+pub(super) fn idle(run: &Insight, until: u64) -> BTreeSet<Activity> {
+    effects_during(run, run.setup_end..until).into_iter().map(Activity::of).collect()
+}
+
+/// Returns the steps within a time. The first `servers` machines have steps, and clients have none.
+pub(super) fn find(
+    run: &Insight,
+    time: Range<u64>,
+    idle: &BTreeSet<Activity>,
+    servers: usize,
+) -> Vec<Step> {
+    let effects = effects_during(run, time);
+    let mut finder = Finder::default();
+    let mut counts = BTreeMap::<Activity, u32>::new();
+
+    for burst in effects.chunk_by(|earlier, later| later.at - earlier.at <= BURST_GAP) {
+        // A burst is judged as a whole. A worker's poll is noise if it finds nothing, but the same
+        // poll is a step if the job's work follows it.
+        let is_idle = burst.iter().all(|effect| idle.contains(&Activity::of(effect)));
+
+        for effect in burst {
+            // An anchor counts every effect with its label, so the skipped ones count here too.
+            let nth = counts.entry(Activity::of(effect)).or_default();
+            *nth += 1;
+
+            if !is_idle && effect.node.index() < servers {
+                finder.visit(run, effect, *nth);
+            }
+        }
+
+        finder.writing.clear();
+    }
+
+    finder.steps
+}
+
+/// The steps so far, and what each machine has just done.
+#[derive(Default)]
+struct Finder {
+    steps: Vec<Step>,
+    /// The machines that are in a series of writes.
+    writing: BTreeSet<NodeId>,
+    /// The machines that have synced since their last step.
+    synced: BTreeSet<NodeId>,
+}
+
+impl Finder {
+    fn visit(&mut self, run: &Insight, effect: &Effect, nth: u32) {
+        let node = effect.node;
+        let is_step = match effect.label.split(' ').next() {
+            Some("write" | "rename" | "remove") => self.writing.insert(node),
+            Some("sync") => {
+                self.note_sync(node);
+                false
+            }
+            _ if effect.sent.is_some() => {
+                self.writing.remove(&node);
+                !self.continues_message(effect)
+            }
+            _ => false,
+        };
+
+        if is_step {
+            let is_near_sync = self.synced.remove(&node);
+            let text = describe(run, effect);
+            self.steps.push(Step { effect: effect.clone(), nth, is_near_sync, text });
+        }
+    }
+
+    /// Marks the steps around a sync. The last message to its machine has probably caused it.
+    fn note_sync(&mut self, node: NodeId) {
+        self.writing.remove(&node);
+        self.synced.insert(node);
+
+        if let Some(cause) = self.steps.iter_mut().rfind(|step| step.peer() == Some(node)) {
+            cause.is_near_sync = true;
+        }
+    }
+
+    fn continues_message(&self, send: &Effect) -> bool {
+        let Some(Step { effect: last, .. }) = self.steps.last() else { return false };
+        last.sent == send.sent && send.at - last.at <= MESSAGE_GAP
+    }
+}
+
+/// Describes an effect by its decoded message, as in `send COMMIT to db`, or else by its label.
+fn describe(run: &Insight, effect: &Effect) -> String {
+    let receiver = effect.label.rsplit(' ').next().unwrap_or_default();
+    match run.names.get(&effect.at) {
+        Some(message) => format!("send {message} to {receiver}"),
+        None => effect.label.clone(),
+    }
+}

@@ -1,0 +1,198 @@
+//! Chooses the *targets*, the calls to sweep, and runs them without faults to learn their steps.
+//!
+//! With `[requests]`, each request is a target. Client programs make many similar calls, so only a
+//! few of theirs are. In both cases the calls are spaced out, so that whatever happens between one
+//! call and the next, including background work, can be attributed to the first.
+
+use super::steps::{self, Step};
+use crate::serial::SerialJudge;
+use explorer::Data;
+use node::NodeId;
+use service::scenario::ServiceCase;
+use service::scenario::sweep::{Insight, OPERATION, Rehearsals, setup_time};
+use service::{ClientKind, Service};
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::time::Duration;
+use world::Call;
+use world::parts::nanos;
+
+/// The time from the end of the setup to the first call.
+const LEAD: Duration = Duration::from_secs(1);
+/// How long an operation of a client program gets for its background work.
+const BACKGROUND: Duration = Duration::from_secs(2);
+/// The least time between two such operations.
+const MIN_GAP: Duration = Duration::from_millis(100);
+
+/// A call to sweep.
+pub(super) struct Target {
+    pub(super) name: String,
+    /// A case without faults, and the call in it.
+    pub(super) case: ServiceCase,
+    pub(super) call: Call<Data>,
+    pub(super) steps: Vec<Step>,
+    /// Whether it gets faults. Otherwise it is only held, so that it races with the next call.
+    pub(super) gets_faults: bool,
+    /// The time of its first request that may be repeated, as `retry` or `duplicate` says.
+    pub(super) repeatable: Option<Range<u64>>,
+}
+
+pub(super) fn call(id: u32, at: Duration, client: u16, op: &str) -> Call<Data> {
+    Call { id, at, client, to: NodeId(0), op: Data::Text(op.to_owned()) }
+}
+
+/// Returns each request in its *context*: after the requests that it needs, as `pay` needs `add`.
+/// Returns `None` if the system fails without faults.
+pub(super) fn of_requests(
+    service: &Service,
+    engine: &dyn Rehearsals,
+    judge: &SerialJudge,
+) -> Option<Vec<Target>> {
+    let requests = &judge.requests.list;
+    let setup = setup_time(service);
+    let time_per_request = judge.requests.wait + service.calm_length();
+    let contexts = judge.contexts(&*engine.runs(&service.calm_case(Vec::new(), setup)));
+
+    // Watch the idle system for as long as any target runs, to learn its timers and heartbeats.
+    let longest_context = contexts.iter().map(Vec::len).max()? as u32;
+    let idle_end = setup + LEAD + time_per_request * longest_context;
+    let idle_run = engine.insight(&service.calm_case(Vec::new(), idle_end))?;
+    let idle = steps::idle(&idle_run, nanos(idle_end));
+
+    let first_call = setup.max(Duration::from_nanos(idle_run.setup_end)) + LEAD;
+    let rehearse = |context: &Vec<usize>| {
+        let mut calls = Vec::new();
+        let mut at = first_call;
+        for (id, index) in (0..).zip(context) {
+            calls.push(call(id, at, 0, &requests[*index].name));
+            at += time_per_request;
+        }
+
+        let request = &requests[*context.last()?];
+        let call = calls.last()?.clone();
+        let case = service.calm_case(calls, at);
+        let run = engine.insight(&case)?;
+        let time = run.invoked.get(&call.id)?.at..nanos(case.heal_at);
+
+        Some(Target {
+            name: request.name.clone(),
+            steps: steps::find(&run, time.clone(), &idle, case.nodes.len()),
+            case,
+            call,
+            gets_faults: true,
+            repeatable: request.retry.then_some(time),
+        })
+    };
+
+    Some(contexts.iter().filter_map(rehearse).collect())
+}
+
+/// Returns one operation of the clients for each pair of consecutive functions, such as a `write`
+/// before a `read`. Returns `None` if the system fails without faults.
+pub(super) fn of_clients(service: &Service, engine: &dyn Rehearsals) -> Option<Vec<Target>> {
+    let ClientKind::Programs { operations, has_history, .. } = service.options().client_kind else {
+        return None;
+    };
+    let turns = Turns::new(service, operations.into(), has_history);
+    let first_call = setup_time(service) + LEAD;
+
+    // The programs choose their own operations, so a first run must show what those are. It starts
+    // late, and so also shows the idle system.
+    let idle_end = first_call + BACKGROUND;
+    let preview = engine.insight(&turns.case(service, idle_end, &BTreeSet::new()))?;
+    let idle = steps::idle(&preview, nanos(idle_end));
+
+    // A race depends on both functions, but a fault only on one. So each function gets faults once.
+    let chosen = distinct_pairs(&preview, turns.count);
+    let mut functions = BTreeSet::new();
+    let is_new_function = |id: &u32| functions.insert(function_of(&preview, *id));
+    let faulted = chosen.iter().copied().filter(is_new_function).collect();
+
+    let case = turns.case(service, first_call, &faulted);
+    let run = engine.insight(&case)?;
+    let target = |id: u32| {
+        let call = case.calls.iter().find(|call| call.id == id)?.clone();
+        let next_call = case.calls.iter().map(|other| other.at).find(|at| *at > call.at);
+        let time = run.invoked.get(&id)?.at..nanos(next_call.unwrap_or(case.heal_at));
+
+        let mut sends = run.repeatable.iter().copied().filter(|at| time.contains(at));
+        let repeatable = sends.next().map(|first| first..sends.next().unwrap_or(time.end));
+
+        // A turn with many operations repeats itself, so keep the steps of about two.
+        let mut steps = steps::find(&run, time, &idle, case.nodes.len());
+        steps.truncate((2 * steps.len()).div_ceil(turns.calls_per_turn as usize));
+
+        let name = match has_history {
+            true => function_of(&preview, id)?.to_owned(),
+            false => format!("client {id}"),
+        };
+        let gets_faults = faulted.contains(&id);
+        Some(Target { name, case: case.clone(), call, steps, gets_faults, repeatable })
+    };
+
+    Some(chosen.into_iter().filter_map(target).collect())
+}
+
+/// A schedule in which client programs take turns. A turn has the id of its first call.
+struct Turns {
+    clients: u32,
+    count: u32,
+    calls_per_turn: u32,
+    /// The time from one turn to the next.
+    gap: Duration,
+}
+
+impl Turns {
+    fn new(service: &Service, operations: u32, has_history: bool) -> Self {
+        // Without a history, we cannot see where an operation ends, so a whole run is one turn.
+        let turns_per_client = if has_history { operations } else { 1 };
+        let clients = u32::from(service.client_count());
+
+        Self {
+            clients,
+            count: clients * turns_per_client,
+            calls_per_turn: if has_history { 1 } else { operations },
+            gap: MIN_GAP.max(2 * service.calm_length() / turns_per_client),
+        }
+    }
+
+    /// Returns a case with all operations, because a client or its check may count on them. The
+    /// turns in `watched` get time for their background work.
+    fn case(&self, service: &Service, start: Duration, watched: &BTreeSet<u32>) -> ServiceCase {
+        let mut calls = Vec::new();
+        let mut at = start;
+        for turn in 0..self.count {
+            for nth in 0..self.calls_per_turn {
+                let id = turn + nth * self.clients;
+                calls.push(call(id, at, (id % self.clients) as u16, OPERATION));
+            }
+            at += if watched.contains(&turn) { self.gap + BACKGROUND } else { self.gap };
+        }
+
+        service.calm_case(calls, at)
+    }
+}
+
+/// Returns a turn for each distinct pair of its own function and that of the next turn.
+fn distinct_pairs(run: &Insight, turns: u32) -> Vec<u32> {
+    // Two operations on the same key are the likeliest to conflict, so such a pair is preferred.
+    let mut ids = Vec::from_iter(0..turns);
+    ids.sort_by_key(|id| key_of(run, *id) != key_of(run, id + 1));
+
+    let mut pairs = BTreeSet::new();
+    ids.retain(|id| {
+        let Some(function) = function_of(run, *id) else { return false };
+        pairs.insert((function, function_of(run, id + 1)))
+    });
+    ids
+}
+
+/// Returns the function of a call: `write` in `write x 3`.
+fn function_of(run: &Insight, id: u32) -> Option<&str> {
+    run.invoked.get(&id)?.text.split(' ').next()
+}
+
+/// Returns the key of a call: `x` in `write x 3`.
+fn key_of(run: &Insight, id: u32) -> Option<&str> {
+    run.invoked.get(&id)?.text.split(' ').nth(1)
+}
