@@ -8,7 +8,6 @@
 use super::{Exchange, Language, Reader, text};
 use explorer::engine::Intent;
 use httparse::{EMPTY_HEADER, ParserConfig, Status};
-use std::borrow::Cow;
 
 /// The most headers of a response. A request may have any number.
 const MAX_HEADERS: usize = 256;
@@ -124,33 +123,37 @@ impl Frame {
 
 /// Returns the length of a request's head, or `None` if that is incomplete or not HTTP/1.
 fn request_head_len(bytes: &[u8]) -> Option<usize> {
+    const VALID_LINE: &[u8] = b"GET / HTTP/1.1\r\n";
+
+    if let Ok(len) = parse_request_head(bytes) {
+        return len;
+    }
+
+    // `httparse` rejects a sloppy first line, such as one with raw spaces or Latin-1 in its target.
+    // A server still answers that request, so it must count. Parse its headers after a valid line.
+    let mut stream = Reader::new(bytes.trim_ascii_start());
+    find(stream.until(b"\n")?, b" HTTP/1.")?;
+    let line_len = bytes.len() - stream.rest.len();
+
+    let repaired_len = parse_request_head(&[VALID_LINE, stream.rest].concat()).ok()??;
+    Some(repaired_len - VALID_LINE.len() + line_len)
+}
+
+/// Returns the length of a valid head with any number of headers, or `None` if it is incomplete.
+fn parse_request_head(bytes: &[u8]) -> Result<Option<usize>, httparse::Error> {
     let mut config = ParserConfig::default();
     config.ignore_invalid_headers_in_requests(true);
-    let bytes = mask_raw_target(bytes)?;
 
     let mut capacity = MAX_HEADERS;
     loop {
         let mut headers = vec![EMPTY_HEADER; capacity];
-        match config.parse_request(&mut httparse::Request::new(&mut headers), &bytes) {
-            Ok(Status::Complete(len)) => return Some(len),
+        match config.parse_request(&mut httparse::Request::new(&mut headers), bytes) {
+            Ok(Status::Complete(len)) => return Ok(Some(len)),
+            Ok(Status::Partial) => return Ok(None),
             Err(httparse::Error::TooManyHeaders) => capacity *= 2,
-            Ok(Status::Partial) | Err(_) => return None,
+            Err(error) => return Err(error),
         }
     }
-}
-
-/// Overwrites a request's target with slashes if it is not percent-encoded. Some clients send raw
-/// spaces or Latin-1, which `httparse` rejects. Returns `None` if the first line has no target.
-fn mask_raw_target(bytes: &[u8]) -> Option<Cow<'_, [u8]>> {
-    let start = find(bytes, b" ")? + 1;
-    let rest_of_line = Reader::new(&bytes[start..]).until(b"\n")?;
-    let target = start..start + find(rest_of_line, b" HTTP/1.")?;
-
-    let mut masked = Cow::Borrowed(bytes);
-    if !bytes[target.clone()].iter().all(u8::is_ascii_graphic) {
-        masked.to_mut()[target].fill(b'/');
-    }
-    Some(masked)
 }
 
 /// Reads a chunked body, and returns its data.

@@ -171,7 +171,10 @@ fn a_response_counts_only_when_it_is_complete() {
 
 #[test]
 fn sloppy_requests_count_once_they_are_complete() {
-    let requests: [&[u8]; 6] = [
+    let requests: [&[u8]; 9] = [
+        b"GET / HTTP/1.1 \r\n\r\n",
+        b"GET / HTTP/1.2\r\n\r\n",
+        b"GET  HTTP/1.1\r\n\r\n",
         b"\r\nGET / HTTP/1.0\r\n\r\n",
         b"GET /a b HTTP/1.1\r\n\r\n",
         b"GET  /caf\xe9  HTTP/1.1\r\n\r\n",
