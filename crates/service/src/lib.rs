@@ -17,7 +17,7 @@
 
 #![cfg_attr(
     not(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64", not(madsim))),
-    expect(dead_code, reason = "no case can run on this platform")
+    expect(dead_code, unused_imports, reason = "no case can run on this platform")
 )]
 
 mod commands;

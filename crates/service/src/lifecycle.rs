@@ -142,7 +142,8 @@ impl Lifecycle {
         if uptime < start_period { start_interval } else { interval }
     }
 
-    /// Handles the result of a probe that began at this uptime.
+    /// Handles the result of a probe that began at this uptime. Only the first decision of a start
+    /// is modelled: that is what dependencies wait for, and Docker restarts no unhealthy container.
     pub(crate) fn probe(&mut self, uptime: Duration, is_healthy: bool) -> Status {
         let HealthTimes { start_period, retries, .. } = self.rules.health;
         self.status = match self.status {

@@ -3,8 +3,8 @@
 //! A failed operation is either an *outage* or a *refusal*, which a healthy system may return, such
 //! as "sold out". Every application words these differently, so no rule reads an error's text.
 //! Instead the run is compared with its two *controls*, which have no faults: one runs the case's
-//! workload, and the other runs none. Faults may lose any part of the workload, so they leave a
-//! state between those of the controls. Therefore a failure is:
+//! workload, and the other runs none. Faults may lose any part of the workload, so they usually
+//! leave a state between those of the controls. Therefore a failure is:
 //!
 //! - healthy if a control fails in the same way;
 //! - an outage only if the controls always do better;
@@ -33,7 +33,7 @@ use std::time::Duration;
 
 /// The name in `allow_unchecked` with which a system need not recover.
 pub(crate) const NAME: &str = "recovery";
-/// How long a system must be well.
+/// How long a system must be well. An undecided one is asked for as long before we give up.
 pub const WELL: Duration = Duration::from_secs(60);
 /// How long it may take to get well.
 pub const LIMIT: Duration = Duration::from_secs(300);

@@ -128,7 +128,7 @@ impl Shrinker<'_> {
 
     /// Removes runs of operations from a long first process, ever shorter ones.
     fn drop_chunks(&mut self) {
-        // Single operations are left to `drop_ops`, which can also move the faults.
+        // Chunks of size 1 are left to `drop_ops`, which can also move the faults.
         let halve = |size: usize, length: usize| {
             if size / 2 > 1 && length > MAX_SHORT_PROCESS { size / 2 } else { 0 }
         };

@@ -150,8 +150,8 @@ impl Oracle<'_> {
         }
 
         if let Some(request) = entry.part.request() {
-            // `reply = false` is for a success with other content. It accepts no needless refusal
-            // of a repeat.
+            // `reply = false` helps only if the request succeeded with other content. A repeat that
+            // is refused, although the serial run accepts it, would still fail.
             if entry.reply.outcome == Outcome::Acknowledged && !self.ignores_reply(entry.part) {
                 let line = self.request_line(request, "reply = false");
                 hints.push(format!("if this reply may differ, write {line}"));

@@ -5,6 +5,10 @@
 //! since call 1", because a time would miss the step after any edit of the code.
 //!
 //! There is no case if the test does not allow the fault, or if another step has the same effect.
+//!
+//! With `[requests]`, the harness makes the calls: the target is a case's last one, and a rival is
+//! added to race with it. Client programs make their own, so there the case has all their
+//! operations, and the rival is simply the next. `targets` decides which of those get faults.
 
 use super::steps::Step;
 use super::targets::{Target, call};
@@ -46,7 +50,8 @@ pub(super) enum Deviation {
     Crash,
     /// The same, and the machine stays down until the state has settled. That outlasts most retries.
     Outage,
-    /// After the step, its machine loses all that is not durable.
+    /// After the step, its machine loses all that is not durable. If the test allows no power
+    /// loss, a crash at least loses what was only in memory.
     PowerLoss,
 }
 
@@ -59,6 +64,9 @@ pub(super) fn case(
 ) -> Option<ServiceCase> {
     let requests = service.options().requests;
     let case = with_calls(target, deviation, requests)?;
+
+    // Copies in a row are a serial run, so they can fail only if the request claims idempotence.
+    // Copies that overlap are worth trying for any request.
     if deviation == Deviation::Retry {
         return (target.repeatable.is_some() && index == 0).then_some(case);
     }
@@ -168,6 +176,8 @@ impl Builder<'_> {
             return None;
         }
 
+        // A client program may fail on a short timeout of its own, unless it must survive pauses.
+        // For `[requests]`, a timeout is only an unknown outcome.
         let is_long = self.service.options().requests.is_some() || self.may_pause();
         let length = wait + if is_long { HOLD } else { SHORT_HOLD };
 
@@ -190,7 +200,8 @@ impl Builder<'_> {
         self.anchor(Some(Origin::Call(next.id)), Edge::Before, wait + MILLISECOND);
 
         // A call waits for its anchor only from its own time on, and only for so long. The step
-        // should fall in the middle of that window.
+        // should fall in the middle of that window. Calls with the same time are one turn of a
+        // client, so they move together.
         let due = (self.step_time() + wait).saturating_sub(LONGEST_WAIT / 2).max(held.at);
         for call in self.case.calls.iter_mut().filter(|call| call.at == next.at) {
             call.at = due;
@@ -270,7 +281,8 @@ impl Builder<'_> {
         Some(down + self.service.start_time(&self.case.nodes[node.index()]))
     }
 
-    /// Heals this long after the step, and postpones the clients' later operations as much.
+    /// Heals this long after the step, and postpones the clients' later operations as much, so that
+    /// they still run one at a time, and check the system after the fault.
     fn finish(mut self, length: Duration) -> ServiceCase {
         let at = self.step_time();
         if self.service.options().requests.is_none() {

@@ -66,6 +66,7 @@ impl Sweep for SystemSweep {
         Size { cases, seeds: self.mix().campaign_length(cases) }
     }
 
+    /// Returns the seed of a swept case, or as the error its index among the random cases.
     fn seed(&self, service: &Service, index: u64) -> Result<Seed, u64> {
         let mix = self.mix();
         if index < mix.lead {
