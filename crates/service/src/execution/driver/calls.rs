@@ -1,4 +1,18 @@
-//! The driver's controls for handing the case's calls to clients, and recording their operations.
+//! Matches what client programs do with the calls of the *case*, the run's generated input.
+//!
+//! Programs choose their own operations, but a case needs something to schedule, to aim faults at,
+//! and to remove while it is shrunk:
+//!
+//! - A *call* is a slot in the case, such as "call 7: client 1 acts at 30 ms".
+//! - A *turn* is a call that its client has taken. It is used for an operation, or skipped.
+//! - An *operation* is what the client really does, such as `write x 3`, with its result.
+//! - The *plan* is a file that gives a client the number and the seed of its next call.
+//!
+//! A client that derives each operation from the plan keeps its other operations when call 7 is
+//! removed. One that knows only how many calls it has loses its last operation instead.
+//!
+//! The *body* is the test's main task. Its machine, which no fault affects, runs the setup, the
+//! script and the final command. A `client` of `None` means that machine.
 
 use super::{Driver, Written, workload};
 use crate::execution::state::SharedRun;
@@ -12,7 +26,7 @@ use world::{Call, EventKind, Origin};
 /// The file from which a client reads its operations.
 pub const PLAN: &str = "/dev/tribunal/plan";
 
-/// One of the case's calls, whose time has come.
+/// A call that a client has taken from its queue.
 pub struct Turn(u32);
 
 impl Turn {
@@ -52,19 +66,24 @@ impl Driver {
 }
 
 impl CallsHandle<'_> {
-    /// Waits until a client reads the [`PLAN`].
+    /// Waits until a client reads the [`PLAN`]. The read blocks until the result is answered or
+    /// dropped.
     pub async fn plan_request(self, client: Option<u16>) -> Written {
         let request = self.driver.reports().read_from(client, PLAN).await;
+
+        // The body has no calls in the case, so its reads say nothing about removing them.
         self.shared.state().driven.reads_plan |= client.is_some();
         request
     }
 
-    /// Returns whether a client has read the plan.
+    /// Returns whether the calls are independent of each other: a client has read the plan, or
+    /// [`note_independent_calls`](Self::note_independent_calls) was called.
     pub fn reads_plan(self) -> bool {
         self.shared.state().driven.reads_plan
     }
 
-    /// Records that any call of a client can be removed without changing its others.
+    /// Records that any call can be removed without changing the others, as if the clients read the
+    /// plan. This holds for `[requests]` and templates, which run one command for each call.
     pub fn note_independent_calls(self) {
         self.shared.state().driven.reads_plan = true;
     }
@@ -85,24 +104,35 @@ impl CallsHandle<'_> {
         call.map(|call| Turn(call.id))
     }
 
-    /// Gives up a call for which the client has no operation.
+    /// Gives up a turn for which the client has no operation, for example because it has exited.
+    /// The call ends as unanswered, so that the run does not wait for it.
     pub fn skip(self, Turn(call): Turn) {
         let mut state = self.shared.state();
-        state.clients.queues.finish(call, false);
-        [false, true].into_iter().for_each(|has_ended| state.reach(Origin::Call(call), has_ended));
+        let is_answered = false;
+        state.clients.queues.finish(call, is_answered);
+
+        // Faults and other calls can be timed from this call's start or end, so signal both.
+        for has_ended in [false, true] {
+            state.reach(Origin::Call(call), has_ended);
+        }
     }
 
-    /// Adds the line for a call of a client that has no history to the story.
+    /// Adds a line for a call to the run's story, for a client that reports no operations.
     pub fn note_turn(self, client: u16, call: u32) {
         let mut state = self.shared.state();
-        let (node, origin) = (state.client(client), Some(Origin::Call(call)));
+        let node = state.client(client);
+        let origin = Some(Origin::Call(call));
         state.note(EventKind::Mark, node, origin, &call, || format!("operation {call}"));
     }
 
     /// Records the start of an operation. Without a turn, no fault is aimed at it.
     pub fn begin(self, client: Option<u16>, turn: Option<Turn>, text: String) -> Operation {
         let id = turn.as_ref().map_or_else(|| self.shared.state().script.take_id(), |turn| turn.0);
+
+        // The body takes the number after the last client's.
         let client = client.unwrap_or_else(|| self.shared.state().clients.count());
+
+        // The time and the target are placeholders: the program chooses whom it contacts.
         let call = Call { id, at: Duration::ZERO, client, to: NodeId(0), op: Data::Text(text) };
         Operation { number: self.shared.begin(&call, client.into(), &workload()), call, turn }
     }
@@ -112,10 +142,13 @@ impl CallsHandle<'_> {
         if let Some(Turn(id)) = turn {
             self.shared.state().clients.queues.finish(id, result.is_ok());
         }
+
         let result = result.map_err(|failure| match failure {
             Failure::Fail(why) => Failure::Fail(one_line(&why)),
             Failure::Info(why) => Failure::Info(one_line(&why)),
         });
+
+        // A program's result is only text, so `()` stands in for a Rust workload's typed value.
         self.shared.end(
             &call,
             call.client.into(),

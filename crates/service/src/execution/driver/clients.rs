@@ -1,4 +1,17 @@
-//! The driver's controls for starting the clients of the workload.
+//! Starts the workload's clients, and with them the faults.
+//!
+//! A *case* is one generated set of calls and faults. A client's *quota* is the number of
+//! operations that it may perform. The clients start in one of three ways:
+//!
+//! - The *first run* has no case. It measures the clients without generated faults, so that cases
+//!   can be generated to fit their timing.
+//! - A case with its own start is known from the beginning. Faults begin as the clients start.
+//! - With a *shared start*, many cases reuse one snapshot of the run instead of each booting the
+//!   system. The run knows only what those cases have in common until the clients have loaded their
+//!   programs. Then it is *bound*: it learns its case's seed, calls and faults.
+//!
+//! A run only *offers* snapshots: it marks the points from which other runs may be forked. A
+//! *story* is the account of a run that the user reads, with a *column* for each participant.
 
 use super::{Driver, generated};
 use crate::execution::state::SharedRun;
@@ -6,6 +19,9 @@ use kernel::control;
 use std::time::Duration;
 
 /// The number of system calls that a case may spend on a long outage.
+///
+/// This is a CPU budget: virtual time is free, but idle servers still poll, and each call must be
+/// simulated. A system that makes 1,000 calls a second may idle for 60 s.
 const IDLE_CALLS: u32 = 60_000;
 
 /// The longest wait for the clients of a shared start to load their programs. Loading takes
@@ -32,42 +48,61 @@ impl ClientsHandle<'_> {
         self.shared.state().clients.count()
     }
 
-    /// Returns a client's name. The numbers after the last client's are the body's columns.
+    /// Returns a client's name. The numbers after the last client's name the story's columns for
+    /// the final command, the setup and the script.
     pub fn name(self, client: u16) -> String {
         let state = self.shared.state();
         state.name(state.client(client))
     }
 
-    /// Lets the faults begin, and calls `run` with the number of operations of each client.
-    /// Returns that list. The first run measures `run` with `most` clients, and ends here.
+    /// Calls `run` with each client's quota to run the clients, and returns the quotas. Faults
+    /// begin now, or at [`end_start`](Self::end_start) if the start is shared.
+    ///
+    /// `most` is the largest number of clients. The first run uses that many, and never returns.
     pub async fn run(self, most: u16, run: impl AsyncFnOnce(&[u16])) -> Vec<u16> {
         let workload = generated(most);
-        let (quota, began) =
-            (self.shared.options().client_kind.quota().unwrap_or(0), kernel::now());
+        let quota = self.shared.options().client_kind.quota().unwrap_or(0);
+        let began = kernel::now();
         self.shared.state().driven.setup_end = Some(began);
-        if self.driver.seed().is_none() {
+
+        let is_first_run = self.driver.seed().is_none();
+        if is_first_run {
             self.shared.state().build_clients(most);
             self.shared.state().allow_faults();
             run(&vec![quota; most.into()]).await;
-            let (ended, idle_limit) = (kernel::now(), self.idle_limit().await);
+            let ended = kernel::now();
+
+            let idle_limit = self.idle_limit().await;
             {
                 let mut state = self.shared.state();
                 state.start_workload(workload);
                 state.driven.idle_limit = idle_limit;
                 state.driven.calm_length = Duration::from_nanos(ended - began);
+
+                // Cases take this as the end of the setup, so it must exclude the measurements.
                 state.clients.last_call = began;
             }
+
+            // Without a case, `start_workload` ends the run. Waiting forever keeps the caller from
+            // going on to its final checks in the meantime.
             return std::future::pending().await;
         }
-        if !self.shared.await_clients().await {
+
+        // A shared start fixes when the clients are due, and leaves the faults to `end_start`.
+        let has_shared_start = self.shared.await_clients().await;
+        if !has_shared_start {
             self.shared.state().start_workload(workload);
         }
-        // Requests need not know their number in advance, so one snapshot serves all cases.
+
+        // Once clients know their quotas, a snapshot fits only cases with the same quotas. The
+        // shrinker removes calls, so offer it one before that. Clients of `[requests]` need no
+        // quota and are always told 0, so the snapshot that ends a shared start is enough.
         let has_requests = self.driver.requests().declared().is_some();
         if !has_requests || !self.is_loading() {
             self.shared.offer_before_clients();
         }
         let quotas = self.shared.state().tell_quotas(if has_requests { 0 } else { quota });
+
         run(&quotas).await;
         quotas
     }
@@ -78,6 +113,8 @@ impl ClientsHandle<'_> {
         if !self.is_loading() {
             return;
         }
+
+        // A client has loaded once it has exited, stopped at its gate, or blocked on a report.
         let is_loading = |client: &u16| {
             let is_running = self.shared.state().driven.running.contains(&Some(*client));
             is_running && !control::awaits_harness(self.driver.machine(Some(*client)))
@@ -89,6 +126,8 @@ impl ClientsHandle<'_> {
                 break;
             }
         }
+
+        // Offer the snapshot that the cases share, and only then learn this run's own case.
         self.shared.bind();
         let workload = generated(self.count());
         self.shared.state().start_workload(workload);
@@ -105,7 +144,9 @@ impl ClientsHandle<'_> {
         self.shared.until(|state| !state.binding.is_pending).await;
     }
 
-    /// Makes a client's program stop before it first reaches another machine, or lets it go on.
+    /// Closes or opens a client's gate. A closed gate pauses the client when it first tries to
+    /// reach another machine. During a shared start, a script can thus load its interpreter, but
+    /// sends no request before the case's faults are known.
     pub fn gate(self, client: u16, is_closed: bool) {
         control::gate(self.driver.machine(Some(client)), is_closed);
     }
@@ -113,15 +154,19 @@ impl ClientsHandle<'_> {
     /// Lets the machines idle, and returns for how long they could do so within [`IDLE_CALLS`].
     async fn idle_limit(self) -> Duration {
         const SAMPLE: Duration = Duration::from_secs(2);
-        if self.shared.state().wrong.is_some() {
+        let has_failed = self.shared.state().wrong.is_some();
+        if has_failed {
             return Duration::ZERO;
         }
+
+        // Reading the list of system calls clears it, so the second read has only the sample.
         control::program_calls();
         tokio::time::sleep(SAMPLE).await;
-        SAMPLE * IDLE_CALLS / (control::program_calls().len() as u32).max(1)
+        let sampled_calls = control::program_calls().len() as u32;
+        SAMPLE * IDLE_CALLS / sampled_calls.max(1)
     }
 
-    /// Leaves the clients out of stories.
+    /// Leaves the clients out of stories, for a test whose clients make no calls.
     pub fn hide(self) {
         self.shared.state().driven.hides_clients = true;
     }

@@ -1,4 +1,12 @@
-//! The driver's controls for running commands on the simulated machines.
+//! Runs the user's commands on the simulated machines.
+//!
+//! A command of the *workload* exercises or checks the system from outside, and its *role* says
+//! which it is: a client, the setup, the script or the final command. Other commands run on a
+//! *node*, a machine under test, where faults can kill them. Output normally goes into the *story*,
+//! the account of the run that the user reads.
+//!
+//! The *body* is the test's main task. Its machine, which no fault affects, runs the setup, the
+//! script and the final command. A `client` of `None` means that machine.
 
 use super::Driver;
 use crate::container::Container;
@@ -44,7 +52,8 @@ impl Driver {
 impl CommandsHandle<'_> {
     /// Makes all commands of the workload run in one container. Returns its entrypoint, if any.
     pub async fn use_container(self, container: &Container) -> Option<Command> {
-        match Contained::new(None, "client".to_owned(), container, self.driver.seed().is_none()) {
+        let is_first_run = self.driver.seed().is_none();
+        match Contained::new(None, "client".to_owned(), container, is_first_run) {
             Ok(container) => self.shared.state().driven.container.insert(container).entrypoint(),
             Err(why) => self.driver.refuse(format!("the workload: {why}")).await,
         }
@@ -69,53 +78,79 @@ impl CommandsHandle<'_> {
 
     /// Attributes what the body's machine does from now on to a command.
     pub fn take_role(self, role: Role) {
+        // Credit the traffic so far to the previous command, which has used the same machine.
         self.driver.evidence().observe_commands();
         self.shared.state().collector.own_commands.push((kernel::now(), role));
     }
 
     /// Runs a command of the workload to its end.
     pub async fn exec(self, role: Role, command: &Command) -> Output {
-        struct Running<'a>(&'a SharedRun, Option<u16>);
+        /// A guard that marks the command as ended, even if this future is cancelled.
+        struct Running<'a> {
+            shared: &'a SharedRun,
+            client: Option<u16>,
+        }
         impl Drop for Running<'_> {
             fn drop(&mut self) {
-                self.0.state().driven.running.retain(|other| *other != self.1);
+                self.shared.state().driven.running.retain(|other| *other != self.client);
             }
         }
+
         let client = role.client();
         if client.is_none() {
             self.take_role(role);
         }
+
         self.shared.state().driven.running.push(client);
-        let _running = Running(self.shared, client);
-        self.shared.run_job(self.driver.machine(client), &self.program(command), false).await
+        let _running = Running { shared: self.shared, client };
+        let is_quiet = false;
+        self.shared.run_job(self.driver.machine(client), &self.program(command), is_quiet).await
     }
 
+    /// Prepares a command to run in the workload's container, or else in `/tmp`.
     fn program(self, command: &Command) -> Program {
-        let contained = self.shared.state().driven.container.as_ref().map(|it| it.program(command));
+        let contained = self
+            .shared
+            .state()
+            .driven
+            .container
+            .as_ref()
+            .map(|container| container.program(command));
         contained.unwrap_or_else(|| Program::new(command, "/tmp".as_ref()))
     }
 
-    /// Runs a command to its end beside a machine's closure, with this standard input and output.
+    /// Runs a command to its end beside a machine's main code, with this standard input and output.
     pub async fn exec_piped(self, on: NodeId, command: &Command, streams: [OwnedFd; 2]) -> Output {
-        let [stdin, stdout] = streams.each_ref().map(OwnedFd::as_raw_fd);
+        let stdin = streams[0].as_raw_fd();
+        let stdout = streams[1].as_raw_fd();
         let program = Program::new(command, &self.shared.folder(on)).with_streams(stdin, stdout);
         let machine = self.shared.state().kernel_id(on);
-        self.shared.run_job(machine, &program, false).await
+        let is_quiet = false;
+        self.shared.run_job(machine, &program, is_quiet).await
     }
 
     /// Runs a command to its end as a machine's program. It starts again if a fault kills it.
     pub async fn run_once(self, node: NodeId, command: &Command) -> Output {
         loop {
-            let (machine, program) = {
+            let machine;
+            let program = {
                 let mut state = self.shared.state();
                 state.machines[node.index()].note_start();
-                if state.machines[node.index()].is_job_running.replace(true).is_none() {
+                let is_first_attempt =
+                    state.machines[node.index()].is_job_running.replace(true).is_none();
+                if is_first_attempt {
                     state.plan_early_crashes(node);
                 }
-                (state.kernel_id(node), state.program(node, command).as_init())
+                machine = state.kernel_id(node);
+                state.program(node, command).as_init()
             };
-            let output = self.shared.run_job(machine, &program, false).await;
+
+            let is_quiet = false;
+            let output = self.shared.run_job(machine, &program, is_quiet).await;
             control::crash(machine);
+
+            // A fault that kills the command clears the flag. If it is still set, the command has
+            // ended by itself, and its status counts.
             let machine = &mut self.shared.state().machines[node.index()];
             if machine.is_job_running.replace(false) == Some(true) {
                 machine.note_exit(output.status.success());
@@ -126,12 +161,14 @@ impl CommandsHandle<'_> {
 
     /// Like `Machine::exec`, without a line in the story. Returns `None` if the machine is down.
     pub async fn exec_on(self, node: NodeId, command: &Command) -> Option<Output> {
-        self.shared.exec_on(node, command, false).await.ok()
+        let is_quiet = false;
+        self.shared.exec_on(node, command, is_quiet).await.ok()
     }
 
     /// Like [`exec_on`](Self::exec_on), but the output stays out of the story.
     pub async fn exec_quietly(self, node: NodeId, command: &Command) -> Option<Output> {
-        self.shared.exec_on(node, command, true).await.ok()
+        let is_quiet = true;
+        self.shared.exec_on(node, command, is_quiet).await.ok()
     }
 
     /// Runs a command of the workload, whose output stays out of the story. Also returns what it
@@ -140,7 +177,8 @@ impl CommandsHandle<'_> {
         let machine = self.driver.machine(client);
         // Start with an empty transcript.
         control::take_transcript(machine);
-        let output = self.shared.run_job(machine, &self.program(command), true).await;
+        let is_quiet = true;
+        let output = self.shared.run_job(machine, &self.program(command), is_quiet).await;
         let streams = control::take_transcript(machine);
 
         // A client sends on an odd stream, and reads from the even one before it.

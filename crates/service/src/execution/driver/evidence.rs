@@ -1,4 +1,12 @@
-//! The driver's controls for violations, and the evidence that a case has checked something.
+//! Records violations, and the evidence that a case has checked something.
+//!
+//! A *violation* is a failed check. Its absence proves little: a client that never reaches a server
+//! fails no check either. So a run also collects *evidence*, which is judged afterwards: timed
+//! *events*, such as a reply, and untimed *facts*, such as that a kind of fault has hit. A *role*
+//! identifies a command: a client, the setup, the script or the final command.
+//!
+//! The *first run* tries the test before any case is generated. *Added* requests follow a case's
+//! own, and decide only whether the system has recovered.
 
 use super::Driver;
 use crate::evidence::Fact;
@@ -27,9 +35,12 @@ impl EvidenceHandle<'_> {
     /// Ends the run with a violation. The first run only records it, and goes on.
     pub fn violate(self, verdict: Verdict) {
         let mut state = self.shared.state();
-        // A script may check that its faults have an effect.
+
+        // A script may check that its faults have an effect. That check is bound to fail in a run
+        // that omits them, so such a run ignores violations.
         let lacks_faults = !state.omitted().is_empty();
         match state.case {
+            // During added requests, a failure only keeps their results from being evidence.
             Some(_) if state.recovery.counted.is_some() => {
                 state.recovery.observed.has_objection = true
             }
@@ -44,7 +55,7 @@ impl EvidenceHandle<'_> {
         !self.shared.state().driven.failures.is_empty()
     }
 
-    /// Adds to the case's evidence.
+    /// Adds to the case's evidence, unless added requests have begun.
     pub fn add_fact(self, fact: Fact) {
         if !self.driver.recovery().is_added() {
             self.shared.add_fact(fact);
@@ -62,6 +73,7 @@ impl EvidenceHandle<'_> {
         self.report_at(self.driver.now(), event);
     }
 
+    /// Collects the traffic so far of each client, and of the latest command that is no client.
     pub(super) fn observe_commands(self) {
         let mut state = self.shared.state();
         let clients = (0..state.clients.count()).map(Role::Client);
@@ -86,12 +98,19 @@ impl EvidenceHandle<'_> {
         let mut state = self.shared.state();
         state.catch_up();
         let all = &state.trace.transfers;
-        let (old, new) = all.split_at(all.partition_point(|it| it.at < nanos(began)));
-        let replies = new.iter().filter(|it| it.is_send && it.address.to == node);
-        let mut replies = replies.filter(|it| it.address.from != node);
-        let reply =
-            replies.rfind(|it| old.iter().all(|old| old.message.stream != it.message.stream));
-        if let Some(sent) = reply.map(|it| it.at) {
+        let first_new = all.partition_point(|transfer| transfer.at < nanos(began));
+        let earlier = &all[..first_new];
+
+        // The command shares its machine with a server. A connection that was in use before the
+        // command began, such as one for replication, cannot be the command's.
+        let last_reply = all[first_new..].iter().rfind(|transfer| {
+            let is_incoming = transfer.address.to == node && transfer.address.from != node;
+            transfer.is_send
+                && is_incoming
+                && earlier.iter().all(|old| old.message.stream != transfer.message.stream)
+        });
+
+        if let Some(sent) = last_reply.map(|transfer| transfer.at) {
             state.collector.report(kernel::now(), Event::Reply { to: role, sent });
             state.collector.report(kernel::now(), Event::Exit(role));
         }

@@ -1,4 +1,12 @@
-//! The driver's controls for limiting, injecting and ending faults.
+//! Limits, injects and ends the faults of a test from a `tribunal.toml`.
+//!
+//! Faults have two sources. *Generated* faults are part of the *case*, the run's random input.
+//! *Scripted* faults are ordered by the user's script, as in `crash db`. Both end at the *heal*,
+//! after which the system must recover.
+//!
+//! The run injects most generated faults by itself. Those placed on a *call*, the slot for one
+//! client operation, are left to the code that performs it: that code looks them up with `on_call`,
+//! and records each with `inject`.
 
 use super::Driver;
 use crate::evidence::Fact;
@@ -10,6 +18,7 @@ use world::{EventKind, Faults, Kind, Origin};
 /// A fault that the case has placed on a call.
 #[derive(Clone)]
 pub struct CallFault {
+    /// The fault's position in the case's list.
     index: usize,
     /// The fault.
     pub kind: Kind,
@@ -29,17 +38,21 @@ impl Driver {
 }
 
 impl FaultsHandle<'_> {
-    /// Limits the generated faults on a machine's group.
+    /// Allows only these kinds of generated faults on a machine and the others of its group.
     pub fn limit(self, node: NodeId, kinds: Faults) {
         self.shared.limit_faults(node, kinds);
     }
 
     /// Makes each generated crash of a machine wait until its latest restart is over.
+    ///
+    /// This is for third-party servers, which would otherwise fail before the user's code does.
+    /// PostgreSQL, crashed during a restart, can leave `postmaster.pid` empty and not start again.
     pub fn shelter(self, node: NodeId) {
         self.shared.state().machines[node.index()].is_sheltered = true;
     }
 
-    /// Returns whether this run leaves out a kind of scripted faults.
+    /// Returns whether this run ignores the script's orders for a kind of fault, to show what the
+    /// case does without them.
     pub fn omits(self, kind: AnyKind) -> bool {
         self.shared.state().omitted().includes(kind)
     }
@@ -57,10 +70,15 @@ impl FaultsHandle<'_> {
         if state.faults.are_over() {
             return false;
         }
+
+        // The caller applies the fault at once, so it counts as both injected and effective.
         state.faults.plan.strike(fault.index);
         state.faults.plan.effective(fault.index);
-        state.note_injection(fault.kind.kind(), &[], false);
-        let (node, id) = (state.client(client), state.faults.plan.fault(fault.index).id);
+        let is_scripted = false;
+        state.note_injection(fault.kind.kind(), &[], is_scripted);
+
+        let node = state.client(client);
+        let id = state.faults.plan.fault(fault.index).id;
         state.note(EventKind::Fault, node, Some(Origin::Fault(id)), &id, || text.to_owned());
         true
     }
@@ -68,11 +86,14 @@ impl FaultsHandle<'_> {
     /// Returns whether a fault has been injected.
     pub fn has_injected(self) -> bool {
         let mut state = self.shared.state();
+
+        // The kernel records some faults itself, so read its pending records first.
         state.catch_up();
         !state.service.injected.is_empty()
     }
 
-    /// Returns whether a fault has hit the first start of any machine.
+    /// Returns whether a fault has hit the first start of any machine. A failed setup is then a
+    /// finding about the system, and not a mistake in the test.
     pub fn has_crashed_early(self) -> bool {
         self.shared.state().collector.facts.contains(&Fact::Hit(ServiceKind::EarlyCrash))
     }
@@ -89,10 +110,13 @@ impl FaultsHandle<'_> {
             .await;
     }
 
-    /// Like `Trial::heal`, for a test that checks nothing afterwards but exits. After a shared
-    /// start, it does not wait for delayed retries.
+    /// Waits for the heal and for the machines to start, in a test that reads no final state.
+    ///
+    /// `Trial::heal` also waits for retries that are backing off, so that the state can settle.
+    /// This test reads none, so it skips that wait after a *shared start*, a boot that many cases
+    /// reuse. A case with its own start still waits in full.
     pub async fn heal_briefly(self) {
-        let has_loaded = self.shared.state().has_loaded();
-        self.shared.await_recovery(!has_loaded).await;
+        let awaits_backoff = !self.shared.state().has_loaded();
+        self.shared.await_recovery(awaits_backoff).await;
     }
 }

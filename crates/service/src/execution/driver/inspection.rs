@@ -47,7 +47,8 @@ impl State {
         self.agenda
             .cancel(|due| !matches!(due, Due::Act(Act::Lift(_) | Act::Boot { .. } | Act::Heal)));
         for client in &self.clients.machines {
-            control::pause(*client, true);
+            let is_paused = true;
+            control::pause(*client, is_paused);
         }
 
         control::heal_network();
@@ -95,6 +96,7 @@ impl InspectionHandle<'_> {
         let mut state = self.shared.state();
         state.driven.inspection = Some(Inspection::At(at.map_or(AT_END, nanos)));
         if let Some(at) = at {
+            // Nothing else may be due at that moment, so make the run wake up for it.
             state.agenda.add(nanos(at), Due::Wake);
         }
     }
@@ -121,12 +123,17 @@ impl InspectionHandle<'_> {
         let job = {
             let mut state = self.shared.state();
             state.check_inspectable(node)?;
+
+            // An inspection without a time has not begun yet, so begin it now.
             state.inspect_if_due(AT_END);
 
             // A fault may have paused the machine.
             let machine = state.kernel_id(node);
-            control::pause(machine, false);
-            control::start_job(machine, &state.program(node, command).attached(), false)
+            let is_paused = false;
+            control::pause(machine, is_paused);
+
+            let is_quiet = false;
+            control::start_job(machine, &state.program(node, command).attached(), is_quiet)
         };
         let job = job.map_err(|why| io::Error::new(io::ErrorKind::NotFound, why))?;
 

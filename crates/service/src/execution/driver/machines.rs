@@ -1,4 +1,9 @@
-//! The driver's controls for the state of the machines, and their restart policies.
+//! Reports the state of the machines under test, and sets their restart policies.
+//!
+//! A server is normally expected to keep running. A *supervised* one may exit, and is then
+//! restarted, as under a process manager. Each start is a new *incarnation*, so comparing that
+//! number before and after a command reveals a restart in between. A *scripted* fault is one that
+//! the user's script has ordered, such as `crash db`.
 
 use super::Driver;
 use crate::execution::state::SharedRun;
@@ -22,7 +27,7 @@ impl Driver {
 impl MachinesHandle<'_> {
     /// Returns how often a machine has started.
     pub fn incarnation(self, node: NodeId) -> u32 {
-        self.shared.state().machines.get(node.index()).map_or(0, |it| it.incarnation)
+        self.shared.state().machines.get(node.index()).map_or(0, |machine| machine.incarnation)
     }
 
     /// Returns whether a machine's program has failed soon after its start, and has not worked
@@ -31,7 +36,7 @@ impl MachinesHandle<'_> {
         self.shared.state().keeps_exiting(node)
     }
 
-    /// Restarts a machine's program when it exits: with any status, or with one of these.
+    /// Restarts a machine's program when it exits with one of `statuses`, or with any if `None`.
     pub fn supervise(self, node: NodeId, statuses: Option<Vec<i32>>) {
         self.shared.state().driven.supervised.insert(node, statuses);
     }
@@ -62,7 +67,7 @@ impl MachinesHandle<'_> {
         self.shared.state().machines[node.index()].up
     }
 
-    /// Makes all changes to a machine's disk durable.
+    /// Makes all changes to a machine's disk durable, so that no power loss can undo them.
     pub fn flush(self, node: NodeId) {
         control::flush(self.shared.state().kernel_id(node));
     }

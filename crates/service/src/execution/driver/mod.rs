@@ -19,6 +19,13 @@
 //! - `evidence`: violations, and the evidence that a case has checked something
 //! - `story`: a run's story, and the campaign's statistics
 //! - `inspection`: stopping a case for `tribunal exec`
+//!
+//! A *case* is one generated set of calls and faults, and a *run* executes it. The *first run* has
+//! no case: it measures the test, so that cases can be generated. The *heal* ends all faults. A
+//! *story* is the account of a run that the user reads.
+//!
+//! The *body* is the test's main task. Its machine, which no fault affects, runs the setup, the
+//! script and the final command.
 
 mod calls;
 mod clients;
@@ -75,7 +82,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// What a [`Driver`] has told its run.
+/// The settings and observations that a [`Driver`] has recorded in its run.
 #[derive(Default)]
 pub(in crate::execution) struct Driven {
     /// The machines whose programs may exit: with any status, or with those listed.
@@ -96,8 +103,9 @@ pub(in crate::execution) struct Driven {
     pub(in crate::execution) setup_end: Option<u64>,
     /// How long the machines can idle at an acceptable cost, as measured in the first run.
     pub(in crate::execution) idle_limit: Duration,
+    /// Whether the system's start has a random choice, so that fewer cases should share one.
     pub(in crate::execution) varies_starts: bool,
-    /// Whether a client has read the plan.
+    /// Whether any call can be removed without changing the others, as when clients read [`PLAN`].
     pub(in crate::execution) reads_plan: bool,
     /// The text of [`Tag::History`](world::parts::Tag::History).
     pub(in crate::execution) history: Option<String>,
@@ -107,6 +115,7 @@ pub(in crate::execution) struct Driven {
     pub(in crate::execution) hides_clients: bool,
     /// The container in which all commands of the workload run.
     pub(in crate::execution) container: Option<Contained>,
+    /// The number of messages to report instead of the nodes' sends.
     pub(in crate::execution) messages: Option<u64>,
     pub(in crate::execution) samples: Vec<Sample>,
     /// The results of `[requests]` and `state`.
@@ -125,6 +134,7 @@ pub struct Driver {
 
 /// Returns the workload of clients that choose their own operations.
 fn workload() -> Workload {
+    // Programs perform the operations, so the workload only has to display them.
     let unused = async |_, _: String| Ok(());
     Workload { show: Arc::new(|op| op.to::<String>()), ..Workload::new(unused) }
 }
@@ -140,6 +150,8 @@ impl Driver {
         files.iter().copied().for_each(control::add_report_file);
         if shared.options().client_kind.is_program() {
             shared.declare_script(workload());
+
+            // Everything counts as setup until the clients start and set the real time.
             shared.state().driven.setup_end = Some(u64::MAX);
             control::add_feed(PLAN);
         }
@@ -166,6 +178,7 @@ impl Driver {
         self.shared.refuse(why).await
     }
 
+    /// Returns the kernel's id of a client's machine, or of the body's for `None`.
     fn machine(&self, client: Option<u16>) -> kernel::Id {
         client.map_or(kernel::Id::TEST, |client| {
             self.shared.state().clients.machines[usize::from(client)]

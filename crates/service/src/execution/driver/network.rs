@@ -1,4 +1,12 @@
-//! The driver's controls for addresses, and the links between clients and machines.
+//! Looks up addresses, and observes and controls the links between clients and machines.
+//!
+//! A *node* is a machine under test, and a *link* is the path between two machines. *Tapping* a
+//! link copies a client's TCP bytes to the driver. *Holding* one keeps its packets back until they
+//! are released: with only the replies held, a server acts on a request while its client hears
+//! nothing.
+//!
+//! The *body* is the test's main task. Its machine, which no fault affects, runs the setup, the
+//! script and the final command.
 
 use super::Driver;
 use crate::execution::state::SharedRun;
@@ -49,7 +57,8 @@ impl NetworkHandle<'_> {
     /// Returns whether programs resolve names through DNS.
     pub fn has_name_server(self) -> bool {
         let state = self.shared.state();
-        state.settings().name_server || state.machines.iter().all(|it| it.container.is_some())
+        state.settings().name_server
+            || state.machines.iter().all(|machine| machine.container.is_some())
     }
 
     /// Makes every UDP socket queue any number of datagrams, so that only faults drop them.
@@ -63,6 +72,7 @@ impl NetworkHandle<'_> {
         let mut state = self.shared.state();
         state.catch_up();
         let client = state.client(client);
+
         let slows = |kind: &Kind| match *kind {
             Kind::SlowLink { from, to, .. } => {
                 [(client, node), (node, client)].contains(&(from, to))
@@ -70,8 +80,14 @@ impl NetworkHandle<'_> {
             _ => false,
         };
         let mut recent = state.faults.injected_at.iter().filter(|(_, at)| **at >= nanos(since));
-        state.faults.links.slowness(client, node).max(state.faults.links.slowness(node, client)) > 0
-            || state.driven.packet_fault_at.get(&client).is_some_and(|at| *at >= nanos(since))
+        let links = &state.faults.links;
+        let is_slow = links.slowness(client, node).max(links.slowness(node, client)) > 0;
+        let has_packet_fault =
+            state.driven.packet_fault_at.get(&client).is_some_and(|at| *at >= nanos(since));
+
+        // A slowdown that is already over shows only in the list of injected faults.
+        is_slow
+            || has_packet_fault
             || recent.any(|(fault, _)| slows(&state.faults.plan.fault(*fault).kind))
     }
 
@@ -79,10 +95,14 @@ impl NetworkHandle<'_> {
     pub fn has_sent_to(self, client: u16, since: Duration) -> bool {
         let mut state = self.shared.state();
         state.catch_up();
+
         let to = state.client(client);
-        let mut recent = state.trace.transfers.iter().rev().take_while(|it| it.at >= nanos(since));
+        let mut recent =
+            state.trace.transfers.iter().rev().take_while(|transfer| transfer.at >= nanos(since));
         let is_node = |id: NodeId| id.index() < state.machines.len();
-        recent.any(|it| it.is_send && it.address.to == to && is_node(it.address.from))
+        recent.any(|transfer| {
+            transfer.is_send && transfer.address.to == to && is_node(transfer.address.from)
+        })
     }
 
     /// Returns a warning if a machine has refused a connection because it listens on loopback.
@@ -106,9 +126,12 @@ impl NetworkHandle<'_> {
         poll_fn(|cx| take().map_or_else(|| self.shared.wait(cx), Poll::Ready)).await
     }
 
-    /// Holds or releases the packets from a client to a machine, and those back.
+    /// Sets whether the packets from a client to a machine (`requests`) and those back (`replies`)
+    /// are held. `false` releases them.
     pub fn hold(self, client: u16, node: NodeId, requests: bool, replies: bool) {
-        let (client, node) = (self.driver.machine(Some(client)), self.kernel_id(node));
+        let client = self.driver.machine(Some(client));
+        let node = self.kernel_id(node);
+
         control::hold(client, node, requests);
         control::hold(node, client, replies);
     }

@@ -84,6 +84,8 @@ impl PreparationHandle<'_> {
             let mut state = self.shared.state();
             state.set_down(node);
             let machine = &mut state.machines[node.index()];
+
+            // Without its code, the machine never starts again.
             machine.code = None;
             machine.grace = machine.grace.or(Some(STOP_GRACE));
             machine.setup_steps = 0;

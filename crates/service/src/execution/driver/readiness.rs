@@ -1,4 +1,9 @@
-//! The driver's controls for waiting until a machine is ready.
+//! Waits until a machine is ready, so that nothing uses a server that is still starting.
+//!
+//! A machine is *ready* once it shows the sign that the test has chosen, such as a line of output,
+//! an open port or a passing health check. A *rolling upgrade* restarts machines one at a time, and
+//! waits for each: `deployment` returns the machine to wait for, and `note_ready` lets the upgrade
+//! continue.
 
 use super::Driver;
 use crate::execution::state::SharedRun;
@@ -45,6 +50,9 @@ impl ReadinessHandle<'_> {
     pub fn note_ready(self, node: NodeId) {
         let mut state = self.shared.state();
         state.note_ready(node);
+
+        // The upgrade continues after a pause. Interrupt the kernel, so that the run sees this new
+        // entry in its agenda.
         if state.deployed() == Some(node) {
             state.service.is_settling = true;
             state.agenda.add(kernel::now() + nanos(ROLLOUT_PAUSE), Due::Deployed);
@@ -65,6 +73,8 @@ impl ReadinessHandle<'_> {
 
     /// Like [`await_health`](Self::await_health), without the health check.
     pub async fn await_listener(self, node: NodeId) {
-        self.shared.await_listener(node, false).await;
+        // The caller has another sign of readiness, such as a health check that has passed.
+        let is_only_sign = false;
+        self.shared.await_listener(node, is_only_sign).await;
     }
 }

@@ -29,7 +29,8 @@ use std::time::Duration;
 use world::EventKind;
 use world::parts::nanos;
 
-/// The most dead connections that the rounds try to use up.
+/// The most dead connections that the rounds try to use up. After a database restarts, each stale
+/// connection in a server's pool can fail one request, although the system is recovering.
 const MAX_POOL: usize = 200;
 /// How long a case without a recovery phase watches a system that has no workload.
 const OLD_WATCH: Duration = Duration::from_secs(30);
@@ -37,7 +38,8 @@ const OLD_WATCH: Duration = Duration::from_secs(30);
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 /// A watch that ends within this time has not let the machines run.
 const EMPTY_WATCH: Duration = Duration::from_millis(1);
-/// The `throttle` of a run without controls. Restarts are costly to simulate, so they soon slow.
+/// The `Recovery::throttle` of a run without controls. Restarts are costly to simulate, so their
+/// delay grows sixteenfold after only this many.
 const BRIEF_THROTTLE: u32 = 2;
 /// The `throttle` of a run with controls, which gives a machine more attempts to start.
 const PATIENT_THROTTLE: u32 = 8;
@@ -198,6 +200,7 @@ impl RecoveryHandle<'_> {
         let controls = self.controls();
         let min_rounds = if self.is_control() { 2 } else { 1 };
         let recovery = &self.shared.state().recovery;
+
         if recovery.observed.rounds.len() < min_rounds {
             return Some(Duration::ZERO);
         }
@@ -216,6 +219,7 @@ impl RecoveryHandle<'_> {
         self.driver.evidence().report(Event::Added);
         self.shared.recover_until(nanos(self.driver.now() + pause) + 1).await;
         let state = &mut *self.shared.state();
+
         state.recovery.counted.get_or_insert(state.clients.operations);
         state.faults.recovered_at = nanos(self.driver.now() + limit);
     }

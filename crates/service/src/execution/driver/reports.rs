@@ -1,4 +1,12 @@
-//! The driver's controls for the files below `/dev` through which programs report.
+//! Receives what simulated programs report to the test, such as the lines of a history.
+//!
+//! A *report file* is a path below `/dev` whose writes go to the driver. The writer blocks until
+//! the driver drops the [`Written`], so an operation's start can be recorded or delayed before the
+//! program performs it. The *plan*, from which a client reads its next call, works the other way
+//! round: the reader blocks until the driver answers.
+//!
+//! The *body* is the test's main task. Its machine, which no fault affects, runs the setup, the
+//! script and the final command. A `client` of `None` means that machine.
 
 use super::Driver;
 use crate::execution::state::SharedRun;
@@ -59,9 +67,12 @@ impl ReportsHandle<'_> {
         self.read_report(file, Some(self.driver.machine(client))).await
     }
 
+    /// Waits for the next report in a file, from one machine or from any if `from` is `None`.
     async fn read_report(self, file: &str, from: Option<kernel::Id>) -> Written {
         let take = || control::take_report(file, from);
         let report = poll_fn(|cx| take().map_or_else(|| self.shared.wait(cx), Poll::Ready)).await;
+
+        // Translate the kernel's id of the machine into the id that the trace uses.
         let node = self.shared.state().column(report.machine).unwrap_or(NodeId(0));
         Written { text: String::from_utf8_lossy(&report.bytes).into_owned(), node, report }
     }

@@ -67,7 +67,8 @@ impl RequestsHandle<'_> {
         self.shared.state().case.as_ref().is_some_and(sweep::has)
     }
 
-    /// Records that a client sends a request which `duplicate` selects.
+    /// Records that a client now sends a request which the test's `duplicate` setting allows to be
+    /// sent twice.
     pub fn note_repeatable(self) {
         self.shared.state().driven.repeatable.push(kernel::now());
     }
@@ -80,7 +81,7 @@ impl RequestsHandle<'_> {
         call.op.to().ok()
     }
 
-    /// Waits for a time that does not count against the body's limit.
+    /// Lets the system finish background work. The wait does not count against the test's timeout.
     pub async fn settle(self, time: Duration) {
         self.shared.recover_until(nanos(self.driver.now() + time)).await;
     }

@@ -58,25 +58,35 @@ impl ServicesHandle<'_> {
         self.shared.until(|state| state.machines[node.index()].is_finished()).await;
     }
 
-    /// Returns how long a service waits for the readiness of a dependency that only has to start.
+    /// Returns how long a service waits for the readiness of a dependency that only has to start
+    /// (`condition: service_started`). After that time, it starts anyway.
     ///
-    /// Docker does not wait, and neither does an *eager* case. The other cases do, so that one
-    /// race at the start does not hide all other bugs.
+    /// Docker does not wait, and neither does an *eager* case, which looks for races at the start.
+    /// The other cases do, so that one such race does not hide all other bugs.
     pub fn dependency_wait(self) -> Duration {
         let is_eager = self.shared.state().settings().eager;
+
+        // The dependency may itself need the waiting service. Giving up halfway leaves it time to
+        // get ready before its own timeout.
         if is_eager { Duration::ZERO } else { ready_timeout(self.shared.options()) / 2 }
     }
 
-    /// Says that the start has a random choice, so that more cases need one of their own.
+    /// Records that the system's start has a random choice, such as which of a template's first
+    /// commands runs. Most cases reuse a snapshot of a start, and so repeat its choice. After this
+    /// call, at least about half of them boot the system themselves.
     pub fn vary_starts(self) {
         self.shared.state().driven.varies_starts = true;
     }
 
-    /// Runs a container's health check at Docker's times until it is healthy. Failures do not count
-    /// while `is_excused`. Returns whether it has a check.
+    /// Runs a container's health check at Docker's times until it is healthy. Returns whether it
+    /// has a check.
+    ///
+    /// While `is_excused` returns `true`, failed probes do not use up the check's retries. The
+    /// caller excuses them while it holds back a service that Docker would have started by now,
+    /// because the check may need that service.
     ///
     /// # Errors
-    /// If it becomes unhealthy, with the result of the last probe.
+    /// Returns the last probe's failure if the retries are used up or the overall deadline passes.
     pub async fn monitor_health(
         self,
         node: NodeId,
@@ -98,7 +108,9 @@ impl ServicesHandle<'_> {
                 _ => false,
             };
 
-            // Each restart resets the count of failures, so a crash loop needs a time limit too.
+            // Excused failures are not counted, and each restart resets the count, so the loop also
+            // needs a deadline that nothing excuses: Docker's own allowance, plus the time that any
+            // system gets to recover.
             let is_late = self.driver.now() > began + times.limit() + LIMIT;
             match result {
                 Ok(()) => return Ok(true),
@@ -115,17 +127,24 @@ impl ServicesHandle<'_> {
 
     /// Runs a health check once. The error says how it has failed.
     async fn probe(self, node: NodeId, command: &Command, limit: Duration) -> Result<(), String> {
-        match timeout(limit, self.shared.exec_on(node, command, true)).await {
+        let is_quiet = true;
+        match timeout(limit, self.shared.exec_on(node, command, is_quiet)).await {
             Ok(Ok(output)) if output.status.success() => Ok(()),
             Ok(Ok(output)) => {
                 Err(format!("its health check ends with {}", describe_output(&output)))
             }
+
+            // The machine is down.
             Ok(Err(_)) => Err("it keeps exiting".to_owned()),
             Err(_) => Err(format!("its health check takes over {limit:?}")),
         }
     }
 
-    /// Makes the stops of a machine planned ones, or kills, until this is called with `None`.
+    /// Overrides how a crash stops a machine, for a script's `stop` and `kill`.
+    ///
+    /// - `Some(true)`: a *planned* stop, with a signal and a grace period, like `docker stop`.
+    /// - `Some(false)`: a kill without warning.
+    /// - `None`: ends the override.
     pub fn plan_stops(self, node: NodeId, is_planned: Option<bool>) {
         self.shared.state().machines[node.index()].is_stop_planned = is_planned;
     }

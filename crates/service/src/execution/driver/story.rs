@@ -1,4 +1,9 @@
-//! The driver's controls for a run's story, and the campaign's statistics.
+//! Adds to a run's story, and to the campaign's statistics.
+//!
+//! A *story* is the account of one run that the user reads. A *campaign* is all the cases of a
+//! test. Its report sums up their *marks*, which count labelled events such as a command's success,
+//! and their *samples*, which are measurements. A *history* is the list of operations and results
+//! that a checker judges.
 
 use super::Driver;
 use crate::execution::state::SharedRun;
@@ -29,7 +34,8 @@ impl StoryHandle<'_> {
         state.note(EventKind::Mark, node, cause, &text, || one_line(text));
     }
 
-    /// Counts a mark.
+    /// Counts a mark. Requests that are added only to check recovery are not part of the case, so
+    /// nothing is counted once they have begun.
     pub fn mark(self, label: String) {
         if !self.driver.recovery().is_added() {
             *self.shared.state().marks.entry(label).or_default() += 1;

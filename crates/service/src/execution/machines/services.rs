@@ -6,6 +6,10 @@
 //! A *one-off task*, such as a migration, is meant to exit with status 0. A worker that gives up
 //! after losing its connection can look the same. Only a run without faults tells them apart, so
 //! this file records the exit, and `evidence::recovery` judges it.
+//!
+//! A *case* is a run's generated input. Those of the *sweep* try a fault at each step of a request
+//! in turn. An *eager* case starts services without waiting until their dependencies are ready,
+//! unless Docker would wait too.
 
 use crate::evidence::Fact;
 use crate::evidence::recovery::FinishedTask;
@@ -22,12 +26,13 @@ use world::{EventKind, Faults, Origin};
 const PLANNED_ONE_IN: u64 = 3;
 
 impl State {
-    /// Returns the time that a machine gets to exit when a fault stops it, unless it is killed.
+    /// Returns the grace period that a machine gets when a fault stops it, or `None` for a kill.
     pub(in crate::execution) fn grace(&self, node: NodeId, cause: Origin) -> Option<Duration> {
         let machine = &self.machines[node.index()];
         let mixes_stops = machine.life.as_ref().is_some_and(|life| life.rules.mixes_stops);
 
-        // The driver's explicit choice comes first.
+        // A script's explicit `stop` or `kill` comes first. Otherwise, a Compose service gets both
+        // kinds, unless the test sets its `stop_grace`.
         match machine.is_stop_planned {
             Some(true) => machine.grace.or(Some(STOP_GRACE)),
             Some(false) => None,
@@ -46,7 +51,8 @@ impl State {
         sweep::has(case) || !mix(case.seed.0, id.into()).is_multiple_of(PLANNED_ONE_IN)
     }
 
-    /// Lets a one-off task end. After a fault, that is `failure` unless it also ends without one.
+    /// Records that a service has exited with status 0, and keeps it down. If a fault came first,
+    /// `failure` is kept, to be reported unless the service also ends in a run without faults.
     pub(in crate::execution) fn finish(&mut self, node: NodeId, failure: Anomaly) {
         let name = self.name(node);
         let group_name = self.names[node.index()].0.clone();
@@ -68,6 +74,7 @@ impl State {
         // ready yet.
         let effective_faults = self.service.injected.and(self.faults.plan.effects());
         let has_faults = !effective_faults.is_empty() || self.settings().eager;
+
         let task = FinishedTask { group: group_name, failure: has_faults.then_some(failure) };
         self.recovery.observed.finished.push(task);
         self.collector.add(Fact::Note(format!("{name} exits with 0, as a one-off task does")));

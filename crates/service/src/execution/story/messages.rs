@@ -86,6 +86,9 @@ impl<'a> Streams<'a> {
 
         let wanted = message.bytes.start as u64..message.bytes.end as u64;
         let bytes_of = |index: &usize| &self.transfers[*index].message.bytes;
+
+        // Transfers are in byte order, so two binary searches find the overlap. Of 0..10, 10..20
+        // and 20..30, the first two carry the message 5..15, and the second completes it.
         let later = &all[all.partition_point(|index| bytes_of(index).end <= wanted.start)..];
         let parts = &later[..later.partition_point(|index| bytes_of(index).start < wanted.end)];
         let completing = parts.last().copied().filter(|index| bytes_of(index).end >= wanted.end);
@@ -155,6 +158,8 @@ impl State {
         let mut exchanges = Vec::new();
 
         for (&stream, requests) in captured.iter() {
+            // Connection `n` has the streams `2n` and `2n + 1`. Both are decoded together, so visit
+            // each connection only once, by its requests.
             let connection = stream / 2;
             if stream != request_stream(connection) {
                 continue;
@@ -192,7 +197,8 @@ impl State {
         let connection = transfer.message.stream / 2;
         let text = format!("#{connection} {text}");
 
-        // A fault on one of its packets quotes raw bytes, which may have a password.
+        // A fault on one of its packets quotes raw bytes, which may have a password. Such an event
+        // has the transfer's time and reads `<fault>: <bytes>`, so quote the masked text instead.
         let later = events.iter_mut().skip(transfer.index);
         for event in later.take_while(|event| event.at == transfer.at) {
             if matches!(event.what, EventKind::Fault | EventKind::Mark) && event.peer.is_some() {
@@ -201,6 +207,7 @@ impl State {
             }
         }
 
+        // A transfer that has no event in the trace keeps its text itself.
         if transfer.is_traced {
             events[transfer.index].text = text;
         } else {

@@ -15,8 +15,10 @@ use std::{fs, io};
 const LOG_ROOT: &str = "target/tribunal/start";
 
 impl State {
-    /// Writes each machine's log, and returns the lines that follow the error of a test.
+    /// Writes each machine's log, and returns the text to append to the test's error: a `note` line
+    /// for each likely cause and each note in the test's options, then a `logs` line.
     pub(in crate::execution) fn explain_start(&self, test: &str) -> String {
+        // A failure to write the logs must not replace the error that they would explain.
         let logs = match self.write_logs(test) {
             Ok(directory) => directory.display().to_string(),
             Err(error) => format!("could not be written: {error}"),
@@ -31,6 +33,7 @@ impl State {
 
     /// Writes one file for each machine, with secrets masked. Returns their directory.
     fn write_logs(&self, test: &str) -> io::Result<PathBuf> {
+        // A test's name can be a path. Joined whole, an absolute one would replace `LOG_ROOT`.
         let name = Path::new(test).file_name().unwrap_or_default();
         let directory = std::path::absolute(Path::new(LOG_ROOT).join(name))?;
         fs::create_dir_all(&directory)?;
