@@ -138,6 +138,7 @@ impl Judge for SerialJudge {
 /// # Errors
 /// If one of the runs fails by itself. Its verdict is then the case's.
 fn compare(oracle: &mut Oracle<'_>, survey: &Survey, runs: &dyn Runs) -> Result<Ruling, Verdict> {
+    // A pipeline such as `curl | jq` can succeed without a reply. The survey knows which did.
     let mut log = runs.log(Run::Case)?;
     survey.correct(&mut log);
 

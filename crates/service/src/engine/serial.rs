@@ -36,6 +36,8 @@ impl<'a> CaseRuns<'a> {
         Settings::update(&mut shared.nodes, |settings| {
             let shared_start = settings.start.filter(|start| start.seed.is_some());
             settings.start = shared_start.or(engine.usual_start);
+
+            // A service that races its dependency at the start is no model of correct behavior.
             settings.eager = false;
         });
 
@@ -51,6 +53,8 @@ impl<'a> CaseRuns<'a> {
         self.ran.into_inner().unwrap_or_else(|| self.engine.run_once(self.request))
     }
 
+    /// Repeats the case with the same faults and choices, but waits longer before it reads the
+    /// state. Nobody is shown this run, so it records no events, and may use a snapshot.
     fn run_patiently(&self) -> Ran {
         let original = &self.request;
         let warm = self.engine.warm_request(&original.case, Detail::Outcome);
@@ -63,10 +67,13 @@ impl<'a> CaseRuns<'a> {
         })
     }
 
+    /// Makes a serial run as a *control*: a run without faults, which the engine remembers.
     fn run_serially(&self, serial: &Serial) -> Ran {
         // Each variant has other random numbers, which shows the judge what is generated.
         let mut case = self.idle.clone();
         case.seed = Seed(case.seed.0.wrapping_add(serial.variant.into()));
+
+        // The later variants share one other start, because each start boots all machines.
         if serial.variant >= OTHER_START {
             Settings::update(&mut case.nodes, |settings| {
                 if let Some(start) = &mut settings.start {
@@ -145,6 +152,7 @@ impl Processes {
 
         let mut ran = runs.into_ran();
         ran.outcome.verdict = ruling.verdict;
+        // Events after the *horizon* cannot have caused the failure.
         ran.horizon = ruling.decided_at.map(nanos).or(ran.horizon);
         let mut ran = self.check_recovery(request, ran);
 

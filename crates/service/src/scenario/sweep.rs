@@ -1,5 +1,8 @@
 //! What a service knows of the *sweep*, which places one fault or hold at each step of a call.
 //!
+//! A *step* is a message or a write of a server, and a *hold* delays it while another call runs. An
+//! *anchor* ties either to that event instead of a time, so that it survives edits of the code.
+//!
 //! The crate `system` plans the sweep. This module has the interface through which it does, and the
 //! parts from which it builds its cases. Those are ordinary cases with anchors, so they run, shrink
 //! and replay without the plan. Only their seeds set them apart.
@@ -40,7 +43,8 @@ pub trait Sweep: Send + Sync {
     /// Returns the case of a seed, if it is in the plan.
     fn case(&self, service: &Service, seed: Seed) -> Option<ServiceCase>;
 
-    /// Returns the cases with the requests and the fault of a saved one, at each of today's steps.
+    /// Returns the cases with the requests and the fault of a saved one, at each step that the code
+    /// has now. An edit may only have moved the bug to another step.
     fn other_steps(&self, service: &Service, saved: &ServiceCase) -> Vec<ServiceCase>;
 }
 
@@ -120,7 +124,9 @@ impl Service {
         first_start.map_or(Duration::ZERO, |(time, _changes)| time)
     }
 
-    /// Returns a case without faults, whose network has a constant latency.
+    /// Returns the case without faults to which the sweep adds one. Nothing in it is drawn at
+    /// random, so that every shard plans the same steps: latency and syncs take a constant time,
+    /// and each group has its full size.
     pub fn calm_case(&self, calls: Vec<Call<Data>>, heal_at: Duration) -> ServiceCase {
         let mut nodes = Vec::new();
         for group in &self.groups {

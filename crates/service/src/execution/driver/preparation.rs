@@ -37,7 +37,7 @@ impl PreparationHandle<'_> {
         self.shared.options().only_prepares
     }
 
-    /// Like `Machine::prepare`, with another command and another test of readiness.
+    /// Runs a machine's first start as a step: runs `command` until `ready`, and keeps the disk.
     pub async fn prepare(self, node: NodeId, command: &Command, ready: impl Future) {
         self.shared.prepare(node, command, ready).await;
     }
@@ -66,6 +66,7 @@ impl PreparationHandle<'_> {
         state.setups.images = [(SHARED_FILES.to_owned(), control::shared_files())].into();
         state.setups.date = date;
 
+        // A step has a name to save under only if it has no image yet.
         for &node in order {
             if let Some(step) = state.begin_step(node) {
                 let image = control::image(state.kernel_id(node));
@@ -88,6 +89,9 @@ impl PreparationHandle<'_> {
             // Without its code, the machine never starts again.
             machine.code = None;
             machine.grace = machine.grace.or(Some(STOP_GRACE));
+
+            // Images are named by their step. Later runs skip the earlier steps, so to them the
+            // whole system is the first.
             machine.setup_steps = 0;
         }
 

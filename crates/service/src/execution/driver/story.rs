@@ -42,12 +42,14 @@ impl StoryHandle<'_> {
         }
     }
 
-    /// Attaches a history to the run, with the flags that check it.
+    /// Attaches a history to the run, with the flags of `tribunal check` for its model, so that a
+    /// user can check the saved history again.
     pub fn keep_history(self, flags: &str, lines: &str) {
         self.shared.state().driven.history = Some(format!("{flags}\n{lines}"));
     }
 
-    /// Records that the verdict cites the operation of a call.
+    /// Records that the verdict cites the operation of a call. A run has thousands of events, and
+    /// the story keeps those that lead to the cited operations.
     pub fn cite(self, call: u32) {
         self.shared.state().driven.cited.push(call);
     }
@@ -57,7 +59,8 @@ impl StoryHandle<'_> {
         self.shared.state().driven.samples.push(sample);
     }
 
-    /// Counts messages. The report then has this count instead of the nodes' sends.
+    /// Counts messages. The report then has this count instead of the nodes' sends, because a
+    /// workload such as Maelstrom's knows its messages, and the kernel sees only system calls.
     pub fn count_messages(self, count: u64) {
         *self.shared.state().driven.messages.get_or_insert(0) += count;
     }
