@@ -101,7 +101,7 @@ impl SerialJudge {
         Ok(results)
     }
 
-    /// Notes that a verdict is that of a serial run. A user would otherwise blame the case's faults.
+    /// Notes that a verdict is that of a serial run. A user would blame the case's faults.
     fn blame(&self, serial: &Serial, mut verdict: Verdict) -> Verdict {
         if let Verdict::Violated(Anomaly { message, .. }) | Verdict::Unknown(message) = &mut verdict
         {

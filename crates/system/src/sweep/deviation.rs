@@ -48,7 +48,7 @@ pub(super) enum Deviation {
     Reset,
     /// The step's machine crashes before it.
     Crash,
-    /// The same, and the machine stays down until the state has settled. That outlasts most retries.
+    /// The same, and it stays down until the state has settled. That outlasts most retries.
     Outage,
     /// After the step, its machine loses all that is not durable. If the test allows no power
     /// loss, a crash at least loses what was only in memory.

@@ -36,7 +36,7 @@ impl Plan {
         };
         let turns = [&[Duplicate][..], &holds, &[Reset], &[Crash], &[Stall], &[PowerLoss, Outage]];
 
-        // Plain retries come first, because a target needs only one, and it is the simplest failure.
+        // Plain retries come first: a target needs only one, and it is the simplest failure.
         let mut cases = cases_with(service, &targets, &[Retry]);
         cases.extend(interleave(&turns.map(|turn| cases_with(service, &targets, turn))));
 

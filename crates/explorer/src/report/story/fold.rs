@@ -242,8 +242,8 @@ mod tests {
             TraceEvent { incarnation: 1, origin: Some(Origin::Call(0)), ..event }
         };
         let events = (1..120).map(event).collect();
-        let record = crate::Record { events, ..Default::default() };
-        let story = crate::story::tell(&record, &[], &["n0", "n1", "n2"].map(String::from));
+        let record = crate::run::outcome::Record { events, ..Default::default() };
+        let story = crate::report::story::tell(&record, &[], &["n0", "n1", "n2"].map(String::from));
         assert_eq!(story.iter().filter(|line| line.contains("force E")).count(), 40);
         assert!(story.len() <= 44, "{story:#?}");
     }
