@@ -84,7 +84,8 @@ pub(crate) fn load(file: &File) -> Result<(), String> {
             Ready::Command(text) => Some(text.as_str()),
             _ => None,
         });
-        let state = file.workload.iter().flat_map(|it| &it.state).map(|state| state.get_ref());
+        let state =
+            file.workload.iter().flat_map(|workload| &workload.state).map(|state| state.get_ref());
         let state = state
             .filter(|state| state.machine() == Some(name.get_ref()))
             .map(|state| state.script());

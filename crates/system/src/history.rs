@@ -60,9 +60,10 @@ impl History {
         for (line, Entry { fields, at, by, .. }) in (1..).zip(&self.entries) {
             let (used, by) = (operations.get(&line), *by);
             if fields["type"] == "invoke" {
-                driver
-                    .evidence()
-                    .report_at(*at, Event::Attempt { by, kind: used.map(|it| it.kind.clone()) });
+                driver.evidence().report_at(
+                    *at,
+                    Event::Attempt { by, kind: used.map(|used| used.kind.clone()) },
+                );
             } else if let Some(used) = used.filter(|it| it.is_success) {
                 driver.evidence().report_at(*at, Event::Success { by, kind: used.kind.clone() });
             }

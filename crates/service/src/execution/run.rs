@@ -321,7 +321,8 @@ fn conclude(state: &mut State, verdict: Verdict, stacks: bool) -> Outcome {
     let verdict = state.wrong.take().unwrap_or(verdict);
     let mut verdict = state.discount_statics(verdict);
     if let Verdict::Violated(anomaly) = &mut verdict {
-        for assumption in super::findings::evidence::assumptions().filter_map(|it| it.assumption())
+        for assumption in
+            super::findings::evidence::assumptions().filter_map(|fact| fact.assumption())
         {
             anomaly.message += &format!("\n  assumed  {assumption}");
         }

@@ -138,7 +138,9 @@ pub(crate) async fn run(
     let wait = workload.recovery_time.filter(|_| reads_state).map(|it| it.0);
     driver
         .recovery()
-        .allow(wait.or(driver.requests().declared().map(|it| it.wait)).unwrap_or_default())
+        .allow(
+            wait.or(driver.requests().declared().map(|requests| requests.wait)).unwrap_or_default(),
+        )
         .await;
     if has_template {
         run.finish_template().await;

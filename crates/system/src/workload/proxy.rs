@@ -63,7 +63,7 @@ impl Run<'_> {
             self.driver.network().tap(client, member.id);
             marks(member, None)
                 .into_iter()
-                .for_each(|it| self.driver.evidence().add_fact(Fact::Duplicated(it)));
+                .for_each(|selector| self.driver.evidence().add_fact(Fact::Duplicated(selector)));
         }
         let mut connections = BTreeMap::<u64, Connection>::new();
         // Requests that were sent during a copy may belong to operations that have ended.

@@ -115,9 +115,9 @@ impl Run<'_> {
             && firsts.iter().any(|it| it.1 != firsts[0].1)
         {
             self.driver.services().vary_starts();
-            firsts
-                .iter()
-                .for_each(|it| self.driver.evidence().add_fact(Fact::Required(success_of(it.1))));
+            firsts.iter().for_each(|step| {
+                self.driver.evidence().add_fact(Fact::Required(success_of(step.1)))
+            });
         }
         // Cases may share this part of the run, so the choice must not depend on the case's seed.
         let mut random = [0; 8];

@@ -172,7 +172,7 @@ impl Panic {
         // The crate's directory is `service` in a checkout, and `tribunal-service-0.1.0` otherwise.
         let own = file!()
             .strip_suffix("execution/findings/panics.rs")
-            .and_then(|it| it.rsplit_once("service"));
+            .and_then(|path| path.rsplit_once("service"));
         let is_in = |name| own.is_some_and(|(a, b)| self.file.starts_with(&[a, name, b].concat()));
         // A system has no Rust code of the user's.
         options.client_kind.is_system()

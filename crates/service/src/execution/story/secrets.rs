@@ -222,11 +222,11 @@ impl Secrets {
             .finished
             .iter_mut()
             .flat_map(|task| &mut task.failure)
-            .for_each(|it| self.mask_anomaly(it));
+            .for_each(|anomaly| self.mask_anomaly(anomaly));
         let exits = observed.exits.iter_mut().map(|exit| &mut exit.text);
         exits
             .chain(observed.required.iter_mut().map(|call| &mut call.text))
-            .for_each(|it| self.mask(it));
+            .for_each(|text| self.mask(text));
         self.mask_keys(inputs);
         for event in &mut record.events {
             let original = event.text.clone();
