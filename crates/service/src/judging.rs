@@ -38,7 +38,9 @@ pub trait Judge: Debug + Send + Sync {
     /// Judges one case.
     ///
     /// # Errors
-    /// If no case of this system can be judged, because its serial runs are no model.
+    /// If no case of this system can be judged, because its serial runs (one request at a time,
+    /// without faults) give no reliable expected results. For example, a request succeeds with one
+    /// seed and is refused with another, so a mismatch would not prove a bug.
     fn judge(&self, runs: &dyn Runs) -> Result<Ruling, Verdict>;
 }
 

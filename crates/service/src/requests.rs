@@ -10,8 +10,11 @@ use std::time::Duration;
 /// The name of the command that prints the state.
 pub const STATE: &str = "state";
 
-/// The first variant of a serial run whose machines also start with another seed. A process seeds
-/// its generators only once, so an earlier variant may repeat its random ids.
+/// The lowest [`Serial::variant`] that also boots the machines with a different seed.
+///
+/// Variants 0 and 1 share a boot to save time. A server that seeds its RNG only at startup may thus
+/// generate the same order id in both. Variants from 2 on share a second boot, which reveals that
+/// the id is random.
 pub const OTHER_START: u32 = 2;
 
 /// The requests of a test, and the settings for comparing their results.
@@ -34,7 +37,9 @@ pub struct Request {
     pub name: String,
     /// Its script.
     pub run: String,
-    /// Whether callers repeat it until it is answered.
+    /// Whether real callers retry the request until it succeeds, as with a webhook. If so, it must
+    /// be idempotent, and a failed attempt may leave work half done: the test repeats a refused or
+    /// unknown request after the faults, before it reads the state.
     pub retry: bool,
     /// Whether its reply is compared.
     pub reply: bool,
@@ -43,11 +48,14 @@ pub struct Request {
 /// What a caller knows about the effect of its request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub enum Outcome {
-    /// It has taken effect once.
+    /// The request has succeeded, as with HTTP 200, so it must have taken effect exactly once.
     Acknowledged,
-    /// It may have had no effect.
+    /// The server has declined the request with a complete 4xx reply. The judge may treat it as
+    /// never made, because a correct server can answer 409 under contention. Unlike an `Unknown`
+    /// request, it cannot take effect at an arbitrary later time.
     Refused,
-    /// It takes effect at most once, at any later time.
+    /// The caller cannot know, as after a timeout or a 5xx reply. The request may still be queued,
+    /// so it takes effect at most once, at any later time.
     #[default]
     Unknown,
 }
@@ -98,7 +106,9 @@ pub struct Serial {
     pub order: Vec<usize>,
     /// The time after each at which it reads the state. Without one, the next follows at once.
     pub wait: Option<Duration>,
-    /// Selects its seed and the time at which it begins.
+    /// Selects the run's seed and start time; 0 is the standard run. Values that differ between
+    /// variants of one order, such as generated ids, are random, so the judge does not compare
+    /// them.
     pub variant: u32,
 }
 

@@ -1,8 +1,16 @@
-//! Chooses the *targets*, the calls to sweep, and runs them without faults to learn their steps.
+//! Chooses the calls to sweep, and runs them without faults to learn their steps.
 //!
-//! With `[requests]`, each request is a target. Client programs make many similar calls, so only a
-//! few of theirs are. In both cases the calls are spaced out, so that whatever happens between one
-//! call and the next, including background work, can be attributed to the first.
+//! A *call* is a scheduled request or client operation. Its *steps* are the messages and disk
+//! writes that it causes. The *sweep* tries a fault or a *hold* (a delay) at each step, because
+//! random faults rarely hit a gap such as that between a commit and its reply. A *target* is a call
+//! chosen for this.
+//!
+//! With `[requests]`, each request is a target. Client programs make many similar calls, and each
+//! step costs several runs, so they get one target for each pair of consecutive functions. For
+//! example, a `write` before a `read` is swept once, however often that pair occurs.
+//!
+//! Calls are spaced out, so that each step can be attributed to the latest call. Otherwise, a job
+//! that `pay` leaves in a queue could run during the next call and count as one of its steps.
 
 use super::steps::{self, Step};
 use crate::serial::SerialJudge;

@@ -23,7 +23,9 @@ use node::NodeId;
 use std::time::Duration;
 use world::{Call, EventKind, Origin};
 
-/// The file from which a client reads its operations.
+/// The path of the plan. Each read waits for the client's next call, and returns a line with its id
+/// and seed, such as `7 12345`. The client derives its operation from those, so removing another
+/// call does not change that operation.
 pub const PLAN: &str = "/dev/tribunal/plan";
 
 /// A call that a client has taken from its queue.

@@ -68,6 +68,8 @@ impl ClientsHandle<'_> {
         let is_first_run = self.driver.seed().is_none();
         if is_first_run {
             self.shared.state().build_clients(most);
+            // Without a case, this schedules no faults and only marks the end of startup. A server
+            // that later fails to get ready is then a finding, not a configuration mistake.
             self.shared.state().allow_faults();
             run(&vec![quota; most.into()]).await;
             let ended = kernel::now();
@@ -88,15 +90,19 @@ impl ClientsHandle<'_> {
             return std::future::pending().await;
         }
 
-        // A shared start fixes when the clients are due, and leaves the faults to `end_start`.
+        // First, wait until the clients are due. A shared start sets that time for all its cases,
+        // and leaves the faults to `end_start`. Any other case starts its faults now, with no wait.
         let has_shared_start = self.shared.await_clients().await;
         if !has_shared_start {
             self.shared.state().start_workload(workload);
         }
 
-        // Once clients know their quotas, a snapshot fits only cases with the same quotas. The
-        // shrinker removes calls, so offer it one before that. Clients of `[requests]` need no
-        // quota and are always told 0, so the snapshot that ends a shared start is enough.
+        // Then offer a snapshot, and only afterwards read the quotas: a later snapshot fits only
+        // cases with the same quotas. If shrinking a failure cuts a client from 10 calls to 5, the
+        // smaller case can still resume here instead of booting the system again.
+        //
+        // Clients of `[requests]` always get a quota of 0. With a shared start, the snapshot in
+        // `end_start` therefore fits their smaller cases too, and this one is skipped.
         let has_requests = self.driver.requests().declared().is_some();
         if !has_requests || !self.is_loading() {
             self.shared.offer_before_clients();

@@ -32,7 +32,11 @@ impl Driver {
 }
 
 impl EvidenceHandle<'_> {
-    /// Ends the run with a violation. The first run only records it, and goes on.
+    /// Reports a failed check, such as a lost write. This ends the run with `verdict`, except:
+    ///
+    /// - The first run records the failure for [`has_failures`](Self::has_failures), and continues.
+    /// - Added requests decide only recovery, so a failure just keeps them from being evidence.
+    /// - A run that omits faults ignores it: "the leader has changed" may fail without the crash.
     pub fn violate(self, verdict: Verdict) {
         let mut state = self.shared.state();
 

@@ -12,6 +12,9 @@
 //! without them, and takes only a brief look. If that look is suspicious, the case runs again with
 //! the controls' results, and goes on until the system does as well as they did, or time runs out.
 //!
+//! [`WELL`] (60 s) is how long a system must stay healthy to count as recovered. A worker that dies
+//! 20 s after each start would pass a 10 s watch. `QuietRule` decides when less time is enough.
+//!
 //! This file decides how long to wait. `evidence::recovery` judges the observations.
 
 use super::Driver;
@@ -38,10 +41,11 @@ const OLD_WATCH: Duration = Duration::from_secs(30);
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 /// A watch that ends within this time has not let the machines run.
 const EMPTY_WATCH: Duration = Duration::from_millis(1);
-/// The `Recovery::throttle` of a run without controls. Restarts are costly to simulate, so their
-/// delay grows sixteenfold after only this many.
+/// The [`Recovery::throttle`] of a run without controls. Restarts are costly to simulate, so it
+/// backs off fast: 4 times the base delay after the first exit, and 16 times after the second.
 const BRIEF_THROTTLE: u32 = 2;
-/// The `throttle` of a run with controls, which gives a machine more attempts to start.
+/// The `throttle` of a run with controls. The delay doubles only with every second exit, which
+/// gives a machine more attempts to start.
 const PATIENT_THROTTLE: u32 = 8;
 
 /// The state of a run's recovery.
@@ -60,7 +64,8 @@ pub(in crate::execution) struct Recovery {
     /// When the latest round began.
     round_began: Duration,
     is_in_round: bool,
-    /// During a watch: the number of restarts after which their delay has grown sixteenfold.
+    /// During a watch: the number of exits over which a machine's minimum restart delay doubles
+    /// four times. A smaller number backs off faster. The growth stops at 128 times the base delay.
     pub(in crate::execution) throttle: Option<u32>,
     /// Once added requests have begun: the counts of operations before them, for the report.
     pub(in crate::execution) counted: Option<OperationCounts>,
@@ -104,8 +109,8 @@ impl RecoveryHandle<'_> {
         }
     }
 
-    /// Records that the machines are ready again. Then gives them this time to recover, and the
-    /// case's extra wait if this run has that.
+    /// Records that the machines are ready again, and gives them `time` to recover. A rerun with
+    /// `Patience::Waits` adds the case's extra wait, to distinguish a slow system from a wrong one.
     pub async fn allow(self, time: Duration) {
         let driver = self.driver;
         driver.evidence().report(Event::Recovered);
@@ -122,7 +127,8 @@ impl RecoveryHandle<'_> {
             }
         }
 
-        // Without a fault, no lease or backoff has to run out.
+        // If a `[requests]` case has had no fault, cap the extra wait at `WELL`. Background work,
+        // such as a queued job, still needs time, but no crash has left a lease that must expire.
         let is_race = driver.requests().declared().is_some() && !driver.faults().has_injected();
         if is_race {
             extra = extra.min(WELL);
@@ -213,14 +219,23 @@ impl RecoveryHandle<'_> {
         Some((recovery.round_began + pause).saturating_sub(self.driver.now()))
     }
 
-    /// Ends all evidence and all checks but that of recovery, and waits for a pause. The requests
-    /// that follow may take `limit`.
+    /// Prepares for added requests: waits for `pause`, and then allows them `limit` to finish.
+    ///
+    /// The case itself would not have made them, so their events and facts are not evidence, and
+    /// their failed checks are not violations. Earlier evidence is kept, and
+    /// [`end_repeats`](Self::end_repeats) can still record that the system has recovered.
     pub async fn add_requests(self, pause: Duration, limit: Duration) {
         self.driver.evidence().report(Event::Added);
+
+        // The extra 1 ns advances the clock even if `pause` is zero. A round selects its traffic by
+        // time, so it must not begin at the instant of the previous command's last reply.
         self.shared.recover_until(nanos(self.driver.now() + pause) + 1).await;
         let state = &mut *self.shared.state();
 
         state.recovery.counted.get_or_insert(state.clients.operations);
+
+        // The run's finish timeout counts from `recovered_at` at the earliest. Postpone it, so that
+        // a round that uses all of its `limit` is not reported as a stuck test.
         state.faults.recovered_at = nanos(self.driver.now() + limit);
     }
 
