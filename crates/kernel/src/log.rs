@@ -82,6 +82,8 @@ pub enum Activity {
     Lookup(u32),
     /// A preemption, or the delay of a message, that a [`Cue`](crate::Cue) has caused.
     Hold,
+    /// A message begins to [stall](crate::Response::Stall).
+    Stall,
 }
 
 pub(crate) fn hash(bytes: &[u8]) -> u64 {

@@ -76,6 +76,19 @@ pub enum Response {
     Delay(u64),
     /// The effect is a send, and its connection breaks. The fault's `ends` and `nth` are ignored.
     Break(ConnectionFault),
+    /// The same, but the send succeeds, and the connection breaks this many nanoseconds later.
+    BreakLater(u64, ConnectionFault),
+    /// The effect is a send over TCP, which arrives only after its sender has given up.
+    Stall(Stall),
+}
+
+/// The length of a [`Response::Stall`], in nanoseconds.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Stall {
+    /// The longest wait for the sender to close its socket.
+    pub limit: u64,
+    /// How long the stall lasts after that wait.
+    pub extra: u64,
 }
 
 /// A fault on one of a link's future packets.
@@ -118,8 +131,8 @@ pub(crate) struct Triggers {
     pub(crate) connections: Vec<ConnectionFault>,
     /// The fault that a cue has placed on the send in progress.
     pub(crate) at_send: Option<ConnectionFault>,
-    /// The delay that a cue has placed on it.
-    pub(crate) send_delay: Option<u64>,
+    /// The delay, the stall or the later break that a cue has placed on it.
+    pub(crate) after_send: Option<Response>,
     /// Whether [`next_stop`](crate::next_stop) is to return early.
     pub(crate) is_interrupted: bool,
     /// When it returns at the latest.

@@ -226,6 +226,7 @@ impl Subject for Trials<'_> {
         }
         let mut warnings = campaign.warnings();
         warnings.extend(self.service.ledger.warning());
+        warnings.extend(self.service.sweep_warnings().filter(|_| report.findings.is_empty()));
         lines.extend(warnings.iter().map(|warning| format!("  warning  {warning}")));
         warnings.retain(|_| report.expected == Expected::Holds);
         if report.findings.is_empty() {

@@ -21,6 +21,7 @@ pub(crate) use unix::{UnixKey, UnixName};
 
 use crate::id::Id;
 use crate::state::{self, Kernel, TimerId};
+use crate::trigger::ConnectionFault;
 use inet::Ports;
 use link::{LinkKey, Packet};
 use node::{Map, Set};
@@ -60,6 +61,8 @@ pub(crate) struct Net {
     keys: Map<Id, LinkKey>,
     /// Whether the random delay, loss and duplication of packets have ended.
     is_healed: bool,
+    /// Whether TCP segments are no longer split at random.
+    pub(crate) keeps_writes_whole: bool,
     /// The arrivals and retransmissions that were pending when those faults ended.
     backlog: Vec<TimerId>,
     /// The loopback packets that are delivered before the current operation returns.
@@ -84,6 +87,9 @@ pub(crate) enum Event {
     Keepalive(usize),
     /// The name server replies on a TCP socket.
     NameReply(usize, Vec<u8>),
+    /// A TCP socket's connection breaks, some time after a send.
+    Break(usize, ConnectionFault),
+    StallEnd,
 }
 
 impl Kernel {
@@ -93,6 +99,8 @@ impl Kernel {
             Event::Timeout(socket) => self.on_tcp_timeout(socket),
             Event::Keepalive(socket) => self.on_keepalive(socket),
             Event::NameReply(socket, reply) => self.send_name_reply(socket, &reply),
+            Event::Break(socket, fault) => self.break_after_send(socket, &fault),
+            Event::StallEnd => self.end_stall(),
         }
         self.flush_loopback();
     }

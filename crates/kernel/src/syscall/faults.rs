@@ -85,7 +85,7 @@ impl Call<'_> {
 
     /// Logs an effect, and counts it against the cues.
     pub(super) fn note_effect(&mut self, label: impl FnOnce(&Self) -> String) -> SysResult<()> {
-        (self.kernel.triggers.at_send, self.kernel.triggers.send_delay) = (None, None);
+        (self.kernel.triggers.at_send, self.kernel.triggers.after_send) = (None, None);
         if !self.kernel.config.logs_effects || self.here == Id::TEST {
             return Ok(());
         }
@@ -105,7 +105,9 @@ impl Call<'_> {
                 }
                 Response::Break(fault) => kernel.triggers.at_send = Some(fault),
                 Response::Hold(delay) => hold = Some(delay),
-                Response::Delay(delay) => kernel.triggers.send_delay = Some(delay),
+                Response::Delay(_) | Response::Stall(_) | Response::BreakLater(..) => {
+                    kernel.triggers.after_send = Some(cue.response);
+                }
             }
         }
         hold.into_iter().for_each(|delay| kernel.hold(self.thread, delay, &label));

@@ -34,6 +34,10 @@ pub trait Sweep: Send + Sync {
     /// Returns the size of the plan.
     fn size(&self, service: &Service) -> Size;
 
+    /// Returns the requests that the plan leaves out, because their runs without faults did not
+    /// pass. Returns none if no plan has been needed yet.
+    fn unswept(&self) -> &[String];
+
     /// Returns the seed of a campaign's case, if that case is from the plan.
     ///
     /// # Errors
@@ -158,6 +162,16 @@ impl Service {
             calls,
             faults: Vec::new(),
         }
+    }
+
+    /// Returns a warning for each request of [`Sweep::unswept`].
+    pub(crate) fn sweep_warnings(&self) -> impl Iterator<Item = String> {
+        self.sweep.iter().flat_map(|sweep| sweep.unswept()).map(|name| {
+            format!(
+                "`{name}` was not swept, because a run without faults did not pass: check that \
+                 `final` and the assertions hold before any request, and after this one"
+            )
+        })
     }
 
     /// Returns the cases of [`Sweep::other_steps`], each after its description.

@@ -26,6 +26,8 @@ use world::{Edge, Fault, FaultKind, Kind, Origin, Place};
 const HOLD: Duration = Duration::from_millis(500);
 /// The same for client programs that need not tolerate pauses.
 const SHORT_HOLD: Duration = Duration::from_millis(50);
+/// The longest wait for a sender to give up. A request's command is killed after as long.
+const LONGEST_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a machine is down.
 const DOWN: Duration = Duration::from_millis(200);
 /// The time from the end of a fault to the heal.
@@ -44,8 +46,15 @@ pub(super) enum Deviation {
     /// The step waits until the state has settled, and then while a second copy runs. By then, a
     /// lock of the first copy may have expired.
     Stall,
+    /// The message waits until its sender gives up, and then until the state has settled. A Try
+    /// then arrives after its Cancel. This cannot replace `Stall`: a request that has timed out
+    /// promises nothing, so the loss of its update would pass.
+    Timeout,
     /// The step's connection is reset.
     Reset,
+    /// The reply arrives, and its connection is reset before the caller's next statement. A driver
+    /// that silently reconnects then runs the rest of a transaction outside it.
+    IdleReset,
     /// The step's machine crashes before it.
     Crash,
     /// The same, and it stays down until the state has settled. That outlasts most retries.
@@ -71,7 +80,11 @@ pub(super) fn case(
         return (target.repeatable.is_some() && index == 0).then_some(case);
     }
 
+    // A fault after a message must follow all of it: a head without its body acknowledges nothing.
     let step = target.steps.get(index)?;
+    let follows_step = matches!(deviation, Deviation::PowerLoss | Deviation::IdleReset);
+    let step = if follows_step { &step.at_end() } else { step };
+
     let mut builder = Builder { service, target, step, index, case, anchors: Vec::new() };
     let length = match deviation {
         Deviation::Duplicate if requests.is_none() => builder.duplicate(),
@@ -79,7 +92,9 @@ pub(super) fn case(
             builder.overtake(Duration::ZERO)
         }
         Deviation::Stall => builder.stall(requests?.wait),
+        Deviation::Timeout => builder.time_out(requests?.wait),
         Deviation::Reset => builder.reset(),
+        Deviation::IdleReset => builder.reset_idle(),
         Deviation::Crash => {
             builder.stop(Edge::Before, &[FaultKind::Crash, FaultKind::Restart], DOWN)
         }
@@ -150,7 +165,7 @@ impl Builder<'_> {
     /// `available_during` would require answers despite it.
     fn may_pause(&self) -> bool {
         self.end_that_allows(FaultKind::Pause).is_some()
-            && self.service.options().available_during.is_empty()
+            && matches!(self.service.options().available_during, "" | "none")
     }
 
     /// Places a fault or a call `delay` after the step. With neither, holds the step that long.
@@ -164,7 +179,8 @@ impl Builder<'_> {
         let step_name = format!("{number} of {} of {name}, at {machine}: {text}", steps.len());
         let step = self.anchors.is_empty().then_some(step_name);
 
-        let event = Some(Event { edge, machine, does: effect.label.clone(), nth: *nth, step });
+        let does = effect.label.clone();
+        let event = Some(Event { edge, machine, does, nth: *nth, awaits_close: None, step });
         let since = Origin::Call(call.id);
         self.anchors.push(Anchor { places, since, has_ended: false, delay, event });
     }
@@ -214,6 +230,19 @@ impl Builder<'_> {
         if self.may_pause() { self.overtake(wait) } else { None }
     }
 
+    /// Holds a message until its sender gives up, and then for `wait`. Only the run can tell how
+    /// long that takes, so it postpones the heal itself.
+    fn time_out(&mut self, wait: Duration) -> Option<Duration> {
+        // The sender of a reply waits for nothing, so it has no timeout.
+        if self.step.peer().is_none() || self.step.is_reply() || !self.may_pause() {
+            return None;
+        }
+
+        self.anchor(None, Edge::During, wait);
+        self.anchors.last_mut()?.event.as_mut()?.awaits_close = Some(LONGEST_TIMEOUT);
+        Some(wait)
+    }
+
     /// Holds the step, while the harness repeats the request of a client program.
     fn duplicate(&mut self) -> Option<Duration> {
         let at = self.step.effect.at;
@@ -229,13 +258,36 @@ impl Builder<'_> {
 
     /// Resets the connection of a message, so that the message is lost.
     fn reset(&mut self) -> Option<Duration> {
+        self.reset_after(Duration::ZERO)
+    }
+
+    /// Resets a connection after a reply, if the caller waits before it uses the connection again.
+    fn reset_idle(&mut self) -> Option<Duration> {
+        let later = &self.target.steps[self.index + 1..];
+        let next = later.iter().find(|step| step.connection() == self.step.connection())?;
+        if !self.step.is_reply() || next.is_reply() {
+            return None;
+        }
+
+        // A caller that goes on at once meets the reset in its next statement, which is `Reset`.
+        // The reply takes one latency, and even the shortest call to another machine two more.
+        let latency = self.case.network.fastest;
+        if Duration::from_nanos(next.effect.at - self.step.effect.at) < 2 * latency {
+            return None;
+        }
+
+        self.reset_after(latency / 2)
+    }
+
+    /// Resets the connection of a message, this long after it is sent.
+    fn reset_after(&mut self, delay: Duration) -> Option<Duration> {
         let node = self.step.peer().and(self.end_that_allows(ServiceKind::Reset))?;
         let phase = if self.step.is_reply() { Phase::Reply { bytes: 0 } } else { Phase::Request };
 
         let at = self.step_time();
         let fault = self.case.nodes[node.index()].add_reset(phase, at);
-        self.anchor(Some(fault), Edge::During, Duration::ZERO);
-        Some(Duration::ZERO)
+        self.anchor(Some(fault), Edge::During, delay);
+        Some(delay)
     }
 
     /// Crashes a server that has committed, before it tells the server that called it. That caller

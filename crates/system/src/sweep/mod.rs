@@ -28,6 +28,7 @@ use service::scenario::sweep::{
 };
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+use targets::Targets;
 use world::{FaultKind, Origin, Seed};
 
 /// A test's sweep. Planning takes several runs, so it waits until the first case is needed.
@@ -46,8 +47,9 @@ impl SystemSweep {
     fn plan(&self, service: &Service) -> &Plan {
         self.plan.get_or_init(|| {
             let targets = match &self.judge {
-                Some(judge) => targets::of_requests(service, &*self.engine, judge),
-                None => targets::of_clients(service, &*self.engine),
+                Some(judge) => Some(targets::of_requests(service, &*self.engine, judge)),
+                None => targets::of_clients(service, &*self.engine)
+                    .map(|list| Targets { list, unswept: Vec::new() }),
             };
 
             // A system that fails without faults gets only random cases, which report that.
@@ -64,6 +66,10 @@ impl Sweep for SystemSweep {
     fn size(&self, service: &Service) -> Size {
         let cases = self.plan(service).case_count();
         Size { cases, seeds: self.mix().campaign_length(cases) }
+    }
+
+    fn unswept(&self) -> &[String] {
+        self.plan.get().map_or(&[], |plan| &plan.unswept)
     }
 
     /// Returns the seed of a swept case, or as the error its index among the random cases.

@@ -5,7 +5,7 @@
 //! be a fair sample: deviations and targets take turns, and steps are spread over the whole call.
 
 use super::deviation::{self, Deviation};
-use super::targets::Target;
+use super::targets::{Target, Targets};
 use service::Service;
 use service::scenario::ServiceCase;
 
@@ -13,6 +13,8 @@ use service::scenario::ServiceCase;
 pub(super) struct Plan {
     targets: Vec<Target>,
     cases: Vec<PlannedCase>,
+    /// See [`Targets::unswept`].
+    pub(super) unswept: Vec<String>,
 }
 
 #[derive(Clone, Copy)]
@@ -25,8 +27,10 @@ struct PlannedCase {
 }
 
 impl Plan {
-    pub(super) fn new(service: &Service, targets: Vec<Target>) -> Self {
-        use Deviation::{Crash, Duplicate, Hold, Outage, PowerLoss, Reset, Retry, Stall};
+    pub(super) fn new(service: &Service, Targets { list: targets, unswept }: Targets) -> Self {
+        use Deviation::{
+            Crash, Duplicate, Hold, IdleReset, Outage, PowerLoss, Reset, Retry, Stall, Timeout,
+        };
 
         // All holds share one turn. There is one for each request, and they would otherwise crowd
         // out the faults.
@@ -34,13 +38,20 @@ impl Plan {
             Some(requests) => (0..requests.list.len()).map(|other| Hold(Some(other))).collect(),
             None => vec![Hold(None)],
         };
-        let turns = [&[Duplicate][..], &holds, &[Reset], &[Crash], &[Stall], &[PowerLoss, Outage]];
+        let turns = [
+            &[Duplicate][..],
+            &holds,
+            &[Reset, IdleReset],
+            &[Crash],
+            &[Stall, Timeout],
+            &[PowerLoss, Outage],
+        ];
 
         // Plain retries come first: a target needs only one, and it is the simplest failure.
         let mut cases = cases_with(service, &targets, &[Retry]);
         cases.extend(interleave(&turns.map(|turn| cases_with(service, &targets, turn))));
 
-        Self { targets, cases }
+        Self { targets, cases, unswept }
     }
 
     pub(super) fn case_count(&self) -> u64 {

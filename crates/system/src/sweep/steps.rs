@@ -33,6 +33,10 @@ pub(super) struct Step {
     pub(super) effect: Effect,
     /// Its position among the call's effects with that machine and label, from 1.
     pub(super) nth: u32,
+    /// The last send of a message that has several, or else `effect` again.
+    pub(super) last_effect: Effect,
+    /// Like `nth`, for `last_effect`.
+    pub(super) last_nth: u32,
     /// Whether it causes a sync, as `COMMIT` does, or is the first to follow one, as its reply is.
     pub(super) is_near_sync: bool,
     /// What it does, in the words of its protocol if that is known.
@@ -48,6 +52,16 @@ impl Step {
     /// Returns whether it is a message to the end that has connected.
     pub(super) fn is_reply(&self) -> bool {
         self.effect.sent.is_some_and(|sent| sent.stream % 2 == 0)
+    }
+
+    /// Returns the number of its connection, if it is a message.
+    pub(super) fn connection(&self) -> Option<u64> {
+        self.effect.sent.map(|sent| sent.stream / 2)
+    }
+
+    /// Returns the same step, placed at its last send. Only then is a message complete.
+    pub(super) fn at_end(&self) -> Self {
+        Self { effect: self.last_effect.clone(), nth: self.last_nth, ..self.clone() }
     }
 }
 
@@ -113,7 +127,7 @@ impl Finder {
             }
             _ if effect.sent.is_some() => {
                 self.writing.remove(&node);
-                !self.continues_message(effect)
+                !self.extend_message(effect, nth)
             }
             _ => false,
         };
@@ -121,7 +135,14 @@ impl Finder {
         if is_step {
             let is_near_sync = self.synced.remove(&node);
             let text = describe(run, effect);
-            self.steps.push(Step { effect: effect.clone(), nth, is_near_sync, text });
+            self.steps.push(Step {
+                effect: effect.clone(),
+                nth,
+                last_effect: effect.clone(),
+                last_nth: nth,
+                is_near_sync,
+                text,
+            });
         }
     }
 
@@ -135,9 +156,16 @@ impl Finder {
         }
     }
 
-    fn continues_message(&self, send: &Effect) -> bool {
-        let Some(Step { effect: last, .. }) = self.steps.last() else { return false };
-        last.sent == send.sent && send.at - last.at <= MESSAGE_GAP
+    /// Adds a send to the last step if it continues that message. Returns whether it does.
+    fn extend_message(&mut self, send: &Effect, nth: u32) -> bool {
+        let Some(step) = self.steps.last_mut() else { return false };
+        if step.effect.sent != send.sent || send.at - step.effect.at > MESSAGE_GAP {
+            return false;
+        }
+
+        step.last_effect = send.clone();
+        step.last_nth = nth;
+        true
     }
 }
 

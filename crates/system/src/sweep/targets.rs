@@ -45,21 +45,49 @@ pub(super) struct Target {
     pub(super) repeatable: Option<Range<u64>>,
 }
 
+/// The calls to sweep.
+#[derive(Default)]
+pub(super) struct Targets {
+    pub(super) list: Vec<Target>,
+    /// The requests whose steps are unknown, because a run without faults did not pass.
+    pub(super) unswept: Vec<String>,
+}
+
 pub(super) fn call(id: u32, at: Duration, client: u16, op: &str) -> Call<Data> {
     Call { id, at, client, to: NodeId(0), op: Data::Text(op.to_owned()) }
 }
 
 /// Returns each request in its *context*: after the requests that it needs, as `pay` needs `add`.
-/// Returns `None` if the system fails without faults.
 pub(super) fn of_requests(
     service: &Service,
     engine: &dyn Rehearsals,
     judge: &SerialJudge,
+) -> Targets {
+    let start = service.calm_case(Vec::new(), setup_time(service));
+    let contexts = judge.contexts(&*engine.runs(&start));
+    let list = rehearse_all(service, engine, judge, &contexts).unwrap_or_default();
+
+    let mut unswept = Vec::new();
+    for index in contexts.iter().filter_map(|context| context.last()) {
+        let name = &judge.requests.list[*index].name;
+        if list.iter().all(|target| target.name != *name) {
+            unswept.push(name.clone());
+        }
+    }
+
+    Targets { list, unswept }
+}
+
+/// Returns a target for each context whose run passes, or `None` if even the idle system fails.
+fn rehearse_all(
+    service: &Service,
+    engine: &dyn Rehearsals,
+    judge: &SerialJudge,
+    contexts: &[Vec<usize>],
 ) -> Option<Vec<Target>> {
     let requests = &judge.requests.list;
     let setup = setup_time(service);
     let time_per_request = judge.requests.wait + service.calm_length();
-    let contexts = judge.contexts(&*engine.runs(&service.calm_case(Vec::new(), setup)));
 
     // Watch the idle system for as long as any target runs, to learn its timers and heartbeats.
     let longest_context = contexts.iter().map(Vec::len).max()? as u32;

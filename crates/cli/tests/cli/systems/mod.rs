@@ -22,14 +22,17 @@ mod machines;
 mod maelstrom;
 mod messages;
 mod mistakes;
+mod pasted;
 mod prepared;
 mod reach;
 mod recovery;
 mod reports;
+mod request_runs;
 mod requests;
 mod saved;
 mod secrets;
 mod snapshots;
+mod sweep;
 
 use crate::common::{Ran, copy, files, json, run, tribunal};
 use blocks::{guide_block, matches};

@@ -5,8 +5,9 @@ use super::output::{Content, Flow, Segment};
 use super::{State, copy};
 use crate::id::Id;
 use crate::log::Activity;
-use crate::state::Kernel;
-use crate::trigger::ConnectionFault;
+use crate::net::Event;
+use crate::state::{self, Kernel};
+use crate::trigger::{ConnectionFault, Response};
 use std::time::Duration;
 use world::parts::{Breakage, Phase};
 
@@ -105,7 +106,7 @@ impl Kernel {
         }
     }
 
-    /// Completes the effect of a send to another machine, and delays it if a cue says so.
+    /// Completes the effect of a send to another machine, and applies its cue.
     fn note_send(&mut self, id: usize) {
         let (here, flow) = (self.net.tcp[id].common.machine, self.net.tcp[id].flow);
         let Some(flow @ Flow { peer: Some(peer), .. }) = flow else { return };
@@ -113,12 +114,29 @@ impl Kernel {
         if let Some(effect) = effect.filter(|it| (it.at, it.machine) == (self.now, here)) {
             effect.sent = (peer != here).then_some((peer, flow.stream(true)));
         }
-        if let Some(delay) = self.triggers.send_delay.take() {
-            let last = &mut self.net.connections.arrivals[flow.number][usize::from(flow.initiator)];
-            *last = self.now.saturating_add(delay).max(*last);
-            let (name, time) = (&self.machines[peer.0].name, Duration::from_nanos(delay));
-            let text = format!("a message to {name} is held for {time:?}");
-            self.record(here, Activity::Hold, None, text, &[]);
+
+        match self.triggers.after_send.take() {
+            Some(Response::Delay(delay)) => {
+                let last =
+                    &mut self.net.connections.arrivals[flow.number][usize::from(flow.initiator)];
+                *last = self.now.saturating_add(delay).max(*last);
+                let (name, time) = (&self.machines[peer.0].name, Duration::from_nanos(delay));
+                let text = format!("a message to {name} is held for {time:?}");
+                self.record(here, Activity::Hold, None, text, &[]);
+            }
+            Some(Response::Stall(stall)) => self.begin_stall(id, stall),
+            Some(Response::BreakLater(delay, fault)) => {
+                let event = state::Event::Net(Event::Break(id, fault));
+                self.set_timer(self.now.saturating_add(delay), event);
+            }
+            _ => {}
+        }
+    }
+
+    /// Carries out a [`Response::BreakLater`], unless the connection or the faults have ended.
+    pub(in crate::net) fn break_after_send(&mut self, id: usize, fault: &ConnectionFault) {
+        if self.net.tcp[id].state == State::Established && !self.net.is_healed {
+            self.break_connection(id, fault, " between two messages");
         }
     }
 

@@ -9,6 +9,7 @@ mod info;
 mod input;
 mod name_server;
 mod output;
+mod stall;
 mod timers;
 
 pub use breaks::Closing;
@@ -124,6 +125,7 @@ pub(super) struct Connections {
     arrivals: Vec<[u64; 2]>,
     /// The connections that a fault has broken.
     broken: Map<usize, Breakage>,
+    stalled: Option<stall::Stalled>,
 }
 
 impl Connections {
@@ -418,6 +420,7 @@ impl Kernel {
 
     /// Moves a socket to the closed state. What it has received can still be read.
     fn end_connection(&mut self, id: usize, error: Option<i32>) {
+        self.shorten_stall(id);
         self.stop_timers(id);
         let socket = &mut self.net.tcp[id];
         let machine = socket.common.machine;
@@ -545,6 +548,7 @@ impl Kernel {
     }
 
     pub(super) fn tcp_close(&mut self, id: usize) {
+        self.shorten_stall(id);
         let socket = &mut self.net.tcp[id];
         let aborts = socket.unread() > 0 || socket.common.options.linger == (true, 0);
         socket.common.shutdown = Shutdown::BOTH;

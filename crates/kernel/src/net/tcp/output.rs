@@ -101,7 +101,7 @@ impl Kernel {
         let (from, to) = (socket.common.machine, socket.peer_machine());
         if let Some(to) = to.filter(|to| bytes.len() > 1 && !self.is_immediate(from, *to)) {
             let mut rng = self.link_rng(from, to, self.net.tcp[id].flow.map(|it| it.number));
-            if rng.below(SPLIT_ONE_IN) == 0 {
+            if rng.below(SPLIT_ONE_IN) == 0 && !self.net.keeps_writes_whole {
                 let rest = bytes.split_off(1 + rng.below(bytes.len() as u64 - 1) as usize);
                 self.send_segment(id, Content::Data { sequence, bytes, fin: false });
                 (sequence, bytes) = (end - rest.len() as u64, rest);
@@ -149,7 +149,8 @@ impl Kernel {
         }
     }
 
-    fn put_on_link(&mut self, from: Id, to: Id, segment: Segment) {
+    pub(super) fn put_on_link(&mut self, from: Id, to: Id, segment: Segment) {
+        let Some(segment) = self.pass_unless_stalled(segment) else { return };
         let Flow { number, initiator, .. } = segment.flow;
         let is_ack = matches!(segment.content, Content::Ack);
         let packet = |segment| Packet { from, to, body: Body::Tcp(segment) };

@@ -29,6 +29,9 @@ use world::{EventKind, Fault, FaultKind, Faults, Kind, Origin};
 /// only sleeping.
 const OVERTIME: Duration = Duration::from_secs(24 * 60 * 60);
 
+/// How often an overdue heal checks whether a stall has ended.
+const STALL_POLL: Duration = Duration::from_millis(500);
+
 /// The state of a run's faults.
 pub(in crate::execution) struct Adversary {
     pub(in crate::execution) plan: Plan,
@@ -121,6 +124,12 @@ pub(in crate::execution) fn drive(shared: &SharedRun) {
             state.notify();
         }
         match stop.or_else(|| state.agenda.pop(now)) {
+            // A case cannot know how long its stall lasts, so the heal and the deadline wait.
+            Some(Due::Act(Act::Heal)) if control::is_stalling() => {
+                let next_check = now + nanos(STALL_POLL);
+                state.faults.recovered_at = next_check;
+                state.later(next_check, Act::Heal);
+            }
             Some(Due::Act(Act::Heal)) => {
                 act(&mut *state, Act::Heal);
                 state.finish_rollout();
@@ -430,10 +439,7 @@ impl Cluster for State {
     fn changed(&mut self, change: Change) {
         match change {
             Change::Links => self.set_links(),
-            Change::Clock(node) => {
-                let machine = &self.machines[node.index()];
-                control::set_clock(machine.id, machine.host.clock.clone());
-            }
+            Change::Clock(node) => self.set_clock(node),
             Change::Disk(node) => self.set_disk(node),
             Change::Pause(node) => {
                 control::pause(self.machines[node.index()].id, true);

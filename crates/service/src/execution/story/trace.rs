@@ -155,6 +155,11 @@ impl State {
             Activity::Receive => (EventKind::Receive, None),
             Activity::Preempt | Activity::Output => (EventKind::Mark, None),
             Activity::Error | Activity::Hold => (EventKind::Fault, None),
+            // Unlike a hold, a stall makes correct code fail, as a pause of the receiver would.
+            Activity::Stall => {
+                self.note_injection_at(at, world::FaultKind::Pause.into(), &[], false);
+                (EventKind::Fault, None)
+            }
             Activity::Break(id) | Activity::Lookup(id) => {
                 origin = Some(Origin::Fault(id));
                 if let Some(peer) = record.peer {

@@ -10,7 +10,7 @@ use crate::scenario::anchors::{
 use crate::scenario::faults;
 use checkers::Verdict;
 use explorer::Data;
-use kernel::{Cue, Response, control};
+use kernel::{Cue, Response, Stall, control};
 use std::collections::BTreeSet;
 use world::parts::{Act, nanos};
 use world::{Call, Edge, EventKind, Origin};
@@ -57,15 +57,20 @@ impl State {
         };
         let is_fault = number < FIRST_CALL_STOP;
         let response = match places {
-            None if event.edge == Edge::During => Response::Delay(delay),
+            None if event.edge == Edge::During => match event.awaits_close {
+                Some(limit) => Response::Stall(Stall { limit: nanos(limit), extra: delay }),
+                None => Response::Delay(delay),
+            },
             None => Response::Hold(delay),
             Some(_) if is_fault && delay == 0 => Response::Stop(event.edge, number),
             Some(_) => Response::Signal(delay, number),
         };
         let response = match (due, event.edge) {
-            (Due::ServiceFault(id), Edge::During) => {
-                self.arm_break(id).map_or(response, Response::Break)
-            }
+            (Due::ServiceFault(id), Edge::During) => match self.arm_break(id) {
+                Some(fault) if delay == 0 => Response::Break(fault),
+                Some(fault) => Response::BreakLater(delay, fault),
+                None => response,
+            },
             _ => response,
         };
         let (machine, label, nth) = (event.machine, event.does, event.nth);

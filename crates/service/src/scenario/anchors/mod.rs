@@ -5,6 +5,7 @@
 //!
 //! - An anchored fault ignores its own place, which only records when it last struck.
 //! - A fault on a connection that is anchored *during* a send breaks the connection of that send.
+//!   With a delay, it does so that much later, and the message still arrives.
 //! - A preemption *during* a send holds the message, and lets its thread go on.
 //! - An anchored call starts at its own time, or at its anchor's if that is later, up to a limit.
 //! - An anchor whose call or fault is no longer in the case has no effect.
@@ -64,6 +65,10 @@ pub struct Event {
     pub does: String,
     /// Its position among those with that label, from 1.
     pub nth: u32,
+    /// For a held message, the longest wait for its sender to close the connection. The anchor's
+    /// delay counts from the end of that wait.
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "humantime_serde")]
+    pub awaits_close: Option<Duration>,
     /// Its name in the sweep, such as `4 of 6 of buy, at shop: write orders`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub step: Option<String>,

@@ -151,6 +151,6 @@ impl Timeline {
         let is_alike = |it: &&Effect| (it.node, &it.label) == (effect.node, &effect.label);
         let nth = self.effects(since, effect.at).filter(is_alike).count() as u32;
         let machine = self.host(effect.node).to_owned();
-        Event { edge, machine, does: effect.label.clone(), nth, step: None }
+        Event { edge, machine, does: effect.label.clone(), nth, awaits_close: None, step: None }
     }
 }
