@@ -16,7 +16,11 @@ pub enum Run<'a> {
     /// The case as it is. This is the run that a report shows.
     Case,
     /// The case, with more time for the state to settle before it is read.
-    Patient,
+    Patient {
+        /// The shapes of replies that no serial run gives. After a fault, such a reply is an
+        /// unknown outcome, and is attempted again: a dead connection may cause an error in a 200.
+        error_shapes: &'a [u64],
+    },
     /// The case's machines, with these requests in place of its calls and faults.
     Serial(&'a Serial),
 }
@@ -31,6 +35,10 @@ pub trait Runs {
 
     /// Identifies the start of the serial runs. Cases with the same id have the same serial runs.
     fn start_id(&self) -> u64;
+
+    /// Returns whether the case has the start of the standard serial runs, and thus the same values
+    /// from its setup.
+    fn shares_start(&self) -> bool;
 }
 
 /// Decides whether the log of a case is correct.

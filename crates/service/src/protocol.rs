@@ -60,6 +60,8 @@ pub(crate) struct Attempt {
     pub(crate) patience: Patience,
     /// The requests that a control makes instead of the case's calls.
     pub(crate) serial: Option<Serial>,
+    /// See [`Run::Patient`](crate::judging::Run::Patient).
+    pub(crate) error_shapes: Vec<u64>,
 }
 
 /// What a run does for a system that has not recovered at once.

@@ -87,9 +87,42 @@ impl Campaign<'_> {
                 _ => {}
             }
         }
+        if !paths.is_empty() {
+            lines.retain(|line| line != "masked   nothing");
+        }
         let later =
             format!("masked   <varies>, as further serial runs showed: {}", paths.join(", "));
         lines.into_iter().chain((!paths.is_empty()).then_some(later))
+    }
+
+    /// Formats how long after their faults the cases have looked at the state.
+    fn late_line(&self) -> Option<String> {
+        let count = self.totals.facts.get(&Fact::LateReading)?;
+        Some(format!(
+            "  waited   {:?} after the faults to read the state again, in {}; `recovery_time` \
+             makes that longer",
+            self.options.requests?.late_wait,
+            plural(count.cases as usize, "case")
+        ))
+    }
+
+    /// Formats the number of replies that were taken for errors, with an example.
+    fn unfamiliar_line(&self) -> Option<String> {
+        let mut replies = 0;
+        let mut first = None;
+        for (fact, Count { cases, seed }) in &self.totals.facts {
+            if let Fact::UnfamiliarReply { request, example, .. } = fact {
+                replies += cases;
+                first.get_or_insert_with(|| format!("`{request}` in seed {seed}: {example}"));
+            }
+        }
+
+        let noun = if replies == 1 { "reply" } else { "replies" };
+        Some(format!(
+            "  assumed  an unknown outcome for {replies} {noun} after a fault, with JSON keys or a \
+             Location that no serial run gives, such as {}",
+            first?
+        ))
     }
 
     /// Formats how much of a sweep has run.
@@ -116,6 +149,8 @@ impl Campaign<'_> {
             lines.push(format!("  checked  {}", checks.join(", ")));
         }
         lines.extend(self.serial_lines().map(|line| format!("  {line}")));
+        lines.extend(self.late_line());
+        lines.extend(self.unfamiliar_line());
         if totals.last_fault > 0 && totals.faults_end > 0 && self.options.client_kind.is_system() {
             let [last, end] = [totals.last_fault, totals.faults_end].map(|it| it as f64 / 1e9);
             lines.push(format!(
@@ -230,6 +265,10 @@ impl Campaign<'_> {
                     "recovery was slow {cases}: the results matched a serial run only after an \
                      extra wait, or further attempts. If that is intended, raise `recovery_time` \
                      in [workload]"
+                )),
+                Fact::FailedRequest { request, quote } => warnings.push(format!(
+                    "`{request}` failed without any fault {cases}. To make that a violation, set \
+                     `available_during = \"none\"` at the top of the file\n{quote}"
                 )),
                 Fact::KeepsExiting(name) => warnings.push(format!(
                     "{name} still exited with errors after the faults had ended, {cases}"

@@ -17,6 +17,10 @@ pub const STATE: &str = "state";
 /// the id is random.
 pub const OTHER_START: u32 = 2;
 
+/// How much later the wall clocks begin in the variants from [`OTHER_START`] on. That changes the
+/// minutes and the seconds of every time, including those that the setup has stored.
+pub const OTHER_START_DELAY: Duration = Duration::from_secs(71);
+
 /// The requests of a test, and the settings for comparing their results.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Requests {
@@ -28,6 +32,8 @@ pub struct Requests {
     pub exact: Vec<String>,
     /// The time in which the state settles.
     pub wait: Duration,
+    /// The time from the heal to the [late reading](Part::LateState) of the state.
+    pub late_wait: Duration,
 }
 
 /// A command that makes one request.
@@ -69,7 +75,16 @@ pub struct Reply {
     pub status: Option<u16>,
     /// The command's standard output.
     pub text: String,
-    /// Whether a fault may have cut that text short without a sign.
+    /// The `Location` header of each response that has one, in order.
+    pub locations: Vec<String>,
+    /// Whether a fault took effect before the command ended. Holds and preemptions do not count,
+    /// because they only choose among the schedules of a healthy system. A stall of seconds, which
+    /// stands for a pause, does.
+    pub follows_fault: bool,
+    /// What the machines printed meanwhile, as in `web: KeyError`, if the outcome is unknown and no
+    /// fault explains that.
+    pub server_log: Vec<String>,
+    /// Whether a fault may have cut the text short without a sign.
     pub may_be_cut: bool,
     /// How it has ended, such as `502` or `no answer within 60s`.
     pub summary: String,
@@ -84,6 +99,9 @@ pub enum Part {
     Repeat(usize),
     /// A reading of the state.
     State,
+    /// A last reading, minutes after a fault. It shows damage that takes time, as when a queue
+    /// delivers a job again.
+    LateState,
 }
 
 /// A command that has ended.
@@ -95,6 +113,8 @@ pub struct Entry {
     pub start: Duration,
     /// When it has ended.
     pub end: Duration,
+    /// An upper bound on how far any machine's wall clock has been from the true time so far.
+    pub clock_error: Duration,
     /// Its result.
     pub reply: Reply,
 }
@@ -106,6 +126,8 @@ pub struct Serial {
     pub order: Vec<usize>,
     /// The time after each at which it reads the state. Without one, the next follows at once.
     pub wait: Option<Duration>,
+    /// The time from the end of its last request to a [late reading](Part::LateState), if any.
+    pub late: Option<Duration>,
     /// Selects the run's seed and start time; 0 is the standard run. Values that differ between
     /// variants of one order, such as generated ids, are random, so the judge does not compare
     /// them.
@@ -113,6 +135,11 @@ pub struct Serial {
 }
 
 impl Part {
+    /// Returns whether it is a reading of the state, late or not.
+    pub fn is_state(self) -> bool {
+        matches!(self, Self::State | Self::LateState)
+    }
+
     /// Returns its request, if it is one.
     pub fn request(self) -> Option<usize> {
         if let Self::Request(index) | Self::Repeat(index) = self { Some(index) } else { None }

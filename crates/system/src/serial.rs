@@ -94,7 +94,7 @@ impl SerialJudge {
 
             let observed = results.entry(prefix.clone()).or_default();
             match entry.part {
-                Part::State => observed.state = entry.reply,
+                Part::State | Part::LateState => observed.state = entry.reply,
                 Part::Request(_) | Part::Repeat(_) => observed.reply = entry.reply,
             }
         }
@@ -140,6 +140,7 @@ impl Judge for SerialJudge {
 fn compare(oracle: &mut Oracle<'_>, survey: &Survey, runs: &dyn Runs) -> Result<Ruling, Verdict> {
     // A pipeline such as `curl | jq` can succeed without a reply. The survey knows which did.
     let mut log = runs.log(Run::Case)?;
+    log.retain(|entry| entry.part != Part::LateState);
     survey.correct(&mut log);
 
     // A request with `retry` must be idempotent. If a second `pay` charges again, it does so in
@@ -174,8 +175,9 @@ fn matches_later(
     survey: &Survey,
     runs: &dyn Runs,
 ) -> Result<bool, Verdict> {
-    match runs.log(Run::Patient) {
+    match runs.log(Run::Patient { error_shapes: &[] }) {
         Ok(mut log) => {
+            log.retain(|entry| entry.part != Part::LateState);
             survey.correct(&mut log);
             Ok(oracle.judge(&log, false)? == Finding::Matches)
         }

@@ -122,8 +122,8 @@ pub fn campaign_from(
     }
     let unstored = |error| Error::File(format!("the prepared disks' temporary file: {error}"));
     let disks = Arc::new(execution::store_disks().map_err(unstored)?);
-    let outputs = [Stdio::null, Stdio::inherit, Stdio::null, Stdio::null];
-    let [quiet, loud, warm, usual] = outputs.map(|stderr| {
+    let outputs = [Stdio::null, Stdio::inherit, Stdio::null, Stdio::null, Stdio::null];
+    let [quiet, loud, warm, usual, other] = outputs.map(|stderr| {
         let (test, disks) = (test.clone(), disks.clone());
         Pool::new(move || {
             let mut server =
@@ -137,8 +137,8 @@ pub fn campaign_from(
             server.receive::<()>(REPORT_TIME).map(|_| server)
         })
     });
-    let engine =
-        Arc::new(Processes::new(limits, Pools { quiet, loud, warm, usual }, &service, mode, judge));
+    let pools = Pools { quiet, loud, warm, usual, other };
+    let engine = Arc::new(Processes::new(limits, pools, &service, mode, judge));
     Ok((service, engine))
 }
 

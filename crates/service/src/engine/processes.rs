@@ -18,7 +18,7 @@ use crate::judging::Judge;
 use crate::options::Options;
 use crate::protocol::{Attempt, Course, Detail, Ran, Reply, Request, Shown, Snapshots};
 use crate::requests::Serial;
-use crate::scenario::config::Start;
+use crate::scenario::config::{Settings, Start};
 use crate::scenario::{ServiceCase, starts, sweep};
 use checkers::{Anomaly, Verdict};
 use explorer::Outcome;
@@ -76,6 +76,8 @@ pub(super) struct Pools {
     pub(super) warm: Pool,
     /// Those that keep the snapshot of the sweep's start, whose cases alternate with others.
     pub(super) usual: Pool,
+    /// Those that keep the snapshot of the [other start](crate::requests::OTHER_START).
+    pub(super) other: Pool,
 }
 
 /// The engine for services.
@@ -327,11 +329,25 @@ impl Processes {
         self.ledger.warn(warning);
     }
 
+    /// Returns the fork servers for a case's start. Each keeps only one start, so starts that
+    /// alternate would otherwise boot the machines every time.
+    fn warm_pool(&self, case: &str) -> &Pool {
+        let Some(usual) = self.usual_start else { return &self.pools.warm };
+        let Some(case) = self.with_start(case) else { return &self.pools.warm };
+
+        let settings = Settings::of(&case.nodes);
+        if settings.date_delay_s.is_some() {
+            &self.pools.other
+        } else if settings.start.is_some_and(|start| start.seed == usual.seed) {
+            &self.pools.usual
+        } else {
+            &self.pools.warm
+        }
+    }
+
     /// Serves a request from a snapshot. Returns `None` if it must run cold.
     fn run_warm(&self, request: &Request) -> Option<Ran> {
-        let seed = || starts::of(&self.with_start(&request.case)?)?.seed;
-        let is_usual = self.usual_start.is_some_and(|usual| usual.seed == seed());
-        let ran = ask(if is_usual { &self.pools.usual } else { &self.pools.warm }, request);
+        let ran = ask(self.warm_pool(&request.case), request);
         // Another thread may just have learned that an idle snapshot has died. That report was no
         // answer, so its server's replies are now one request behind.
         if self.memory().mode == Mode::Off {

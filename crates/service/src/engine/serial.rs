@@ -8,12 +8,13 @@ use super::recovery::idle;
 use crate::evidence::Fact;
 use crate::judging::{Judge, Run, Runs};
 use crate::protocol::{Attempt, Course, Detail, Patience, Ran, Request, Snapshots};
-use crate::requests::{Entry, OTHER_START, Serial};
+use crate::requests::{self, Entry, OTHER_START, OTHER_START_DELAY, Part, Reply, Serial};
 use crate::scenario::ServiceCase;
 use crate::scenario::config::Settings;
 use crate::scenario::sweep::{Insight, Rehearsals};
 use checkers::Verdict;
 use explorer::Outcome;
+use explorer::output::one_line;
 use std::cell::OnceCell;
 use world::Seed;
 use world::parts::nanos;
@@ -27,6 +28,7 @@ struct CaseRuns<'a> {
     /// The case without calls and faults, from which serial runs derive, and the request for it.
     idle: ServiceCase,
     idle_request: Request,
+    shares_start: bool,
 }
 
 impl<'a> CaseRuns<'a> {
@@ -41,11 +43,14 @@ impl<'a> CaseRuns<'a> {
             settings.eager = false;
         });
 
+        let settings = Settings::of(&case.nodes);
+        let shares_start = settings.start.is_some() && settings == Settings::of(&shared.nodes);
+
         let idle = idle(&shared);
         let text = toml::to_string(&idle).unwrap_or_default();
         let idle_request = engine.warm_request(&text, Detail::Outcome);
 
-        Self { engine, request, ran: OnceCell::new(), idle, idle_request }
+        Self { engine, request, ran: OnceCell::new(), idle, idle_request, shares_start }
     }
 
     /// Returns the run of the case itself, and makes it if the judge has not.
@@ -55,12 +60,16 @@ impl<'a> CaseRuns<'a> {
 
     /// Repeats the case with the same faults and choices, but waits longer before it reads the
     /// state. Nobody is shown this run, so it records no events, and may use a snapshot.
-    fn run_patiently(&self) -> Ran {
+    fn run_patiently(&self, error_shapes: &[u64]) -> Ran {
         let original = &self.request;
         let warm = self.engine.warm_request(&original.case, Detail::Outcome);
 
         self.engine.run_once(Request {
-            attempt: Attempt { patience: Patience::Waits, ..original.attempt.clone() },
+            attempt: Attempt {
+                patience: Patience::Waits,
+                error_shapes: error_shapes.to_vec(),
+                ..original.attempt.clone()
+            },
             course: original.course,
             snapshots: original.snapshots.or(warm.snapshots),
             ..warm
@@ -76,6 +85,7 @@ impl<'a> CaseRuns<'a> {
         // The later variants share one other start, because each start boots all machines.
         if serial.variant >= OTHER_START {
             Settings::update(&mut case.nodes, |settings| {
+                settings.date_delay_s = Some(OTHER_START_DELAY.as_secs());
                 if let Some(start) = &mut settings.start {
                     start.seed = start.seed.map(|seed| seed ^ 1);
                 }
@@ -85,7 +95,7 @@ impl<'a> CaseRuns<'a> {
         // The recovery check needs a run without calls too. That run reads the initial state, so
         // it can serve as the serial run of no requests.
         let wait = self.engine.options.requests.map(|requests| requests.wait);
-        let is_idle = *serial == Serial { order: Vec::new(), wait, variant: 0 };
+        let is_idle = *serial == Serial { order: Vec::new(), wait, late: None, variant: 0 };
 
         self.engine.control(&self.idle_request, case, (!is_idle).then(|| serial.clone()))
     }
@@ -95,7 +105,7 @@ impl Runs for CaseRuns<'_> {
     fn log(&self, run: Run<'_>) -> Result<Vec<Entry>, Verdict> {
         let ran = match run {
             Run::Case => self.ran.get_or_init(|| self.engine.run_once(self.request.clone())),
-            Run::Patient => &self.run_patiently(),
+            Run::Patient { error_shapes } => &self.run_patiently(error_shapes),
             Run::Serial(serial) => &self.run_serially(serial),
         };
 
@@ -107,6 +117,10 @@ impl Runs for CaseRuns<'_> {
 
     fn start_id(&self) -> u64 {
         hash(&self.idle_request.case)
+    }
+
+    fn shares_start(&self) -> bool {
+        self.shares_start
     }
 }
 
@@ -161,6 +175,41 @@ impl Processes {
             ran.evidence.forget_checks();
         }
         ran.evidence.facts.extend(ruling.facts);
+        ran.evidence.facts.extend(self.failures_without_fault(&ran.log));
+        if ran.log.iter().any(|entry| entry.part == Part::LateState) {
+            ran.evidence.facts.insert(Fact::LateReading);
+        }
         ran
     }
+
+    /// Returns a fact for each request that has failed, if the case has had no fault.
+    ///
+    /// The judge accepts a 500 that leaves a correct state. But if a race alone causes it, such as
+    /// two inserts of one key, users will meet it too.
+    fn failures_without_fault(&self, log: &[Entry]) -> Vec<Fact> {
+        let Some(declared) = self.options.requests else { return Vec::new() };
+        if log.iter().any(|entry| entry.reply.follows_fault) {
+            return Vec::new();
+        }
+
+        let mut facts = Vec::new();
+        for Entry { part, reply, .. } in log {
+            let name = declared.name(*part);
+            let is_exempt = part.is_state() || self.options.allow_unchecked.contains(&name);
+            if reply.outcome == requests::Outcome::Unknown && !is_exempt {
+                facts.push(Fact::FailedRequest { request: name.to_owned(), quote: quote(reply) });
+            }
+        }
+        facts
+    }
+}
+
+/// Returns the lines of a report that show a reply and its server's log.
+fn quote(reply: &Reply) -> String {
+    let words = reply.summary.split_whitespace().chain(reply.text.split_whitespace());
+    let mut lines = format!("    reply  {}", one_line(&Vec::from_iter(words).join(" ")));
+    for line in &reply.server_log {
+        lines += &format!("\n    log    {line}");
+    }
+    lines
 }

@@ -165,11 +165,30 @@ pub enum Fact {
     Ignored,
     /// The case has no verdict.
     Undecided,
+    /// After a fault, a reply had JSON keys or a `Location` that no serial run gives, and counted
+    /// as an unknown outcome.
+    UnfamiliarReply {
+        /// The name of its request.
+        request: String,
+        /// The reply, on one line.
+        example: String,
+        /// Distinguishes the replies of one case, so that each is counted.
+        ordinal: usize,
+    },
+    /// A request had an unknown outcome in a case without faults.
+    FailedRequest {
+        /// Its name.
+        request: String,
+        /// The lines that show its reply and its server's log.
+        quote: String,
+    },
+    /// The state was read once more, minutes after the heal.
+    LateReading,
 }
 
 impl Fact {
-    /// Returns whether two of a checker's notes differ at most in the counts and line numbers that
-    /// end them.
+    /// Returns whether two facts count as one: they differ at most in their examples, or in the
+    /// counts and line numbers that end a checker's notes.
     fn is_like(&self, other: &Self) -> bool {
         let subject =
             |text| str::split(text, ' ').take_while(|it| !it.starts_with(char::is_numeric));
@@ -177,6 +196,13 @@ impl Fact {
             (Self::Unchecked(a), Self::Unchecked(b)) | (Self::Assumed(a), Self::Assumed(b)) => {
                 subject(a).eq(subject(b))
             }
+            (Self::FailedRequest { request: a, .. }, Self::FailedRequest { request: b, .. }) => {
+                a == b
+            }
+            (
+                Self::UnfamiliarReply { request, ordinal, .. },
+                Self::UnfamiliarReply { request: other_request, ordinal: other_ordinal, .. },
+            ) => request == other_request && ordinal == other_ordinal,
             _ => false,
         }
     }
@@ -211,11 +237,13 @@ impl Fact {
             | Note(text)
             | Serial(text)
             | Masked(text)
+            | UnfamiliarReply { example: text, .. }
+            | FailedRequest { quote: text, .. }
             | Suspect(text)
             | Warning(text) => Some(text),
             SlowRecovery | UnjudgedHistory | Effect | ScriptedFault | Unanswered | IoError
             | DiskWrite | Traffic | Program | Closure | Ignored | Undecided | Drawn(_) | Hit(_)
-            | Available | UnaskedRecovery | SlowState | Swept(_) => None,
+            | Available | UnaskedRecovery | SlowState | LateReading | Swept(_) => None,
         }
     }
 }

@@ -38,7 +38,7 @@ pub const WELL: Duration = Duration::from_secs(60);
 /// How long it may take to get well.
 pub const LIMIT: Duration = Duration::from_secs(300);
 /// How long rounds may follow each other without a pause, to use up dead connections.
-const DRAIN_LIMIT: Duration = LIMIT.saturating_mul(3);
+pub(crate) const DRAIN_LIMIT: Duration = LIMIT.saturating_mul(3);
 
 /// Explains how a client can declare whether a `fail` is a refusal.
 pub(crate) const MARK_ADVICE: &str =

@@ -292,13 +292,9 @@ fn configure(
         echo: shown.echo,
         strace: shown.strace.clone(),
         mask: Secrets::for_kernel(options),
-        label_mask: if is_old {
-            Secrets::for_old_labels(options)
-        } else {
-            Secrets::for_kernel(options)
-        },
+        label_mask: Some(Secrets::for_labels(Settings::of(&case.nodes).revision)),
         is_old_case: is_old,
-        date: options.resumes_at.or(Settings::of(&case.nodes).date),
+        date: Settings::of(&case.nodes).start_date(options.resumes_at),
         unsimulated: options.unsimulated,
         ..Config::default()
     }

@@ -54,7 +54,7 @@ impl Oracle<'_> {
         );
 
         let class = match wrong.part {
-            Part::State => "state",
+            Part::State | Part::LateState => "state",
             Part::Request(_) => "reply",
             Part::Repeat(_) => "repeat",
         };
@@ -229,7 +229,7 @@ fn headline(wrong: &Entry, name: &str) -> String {
         Part::State if wrong.reply.outcome == Outcome::Unknown => {
             format!("it cannot be read after the faults: {}", wrong.reply.summary)
         }
-        Part::State => "no serial run leaves this state".to_owned(),
+        Part::State | Part::LateState => "no serial run leaves this state".to_owned(),
         Part::Request(_) => format!("no serial run gives this reply to `{name}`"),
         Part::Repeat(_) => format!("after the faults, `{name}` is not answered as in a serial run"),
     }

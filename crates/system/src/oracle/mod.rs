@@ -158,7 +158,7 @@ impl<'a> Oracle<'a> {
 
     /// Describes the standard serial run of these requests, which lets the state settle after each.
     fn serial(&self, order: &[usize]) -> Serial {
-        Serial { order: order.to_vec(), wait: Some(self.requests.wait), variant: 0 }
+        Serial { order: order.to_vec(), wait: Some(self.requests.wait), late: None, variant: 0 }
     }
 
     /// Returns the state or the last reply, as `part` selects, after some requests of a serial run.
@@ -177,6 +177,13 @@ impl<'a> Oracle<'a> {
     fn ignores_reply(&self, part: Part) -> bool {
         part.request().is_some_and(|index| !self.requests.list[index].reply)
     }
+}
+
+/// Identifies the JSON keys of a command's reply.
+pub(crate) fn shape_id(name: &str, reply: &Reply) -> u64 {
+    let fields: serde_json::Map<_, _> = serde_json::from_str(&reply.text).unwrap_or_default();
+    let bytes = name.bytes().chain(fields.keys().flat_map(|key| key.bytes()));
+    bytes.fold(0, |hash, byte| node::mix(hash, byte.into()))
 }
 
 /// Returns the longest time between the starts of two consecutive commands.

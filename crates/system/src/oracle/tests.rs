@@ -59,7 +59,7 @@ fn shop(serial: &Serial, request_count: usize) -> Result<Observed, Verdict> {
 fn entry(part: Part, millis: Range<u64>, reply: Reply) -> Entry {
     let start = Duration::from_millis(millis.start);
     let end = Duration::from_millis(millis.end);
-    Entry { part, start, end, reply }
+    Entry { part, start, end, clock_error: Duration::ZERO, reply }
 }
 
 fn judge(runs: Runs<'_>, log: &[Entry]) -> Finding {

@@ -90,6 +90,7 @@ pub(crate) async fn run(
         run.start_template(name.get_ref()).await;
     }
     let has_template = workload.template.is_some();
+    run.requester().into_iter().for_each(Requester::keep_setup_whole);
     if let Some(setup) = workload.setup.as_ref().filter(|_| !machines.is_prepared()) {
         run.within_limit("the workload's setup", run.exec(Role::Setup, Some(setup.get_ref()), 0))
             .await;

@@ -20,7 +20,7 @@
 use super::Driver;
 use crate::evidence::judge::{Event, Role};
 use crate::evidence::recovery::{
-    Asked, Controls, Health, LateExit, Observed, Response, WELL, Watch, end_of_watch,
+    Asked, Controls, DRAIN_LIMIT, Health, LateExit, Observed, Response, WELL, Watch, end_of_watch,
     shows_recovery,
 };
 use crate::execution::calls::clients::OperationCounts;
@@ -155,8 +155,7 @@ impl RecoveryHandle<'_> {
             is_idle,
             is_control: self.is_control(),
         };
-        let throttle = if controls.is_some() { PATIENT_THROTTLE } else { BRIEF_THROTTLE };
-        self.shared.state().recovery.throttle = Some(throttle);
+        self.throttle_restarts();
 
         loop {
             let wait = {
@@ -177,6 +176,33 @@ impl RecoveryHandle<'_> {
             };
             self.shared.recover_until(nanos(self.driver.now() + wait)).await;
         }
+    }
+
+    /// Lets the machines run until this time, as during a watch. A later [`watch`](Self::watch)
+    /// counts that time and its exits, so it usually ends at once.
+    pub async fn idle_until(self, time: Duration) {
+        self.throttle_restarts();
+        self.shared.recover_until(nanos(time)).await;
+        self.shared.state().recovery.throttle = None;
+    }
+
+    fn throttle_restarts(self) {
+        let throttle = if self.controls().is_some() { PATIENT_THROTTLE } else { BRIEF_THROTTLE };
+        self.shared.state().recovery.throttle = Some(throttle);
+    }
+
+    /// Returns when the faults ended.
+    pub fn healed_at(self) -> Duration {
+        let state = self.shared.state();
+        let heal = state.trace.events.iter().rfind(|event| event.what == EventKind::Heal);
+        Duration::from_nanos(heal.map_or(0, |event| event.at))
+    }
+
+    /// Returns how many failures the dead connections of pools may excuse, for a command that has
+    /// been failing for this long.
+    pub fn dead_connections(self, elapsed: Duration) -> usize {
+        let pool = self.shared.state().recovery.held_connections.min(MAX_POOL);
+        if elapsed < DRAIN_LIMIT { pool } else { 0 }
     }
 
     /// Returns whether the results after the last fault show that the system has recovered.

@@ -11,11 +11,18 @@ use super::{Driver, Turn};
 use crate::execution::state::{SharedRun, State};
 use crate::execution::story::secrets::SECRETS;
 use crate::protocol::Patience;
-use crate::requests::{Entry, Requests, Serial};
+use crate::requests::{Entry, Reply, Requests, Serial};
 use crate::scenario::sweep;
+use explorer::output::one_line;
+use kernel::control;
 use std::time::Duration;
 use world::EventKind;
 use world::parts::nanos;
+
+/// The most lines of the machines' output that are quoted with a failed command.
+const MAX_LOG_LINES: usize = 3;
+/// Lines with these words are quoted in preference to others. No verdict depends on them.
+const ERROR_WORDS: [&str; 4] = ["error", "exception", "fatal", "panic"];
 
 impl State {
     /// Describes the faults and the holds that have struck.
@@ -86,10 +93,76 @@ impl RequestsHandle<'_> {
         self.shared.recover_until(nanos(self.driver.now() + time)).await;
     }
 
+    /// Returns whether the case was saved before runs had late readings, emptied pools and kept
+    /// the setup's writes whole. It must run as it did.
+    pub fn is_old_case(self) -> bool {
+        self.shared.state().settings().revision < 2
+    }
+
+    /// Returns whether a fault has taken effect. See [`Reply::follows_fault`].
+    pub fn has_had_fault(self) -> bool {
+        self.shared.state().has_had_fault()
+    }
+
+    /// Returns the [`Entry::clock_error`] of a command that ends now.
+    pub fn clock_error(self) -> Duration {
+        self.shared.state().clock_error()
+    }
+
+    /// Returns the shapes of the replies that a [patient run](crate::judging::Run::Patient) takes
+    /// for errors.
+    pub fn error_shapes(self) -> Vec<u64> {
+        self.shared.state().error_shapes()
+    }
+
+    /// Sets whether the network may deliver one write in two pieces.
+    pub fn split_writes(self, splits: bool) {
+        control::split_writes(splits);
+    }
+
+    /// Returns the last errors that the machines have printed since a time, or else their last
+    /// lines.
+    pub fn server_log(self, since: Duration) -> Vec<String> {
+        let mut state = self.shared.state();
+        state.catch_up();
+
+        let mut lines = Vec::new();
+        let mut errors = Vec::new();
+        for event in state.trace.events.iter().filter(|event| event.at >= nanos(since)) {
+            let is_machine = event.node.index() < state.machines.len();
+            // A rule of dashes says nothing.
+            if is_machine && event.is_log() && event.text.contains(char::is_alphanumeric) {
+                lines.push(event);
+
+                // The frames of a stack are indented, and often name a handler of errors.
+                let text = event.text.to_lowercase();
+                let is_frame = text.starts_with(char::is_whitespace);
+                if !is_frame && ERROR_WORDS.iter().any(|word| text.contains(word)) {
+                    errors.push(event);
+                }
+            }
+        }
+
+        // Mask before shortening, which could cut a secret in two.
+        let chosen = if errors.is_empty() { lines } else { errors };
+        chosen[chosen.len().saturating_sub(MAX_LOG_LINES)..]
+            .iter()
+            .map(|event| SECRETS.masked(format!("{}: {}", state.name(event.node), event.text)))
+            .map(|line| one_line(line.trim_end()))
+            .collect()
+    }
+
+    /// Returns a reply as it is logged, without secrets.
+    pub fn masked(self, mut reply: Reply) -> Reply {
+        for text in [&mut reply.text, &mut reply.summary].into_iter().chain(&mut reply.locations) {
+            SECRETS.mask_distinctly(text);
+        }
+        reply
+    }
+
     /// Adds to the log that the oracle judges.
     pub fn log(self, mut entry: Entry) {
-        SECRETS.mask(&mut entry.reply.text);
-        SECRETS.mask(&mut entry.reply.summary);
+        entry.reply = self.masked(entry.reply);
         self.shared.state().driven.log.push(entry);
     }
 

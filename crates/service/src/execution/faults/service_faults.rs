@@ -1,5 +1,6 @@
 //! Injects the faults that only services have, for a case or for a script.
 
+use super::exposure::ClockErrors;
 use crate::evidence::Fact;
 use crate::evidence::recovery::{Asked, RequiredCall, Response};
 use crate::execution::state::{SharedRun, State, ip};
@@ -34,6 +35,7 @@ pub(in crate::execution) struct ServiceFaults {
     moves: usize,
     /// The kinds of all faults that have been injected, of either type.
     pub(in crate::execution) injected: Faults,
+    pub(super) clock_errors: ClockErrors,
 }
 
 struct Started {
@@ -197,7 +199,7 @@ impl State {
             Effect::ClockStep { seconds } => {
                 let offset = &mut machine.host.clock.wall_offset_nanos;
                 *offset = offset.saturating_add(seconds.saturating_mul(1_000_000_000));
-                control::set_clock(machine.id, machine.host.clock.clone());
+                self.set_clock(node);
             }
         }
         let (text, origin) = (effect.describe(&name), Origin::Fault(id));
@@ -338,12 +340,18 @@ impl State {
     ) {
         let (required, asked) = (self.options.available_kinds(), self.recovery.ending.take());
         let failure = failure.filter(|_| asked.iter().all(|it| it.response != Response::Answered));
-        let Some(case) = self.case.as_ref().filter(|_| !required.is_empty()) else { return };
+        // With `available_during = "none"`, requests must be answered until the first fault.
+        let has_requests = self.options.requests.is_some() && self.settings().revision >= 2;
+        let is_set = !self.options.available_during.is_empty();
+        let is_checked = !required.is_empty() || has_requests && is_set;
+        let Some(case) = self.case.as_ref().filter(|_| is_checked) else { return };
         let kinds = self.service.injected.and(self.faults.plan.effects()).and(case.network.fates());
         let is_disturbed = case.nodes.iter().any(|it| it.choices.slow)
-            || self.collector.facts.contains(&Fact::IoError);
-        // A test need not wait for its servers' first start.
-        let is_starting = kinds.is_empty() && self.clients.operations.succeeded == 0;
+            || self.collector.facts.contains(&Fact::IoError)
+            || has_requests && self.has_stalled();
+        // A test need not wait for its servers' first start. Requests begin only after that.
+        let is_starting =
+            !has_requests && kinds.is_empty() && self.clients.operations.succeeded == 0;
         if is_disturbed
             || is_starting
             || self.recovery.counted.is_some()

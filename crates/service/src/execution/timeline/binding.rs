@@ -81,6 +81,7 @@ pub(in crate::execution) struct Binding {
     /// What the body has been told about its [`Attempt`].
     omitted: Option<Faults>,
     patience: Option<Patience>,
+    error_shapes: Option<Vec<u64>>,
     /// The draft for a scheduler that has not started yet.
     pub(in crate::execution) draft: Option<Draft>,
     /// Whether the case has chosen the writes that a power loss discards.
@@ -169,6 +170,12 @@ impl State {
         self.binding.patience.insert(patience).clone()
     }
 
+    /// Returns [`Attempt::error_shapes`].
+    pub(in crate::execution) fn error_shapes(&mut self) -> Vec<u64> {
+        let shapes = self.attempt().error_shapes;
+        self.binding.error_shapes.insert(shapes).clone()
+    }
+
     /// Returns whether the start is over, so that the case is bound or is about to be.
     pub(in crate::execution) fn has_loaded(&self) -> bool {
         self.binding.has_loaded
@@ -203,9 +210,10 @@ impl State {
         if self.binding.quotas.as_ref().is_some_and(|(most, told)| order.quotas(*most) != *told) {
             return false;
         }
-        let Attempt { omitted, patience, serial } = &order.job.attempt;
+        let Attempt { omitted, patience, serial, error_shapes } = &order.job.attempt;
         if self.binding.omitted.is_some_and(|told| told != *omitted)
             || self.binding.patience.as_ref().is_some_and(|told| told != patience)
+            || self.binding.error_shapes.as_ref().is_some_and(|told| told != error_shapes)
         {
             return false;
         }

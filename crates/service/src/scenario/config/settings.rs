@@ -9,6 +9,7 @@
 
 use super::{Anchor, Config, Start, is_default};
 use serde::{Deserialize, Serialize};
+use std::time::Duration;
 
 /// The settings of a case. The default is that of the oldest cases.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -36,6 +37,8 @@ pub(crate) struct Settings {
     pub(crate) eager: bool,
     /// When the wall clocks start, in seconds since 1970.
     pub(crate) date: Option<u64>,
+    /// How much later than usual they start. Only the other start of serial runs has this.
+    pub(crate) date_delay_s: Option<u64>,
 }
 
 /// The settings that a file has outside the first machine's choices.
@@ -56,12 +59,15 @@ pub(super) struct SavedSettings {
     eager: bool,
     #[serde(skip_serializing_if = "is_default")]
     date: Option<u64>,
+    #[serde(skip_serializing_if = "is_default")]
+    date_delay_s: Option<u64>,
 }
 
 impl Settings {
     /// The revision of new cases. Before 1, the labels of effects could contain a length byte or a
-    /// value from `.env`, and Compose services had no life cycle.
-    pub(crate) const REVISION: u32 = 1;
+    /// value from `.env`, and Compose services had no life cycle. Before 2, `[requests]` had no late
+    /// reading of the state, and a fixed number of attempts after the faults.
+    pub(crate) const REVISION: u32 = 2;
 
     /// Returns the settings of the case with these machines.
     pub(crate) fn of(nodes: &[Config]) -> Self {
@@ -78,7 +84,18 @@ impl Settings {
             pins_versions: case.pins_versions,
             eager: case.eager,
             date: case.date,
+            date_delay_s: case.date_delay_s,
         }
+    }
+
+    /// Returns when the wall clocks start, unless that is the kernel's default. A prepared system
+    /// `resumes_at` a date of its own.
+    pub(crate) fn start_date(self, resumes_at: Option<u64>) -> Option<u64> {
+        let date = resumes_at.or(self.date);
+        let Some(delay) = self.date_delay_s else { return date };
+
+        let default = Duration::from_nanos(world::Clock::default().wall(0)).as_secs();
+        Some(date.unwrap_or(default).saturating_add(delay))
     }
 
     /// Changes the settings of the case with these machines. Without a machine, nothing is stored.
@@ -98,6 +115,7 @@ impl Settings {
             pins_versions: settings.pins_versions,
             eager: settings.eager,
             date: settings.date,
+            date_delay_s: settings.date_delay_s,
         };
     }
 }

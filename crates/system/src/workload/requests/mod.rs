@@ -1,0 +1,262 @@
+//! Runs the commands of `[requests]` and `state`, and logs their results for the oracle.
+//!
+//! A *request* is a user's command that acts on the system, such as a `curl` that buys something.
+//! `state` prints the system's data. A case makes requests concurrently and under faults, and a
+//! *serial run* makes them one at a time without faults. The *oracle* later accepts a case if some
+//! serial run explains its log.
+//!
+//! This file decides which commands run, and when. After the faults, it repeats a request, in order
+//! to find a lock or a key that a fault has left behind. Minutes later, it reads the state again.
+//! `command` runs one command, and classifies its result.
+
+mod command;
+
+use super::Run;
+use super::turns::Turns;
+use futures_util::future::join_all;
+use service::driver::{Event, Role};
+use service::requests::{Entry, Outcome, Part, Requests, Serial};
+use std::collections::BTreeSet;
+use std::future::pending;
+use std::time::Duration;
+use world::parts::nanos;
+
+/// The attempts at a command after the faults. Each may find one dead connection of a pool. The
+/// state always gets the larger number, because reading it changes nothing.
+const ATTEMPTS: usize = 2;
+/// The attempts in a patient run, which repeats a case with more time before it is reported.
+const PATIENT_ATTEMPTS: usize = 12;
+/// The attempts at a late reading. They outlast a restart that the wait before it has throttled.
+const LATE_ATTEMPTS: usize = 24;
+/// The pause between two attempts.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+/// How much later each variant of a serial run begins, so that its times differ.
+const SHIFT: Duration = Duration::from_millis(2345);
+
+/// The requests of one run.
+#[derive(Clone, Copy)]
+pub(super) struct Requester<'a> {
+    pub(super) run: &'a Run<'a>,
+    pub(super) requests: &'a Requests,
+}
+
+impl Requester<'_> {
+    /// Keeps writes whole until a case makes its first request, because serial runs share its
+    /// setup. The run that prepares disks stays as it was, because old cases use those disks too.
+    pub(super) fn keep_setup_whole(self) {
+        let driver = self.run.driver;
+        if !driver.requests().is_old_case() && !driver.preparation().only_prepares() {
+            driver.requests().split_writes(false);
+        }
+    }
+
+    /// Reads the state, so that servers load their code once for all cases. Only concurrent
+    /// requests reach several workers.
+    pub(super) async fn warm_up(self) {
+        self.run.driver.commands().take_role(Role::Setup);
+        for count in [1, self.run.workload.clients()] {
+            join_all((0..count).map(|_| self.execute(Part::State, None, pending()))).await;
+        }
+    }
+
+    /// Makes the calls of the case. The first run makes each request once.
+    pub(super) async fn make_calls(self) {
+        let driver = self.run.driver;
+        driver.calls().note_independent_calls();
+        driver.clients().bound().await;
+        if driver.seed().is_none() {
+            let order = (0..self.requests.list.len()).collect();
+            self.run_serially(Serial { order, wait: None, late: None, variant: 0 }).await;
+            self.execute(Part::State, None, pending()).await;
+        } else {
+            join_all((0..driver.clients().count()).map(|client| self.serve_client(client))).await;
+        }
+    }
+
+    /// Makes one client's calls, each at its time.
+    async fn serve_client(self, client: u16) {
+        let driver = self.run.driver;
+        let turns = Turns::new(self.run, Role::Client(client), u16::MAX);
+
+        while turns.advance(true).await.is_some() {
+            let Some(turn) = turns.ready.take() else { break };
+            let name = driver.requests().request_of(&turn).unwrap_or_default();
+            // A saved case can name a request that the user has since removed.
+            let Some(index) = self.requests.list.iter().position(|request| request.name == name)
+            else {
+                let why =
+                    format!("the case makes the request {name:?}, which [requests] does not have");
+                return driver.refuse(why).await;
+            };
+
+            driver.requests().split_writes(true);
+            let entry =
+                self.perform(Part::Request(index), Some(client), Some(turn), turns.crash()).await;
+            driver.requests().log(entry);
+        }
+    }
+
+    /// Makes one request at a time. With a `wait`, reads the state after each, or once if there is
+    /// no request.
+    pub(super) async fn run_serially(self, Serial { order, wait, late, variant }: Serial) {
+        let driver = self.run.driver;
+
+        // A server that mishandles a request in two pieces would fail with some seeds only. Cases
+        // should find that, but the runs that they are compared with must be reliable.
+        driver.requests().split_writes(false);
+        driver.requests().settle(SHIFT * variant).await;
+
+        let mut last_end = driver.now();
+        if order.is_empty() {
+            self.read_state_after(wait).await;
+        }
+        for index in order {
+            let entry = self.perform(Part::Request(index), Some(0), None, pending()).await;
+            last_end = entry.end;
+            driver.requests().log(entry);
+            self.read_state_after(wait).await;
+        }
+
+        if let Some(late) = late {
+            self.read_late_state(last_end + late).await;
+        }
+    }
+
+    /// Lets the machines idle until a time, and logs the state once more.
+    async fn read_late_state(self, at: Duration) {
+        self.run.driver.recovery().idle_until(at).await;
+
+        // A machine may have restarted meanwhile, so wait until all are ready.
+        self.run.machines.recover(false).await;
+        self.insist(Part::LateState).await;
+    }
+
+    /// Gives background work time to end, and logs the state. Does nothing without a `wait`.
+    async fn read_state_after(self, wait: Option<Duration>) {
+        let Some(wait) = wait else { return };
+        self.run.driver.requests().settle(wait).await;
+        self.insist(Part::State).await;
+    }
+
+    /// Reads the settled state. After a fault, this also repeats a request, and reads it again.
+    /// Returns the number of requests that the run has made.
+    pub(super) async fn finish(self) -> u16 {
+        let driver = self.run.driver;
+        let log = driver.requests().logged();
+        let late_time = self.late_time();
+        driver.commands().take_role(Role::Final);
+
+        // Until its caller has repeated it, a request with `retry` may be half done. So the state
+        // is read first only if no such repeat is due.
+        let mut repeats = self.due_retries(&log);
+        if repeats.is_empty() {
+            self.insist(Part::State).await;
+            repeats.extend(self.request_to_repeat(&log));
+        }
+
+        for &index in &repeats {
+            let is_answered = self.insist(Part::Repeat(index)).await;
+            driver.requests().settle(self.requests.wait).await;
+            if !is_answered {
+                break;
+            }
+        }
+        if !repeats.is_empty() {
+            self.insist(Part::State).await;
+        }
+
+        // This precedes `final`, which may change the state, for example by draining a queue.
+        if let Some(at) = late_time {
+            self.read_late_state(at).await;
+        }
+
+        driver.requests().logged().iter().filter(|entry| !entry.part.is_state()).count() as u16
+    }
+
+    /// Returns the time of the late reading, if the case needs one. Call this once the system has
+    /// had its time to recover.
+    ///
+    /// A state that matches at first can still go wrong: a queue delivers a job again a minute
+    /// after its acknowledgement was lost, and the customer pays twice.
+    fn late_time(self) -> Option<Duration> {
+        let driver = self.run.driver;
+        let handle = driver.requests();
+
+        // `tribunal exec` must show what the workload has seen, before anything expires.
+        if handle.is_old_case() || !handle.has_had_fault() || driver.inspection().is_at_end() {
+            return None;
+        }
+
+        // A patient run has already waited for longer, and its repeat is still to come.
+        let since = if handle.is_patient() { driver.now() } else { driver.recovery().healed_at() };
+        Some(since + self.requests.late_wait)
+    }
+
+    /// Returns the requests with `retry` that have not succeeded, which their callers would repeat.
+    fn due_retries(self, log: &[Entry]) -> BTreeSet<usize> {
+        log.iter()
+            .filter(|entry| entry.reply.outcome != Outcome::Acknowledged)
+            .filter_map(|entry| entry.part.request())
+            .filter(|index| self.requests.list[*index].retry)
+            .collect()
+    }
+
+    /// Chooses the request that has most likely left something behind: the first with an unknown
+    /// outcome, or else the last one, if there was a fault.
+    fn request_to_repeat(self, log: &[Entry]) -> Option<usize> {
+        let last = log.iter().rev().find_map(|entry| entry.part.request())?;
+        let has_had_fault = self.run.driver.faults().has_injected();
+
+        let mut unknown = log.iter().filter(|entry| entry.reply.outcome == Outcome::Unknown);
+        match unknown.find_map(|entry| entry.part.request()) {
+            Some(first) => Some(first),
+            None if has_had_fault => Some(last),
+            None => None,
+        }
+    }
+
+    /// Returns the number of attempts that a command gets, if it has been failing for this long.
+    fn attempts(self, part: Part, elapsed: Duration) -> usize {
+        let driver = self.run.driver;
+        if !driver.requests().is_patient() && !part.is_state() {
+            return ATTEMPTS;
+        }
+
+        let usual = if part == Part::LateState { LATE_ATTEMPTS } else { PATIENT_ATTEMPTS };
+        if driver.requests().is_old_case() || !driver.requests().has_had_fault() {
+            return usual;
+        }
+
+        // After its database has restarted, a pool of 20 connections may fail 20 requests.
+        usual + driver.recovery().dead_connections(elapsed)
+    }
+
+    /// Runs a command until it is answered, or has had its attempts. Returns whether it was.
+    async fn insist(self, part: Part) -> bool {
+        let driver = self.run.driver;
+        let began = driver.now();
+        // The first client makes the requests. Reading the state takes no client.
+        let client = if part.request().is_some() { Some(0) } else { None };
+
+        for attempt in 1.. {
+            let entry = self.perform(part, client, None, pending()).await;
+            let is_answered = entry.reply.outcome != Outcome::Unknown;
+            if is_answered || attempt >= self.attempts(part, entry.end - began) {
+                let judged = Event::Judged { start: nanos(entry.start), end: nanos(entry.end) };
+                driver.evidence().report(judged);
+                driver.requests().log(entry);
+                return is_answered;
+            }
+
+            // The failed attempt may have taken effect, so the oracle must know of it. Allowing
+            // that for each attempt would take too many serial runs.
+            if attempt == 1
+                && let Some(index) = part.request()
+            {
+                driver.requests().log(Entry { part: Part::Request(index), ..entry });
+            }
+            driver.requests().settle(RETRY_DELAY).await;
+        }
+        false
+    }
+}
