@@ -158,7 +158,7 @@ impl<C> Repro<C> {
         let is_service = self.engine.as_deref() == Some("service");
         signature::matches(anomaly, &self.signature)
             || is_service && self.signature == format!("{} / {}", anomaly.checker, anomaly.class)
-            || anomaly.signature() == signature::current(&self.signature, &self.message)
+            || signature::matches(anomaly, &signature::current(&self.signature, &self.message))
     }
 
     /// Returns whether the case was saved under an earlier revision of its engine's simulation.
@@ -358,18 +358,22 @@ pub(crate) fn keep_unless(
         message: String,
         engine: Option<String>,
     }
-    let identity = |text: &str| {
-        let Identity { status, signature, message, engine } = text::read(text).ok()?;
-        Some((status, signature::current(&signature, &message), engine))
+    let identity = |text: &str| -> Option<Identity> { text::read(text).ok() };
+    let Some(new) = identity(text) else { return save(folder, text) };
+    let is_same = |old: Identity| {
+        old.status == new.status
+            && old.engine == new.engine
+            && signature::is_duplicate(&old.signature, &old.message, &new.signature, &new.message)
     };
-    let this = identity(text);
+
     let is_candidate = |path: &PathBuf| path.parent() == Some(folder) && !stale.contains(path);
     // If several have this signature, prefer the file of this very case.
     let own = folder.join(format!("{}.toml", id(text)));
-    let known = [own].into_iter().chain(below(folder)).filter(is_candidate).find(|path| {
-        let known = read(path).ok().and_then(|text| identity(&text));
-        known.is_some() && known == this
-    });
+    let known = [own]
+        .into_iter()
+        .chain(below(folder))
+        .filter(is_candidate)
+        .find(|path| read(path).ok().and_then(|text| identity(&text)).is_some_and(is_same));
     known.map_or_else(|| save(folder, text), Ok)
 }
 

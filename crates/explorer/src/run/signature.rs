@@ -2,9 +2,14 @@
 //!
 //! A panic's signature is its file and its message with the values masked, so it stays the same
 //! when the panicking code moves to another line. Earlier releases used the file and the line
-//! number. Signatures saved in that form still match.
+//! number. Signatures saved in that form still match. So do the first signatures of `[requests]`,
+//! whose rules are in `differs.rs`.
 
+use super::differs::{self, Parts};
 use checkers::Anomaly;
+
+#[doc(hidden)]
+pub use super::differs::differs_line;
 
 const PREFIX: &str = "panic / panic / ";
 /// The signature that earlier releases gave to every exit of a service's process.
@@ -40,6 +45,21 @@ pub(crate) fn panic_location(anomaly: &Anomaly) -> Option<&str> {
 
 /// Returns whether an anomaly has this signature, in the current or the legacy form.
 pub fn matches(anomaly: &Anomaly, signature: &str) -> bool {
+    match keyed(anomaly, signature) {
+        Some(parts) => parts.matches(&anomaly.message),
+        None => matches_strictly(anomaly, signature),
+    }
+}
+
+/// Parses a signature that must be compared with the anomaly's [`differs_line`].
+fn keyed<'a>(anomaly: &Anomaly, signature: &'a str) -> Option<Parts<'a>> {
+    // Another checker's message may quote such a line. A user's checker of the same name has none.
+    let has_line = anomaly.checker == differs::CHECKER && differs::has_line(&anomaly.message);
+    Parts::of_signature(signature).filter(|_| has_line)
+}
+
+/// Like [`matches()`], but no further keys may differ. Shrinking must not change a signature.
+pub(crate) fn matches_strictly(anomaly: &Anomaly, signature: &str) -> bool {
     anomaly.signature() == signature
         || panic_location(anomaly).is_some_and(|at| signature.strip_prefix(PREFIX) == Some(at))
         || signature == ANY_EXIT && starts_with(anomaly, ANY_EXIT)
@@ -47,6 +67,10 @@ pub fn matches(anomaly: &Anomaly, signature: &str) -> bool {
 
 /// Returns whether an anomaly's signature starts with these whole parts.
 pub fn starts_with(anomaly: &Anomaly, parts: &str) -> bool {
+    if let Some(parts) = keyed(anomaly, parts) {
+        return parts.matches_as_prefix(&anomaly.message);
+    }
+
     let signature = anomaly.signature();
     signature.strip_prefix(parts).is_some_and(|rest| rest.is_empty() || rest.starts_with(" / "))
 }
@@ -64,6 +88,19 @@ pub fn matches_pattern(anomaly: &Anomaly, pattern: &str) -> bool {
         || splits.any(|(signature, text)| {
             has(signature) && anomaly.message.contains(&text[WITH_MESSAGE.len()..])
         })
+}
+
+/// Returns whether a new repro shows the failure of a saved one, by their signatures and messages.
+pub(crate) fn is_duplicate(saved: &str, saved_message: &str, new: &str, new_message: &str) -> bool {
+    // Two repros that both have the line come from one comparison, so other keys mean another bug.
+    let predates_line = new.split(" / ").next() == Some(differs::CHECKER)
+        && differs::has_line(new_message)
+        && !differs::has_line(saved_message);
+
+    match Parts::of_signature(saved) {
+        Some(parts) if predates_line => parts.matches(new_message),
+        _ => current(saved, saved_message) == current(new, new_message),
+    }
 }
 
 /// Converts a repro's signature to the current form, using its message.

@@ -367,7 +367,8 @@ impl Shrinker<'_> {
 
     fn is_same_failure(&self, outcome: &Outcome) -> bool {
         outcome.verdict.anomaly().is_some_and(|anomaly| {
-            signature::matches(anomaly, self.signature) && panic_location(anomaly) == self.location
+            signature::matches_strictly(anomaly, self.signature)
+                && panic_location(anomaly) == self.location
         })
     }
 
