@@ -34,6 +34,8 @@ check_lint() {
   "$tools/bin/mypy" --strict --follow-untyped-imports --cache-dir "$tools/mypy" "${programs[@]}"
   "$tools/bin/ruff" check --no-cache --config ci/ruff.toml tests/{verdicts,outages}
   "$tools/bin/ruff" format --no-cache --config ci/ruff.toml --check tests/{verdicts,outages}
+  grep -l '^from web import' tests/verdicts/*/*.py |
+    xargs "$tools/bin/mypy" --strict --cache-dir "$tools/mypy" tests/verdicts/web.py
   for directory in examples/{job-queues/kit,locks/kit,findings,orders} tests/{like-docker,outages} \
     tests/images/{systems,python} crates/system/src/compose "${saved[@]}"; do
     "$tools/bin/mypy" --strict --cache-dir "$tools/mypy" "$directory"

@@ -11,11 +11,14 @@ use std::process::Command;
 
 fn main() {
     let mut trials = Vec::new();
-    for system in entries("verdicts").filter(|path| path.is_dir()) {
-        trials.extend(trials_of(&system, &system.join("tribunal.toml")));
+    for system in entries(&directory("verdicts")).filter(|path| path.is_dir()) {
+        for file in entries(&system).filter(|path| is_toml(path)) {
+            let name = format!("{}-{}", stem(&system), stem(&file));
+            trials.extend(trials_of(name.trim_end_matches("-tribunal"), &file));
+        }
     }
-    for file in entries("outages").filter(|path| path.extension().is_some_and(|it| it == "toml")) {
-        trials.extend(trials_of(&file, &file));
+    for file in entries(&directory("outages")).filter(|path| is_toml(path)) {
+        trials.extend(trials_of(&stem(&file), &file));
     }
     trials.push(Trial::test("sockets-on-linux", sockets_on_linux).with_ignored_flag(true));
     if cfg!(not(systems)) {
@@ -31,8 +34,16 @@ fn directory(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests").join(name)
 }
 
-fn entries(name: &str) -> impl Iterator<Item = PathBuf> {
-    fs::read_dir(directory(name)).expect("the systems").flatten().map(|entry| entry.path())
+fn entries(folder: &Path) -> impl Iterator<Item = PathBuf> {
+    fs::read_dir(folder).expect("the systems").flatten().map(|entry| entry.path())
+}
+
+fn is_toml(path: &Path) -> bool {
+    path.extension().is_some_and(|extension| extension == "toml")
+}
+
+fn stem(path: &Path) -> String {
+    path.file_stem().unwrap_or_default().to_string_lossy().into_owned()
 }
 
 /// Returns the values of the comments with a key.
@@ -42,9 +53,8 @@ fn values<'a>(text: &'a str, key: &'a str) -> impl Iterator<Item = &'a str> {
 }
 
 /// Returns the test of a file, and that of its fix if it has one.
-fn trials_of(name: &Path, file: &Path) -> Vec<Trial> {
+fn trials_of(name: &str, file: &Path) -> Vec<Trial> {
     let text = fs::read_to_string(file).expect("a system");
-    let name = name.file_stem().unwrap_or_default().to_string_lossy();
     let fixed = values(&text, "fixed by")
         .map(|it| (format!("{name}-fixed"), format!("# exit: 0\n# env: {it}")));
     let is_quick = values(&text, "tier").any(|tier| tier == "default");
@@ -52,22 +62,31 @@ fn trials_of(name: &Path, file: &Path) -> Vec<Trial> {
         let file = file.to_owned();
         Trial::test(name, move || run(&file, &comments)).with_ignored_flag(!is_quick)
     };
-    fixed.chain([(name.to_string(), text.clone())]).map(trial).collect()
+    fixed.chain([(name.to_owned(), text.clone())]).map(trial).collect()
 }
 
 fn run(file: &Path, comments: &str) -> Result<(), Failed> {
     let copy = tempfile::tempdir()?;
+    fs::copy(directory("verdicts").join("web.py"), copy.path().join("web.py"))?;
     common::copy(file.parent().ok_or("expected a directory")?, copy.path());
+
     let mut command = common::tribunal(&["test"]);
     command.args(file.file_name()).args(values(comments, "flags").flat_map(|it| it.split(' ')));
     command.envs(values(comments, "env").filter_map(|it| it.split_once('=')));
-    let code = values(comments, "exit").next().ok_or("expected `# exit: CODE`")?.parse()?;
-    let ran = common::run(command.current_dir(&copy)).exits(code);
+    let ran = common::run(command.current_dir(&copy));
     let output = ran.out + &ran.err;
-    match values(comments, "prints").find(|text| !output.contains(text)) {
-        Some(text) => Err(format!("no {text:?} in:\n{output}").into()),
-        None => Ok(()),
+
+    let codes = values(comments, "exit").next().ok_or("expected `# exit: CODE`")?;
+    if !codes.split('|').any(|code| code.parse() == Ok(ran.code)) {
+        return Err(format!("exit code {}, expected {codes}:\n{output}", ran.code).into());
     }
+    if let Some(text) = values(comments, "prints").find(|text| !output.contains(text)) {
+        return Err(format!("no {text:?} in:\n{output}").into());
+    }
+    if let Some(text) = values(comments, "never prints").find(|text| output.contains(text)) {
+        return Err(format!("unexpected {text:?} in:\n{output}").into());
+    }
+    Ok(())
 }
 
 /// Checks the expectations of `sockets.toml` against the host's kernel.
