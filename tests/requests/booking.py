@@ -5,7 +5,6 @@ The argument selects the machine. Both answer each line with a line, which takes
 
 import _thread
 import os
-import select
 import socket
 import sys
 import time
@@ -39,7 +38,7 @@ def agent(_line: str) -> str:
         with socket.create_connection(("seats", 80), None if BUG == "patient" else 10) as link:
             ask(link, f"try {key}")
             time.sleep(0.1)
-            if BUG != "idle" or not select.select([link], [], [], 0)[0]:
+            if BUG != "idle" or not link.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
                 ask(link, f"confirm {key}")
     except OSError:
         with socket.create_connection(("seats", 80)) as link:
