@@ -61,6 +61,9 @@ pub struct Options {
     /// Further values to mask, with their names.
     #[doc(hidden)]
     pub secrets: &'static [(&'static str, &'static str)],
+    /// Those that the labels of cases before revision 2 do not mask.
+    #[doc(hidden)]
+    pub newer_secrets: &'static [(&'static str, &'static str)],
     /// The host names of a system's machines, which are no secret even if a variable has them.
     #[doc(hidden)]
     pub hosts: &'static [&'static str],

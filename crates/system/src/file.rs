@@ -81,6 +81,9 @@ pub(crate) struct File {
     /// The values of `pass_env`.
     #[serde(skip)]
     pub(crate) passed: BTreeMap<String, String>,
+    /// The names and values from [`search`](crate::secrets::search).
+    #[serde(skip)]
+    pub(crate) found_secrets: Vec<(String, String)>,
     pub(crate) compose: Option<Spanned<Paths>>,
     #[serde(skip)]
     pub(crate) composed: Composed,

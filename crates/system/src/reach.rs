@@ -50,11 +50,8 @@ pub(crate) fn gaps(file: &File, service: &Service, listed: Faults) -> Vec<String
     let disk_faults = service.faults.only(DISK);
     if !disk_faults.is_empty() {
         for (volume, writers) in &file.composed.diskless {
-            gaps.push(format!(
-                "the volume {volume} gets no {}, because several servers may write it ({writers}): \
-                 mount it with `:ro` in all but one",
-                disk_faults.list(", ")
-            ));
+            let kinds = disk_faults.list(", ");
+            gaps.push(format!("the volume {volume} gets no {kinds}, because {}", sharing(writers)));
         }
     }
 
@@ -77,6 +74,27 @@ pub(crate) fn gaps(file: &File, service: &Service, listed: Faults) -> Vec<String
         gaps.push(gap.to_owned());
     }
     gaps
+}
+
+/// Says who shares a volume, and how to leave one writer. `writers` has a service's name once for
+/// each of its replicas.
+fn sharing(writers: &[String]) -> String {
+    let mut services = writers.to_vec();
+    services.dedup();
+    let names = services.join(", ");
+
+    // Replicas have the same mounts, so `:ro` cannot single one out.
+    if services.len() == 1 {
+        let table = table_name(&names);
+        return format!(
+            "the replicas of {names} share it: to test its disk, set `count = 1` in \
+             [machines.{table}]"
+        );
+    }
+
+    let has_replicas = services.len() < writers.len();
+    let limit = if has_replicas { ", and run only one replica of that" } else { "" };
+    format!("several servers may write it ({names}): mount it with `:ro` in all but one{limit}")
 }
 
 /// Describes the listed kinds that a group does not get, if that is a gap.
@@ -133,4 +151,10 @@ fn reason(group: &Group, missing: Faults) -> &'static str {
         // A machine that runs the commands of an Antithesis test template gets only network faults.
         "it has the template's commands"
     }
+}
+
+#[test]
+fn replicas_are_not_told_to_mount_a_volume_differently() {
+    assert!(sharing(&["web".into(), "web".into()]).ends_with("`count = 1` in [machines.web]"));
+    assert!(sharing(&["db".into(), "web".into()]).ends_with("`:ro` in all but one"));
 }

@@ -13,11 +13,14 @@
 //! state with those of serial runs. That replaces the user's own clients and check, so a file that
 //! has both is refused: one of them would silently be ignored.
 
+mod pasted;
+
 use crate::file::{File, Script, Workload};
 use crate::validate::{Mistake, mistake};
 use serde::Deserialize;
 use service::REPEATS;
 use service::requests::{self, Requests, STATE};
+use std::collections::BTreeMap;
 use std::time::Duration;
 use toml::Spanned;
 
@@ -25,6 +28,9 @@ use toml::Spanned;
 const MAX_REQUESTS: usize = 8;
 /// The time in which the state settles, unless the file has a `recovery_time`.
 const WAIT: Duration = Duration::from_secs(2);
+/// The time from the heal to the late reading of the state, besides `recovery_time`. Queues often
+/// deliver an unacknowledged job again after 30 to 120 seconds.
+const LATE_WAIT: Duration = Duration::from_secs(180);
 
 /// A value in `[requests]`. `retry` says that callers repeat the request until it succeeds, and
 /// `reply = false` that its reply is not compared.
@@ -94,6 +100,7 @@ pub(crate) fn of(file: &File) -> Option<Requests> {
         mask: workload.mask.clone(),
         exact: workload.exact.clone(),
         wait: workload.recovery_time.map_or(WAIT, |time| time.0),
+        late_wait: LATE_WAIT + workload.recovery_time.map_or(Duration::ZERO, |time| time.0),
     })
 }
 
@@ -126,7 +133,66 @@ pub(crate) fn apply(file: &mut File) -> Result<(), Mistake> {
     check_state(file, state)?;
 
     remove_repeats(file);
+    adapt_commands(file)
+}
+
+/// Applies the rules for [`pasted`] commands to the requests, `state`, `setup` and `final`.
+fn adapt_commands(file: &mut File) -> Result<(), Mistake> {
+    let servers = file.machines.iter().filter(|(_, group)| !group.is_job());
+    let servers = Vec::from_iter(servers.map(|(name, _)| name.get_ref().as_str())).join(", ");
+    let mut adapt = |name: &str, offset, script: &mut String, servers| {
+        *script = pasted::with_plain_quotes(script);
+        let named = |why| format!("`{name}` {why}");
+        let warnings =
+            pasted::check(script, servers).map_err(|why| Mistake(Some(offset), named(why)))?;
+        file.composed.warnings.extend(warnings.into_iter().map(named));
+        Ok(())
+    };
+
+    for (name, Request::Command(run) | Request::Table { run, .. }) in &mut file.requests {
+        adapt(name.get_ref(), name.span().start, run, Some(servers.as_str()))?;
+    }
+
+    let Some(workload) = &mut file.workload else { return Ok(()) };
+    for (name, script) in [("setup", &mut workload.setup), ("final", &mut workload.r#final)] {
+        if let Some(script) = script {
+            adapt(name, script.span().start, script.get_mut(), Some(servers.as_str()))?;
+        }
+    }
+
+    let Some(state) = &mut workload.state else { return Ok(()) };
+    let offset = state.span().start;
+    let servers = state.get_ref().machine().is_none().then_some(servers.as_str());
+    let (State::Command(run) | State::Table { run, .. }) = state.get_mut();
+    adapt(STATE, offset, run, servers)
+}
+
+/// Refuses a setting that has slipped below `[requests]`, such as `faults = "crash"`. A request may
+/// have such a name, so the line must also be valid in its proper place.
+pub(crate) fn check_misplaced(text: &str) -> Result<(), Mistake> {
+    #[derive(Deserialize)]
+    struct Outline {
+        requests: BTreeMap<Spanned<String>, toml::Value>,
+    }
+
+    let Ok(Outline { requests }) = toml::from_str(text) else { return Ok(()) };
+    for (key, value) in requests.iter().filter(|(_, value)| value.get("run").is_none()) {
+        let name = key.get_ref();
+        // A key such as `setup` accepts any text, so a text there may well be a request.
+        let is_text = value.is_str() && home_of(&format!("{name} = 'any text'")).is_some();
+        if !is_text && let Some(home) = home_of(&format!("{name} = {value}")) {
+            return mistake(key, format!("`{name}` is a setting, not a request: move it {home}"));
+        }
+    }
     Ok(())
+}
+
+/// Returns where in the file a line would be a valid setting.
+fn home_of(line: &str) -> Option<&'static str> {
+    if toml::from_str::<File>(line).is_ok() {
+        return Some("to the top of the file, above the first table");
+    }
+    toml::from_str::<Workload>(line).is_ok().then_some("to [workload]")
 }
 
 /// Checks that a file without `state` has none of the keys that need it.

@@ -11,18 +11,36 @@
 //! | a URL has a password | `DB=postgres://app:hunter22@db` | `hunter22` |
 //! | an option's name suggests a secret | `DB=host=db password=hunter22` | `hunter22` |
 //!
+//! [`unlisted`] applies them to Compose's variables and the listed values. The labels in older
+//! saved cases depend on its result, so further sources and dialects belong in [`search`].
+//!
 //! Variables and secrets are `(name, value)` pairs, as in `std::env::vars`.
 
-use crate::file::File;
+mod connections;
+mod sources;
 
-/// Words that suggest a secret anywhere in a name.
-const PARTS: [&str; 7] = ["PASSW", "PASSPHRASE", "SECRET", "TOKEN", "CREDENTIAL", "KEY_", "_PASS_"];
-/// Words that do so only at its end: `API_KEY` is a secret, but `KEYCLOAK_URL` is not.
-const ENDS: [&str; 8] = ["KEY", "KEYS", "PASS", "PWD", "_PW", "SALT", "AUTH", "PEPPER"];
-/// Endings of names that only say where a secret is, such as `TOKEN_FILE`.
-const LOCATION_ENDS: [&str; 2] = ["_FILE", "_PATH"];
+use crate::file::File;
+use service::wire::names::suggests_secret;
+use std::collections::BTreeMap;
+use std::path::Path;
+
+pub(crate) use sources::search;
+
 /// The length of the shortest value that `service` masks. Shorter ones also occur by chance.
 const MIN_MASKED_LEN: usize = 6;
+
+/// Returns the text of a file, which is empty if the file cannot be read.
+pub(crate) fn text_of(path: &Path) -> String {
+    history::text::decode(std::fs::read(path).unwrap_or_default())
+}
+
+/// Returns the variables of an env file, with their escapes and references replaced. A line that
+/// dotenvy rejects, such as `A=two words`, counts as it is written.
+pub(crate) fn dotenv(text: &str) -> BTreeMap<String, String> {
+    let written = assignments(text).into_iter().map(|(name, value)| (name.into(), value.into()));
+    let parsed = dotenvy::from_read_iter(text.trim_start_matches('\u{feff}').as_bytes());
+    written.chain(parsed.flatten()).collect()
+}
 
 /// Returns the names and values in a text of the form of `.env`.
 ///
@@ -67,16 +85,6 @@ fn take_line<'a>(text: &mut &'a str) -> &'a str {
     let (line, rest) = text.split_once('\n').unwrap_or((*text, ""));
     *text = rest;
     line
-}
-
-/// Returns whether the name of a variable or an option suggests that its value is secret.
-fn suggests_secret(name: &str) -> bool {
-    let name = name.to_uppercase();
-    if LOCATION_ENDS.iter().any(|end| name.ends_with(end)) {
-        return false;
-    }
-
-    PARTS.iter().any(|part| name.contains(part)) || ENDS.iter().any(|end| name.ends_with(end))
 }
 
 /// Decodes a URL's escapes, such as `%40` for `@`. A `%` that starts no escape stays.

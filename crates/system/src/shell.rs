@@ -47,7 +47,7 @@ pub(crate) fn references(value: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Replaces [`PROJECT`] and the `passed` variables in a value that no shell will see.
-fn expand(value: &str, project: &Path, passed: &BTreeMap<String, String>) -> String {
+pub(crate) fn expand(value: &str, project: &Path, passed: &BTreeMap<String, String>) -> String {
     let (mut parts, project) = (value.split('$'), project.to_string_lossy());
     let mut expanded = parts.next().unwrap_or_default().to_owned();
     for part in parts {

@@ -76,6 +76,8 @@ fn options(file: &File) -> Options {
     options.variables = variables.collect::<Vec<_>>().leak();
     let unlisted = secrets::unlisted(file).into_iter().map(|(name, it)| (leak(&name), leak(&it)));
     options.secrets = unlisted.collect::<Vec<_>>().leak();
+    let newer = file.found_secrets.iter().map(|(name, value)| (leak(name), leak(value)));
+    options.newer_secrets = newer.collect::<Vec<_>>().leak();
     let hashed = file.composed.hashed.iter().map(|(name, value)| (leak(name), leak(value)));
     options.hashed = hashed.collect::<Vec<_>>().leak();
     options.notes = file.composed.notes.iter().map(leak).collect::<Vec<_>>().leak();

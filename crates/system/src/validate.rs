@@ -3,7 +3,7 @@
 use crate::file::{Duplicate, File, Maelstrom, Ready, Script, Variables, Workload};
 use crate::maelstrom::Kind;
 use crate::shell::{self, PROJECT};
-use crate::{compose, containers, requests};
+use crate::{compose, containers, requests, secrets};
 use explorer::subject::Error;
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -33,7 +33,10 @@ pub(crate) fn read(name: &str) -> Result<File, Error> {
     if [".yml", ".yaml"].iter().any(|extension| name.ends_with(extension)) {
         return Err(Error::Invalid(format!("{name}: {COMPOSE}")));
     }
-    parse(name, bytes, compose::apply)
+
+    let mut file = parse(name, bytes, compose::apply)?;
+    file.found_secrets = secrets::search(&file);
+    Ok(file)
 }
 
 /// Returns the warnings about a `tribunal.toml`, but starts no program to read its Compose file.
@@ -61,7 +64,7 @@ fn parse(
         let message = error.message().trim_end().replacen(" field `", " key `", 1);
         Mistake(error.span().map(|span| span.start), message)
     });
-    let checked = parsed.and_then(|mut file: File| {
+    let checked = requests::check_misplaced(text).and(parsed).and_then(|mut file: File| {
         file.text = text.to_owned();
         pass_variables(&mut file)?;
         compose(&mut file)?;
@@ -171,7 +174,8 @@ fn ignored_check(script: &str) -> Option<&str> {
     })
 }
 
-fn variables(file: &File) -> impl Iterator<Item = &Variables> {
+/// Returns each `env` table.
+pub(crate) fn variables(file: &File) -> impl Iterator<Item = &Variables> {
     let machines = file.machines.values().map(|it| &it.env);
     machines.chain(file.workload.iter().map(|it| &it.env)).chain([&file.env])
 }

@@ -8,6 +8,7 @@
 
 pub mod http;
 mod mysql;
+pub mod names;
 mod postgres;
 mod redis;
 mod sql;
@@ -73,8 +74,9 @@ impl Decoder {
             (_, [_, _, 0, 0, 10, b'0'..=b'9', ..]) => mysql::decode(client, server, &mut exchanges),
             // A PostgreSQL client starts with a small length in four big-endian bytes.
             ([0, 0, ..], _) => postgres::decode(client, server, &mut exchanges),
-            // A Redis command is an array.
-            ([b'*', ..], _) => redis::decode(client, server, &mut self.scripts, &mut exchanges),
+            _ if redis::is_spoken(requests, replies) => {
+                redis::decode(client, server, &mut self.scripts, &mut exchanges)
+            }
             _ => http::decode(client, server, &mut exchanges),
         };
 

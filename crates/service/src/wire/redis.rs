@@ -1,10 +1,11 @@
 //! Decodes Redis's protocol (RESP), in versions 2 and 3, into lines such as `GET k → tea`.
 //!
-//! A command is an array of strings, and gets one value as its reply, so the two streams are paired
+//! A command is an array or a line, and gets one value as its reply, so the two streams are paired
 //! in order. Decoding stops at a command that ends this pairing, such as `SUBSCRIBE`. Each command
 //! gets an [`Intent`], by which a report separates reads and writes from a client's housekeeping.
 //! Credentials are dropped, and a Lua script is shown as the commands that it calls.
 
+use super::names::is_credential;
 use super::text::{self, MAX_REQUEST, MAX_VALUE, clip, quoted_len};
 use super::{Exchange, Language, Reader};
 use explorer::engine::Intent;
@@ -71,14 +72,10 @@ impl Value {
     /// Reads the items of a list, and hides each one that follows a key such as `password`.
     fn read_list(stream: &mut Reader<'_>, count: usize, depth: u32) -> Option<Self> {
         let mut items = Vec::new();
-        let mut is_secret = false;
         for _ in 0..count {
-            let item = Self::read(stream, depth + 1)?.into_text();
-            let lowercase = item.to_ascii_lowercase();
-            items.push(if is_secret { "***".to_owned() } else { item });
-            is_secret = text::KEYS.iter().any(|key| lowercase.ends_with(key));
+            items.push(Self::read(stream, depth + 1)?.into_text());
         }
-        Some(Self::List(items))
+        Some(Self::List(without_passwords(items)))
     }
 
     fn into_text(self) -> String {
@@ -94,6 +91,55 @@ impl Value {
             Self::List(items) => items,
         }
     }
+}
+
+/// Hides each item that follows a key such as `password` or `user:7:password`.
+fn without_passwords(mut items: Vec<String>) -> Vec<String> {
+    let mut is_secret = false;
+    for item in &mut items {
+        let name = item.rsplit(|c: char| !c.is_alphanumeric() && !"_-".contains(c)).next();
+        let is_key = name.is_some_and(is_credential);
+        if is_secret {
+            "***".clone_into(item);
+        }
+        is_secret = is_key;
+    }
+    items
+}
+
+/// Returns whether a connection speaks this protocol. Many others also have lines such as `GET k`,
+/// so an inline command counts only if the server answers as Redis does, or if it is a login that
+/// has no answer yet.
+pub(super) fn is_spoken(requests: &[u8], replies: &[u8]) -> bool {
+    let starts_with = |name: &str| {
+        requests.get(..name.len()).is_some_and(|start| start.eq_ignore_ascii_case(name.as_bytes()))
+    };
+    let is_answered = Value::read(&mut Reader::new(replies), 0).is_some();
+
+    requests.starts_with(b"*")
+        || (starts_with("AUTH ") && replies.is_empty())
+        || (is_answered && SESSION.iter().any(|name| starts_with(name)))
+        || replies.starts_with(b"-NOAUTH ")
+}
+
+/// Reads the words of a command, which is an array or else *inline*: a line as one would type it.
+fn read_command(requests: &mut Reader<'_>) -> Option<Vec<String>> {
+    if requests.rest.starts_with(b"*") {
+        return Some(Value::read(requests, 0)?.into_words());
+    }
+
+    let mut line = str::from_utf8(requests.until(b"\n")?).ok()?.trim();
+    let mut words = Vec::new();
+    while !line.is_empty() {
+        let len = if line.starts_with(['"', '\'']) {
+            quoted_len(line, true)
+        } else {
+            line.find(char::is_whitespace).unwrap_or(line.len())
+        };
+        words.push(line[..len].to_owned());
+        line = line[len..].trim_start();
+    }
+    Some(without_passwords(words))
 }
 
 /// Names a script by the commands that it calls, as in `<script: GET, DEL>`.
@@ -157,10 +203,11 @@ pub(super) fn decode(
     scripts: &mut Scripts,
     exchanges: &mut Vec<Exchange>,
 ) -> Option<()> {
-    while requests.rest.starts_with(b"*") {
+    while !requests.rest.is_empty() {
         let request_start = requests.at;
-        let words = Value::read(&mut requests, 0)?.into_words();
-        let name = words.first()?.to_ascii_uppercase();
+        let words = read_command(&mut requests)?;
+        // An empty line gets no reply.
+        let Some(name) = words.first().map(|name| name.to_ascii_uppercase()) else { continue };
         let starts_stream =
             name.ends_with("SUBSCRIBE") || name.ends_with("SYNC") || name == "MONITOR";
         let may_mute_replies = name == "CLIENT" && words.get(1)?.eq_ignore_ascii_case("REPLY");

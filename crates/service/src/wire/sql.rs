@@ -8,6 +8,7 @@
 //! The rules look at tokens and keywords, and parse no grammar. They must accept every dialect and
 //! even invalid SQL, and their results are only displayed.
 
+use super::names::is_credential;
 use super::text::{self, MAX_REQUEST, MAX_VALUE, clip, quoted_len};
 use super::{Exchange, Language};
 use explorer::engine::Intent;
@@ -73,7 +74,63 @@ pub(super) fn statement(bytes: Range<usize>, sql: &[u8], values: &[String]) -> E
         .collect();
     let intent = words.split(|word| *word == ";").map(classify).max().unwrap_or(Intent::Session);
 
-    Exchange::new(Language::Sql, intent, bytes, text)
+    Exchange::new(Language::Sql, intent, bytes, without_passwords(&text))
+}
+
+/// Hides the values that a list of columns names as credentials, as in
+/// `INSERT INTO u (name, password) VALUES ('a', ***), ('b', ***)`.
+fn without_passwords(sql: &str) -> String {
+    let tokens = Vec::from_iter(tokenize(sql));
+    let mut rest = &tokens[..];
+    let mut shown = String::new();
+    // For each column of the current statement, whether its values are hidden.
+    let mut hidden = Vec::new();
+    let mut expects_columns = false;
+    while let Some(&token) = rest.split_off_first() {
+        shown.push_str(token);
+
+        if is_any(token, &["INSERT", "REPLACE"]) {
+            expects_columns = true;
+        } else if is_any(token, &[";", "ON", "RETURNING", "FROM", "WHERE"]) {
+            expects_columns = false;
+            hidden.clear();
+        } else if is_any(token, &["VALUES"]) {
+            expects_columns = false;
+        } else if token == "(" && expects_columns {
+            let columns = take_list(&mut rest);
+            hidden = columns.iter().map(|name| is_credential(unquote(name.trim()))).collect();
+            shown.push_str(&columns.join(","));
+            expects_columns = false;
+        } else if is_any(token, &["(", "SELECT"]) && hidden.contains(&true) {
+            let mut values = take_list(&mut rest);
+            for (value, _) in values.iter_mut().zip(&hidden).filter(|(_, is_hidden)| **is_hidden) {
+                *value = value.replacen(value.trim(), "***", 1);
+            }
+            shown.push_str(&values.join(","));
+
+            // SQLAlchemy inserts several rows with `SELECT p0, p1 FROM (VALUES (…), (…))`.
+            if let ["FROM", " ", "(", "VALUES", rows @ ..] = rest {
+                shown.push_str("FROM (VALUES");
+                rest = rows;
+            }
+        }
+    }
+    shown
+}
+
+/// Removes a list of expressions from the start of `rest`, and returns them without their commas.
+fn take_list(rest: &mut &[&str]) -> Vec<String> {
+    let mut items = Vec::new();
+    loop {
+        let (item, later) = rest.split_at(clause_len(rest, &[",", ";", "FROM", "WHERE"]));
+        items.push(item.concat());
+
+        let Some(next) = later.strip_prefix(&[","]) else {
+            *rest = later;
+            return items;
+        };
+        *rest = next;
+    }
 }
 
 /// Replaces PostgreSQL's `$1` or MySQL's `?` by values. A placeholder without a value stays.
@@ -252,9 +309,9 @@ fn clause_len(tokens: &[&str], ends: &[&str]) -> usize {
     let mut depth = 0;
     for (index, &token) in tokens.iter().enumerate() {
         match token {
-            "(" => depth += 1,
+            "(" | "[" => depth += 1,
             ")" if depth == 0 => return index,
-            ")" => depth -= 1,
+            ")" | "]" if depth > 0 => depth -= 1,
             _ if depth == 0 && is_any(token, ends) => return index,
             _ => {}
         }

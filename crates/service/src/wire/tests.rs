@@ -138,6 +138,7 @@ fn passwords_are_hidden() {
             r#"{"user": "a", "newPassword": "b \" c", "n": 1}"#,
             r#"{"user": "a", "newPassword": ***, "n": 1}"#,
         ),
+        ("secret-key=a&apiKey=b&key=c&token=7", "secret-key=***&apiKey=***&key=c&token=7"),
         ("POST /?password=a n=1", "POST /?password=*** n=1"),
         ("user%5Bpassword%5D=a b&n=1", "user%5Bpassword%5D=***&n=1"),
         (r#"form-data; name="password" a --b"#, r#"form-data; name="password" *** --b"#),
@@ -148,6 +149,27 @@ fn passwords_are_hidden() {
     }
     let command = b"*4\r\n$4\r\nHSET\r\n$1\r\nu\r\n$8\r\npassword\r\n$1\r\na\r\n";
     assert_eq!(Decoder::default().decode(command, b"")[0].request.text, "HSET u password ***");
+}
+
+#[test]
+fn the_values_of_a_password_column_are_hidden() {
+    for whole in [
+        "INSERT INTO u (name, password) VALUES ('a,b', $1), (f(1, 2), $1) ON CONFLICT (a, b)",
+        "insert into u(tags,`db_pass`,n) values(ARRAY[1,2],$1,3); SELECT 1, 2",
+        "INSERT INTO u (password, n) SELECT $1, 2 WHERE f(1)",
+    ] {
+        let exchange = sql::statement(0..0, whole.as_bytes(), &["'sesame'".to_owned()]);
+        assert_eq!(exchange.request.text, whole.replace("$1", "***"));
+    }
+}
+
+#[test]
+fn inline_commands_are_decoded_without_their_passwords() {
+    let requests = b"auth sesame\r\n\r\nHSET u password \"a b\"\n*1\r\n$4\r\nPING\r\n";
+    let all = Decoder::default().decode(requests, b"+OK\r\n:1\r\n+PONG\r\n");
+    let texts = Vec::from_iter(all.iter().map(|exchange| exchange.request.text.as_str()));
+    assert_eq!(texts, ["auth", "HSET u password ***", "PING"]);
+    assert!(Decoder::default().decode(b"PING\n", b"PONG\n").is_empty());
 }
 
 #[test]

@@ -3,6 +3,7 @@
 //! Reports end up in CI logs, so this also hides values that look like passwords. A request may be
 //! a form, JSON or SQL, so they are recognized by the key before them, without parsing any format.
 
+use super::names::is_credential;
 use std::collections::BTreeSet;
 use std::ops::Range;
 
@@ -11,9 +12,8 @@ pub(super) const MAX_REQUEST: usize = 200;
 pub(super) const MAX_REPLY: usize = 90;
 pub(super) const MAX_VALUE: usize = 48;
 
-/// A value is hidden if its key contains one of these. The `=` keeps `passenger` from matching.
-pub(super) const KEYS: [&str; 7] =
-    ["password", "passwd", "passphrase", "pwd", "pass=", "secret", "identified by"];
+/// MySQL's keywords before a password.
+const IDENTIFIED_BY: &str = "identified by";
 
 /// Returns bytes as text, or their length if they are binary.
 pub(super) fn of(bytes: &[u8]) -> String {
@@ -67,9 +67,17 @@ pub(super) fn without_passwords(text: &str) -> String {
     let lowercase = text.to_ascii_lowercase();
     let is_multipart = lowercase.contains("form-data;");
     let mut key_ends = BTreeSet::new();
-    for key in KEYS {
-        let len = key.trim_end_matches('=').len();
-        key_ends.extend(lowercase.match_indices(key).map(|(start, _)| start + len));
+    for (start, _) in lowercase.match_indices(IDENTIFIED_BY) {
+        key_ends.insert(start + IDENTIFIED_BY.len());
+    }
+
+    let is_separator = |c: char| !c.is_alphanumeric() && !"_-".contains(c);
+    let mut name_start = 0;
+    for (name_end, separator) in text.match_indices(is_separator) {
+        if is_credential(&text[name_start..name_end]) {
+            key_ends.insert(name_end);
+        }
+        name_start = name_end + separator.len();
     }
 
     let mut shown = String::new();
@@ -88,10 +96,10 @@ pub(super) fn without_passwords(text: &str) -> String {
     shown + &text[copied..]
 }
 
-/// Locates the value for the match of [`KEYS`] that ends at `key_end`. Returns `None` if the key is
+/// Locates the value for the secret name that ends at `key_end`. Returns `None` if the key is
 /// only mentioned, as in `SELECT password FROM users`.
 fn value_after_key(text: &str, key_end: usize, is_multipart: bool) -> Option<Range<usize>> {
-    // The name may go on, as in `password_hash`, `"password"` or `user%5Bpassword%5D`.
+    // The name may go on, as in `"password"` or `user%5Bpassword%5D`.
     let after_name =
         text[key_end..].trim_start_matches(|c: char| c.is_alphanumeric() || "_%]\"`".contains(c));
     let name_end = text.len() - after_name.len();

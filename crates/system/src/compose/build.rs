@@ -39,9 +39,16 @@ pub(crate) struct Plan {
     pub(super) document: Value,
     /// The services that run, with or without a `build`.
     pub(super) services: Vec<String>,
+    /// The variables of `.env`.
+    pub(super) dotenv: Variables,
 }
 
 impl Plan {
+    /// Returns the canonical form of each service.
+    pub(crate) fn definitions(&self) -> impl Iterator<Item = &Value> {
+        fields(&self.document["services"]).map(|(_, service)| service)
+    }
+
     /// Builds the images. If that `is_optional`, a missing builder is only a warning.
     pub(crate) fn run(
         &self,
@@ -327,12 +334,7 @@ impl Plan {
             format!("src={}", self.directory.join(file).display())
         } else {
             let variable = text(&secret["environment"]);
-            let dotenv = std::fs::read(self.directory.join(".env")).unwrap_or_default();
-            let dotenv = history::text::decode(dotenv);
-            let dotenv = BTreeMap::from_iter(crate::secrets::assignments(&dotenv));
-
-            let value = passed.get(&variable).map(String::as_str);
-            let value = value.or(dotenv.get(&*variable).copied()).ok_or_else(|| {
+            let value = passed.get(&variable).or(self.dotenv.get(&variable)).ok_or_else(|| {
                 format!("the secret {name} needs a file, or a variable in `.env` or `pass_env`")
             })?;
             build.command.env(&variable, value);

@@ -3,10 +3,11 @@
 //! That resolves anchors, variables, `env_file`, `extends` and short forms. The result has secrets,
 //! so it is never saved.
 
-use crate::secrets;
+use crate::secrets::{self, text_of};
 use explorer::output::one_line;
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
@@ -69,27 +70,74 @@ pub(crate) fn read(
     let secrets = find_secrets(files, &document);
     let directory = directory.with_file_name("");
     super::mounts::spell_out(&mut document["services"], &directory);
-    Ok(Config { document, directory, warnings, dotenv: dotenv(first), secrets })
+    let dotenv = dotenv(&directory, &document, passed);
+    Ok(Config { document, directory, warnings, dotenv, secrets })
 }
 
-fn text_of(path: &PathBuf) -> String {
-    history::text::decode(std::fs::read(path).unwrap_or_default())
+/// Returns the variables of a project's `.env`. Those that become secrets or configs must be exact,
+/// and the canonical form lacks them. So Compose is asked for each with an escape or a reference.
+fn dotenv(
+    directory: &Path,
+    document: &Value,
+    passed: &BTreeMap<String, String>,
+) -> BTreeMap<String, String> {
+    let text = text_of(&directory.join(".env"));
+    let written = BTreeMap::from_iter(secrets::assignments(&text));
+    let mut variables = secrets::dotenv(&text);
+
+    let tables = ["secrets", "configs"].into_iter().filter_map(|kind| document[kind].as_object());
+    for name in tables.flatten().filter_map(|(_, entry)| entry["environment"].as_str()) {
+        let Some(&value) = written.get(name) else { continue };
+        let exact = if value.contains(['$', '\\']) {
+            TOOLS.iter().find_map(|tool| resolve(tool, name, directory, passed))
+        } else {
+            Some(value.to_owned())
+        };
+        variables.extend(exact.map(|value| (name.to_owned(), value)));
+    }
+    variables
 }
 
-/// Returns the variables of the `.env` beside a file.
-fn dotenv(file: &Path) -> BTreeMap<String, String> {
-    let text = text_of(&file.with_file_name(".env"));
-    secrets::assignments(&text).into_iter().map(|(name, it)| (name.into(), it.into())).collect()
+/// Asks a tool for the value of a variable, through a Compose file that only refers to it.
+fn resolve(
+    tool: &[&str],
+    name: &str,
+    directory: &Path,
+    passed: &BTreeMap<String, String>,
+) -> Option<String> {
+    let service = json!({"image": "none", "environment": {"VALUE": format!("${{{name}}}")}});
+    let project = json!({"name": "probe", "services": {"probe": service}});
+
+    let mut command = command(tool, passed);
+    command.arg("--project-directory").arg(directory);
+    command.args(["--file", "-", "config", "--format", "json"]);
+    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
+    let mut child = command.spawn().ok()?;
+    // A tool that does not read this prints no answer either.
+    _ = child.stdin.take()?.write_all(project.to_string().as_bytes());
+
+    let mut answer: Value = serde_json::from_slice(&child.wait_with_output().ok()?.stdout).ok()?;
+    unescape(&mut answer);
+    answer["services"]["probe"]["environment"]["VALUE"].as_str().map(str::to_owned)
+}
+
+/// Returns the command for a tool, with only the variables that it may see.
+fn command(tool: &[&str], passed: &BTreeMap<String, String>) -> Command {
+    let inherited = VARIABLES.iter().filter_map(|name| Some((name, std::env::var_os(name)?)));
+    let mut command = Command::new(tool[0]);
+    command.args(&tool[1..]).env_clear().envs(inherited).envs(passed).stdin(Stdio::null());
+    command
 }
 
 /// Returns the secrets in `.env` and in the services' variables. The canonical form does not say
 /// which variables are from an `env_file`, so only the values that the files spell out are public.
 fn find_secrets(files: &[PathBuf], document: &Value) -> Vec<(String, String)> {
-    let (public, dotenv): (String, _) = (files.iter().map(text_of).collect(), dotenv(&files[0]));
+    let public: String = files.iter().map(|path| text_of(path)).collect();
+    let dotenv = text_of(&files[0].with_file_name(".env"));
     let services = document["services"].as_object().into_iter().flat_map(|all| all.values());
     let variables = services.filter_map(|service| service["environment"].as_object()).flatten();
     let variables = variables.filter_map(|(name, value)| Some((&**name, value.as_str()?)));
-    let all = variables.chain(dotenv.iter().map(|(name, it)| (&**name, &**it)));
+    let all = variables.chain(BTreeMap::from_iter(secrets::assignments(&dotenv)));
     let mut all: Vec<_> = all.flat_map(|(name, value)| secrets::of_variable(name, value)).collect();
     all.retain(|(_, value)| !public.contains(value));
     all.sort();
@@ -105,10 +153,7 @@ fn convert(
 ) -> Result<(Vec<u8>, Vec<String>), String> {
     for tool in TOOLS {
         let run = |configure: &dyn Fn(&mut Command) -> &mut Command| {
-            let mut command = Command::new(tool[0]);
-            let inherited = VARIABLES.iter().filter_map(|it| Some((it, std::env::var_os(it)?)));
-            command.args(&tool[1..]).env_clear().envs(inherited).envs(passed).stdin(Stdio::null());
-            configure(&mut command).output()
+            configure(&mut command(tool, passed)).output()
         };
         let flags = || files.iter().flat_map(|file| ["--file".as_ref(), file.as_os_str()]);
         let converted =

@@ -52,7 +52,7 @@ pub(crate) struct Composed {
     pub(crate) warnings: Vec<String>,
     pub(crate) skipped: Vec<String>,
     /// The volumes that are on no machine's disk, each with the servers that may write it.
-    pub(crate) diskless: Vec<(String, String)>,
+    pub(crate) diskless: Vec<(String, Vec<String>)>,
     /// The secrets from `.env` and `env_file`, with their names.
     pub(crate) private: Vec<(String, String)>,
     /// The lines for the report.
@@ -155,6 +155,7 @@ pub(crate) fn apply(file: &mut File) -> Result<(), Mistake> {
         files: paths,
         directory: config.directory,
         document: config.document,
+        dotenv: config.dotenv,
         services,
     };
     Ok(())
@@ -324,7 +325,7 @@ fn summarize(
     for (source, all) in writers.iter().filter(|(_, all)| all.len() > 1) {
         let inside = std::path::Path::new(source).strip_prefix(crate::shell::project());
         let name = inside.map_or((*source).to_owned(), |path| format!("./{}", path.display()));
-        composed.diskless.push((name, Vec::from_iter(all.iter().map(|it| it.as_str())).join(", ")));
+        composed.diskless.push((name, all.iter().copied().cloned().collect()));
     }
     composed
 }

@@ -1,8 +1,10 @@
-//! A value of `pass_env` reaches no file and no terminal.
+//! A secret reaches no file and no terminal.
 
-use super::Project;
+use super::compose::{project, service};
+use super::{IDLE, Project};
 use crate::common::{files, run};
 use node::Rng;
+use serde_json::json;
 use std::fs;
 
 /// Shows the value in a request, a reply, a file, a log, a history, assertions and an error.
@@ -83,4 +85,39 @@ fn a_signature_from_before_masking_still_matches() {
     with_name(&format!("replay {id}")).exits(1);
     project.set("expected = 'assertion / no orders are lost'");
     with_name("test").exits(0);
+}
+
+#[test]
+fn secrets_are_found_without_compose() {
+    let file = r#"
+        [requests]
+        add = { run = 'sh app/add.sh >>/tmp/state', retry = true }
+        [workload]
+        env.DB = 'Server=db;Password=made-up 3;'
+        setup = ': >/tmp/state'
+        state = 'cat /tmp/state'"#;
+    let project =
+        Project::new(&format!("faults = 'none'\nseeds = 4\nshrink = false\n{IDLE}{file}"))
+            .with(".env", "MAIL_KEY='made-up&1'\nMAX_TOKENS=100000")
+            .with("app/.env.local", "PART=up\nTOKEN=\"made-${PART}/2\"")
+            .with("app/add.sh", "echo 'made-up&amp;1' made-up%2f2 made-up+3 100000");
+
+    let ran = project.run("test").exits(1);
+    assert!(ran.out.contains("$MAIL_KEY $TOKEN $DB 100000"), "{}", ran.out);
+
+    let saved = ["tests", "target"].into_iter().flat_map(|name| files(&project.path(name)));
+    for text in saved.flat_map(fs::read_to_string).chain([ran.out, ran.err]) {
+        assert!(!text.contains("made-up"), "{text}");
+    }
+}
+
+#[test]
+fn a_compose_secret_from_dotenv_is_expanded() {
+    let keys = json!({"secrets": [{"source": "key"}], "environment": {"EXPECTED": "one\ntwo"}});
+    let web = service(r#"[ "$(cat /run/secrets/key)" = "$EXPECTED" ] && exec sleep 1d"#, keys);
+    let document = json!({"services": {"web": web}, "secrets": {"key": {"environment": "KEY"}}});
+
+    project(document, "faults = 'crash'")
+        .with(".env", "SECOND=two\nKEY=\"one\\n${SECOND}\"\n")
+        .expect("test --seeds 4", 0, &["HOLDS"]);
 }

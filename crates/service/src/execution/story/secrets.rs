@@ -4,10 +4,14 @@
 //! then a value may have been escaped, split into lines or packets, or cut off. So this looks for
 //! pieces of it, and compares texts without their escapes and whitespace.
 
+mod escapes;
+
 use crate::evidence::Fact;
 use crate::options::{self, Options};
 use crate::protocol::Ran;
 use checkers::{Anomaly, Verdict};
+use escapes::{Decoded, Reading};
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::LazyLock;
@@ -19,14 +23,20 @@ const MIN_LEN: usize = 6;
 /// The length from which any piece is masked. A shorter one, such as the `postgres` of a URL, also
 /// occurs by chance, so only a cut at both of its ends shows that it is from the value.
 const UNIQUE_LEN: usize = 12;
+/// The fewest bytes that must remain of a value without its encodings. `%41%42` leaves only `AB`.
+const MIN_DECODED_LEN: usize = 4;
 
 /// The secrets of this process's trial.
 pub(in crate::execution) static SECRETS: LazyLock<Secrets> =
     LazyLock::new(|| Secrets::new(&options::current()));
 
-/// Those that the labels in older cases lack.
-static LISTED: LazyLock<Secrets> =
-    LazyLock::new(|| Secrets::new(&Options { secrets: &[], ..options::current() }));
+/// Those that are masked in the labels of cases with the revisions 0 and 1. A saved fault finds its
+/// place by a label, so these must not change.
+static OLDER: LazyLock<[Secrets; 2]> = LazyLock::new(|| {
+    let Options { variables, secrets, hosts, .. } = options::current();
+    [variables, &[variables, secrets].concat()]
+        .map(|values| Secrets::of(values, hosts, &[Reading::Quoted]))
+});
 
 /// Returns a text without the secrets of this process's trial.
 pub fn masked(text: &str) -> String {
@@ -46,7 +56,13 @@ pub(in crate::execution) struct Secrets {
 
 struct Secret {
     name: &'static str,
-    /// The value, as [`decode`] returns it.
+    /// How many earlier secrets have the same name, as two passwords in one variable do.
+    namesakes: usize,
+    /// Whether one of its words may stand alone. Otherwise `SECRET_KEY=dev-orders-1` would mask the
+    /// JSON key `"orders"`, which looks like a piece that was cut at both ends.
+    spares_words: bool,
+    reading: Reading,
+    /// The value in that reading.
     bytes: Vec<u8>,
     /// The offsets at which its lines start and end.
     edges: BTreeSet<usize>,
@@ -54,95 +70,163 @@ struct Secret {
     pieces: BTreeMap<Vec<u8>, Vec<usize>>,
 }
 
+/// A piece of a secret in a text.
+struct Found<'a> {
+    secret: &'a Secret,
+    /// Its offsets in the secret's bytes.
+    piece: Range<usize>,
+    /// Its offsets in the text.
+    place: Range<usize>,
+}
+
+impl Found<'_> {
+    /// Returns a name that no other piece or secret has. It is one word, like most values.
+    fn distinct_name(&self) -> String {
+        let mut parts = vec![self.secret.name.to_owned()];
+        if self.secret.namesakes > 0 {
+            parts.push(format!("no{}", self.secret.namesakes + 1));
+        }
+        if self.piece.len() < self.secret.bytes.len() {
+            parts.push(format!("{}to{}", self.piece.start, self.piece.end));
+        }
+        parts.join("_")
+    }
+}
+
 impl Secret {
-    fn new(name: &'static str, value: &str) -> Option<Self> {
+    fn new(name: &'static str, value: &str, namesakes: usize, reading: Reading) -> Option<Self> {
         let (mut bytes, mut edges) = (Vec::new(), BTreeSet::from([0]));
         for line in value.lines() {
-            bytes.extend(decode(line).into_iter().map(|(byte, _)| byte));
+            bytes.extend(reading.decode(line).bytes);
             edges.insert(bytes.len());
         }
-        if value.chars().count() < MIN_LEN || bytes.is_empty() {
+        let is_too_short = reading == Reading::Encoded && bytes.len() < MIN_DECODED_LEN;
+        if value.chars().count() < MIN_LEN || bytes.is_empty() || is_too_short {
             return None;
         }
         let mut pieces = BTreeMap::<_, Vec<_>>::new();
         for (offset, piece) in bytes.windows(MIN_LEN.min(bytes.len())).enumerate() {
             pieces.entry(piece.to_vec()).or_default().push(offset);
         }
-        Some(Self { name, bytes, edges, pieces })
+        Some(Self { name, namesakes, spares_words: false, reading, bytes, edges, pieces })
     }
 
-    /// Returns the length of the longest piece of the value at the start of `text`. `is_cut` says
+    /// Returns whether a piece is one of several words in the value.
+    fn is_word(&self, piece: Range<usize>) -> bool {
+        let mut words = self.bytes.split(|byte| !byte.is_ascii_alphabetic());
+        piece.len() < self.bytes.len() && words.any(|word| *word == self.bytes[piece.clone()])
+    }
+
+    /// Returns the offsets of the longest piece of the value at the start of `text`. `is_cut` says
     /// whether the text may have been cut at an offset.
-    fn find(&self, text: &[u8], is_cut: impl Fn(usize) -> bool) -> Option<usize> {
+    fn find(&self, text: &[u8], is_cut: impl Fn(usize) -> bool) -> Option<Range<usize>> {
         let offsets = self.pieces.get(text.get(..MIN_LEN.min(self.bytes.len()))?)?;
         let piece = |&offset: &usize| {
             let len = self.bytes[offset..].iter().zip(text).take_while(|(a, b)| a == b).count();
             let is_edge = |at| self.edges.contains(&(offset + at)) || is_cut(at);
-            let is_certain = |len: &usize| *len >= UNIQUE_LEN || is_edge(0) && is_edge(*len);
-            (MIN_LEN.min(len)..=len).rfind(is_certain)
+            let is_spared = |len| self.spares_words && self.is_word(offset..offset + len);
+            let is_certain =
+                |&len: &usize| len >= UNIQUE_LEN || is_edge(0) && is_edge(len) && !is_spared(len);
+            (MIN_LEN.min(len)..=len).rfind(is_certain).map(|len| offset..offset + len)
         };
-        offsets.iter().filter_map(piece).max()
+        offsets.iter().filter_map(piece).max_by_key(Range::len)
     }
 }
 
-/// Returns the bytes of a text without whitespace, control characters, backslashes and single
-/// quotes, each with its position. Escapes as in JSON, Rust and Python are replaced by what they
-/// stand for.
-fn decode(text: &str) -> Vec<(u8, Range<usize>)> {
-    let (mut decoded, mut start) = (Vec::new(), 0);
-    while start < text.len() {
-        let rest = text[start..].trim_start_matches('\\');
-        let is_escaped = rest.len() < text.len() - start;
-        let code = |range| u32::from_str_radix(rest.get(range)?, 16).ok();
-        let utf8 = |c: char| c.to_string().into_bytes();
-        let escape = match rest.as_bytes() {
-            _ if !is_escaped => None,
-            [b'n' | b'r' | b't', ..] => Some((Vec::new(), 1)),
-            [b'x', ..] => code(1..3).map(|byte| (vec![byte as u8], 3)),
-            [b'u', ..] => code(1..5).and_then(char::from_u32).map(|c| (utf8(c), 5)),
-            _ => None,
-        };
-        let plain = || rest.chars().next().map_or((Vec::new(), 0), |c| (utf8(c), c.len_utf8()));
-        let (bytes, len) = escape.unwrap_or_else(plain);
-        let end = text.len() - rest.len() + len;
-        decoded.extend(
-            bytes
-                .into_iter()
-                .filter(|it| *it > b' ' && *it != b'\'')
-                .map(|byte| (byte, start..end)),
-        );
-        start = end;
+/// Masks the label of an effect. A send's label has its first two words, and in Redis's inline
+/// `AUTH` the second is a password.
+fn mask_label(text: &mut String) {
+    const LOGIN: &str = "\"AUTH ";
+    if text.get(..LOGIN.len()).is_some_and(|start| start.eq_ignore_ascii_case(LOGIN)) {
+        text.truncate(LOGIN.len());
     }
-    decoded
+    SECRETS.mask(text);
 }
 
 impl Secrets {
     fn new(options: &Options) -> Self {
-        let values = options
-            .variables
-            .iter()
-            .chain(options.secrets)
-            .filter_map(|(name, value)| Secret::new(name, value));
-        Self { values: values.collect(), hosts: options.hosts }
+        let all = [options.variables, options.secrets, options.newer_secrets].concat();
+        let mut secrets = Self::of(&all, options.hosts, &[Reading::Quoted, Reading::Encoded]);
+
+        // Saved signatures may have the masked words of the other secrets.
+        for secret in &mut secrets.values {
+            secret.spares_words =
+                options.newer_secrets.iter().any(|(name, _)| *name == secret.name);
+        }
+        secrets
+    }
+
+    fn of(
+        all: &[(&'static str, &str)],
+        hosts: &'static [&'static str],
+        readings: &[Reading],
+    ) -> Self {
+        let mut values = Vec::new();
+        for (index, &(name, value)) in all.iter().enumerate() {
+            let namesakes = all[..index].iter().filter(|(other, _)| *other == name).count();
+            for &reading in readings {
+                values.extend(Secret::new(name, value, namesakes, reading));
+            }
+        }
+        Self { values, hosts }
     }
 
     /// Returns [`Config::mask`](kernel::Config::mask).
     pub(in crate::execution) fn for_kernel(options: &Options) -> Option<fn(&mut String)> {
-        (options.variables.len() + options.secrets.len() > 0).then_some(|text| SECRETS.mask(text))
+        let count = options.variables.len() + options.secrets.len() + options.newer_secrets.len();
+        (count > 0).then_some(|text| SECRETS.mask(text))
     }
 
-    /// Returns the mask for the labels of an older case.
-    pub(in crate::execution) fn for_old_labels(options: &Options) -> Option<fn(&mut String)> {
-        (!options.variables.is_empty()).then_some(|text| LISTED.mask(text))
+    /// Returns the mask for the labels of a case with this revision.
+    pub(in crate::execution) fn for_labels(revision: u32) -> fn(&mut String) {
+        match revision {
+            0 => |text| OLDER[0].mask(text),
+            1 => |text| OLDER[1].mask(text),
+            _ => mask_label,
+        }
     }
 
     /// Replaces each secret in a text by its variable's name.
     pub(in crate::execution) fn mask(&self, text: &mut String) {
-        if self.values.is_empty() {
+        self.replace(text, |found| found.secret.name.to_owned());
+    }
+
+    /// Masks a text that will be compared. `"customer-1"` and `"customer-12"` must still differ,
+    /// even if both are pieces of a secret.
+    pub(in crate::execution) fn mask_distinctly(&self, text: &mut String) {
+        self.replace(text, Found::distinct_name);
+    }
+
+    fn replace<'a>(&'a self, text: &mut String, name: fn(&Found<'a>) -> String) {
+        let mut all = self.find(text, Reading::Quoted);
+        all.extend(self.find(text, Reading::Encoded));
+        if all.is_empty() {
             return;
         }
-        let (bytes, places): (Vec<u8>, Vec<Range<usize>>) = decode(text).into_iter().unzip();
-        let (mut masked, mut copied, mut start) = (String::new(), 0, 0);
+        all.sort_by_key(|found| (found.place.start, Reverse(found.place.end)));
+
+        let mut masked = String::new();
+        let mut copied = 0;
+        for found in all {
+            // Most secrets are found in both readings.
+            if found.place.end > copied {
+                masked.extend([&text[copied..found.place.start.max(copied)], "$", &name(&found)]);
+                copied = found.place.end;
+            }
+        }
+        *text = masked + &text[copied..];
+    }
+
+    /// Returns the pieces of secrets in one reading of a text.
+    fn find(&self, text: &str, reading: Reading) -> Vec<Found<'_>> {
+        let secrets = Vec::from_iter(self.values.iter().filter(|secret| secret.reading == reading));
+        if secrets.is_empty() {
+            return Vec::new();
+        }
+
+        let Decoded { bytes, places } = reading.decode(text);
+        let mut all = Vec::new();
+        let mut start = 0;
         while start < bytes.len() {
             let is_cut = |len: usize| {
                 let (before, after) = bytes.split_at(start + len);
@@ -152,26 +236,32 @@ impl Secrets {
                     _ => after.is_empty() || marks.any(|mark| after.starts_with(mark)),
                 }
             };
-            let found = self
-                .values
-                .iter()
-                .filter_map(|it| Some((it.find(&bytes[start..], is_cut)?, it.name)));
-            let place = |len: usize| places[start].start.max(copied)..places[start + len - 1].end;
-            match found.max().filter(|(len, _)| !self.is_host(text, place(*len))) {
-                Some((len, name)) => {
-                    let place = place(len);
-                    masked.extend([&text[copied..place.start], "$", name]);
-                    (copied, start) = (place.end, start + len);
+            let candidates = secrets.iter().filter_map(|&secret| {
+                let piece = secret.find(&bytes[start..], is_cut)?;
+                let place = places[start].start..places[start + piece.len() - 1].end;
+                Some(Found { secret, piece, place })
+            });
+
+            let longest = candidates.max_by_key(|found| (found.piece.len(), found.secret.name));
+            match longest.filter(|found| !self.is_host(text, found.place.clone())) {
+                Some(found) => {
+                    start += found.piece.len();
+                    all.push(found);
                 }
                 None => start += 1,
             }
         }
-        *text = masked + &text[copied..];
+        all
     }
 
     /// Returns whether a part of a text has nothing but some of a machine's name.
     fn is_host(&self, text: &str, part: Range<usize>) -> bool {
-        let mut names = self.hosts.iter().flat_map(|host| text.match_indices(host));
+        // Only a name that overlaps the part matters, and the text may be long.
+        let mut names = self.hosts.iter().flat_map(|host| {
+            (part.start.saturating_sub(host.len())..part.end)
+                .filter(move |&start| text.as_bytes()[start..].starts_with(host.as_bytes()))
+                .map(move |start| (start, host))
+        });
         names.any(|(start, name)| {
             let mut characters = text[part.clone()].char_indices();
             let is_inside = |at| (start..start + name.len()).contains(&(part.start + at));
@@ -258,8 +348,38 @@ mod tests {
     use proptest::test_runner::TestRunner;
 
     fn mask(value: &str, text: &str) -> String {
-        let values = Secret::new("TOKEN", value).into_iter().collect();
-        Secrets { values, hosts: &["payments-service", "postgres"] }.masked(text)
+        let readings = [Reading::Quoted, Reading::Encoded];
+        Secrets::of(&[("TOKEN", value)], &["payments-service", "postgres"], &readings).masked(text)
+    }
+
+    #[test]
+    fn encoded_values_are_masked() {
+        for text in [
+            "a%26b%20%2Fc%27%2B%C3%A9%F0%9F%94%91",
+            "a%26b+%2fc'%2b%c3%a9🔑",
+            "a%2526b%2B%252Fc%2527%252Bé🔑",
+            "a&amp;b &#x2F;c&#039;&plus;&eacute;&#128273;",
+            r"a\u0026amp;b \/c\u0027\u002B\u00e9\\ud83d\\udd11",
+        ] {
+            assert_eq!(mask("a&b /c'+é🔑", &format!("<{text}>")), "<$TOKEN>", "{text}");
+        }
+        assert_eq!(mask("abcdef", "LIKE %abcdef%"), "LIKE %$TOKEN%");
+    }
+
+    #[test]
+    fn a_word_of_a_secret_is_still_an_ordinary_word() {
+        let options = Options { newer_secrets: &[("KEY", "dev-orders-1")], ..Options::default() };
+        let masked = Secrets::new(&options).masked(r#"{"orders": "dev-orders-1"}"#);
+        assert_eq!(masked, r#"{"orders": "$KEY"}"#);
+    }
+
+    #[test]
+    fn compared_values_stay_distinct() {
+        let secrets =
+            Secrets::of(&[("A", "customer-123"), ("A", "sesame")], &[], &[Reading::Quoted]);
+        let mut text = r#""customer-1" "customer-12" customer-123 sesame"#.to_owned();
+        secrets.mask_distinctly(&mut text);
+        assert_eq!(text, r#""$A_0to10" "$A_0to11" $A $A_no2"#);
     }
 
     #[test]

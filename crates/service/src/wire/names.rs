@@ -1,0 +1,39 @@
+//! The one list of names that suggest a secret, for variables and for the keys in messages.
+//!
+//! Some words are *ambiguous*. The variable `STRIPE_KEY` is a secret, but in a message `key=a` or
+//! `token=7` is usually an idempotency key or a fencing token, which a story must show.
+
+/// Words that name a credential anywhere in a name.
+const PARTS: [&str; 6] = ["PASSW", "PASSPHRASE", "SECRET", "CREDENTIAL", "_PASS_", "PWD"];
+/// Words that do so only at its end, so that `passenger` does not count.
+const ENDS: [&str; 2] = ["PASS", "_PW"];
+/// The ambiguous words that count anywhere in a name.
+const AMBIGUOUS_PARTS: [&str; 2] = ["TOKEN", "KEY_"];
+/// Those that count at its end: `MAIL_KEY` is a secret, but `KEYCLOAK_URL` is not.
+const AMBIGUOUS_ENDS: [&str; 5] = ["KEY", "KEYS", "SALT", "AUTH", "PEPPER"];
+/// Words that remove the doubt before `KEY` or `TOKEN`, as in `api-key` and `accessToken`.
+const QUALIFIERS: [&str; 7] = ["API", "ACCESS", "ACCOUNT", "AUTH", "PRIVATE", "REFRESH", "SIGNING"];
+/// Endings of names that only say where a secret is, such as `TOKEN_FILE`.
+const LOCATION_ENDS: [&str; 2] = ["_FILE", "_PATH"];
+
+/// Returns whether a name stands for a credential wherever it occurs, even in a message.
+pub fn is_credential(name: &str) -> bool {
+    let joined = name.to_uppercase().replace(['-', '_'], "");
+    let start = joined.strip_suffix("KEY").or(joined.strip_suffix("TOKEN")).unwrap_or_default();
+
+    QUALIFIERS.iter().any(|word| start.ends_with(word)) || has_word(name, &PARTS, &ENDS)
+}
+
+/// Returns whether the name of a variable or a setting suggests that its value is secret.
+pub fn suggests_secret(name: &str) -> bool {
+    is_credential(name) || has_word(name, &AMBIGUOUS_PARTS, &AMBIGUOUS_ENDS)
+}
+
+fn has_word(name: &str, parts: &[&str], ends: &[&str]) -> bool {
+    let name = name.to_uppercase().replace('-', "_");
+    if LOCATION_ENDS.iter().any(|end| name.ends_with(end)) {
+        return false;
+    }
+
+    parts.iter().any(|part| name.contains(part)) || ends.iter().any(|end| name.ends_with(end))
+}

@@ -1,0 +1,132 @@
+//! Searches a test's whole configuration for secrets: env files, `env`, and machines' commands.
+//!
+//! A program may load an env file by itself, so those count whether or not Compose reads them.
+
+use super::{MIN_MASKED_LEN, assignments, connections, dotenv, of_variable, text_of, unlisted};
+use crate::file::File;
+use crate::shell::{self, PROJECT};
+use crate::validate;
+use serde_json::Value;
+use service::wire::names::is_credential;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+/// Endings of names that describe a secret, as in `TOKEN_URL` and `KEY_PREFIX`.
+const SETTING_ENDS: [&str; 7] =
+    ["_URL", "_URI", "_ENDPOINT", "_PREFIX", "_HEADER", "_TTL", "_TIMEOUT"];
+/// The extensions of env files that only have placeholders.
+const SAMPLES: [&str; 4] = ["example", "sample", "template", "dist"];
+/// The length of the longest word or number that may be an ordinary value.
+const MAX_ORDINARY_LEN: usize = 11;
+
+/// Returns the secrets that the file does not list, and that [`unlisted`] does not return.
+pub(crate) fn search(file: &File) -> Vec<(String, String)> {
+    let mut found = Vec::new();
+    for (name, value) in variables(file) {
+        let mut secrets = of_variable(&name, &value);
+        secrets.retain(|(_, secret)| *secret != value || !is_setting(&name, &value));
+        found.extend(secrets);
+
+        let passwords = connections::passwords(&value).into_iter();
+        found.extend(passwords.map(|password| (name.clone(), password)));
+    }
+
+    // In a command, `$PASSWORD` or `$(cat file)` only says where the password is.
+    for command in commands(file) {
+        let passwords = connections::passwords(&command).into_iter();
+        let literals = passwords.filter(|password| !password.starts_with(['$', '`']));
+        found.extend(literals.map(|password| ("PASSWORD".to_owned(), password)));
+    }
+
+    // A word that the test spells out, such as the password `postgres`, protects nothing, and
+    // masking it would garble reports.
+    let mut public = file.text.clone();
+    public.extend(compose_files(file).map(|path| text_of(Path::new(path))));
+    found.retain(|(_, secret)| !is_word(secret) || !public.contains(secret));
+
+    // A value keeps its first name, which saved signatures may have.
+    let mut known = BTreeSet::from_iter(unlisted(file).into_iter().map(|(_, secret)| secret));
+    known.extend(file.passed.values().chain(file.composed.secrets.values()).cloned());
+    found.retain(|(_, secret)| secret.len() >= MIN_MASKED_LEN && known.insert(secret.clone()));
+    found
+}
+
+fn is_word(value: &str) -> bool {
+    value.len() <= MAX_ORDINARY_LEN && value.chars().all(|c| c.is_ascii_alphabetic() || c == '_')
+}
+
+/// Returns whether a variable is ordinary despite its name, as `MAX_TOKENS=100000` is.
+fn is_setting(name: &str, value: &str) -> bool {
+    let is_number = value.len() <= MAX_ORDINARY_LEN && value.parse::<f64>().is_ok();
+
+    (is_number && !is_credential(name))
+        || SETTING_ENDS.iter().any(|end| name.to_uppercase().ends_with(end))
+        || Path::new(value).starts_with(shell::project())
+}
+
+fn compose_files(file: &File) -> impl Iterator<Item = &String> {
+    file.compose.iter().flat_map(|paths| paths.get_ref().all())
+}
+
+/// Returns the names and values of all variables that a program may get.
+fn variables(file: &File) -> Vec<(String, String)> {
+    let mut all = Vec::from_iter(file.passed.clone());
+    all.extend(file.composed.secrets.clone());
+
+    for path in env_files(file) {
+        // Loaders disagree about `$` and `\`, so a value also counts as it is written.
+        let text = text_of(&path);
+        all.extend(dotenv(&text));
+        all.extend(assignments(&text).into_iter().map(|(name, value)| (name.into(), value.into())));
+    }
+
+    for (name, value) in validate::variables(file).flatten() {
+        all.push((name.get_ref().clone(), shell::expand(value, shell::project(), &file.passed)));
+    }
+    for service in file.composed.builds.definitions() {
+        for (name, value) in service["environment"].as_object().into_iter().flatten() {
+            all.extend(value.as_str().map(|value| (name.clone(), value.to_owned())));
+        }
+    }
+    all
+}
+
+/// Returns the commands of the machines and of the state. A request's arguments are test data.
+fn commands(file: &File) -> Vec<String> {
+    let mut all = Vec::new();
+    for group in file.machines.values() {
+        let scripts = group.setup.iter().chain(&group.run).chain(&group.upgrade);
+        all.extend(scripts.map(|script| script.get_ref().clone()));
+        all.extend(group.command.iter().map(|words| words.get_ref().join(" ")));
+    }
+    for service in file.composed.builds.definitions() {
+        let words = service["command"].as_array().into_iter().flatten();
+        all.push(Vec::from_iter(words.filter_map(Value::as_str)).join(" "));
+    }
+
+    let state = file.workload.as_ref().and_then(|workload| workload.state.as_ref());
+    all.extend(state.map(|state| state.get_ref().script().to_owned()));
+    all
+}
+
+/// Returns the env files beside the file, and along each relative path that it mentions. For
+/// `$TRIBUNAL_PROJECT/web/app.py`, that includes `web/.env`.
+fn env_files(file: &File) -> BTreeSet<PathBuf> {
+    let text = file.text.replace(['{', '}', '"'], "").replace(&format!("${PROJECT}"), ".");
+    let words = text.split(|c: char| c.is_whitespace() || "'=:;,()[]".contains(c));
+    let paths = words.chain(["."]).map(Path::new).filter(|path| path.is_relative());
+    let directories = BTreeSet::from_iter(paths.flat_map(Path::ancestors));
+
+    let entries = directories.into_iter().flat_map(std::fs::read_dir).flatten().flatten();
+    entries.map(|entry| entry.path()).filter(|path| is_env_file(path)).collect()
+}
+
+/// Recognizes `.env`, `.env.local` and `web.env`.
+fn is_env_file(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let extension = name.rsplit_once('.').unwrap_or_default().1;
+    let has_name =
+        extension == "env" || (name.starts_with(".env") && !SAMPLES.contains(&extension));
+
+    has_name && path.is_file()
+}
