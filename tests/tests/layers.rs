@@ -78,11 +78,15 @@ fn service_is_layered() {
 /// The oracle gets its logs as arguments, so it may name only their types, and nothing that runs.
 #[test]
 fn the_oracle_is_pure() {
-    let oracle = Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates/system/src/oracle");
-    let impure = ["crate::", "service::", "runner::", "worker::", "tokio::", "std::fs", "std::env"];
+    let impure = ["service::", "std::fs", "std::env", "std::process", "std::net"];
+    let mut pending = vec![Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates/oracle/src")];
 
-    for entry in fs::read_dir(oracle).expect("a directory") {
-        let path = entry.expect("a readable directory").path();
+    while let Some(path) = pending.pop() {
+        if let Ok(entries) = fs::read_dir(&path) {
+            pending.extend(entries.map(|entry| entry.expect("a readable directory").path()));
+            continue;
+        }
+
         let text = fs::read_to_string(&path).expect("text").replace("service::requests", "");
 
         for line in text.lines().filter(|line| !line.trim_start().starts_with("//")) {

@@ -7,7 +7,7 @@ use std::path::Path;
 use toml::{Table, Value};
 
 /// The crate layers, lowest first. A crate may depend only on earlier rows.
-const ROWS: [&[&str]; 12] = [
+const ROWS: [&[&str]; 13] = [
     &["clocks", "codec", "history", "image", "node", "page", "placement", "probe"],
     &["macros"],
     &["checkers", "protocols", "world"],
@@ -17,6 +17,7 @@ const ROWS: [&[&str]; 12] = [
     &["registry-base"],
     &["registry", "runner"],
     &["engine-madsim", "service", "store"],
+    &["oracle"],
     &["system"],
     &["benches", "cli", "tour"],
     &["tribunal"],

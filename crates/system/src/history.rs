@@ -1,9 +1,9 @@
 //! The history of a run, as JSON lines for the checkers.
 
-use crate::json;
 use check::{Check, Judgement};
 use explorer::Verdict;
 use explorer::output::one_line;
+use oracle::json;
 use serde_json::Value;
 use service::driver::{Driver, Event, Fact, Role};
 use std::collections::BTreeMap;

@@ -13,11 +13,9 @@
 //! - `reach`: what the listed faults cannot hit
 //! - `secrets`: the values to mask
 //! - `workload`: client programs and requests
-//! - `oracle`: compares a log of requests with serial runs, as a pure function
 //! - `serial`: gets the oracle its runs, and turns its finding into a verdict
 //! - `sweep`: plans one fault or hold at each step of a call
 //! - `history`, `assertions`: what programs report
-//! - `json`: JSON that keeps every number exact
 //! - `maelstrom`: nodes that speak Maelstrom's protocol
 //! - `test`: the trial, as the runner sees it
 //! - `exec`: a command in the middle of a saved case
@@ -30,10 +28,8 @@ mod containers;
 mod exec;
 mod file;
 mod history;
-mod json;
 mod machines;
 mod maelstrom;
-mod oracle;
 mod prepared;
 mod reach;
 mod requests;

@@ -5,14 +5,14 @@
 //! faults and makes one request at a time. Serial runs are slow, and the same for every case that
 //! shares their start, so this remembers them.
 
-use crate::oracle::{Finding, Observed, Oracle, Survey};
 use checkers::{Anomaly, Verdict};
 use explorer::output::one_line;
+use oracle::{Case, Finding, Oracle, Position, Survey, shape_id};
 use service::driver::Fact;
 use service::judging::{Judge, Ruling, Run, Runs};
-use service::requests::{Part, Requests, Serial};
+use service::requests::{Entry, Outcome, Part, Requests, Serial};
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
 /// The judge of one test's cases.
 #[derive(Debug)]
@@ -27,9 +27,23 @@ pub(crate) struct SerialJudge {
 #[derive(Debug, Default)]
 struct Model {
     /// Whether they can serve as a model, once that has been checked.
-    survey: Option<Result<Survey, Verdict>>,
-    /// The end of each run, and of each of its prefixes.
-    results: BTreeMap<Serial, Observed>,
+    survey: Option<Result<Arc<Survey>, Verdict>>,
+    results: BTreeMap<Key, Entry>,
+}
+
+/// Identifies a result by what has led to it, so that runs with a common prefix share theirs.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Key {
+    prefix: Serial,
+    is_state: bool,
+}
+
+impl Key {
+    fn of(position: &Position) -> Self {
+        let late = position.serial.late.filter(|_| position.part == Part::LateState);
+        let prefix = Serial { order: position.order().to_vec(), late, ..position.serial };
+        Self { prefix, is_state: position.part.is_state() }
+    }
 }
 
 impl SerialJudge {
@@ -42,7 +56,7 @@ impl SerialJudge {
 
     /// Returns the orders of requests whose last one is worth a sweep.
     pub(crate) fn contexts(&self, runs: &dyn Runs) -> Vec<Vec<usize>> {
-        self.survey(runs).map(|survey| survey.contexts).unwrap_or_default()
+        self.survey(runs).map(|survey| survey.contexts.clone()).unwrap_or_default()
     }
 
     /// Reads or updates a start's model. No run may happen in `access`, since other threads wait.
@@ -52,53 +66,38 @@ impl SerialJudge {
     }
 
     /// Checks, once for each start, that the serial runs can serve as a model.
-    fn survey(&self, runs: &dyn Runs) -> Result<Survey, Verdict> {
+    fn survey(&self, runs: &dyn Runs) -> Result<Arc<Survey>, Verdict> {
         if let Some(known) = self.with_model(runs, |model| model.survey.clone()) {
             return known;
         }
 
-        let observe = |serial: &Serial, count| self.observe(runs, serial, count);
-        let survey = Oracle::new(self.requests, &observe).survey(self.allow_unchecked);
+        let observe = |position: &Position| self.observe(runs, position);
+        let survey = Survey::of(self.requests, &observe, self.allow_unchecked).map(Arc::new);
         self.with_model(runs, |model| model.survey = Some(survey.clone()));
         survey
     }
 
-    /// Returns the last reply and the state after the first `count` requests of a serial run.
-    fn observe(&self, runs: &dyn Runs, serial: &Serial, count: usize) -> Result<Observed, Verdict> {
-        let prefix = Serial { order: serial.order[..count].to_vec(), ..serial.clone() };
-        if let Some(known) = self.with_model(runs, |model| model.results.get(&prefix).cloned()) {
-            return Ok(known);
+    /// Returns one result of a serial run, and makes that run if necessary.
+    fn observe(&self, runs: &dyn Runs, position: &Position) -> Result<Entry, Verdict> {
+        let key = Key::of(position);
+        let known = || self.with_model(runs, |model| model.results.get(&key).cloned());
+        if let Some(entry) = known() {
+            return Ok(entry);
         }
 
         // The whole run also answers the questions about longer prefixes, which usually follow.
         // It reads the state only after requests, so the initial state needs a run of its own.
-        let results = self.run_serially(runs, if count == 0 { &prefix } else { serial })?;
-        Ok(self.with_model(runs, |model| {
-            model.results.extend(results);
-            model.results[&prefix].clone()
-        }))
-    }
-
-    /// Makes a serial run, and returns the end of each of its prefixes.
-    fn run_serially(
-        &self,
-        runs: &dyn Runs,
-        serial: &Serial,
-    ) -> Result<BTreeMap<Serial, Observed>, Verdict> {
+        let serial = if position.request_count == 0 { &key.prefix } else { &position.serial };
         let log = runs.log(Run::Serial(serial)).map_err(|verdict| self.blame(serial, verdict))?;
 
-        let mut prefix = Serial { order: Vec::new(), ..serial.clone() };
-        let mut results = BTreeMap::<Serial, Observed>::new();
+        let mut request_count = 0;
         for entry in log {
-            prefix.order.extend(entry.part.request());
-
-            let observed = results.entry(prefix.clone()).or_default();
-            match entry.part {
-                Part::State | Part::LateState => observed.state = entry.reply,
-                Part::Request(_) | Part::Repeat(_) => observed.reply = entry.reply,
-            }
+            request_count += usize::from(!entry.part.is_state());
+            let position = Position { serial: serial.clone(), request_count, part: entry.part };
+            self.with_model(runs, |model| model.results.insert(Key::of(&position), entry));
         }
-        Ok(results)
+
+        known().ok_or_else(|| self.blame(serial, Verdict::Unknown("a run has ended early".into())))
     }
 
     /// Notes that a verdict is that of a serial run. A user would blame the case's faults.
@@ -117,11 +116,8 @@ impl Judge for SerialJudge {
     fn judge(&self, runs: &dyn Runs) -> Result<Ruling, Verdict> {
         let survey = self.survey(runs)?;
 
-        // Each case starts from the survey's masks, so that its verdict depends on no other case.
-        let observe = |serial: &Serial, count| self.observe(runs, serial, count);
-        let mut oracle = Oracle::new(self.requests, &observe);
-        oracle.learned.clone_from(&survey.learned);
-
+        let observe = |position: &Position| self.observe(runs, position);
+        let mut oracle = Oracle::new(self.requests, &observe, &survey);
         let mut ruling = compare(&mut oracle, &survey, runs).unwrap_or_else(Ruling::from);
 
         // A report must say what was compared, and what was left out.
@@ -138,10 +134,8 @@ impl Judge for SerialJudge {
 /// # Errors
 /// If one of the runs fails by itself. Its verdict is then the case's.
 fn compare(oracle: &mut Oracle<'_>, survey: &Survey, runs: &dyn Runs) -> Result<Ruling, Verdict> {
-    // A pipeline such as `curl | jq` can succeed without a reply. The survey knows which did.
     let mut log = runs.log(Run::Case)?;
-    log.retain(|entry| entry.part != Part::LateState);
-    survey.correct(&mut log);
+    let unfamiliar = correct_outcomes(oracle, survey, &mut log)?;
 
     // A request with `retry` must be idempotent. If a second `pay` charges again, it does so in
     // the serial runs too, and the comparison below would accept that.
@@ -150,8 +144,13 @@ fn compare(oracle: &mut Oracle<'_>, survey: &Survey, runs: &dyn Runs) -> Result<
     }
 
     let holds_with = |fact| Ruling { facts: vec![fact], ..Verdict::Holds.into() };
-    Ok(match oracle.judge(&log, true)? {
+    let case = Case { log: &log, shares_start: runs.shares_start(), may_expire: true };
+    let mut ruling = match oracle.judge(case)? {
         Finding::Matches => Verdict::Holds.into(),
+
+        Finding::Aging(keys) => holds_with(Fact::Warning(format!(
+            "time alone keeps changing {keys}, so some late readings of the state left that out"
+        ))),
 
         // A cart that expires during a long outage is no bug, but the case then proves nothing.
         Finding::Expired(keys) => holds_with(Fact::Unchecked(format!(
@@ -166,20 +165,59 @@ fn compare(oracle: &mut Oracle<'_>, survey: &Survey, runs: &dyn Runs) -> Result<
         Finding::Differs { anomaly, ended_at } => {
             Ruling { decided_at: Some(ended_at), ..Verdict::Violated(anomaly).into() }
         }
-    })
+    };
+
+    ruling.facts.extend(unfamiliar);
+    Ok(ruling)
 }
 
-/// Returns whether the case matches a serial run if its state gets more time to settle.
+/// Gives an unknown outcome to each request that only seems to have succeeded. Returns the facts
+/// with which a pass counts the unfamiliar replies among them.
+fn correct_outcomes(
+    oracle: &Oracle<'_>,
+    survey: &Survey,
+    log: &mut [Entry],
+) -> Result<Vec<Fact>, Verdict> {
+    // A pipeline such as `curl | jq` can succeed without a reply. The survey knows which did.
+    survey.correct(log);
+
+    let mut facts = Vec::new();
+    for index in 0..log.len() {
+        let entry = &log[index];
+        if entry.part.is_state() || !oracle.is_unfamiliar(log, entry)? {
+            continue;
+        }
+
+        let request = oracle.requests().name(entry.part).to_owned();
+        let example = oracle.describe(entry);
+        log[index].reply.outcome = Outcome::Unknown;
+        log[index].reply.summary = format!("unlike any serial reply: {example}");
+        facts.push(Fact::UnfamiliarReply { request, example, ordinal: facts.len() });
+    }
+    Ok(facts)
+}
+
+/// Returns whether the case matches a serial run if its state gets more time to settle, and its
+/// last commands get more attempts.
 fn matches_later(
     oracle: &mut Oracle<'_>,
     survey: &Survey,
     runs: &dyn Runs,
 ) -> Result<bool, Verdict> {
-    match runs.log(Run::Patient { error_shapes: &[] }) {
+    // A run cannot tell an error in a 200 from a success, so it would not attempt that again.
+    let first_log = runs.log(Run::Case)?;
+    let mut error_shapes = Vec::new();
+    for entry in &first_log {
+        if oracle.is_unfamiliar(&first_log, entry)? {
+            error_shapes.push(shape_id(oracle.requests().name(entry.part), &entry.reply));
+        }
+    }
+
+    match runs.log(Run::Patient { error_shapes: &error_shapes }) {
         Ok(mut log) => {
-            log.retain(|entry| entry.part != Part::LateState);
-            survey.correct(&mut log);
-            Ok(oracle.judge(&log, false)? == Finding::Matches)
+            correct_outcomes(oracle, survey, &mut log)?;
+            let case = Case { log: &log, shares_start: runs.shares_start(), may_expire: false };
+            Ok(matches!(oracle.judge(case)?, Finding::Matches | Finding::Aging(_)))
         }
 
         // Without this run, we cannot tell a slow system from a wrong one.

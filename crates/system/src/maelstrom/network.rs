@@ -1,8 +1,8 @@
 //! Carries Maelstrom's messages as datagrams, which a partition drops and latency reorders.
 
 use super::{lock, services};
-use crate::json;
 use node::NodeId;
+use oracle::json;
 use serde_json::Value;
 use service::Machine;
 use service::driver::Driver;

@@ -3,11 +3,11 @@
 
 use super::Text;
 use super::network::{Message, Network, is_client};
-use crate::json;
 use crate::machines::until;
 use explorer::Verdict;
 use explorer::output::describe_output;
 use node::NodeId;
+use oracle::json;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use service::Machine;

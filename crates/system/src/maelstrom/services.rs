@@ -1,8 +1,8 @@
 //! Maelstrom's services. They run on the body's machine, which no partition or crash affects.
 
 use super::network::{Message, Network};
-use crate::json;
 use node::Rng;
+use oracle::json;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::io;

@@ -3,9 +3,9 @@
 use super::turns::Turns;
 use super::{HISTORY, Run, name_of};
 use crate::history::Entry;
-use crate::json;
 use explorer::output::one_line;
 use futures_util::future::{FutureExt as _, join, maybe_done};
+use oracle::json;
 use serde_json::Value;
 use service::Failure;
 use service::driver::{Event, Operation, Role};

@@ -11,10 +11,10 @@
 use super::Run;
 use super::client::Client;
 use super::turns::Turns;
-use crate::json;
 use explorer::Verdict;
 use explorer::output::one_line;
 use history::recorded::{Format, read};
+use oracle::json;
 use serde_json::Value;
 use service::driver::{Asked, Fact, Response, Role, WELL};
 use std::time::Duration;

@@ -5,9 +5,9 @@
 //! The reply also records whether a fault can have hit it, because the oracle excuses more then.
 
 use super::Requester;
-use crate::oracle::shape_id;
 use crate::workload::Run;
 use explorer::output::{describe_output, one_line};
+use oracle::shape_id;
 use service::Failure;
 use service::driver::{Asked, Recorded, Response, Transcript, Turn, masked};
 use service::requests::{Entry, Outcome, Part, Reply};

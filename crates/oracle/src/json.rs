@@ -12,7 +12,7 @@ use serde_json::{Number, Value};
 const NUL: &str = r"\u0000";
 
 /// Parses JSON. Write the result, or any part of it, with [`text`].
-pub(crate) fn parse(text: &str) -> serde_json::Result<Value> {
+pub fn parse(text: &str) -> serde_json::Result<Value> {
     // Quoting a number could make invalid JSON valid, and would move the position of an error.
     serde_json::from_str::<IgnoredAny>(text)?;
     let encode = |token: &str| match token.strip_prefix('"') {
@@ -24,7 +24,7 @@ pub(crate) fn parse(text: &str) -> serde_json::Result<Value> {
 }
 
 /// Writes a value as compact JSON, with the numbers that [`parse`] has read.
-pub(crate) fn text(value: &Value) -> String {
+pub fn text(value: &Value) -> String {
     let decode = |token: &str| match token[1..].strip_prefix(NUL) {
         Some(rest) if rest.starts_with(NUL) => format!("\"{rest}"),
         Some(rest) if rest.starts_with(starts_number) => rest.trim_end_matches('"').to_owned(),
@@ -34,7 +34,7 @@ pub(crate) fn text(value: &Value) -> String {
 }
 
 /// Formats a value for a story: like [`text`], with a space after each comma and colon.
-pub(crate) fn show(value: &Value) -> String {
+pub fn show(value: &Value) -> String {
     let list = |items: Vec<String>| items.join(", ");
     match value {
         Value::Array(items) => format!("[{}]", list(items.iter().map(show).collect())),
@@ -49,12 +49,17 @@ pub(crate) fn show(value: &Value) -> String {
 }
 
 /// Like [`show`], for a name or a message: a string gets no quotes.
-pub(crate) fn word(value: &Value) -> String {
+pub fn word(value: &Value) -> String {
     let shown = show(value);
     match (shown.starts_with('"'), value) {
         (true, Value::String(word)) => word.clone(),
         _ => shown,
     }
+}
+
+/// Returns whether a string from [`parse`] stands for a number.
+pub(crate) fn is_long_number(string: &str) -> bool {
+    string.strip_prefix('\0').is_some_and(|rest| rest.starts_with(starts_number))
 }
 
 /// Returns whether a `Value` keeps a number's value, and keeps an integer an integer.
@@ -95,34 +100,4 @@ fn replace_tokens(mut json: &str, replace: impl Fn(&str) -> String) -> String {
         json = after;
     }
     result + json
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use proptest::prelude::*;
-    use proptest::strategy::ValueTree as _;
-    use proptest::test_runner::TestRunner;
-
-    /// Generates JSON in the layout of [`show`].
-    fn json() -> impl Strategy<Value = String> {
-        let string = "[ -~\n\0é]{0,8}".prop_map(|text| Value::from(text).to_string());
-        let leaf = prop_oneof!["null|true|-?[1-9][0-9]{0,40}(\\.[0-9]{0,3}[1-9])?", string.clone()];
-        leaf.prop_recursive(3, 20, 4, move |inner| {
-            let list = prop::collection::vec(inner.clone(), 0..4);
-            prop_oneof![
-                list.prop_map(|items| format!("[{}]", items.join(", "))),
-                (string.clone(), inner).prop_map(|(name, value)| format!("{{{name}: {value}}}")),
-            ]
-        })
-    }
-
-    #[test]
-    fn values_are_shown_as_they_were_recorded() {
-        let (runner, strategy) = (&mut TestRunner::deterministic(), json());
-        for _ in 0..2000 {
-            let recorded = strategy.new_tree(runner).expect("a value").current();
-            assert_eq!(show(&parse(&recorded).expect("it is JSON")), recorded);
-        }
-    }
 }

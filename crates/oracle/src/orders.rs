@@ -23,13 +23,13 @@ use service::requests::{Entry, Outcome, Part};
 ///
 /// That includes a refusal: a correct server may answer 409 under contention, although no serial
 /// run does. It never includes a repeat, which must show that the system works after the faults.
-pub(super) fn is_optional(entry: &Entry) -> bool {
+pub(crate) fn is_optional(entry: &Entry) -> bool {
     matches!(entry.part, Part::Request(_)) && entry.reply.outcome != Outcome::Acknowledged
 }
 
 /// Returns whether a request may take effect at any later time, with any reply. For example, its
 /// caller has timed out while the request still waits in a server's queue.
-pub(super) fn is_open(entry: &Entry) -> bool {
+pub(crate) fn is_open(entry: &Entry) -> bool {
     is_optional(entry) && entry.reply.outcome == Outcome::Unknown
 }
 
@@ -39,9 +39,16 @@ fn must_precede(earlier: &Entry, later: &Entry) -> bool {
     earlier.end <= later.start && earlier.start < later.start && !is_open(earlier)
 }
 
+/// Returns whether any two requests may have run at the same time.
+pub(crate) fn has_overlap(log: &[Entry]) -> bool {
+    let mut requests: Vec<&Entry> = log.iter().filter(|entry| !entry.part.is_state()).collect();
+    requests.sort_by_key(|entry| entry.start);
+    requests.windows(2).any(|pair| !must_precede(pair[0], pair[1]))
+}
+
 /// Returns the orders that respect real time. Each has all required entries, and any number of the
 /// optional ones. Their count grows factorially, but a case has only a few requests.
-pub(super) fn possible_orders<'log>(entries: &[&'log Entry]) -> Vec<Vec<&'log Entry>> {
+pub(crate) fn possible_orders<'log>(entries: &[&'log Entry]) -> Vec<Vec<&'log Entry>> {
     // An order ends with its last required entry: later requests cannot explain earlier results.
     if entries.iter().all(|entry| is_optional(entry)) {
         return vec![Vec::new()];

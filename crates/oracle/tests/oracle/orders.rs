@@ -1,17 +1,14 @@
 //! Tests the oracle against a model of a shop, whose serial runs cost nothing.
 //!
 //! The shop's state is a total that starts at 1. The request `add` adds 3 to it, and `double`
-//! doubles it, so their order matters. Both reply with the new total. Each output also has an `id`,
-//! which a built-in mask hides, and a random `code`, whose mask the oracle must learn.
+//! doubles it, so their order matters. Both reply with the new total. Each output also has a
+//! random `code` and `worker`, whose masks the oracle must learn.
 
-use super::masks::Masks;
-use super::orders::is_optional;
-use super::{Finding, Observed, Oracle, Runs};
+use crate::common::{entry, ok, pick};
 use checkers::Verdict;
 use node::Rng;
-use service::requests::{Entry, Outcome, Part, Reply, Request, Requests, Serial};
-use std::collections::BTreeSet;
-use std::ops::Range;
+use oracle::{Case, Finding, Oracle, Position, Runs, Survey};
+use service::requests::{Entry, Outcome, Part, Reply, Request, Requests};
 use std::time::Duration;
 
 const ADD: usize = 0;
@@ -21,15 +18,6 @@ fn requests() -> Requests {
     let request = |name: &str| Request { name: name.into(), reply: true, ..Request::default() };
     let wait = Duration::from_secs(2);
     Requests { list: ["add", "double"].map(request).into(), wait, ..Requests::default() }
-}
-
-fn ok(text: impl Into<String>) -> Reply {
-    Reply {
-        outcome: Outcome::Acknowledged,
-        status: Some(200),
-        text: text.into(),
-        ..Reply::default()
-    }
 }
 
 fn unanswered() -> Reply {
@@ -46,24 +34,21 @@ fn total_after(order: &[usize]) -> u64 {
 
 /// Returns a reply or a state of the shop. `noise` stands for its generated values.
 fn output(total: u64, noise: u64) -> Reply {
-    ok(format!(r#"{{"total": {total}, "code": "c{noise}", "id": {noise}}}"#))
+    ok(format!(r#"{{"total": {total}, "code": "c{noise}", "worker": "w{noise}"}}"#))
 }
 
 /// Computes the results of the shop's serial runs.
 #[expect(clippy::unnecessary_wraps, reason = "it has the signature of `Runs`")]
-fn shop(serial: &Serial, request_count: usize) -> Result<Observed, Verdict> {
-    let state = output(total_after(&serial.order[..request_count]), serial.variant.into());
-    Ok(Observed { reply: state.clone(), state })
-}
-
-fn entry(part: Part, millis: Range<u64>, reply: Reply) -> Entry {
-    let start = Duration::from_millis(millis.start);
-    let end = Duration::from_millis(millis.end);
-    Entry { part, start, end, clock_error: Duration::ZERO, reply }
+fn shop(position: &Position) -> Result<Entry, Verdict> {
+    let result = output(total_after(position.order()), position.serial.variant.into());
+    Ok(entry(position.part, 0..1, result))
 }
 
 fn judge(runs: Runs<'_>, log: &[Entry]) -> Finding {
-    Oracle::new(&requests(), runs).judge(log, true).expect("the serial runs are a model")
+    let case = Case { log, shares_start: true, may_expire: true };
+    Oracle::new(&requests(), runs, &Survey::default())
+        .judge(case)
+        .expect("the serial runs are a model")
 }
 
 /// Returns the signature with which a log of the shop fails, or `None` if it matches.
@@ -71,12 +56,10 @@ fn signature(log: &[Entry]) -> Option<String> {
     match judge(&shop, log) {
         Finding::Matches => None,
         Finding::Differs { anomaly, .. } => Some(anomaly.signature()),
-        Finding::Expired(keys) => panic!("nothing in the shop expires, but {keys} did"),
+        Finding::Expired(keys) | Finding::Aging(keys) => {
+            panic!("nothing in the shop expires, but {keys} did")
+        }
     }
-}
-
-fn pick<T: Copy>(rng: &mut Rng, choices: &[T]) -> T {
-    choices[rng.below(choices.len() as u64) as usize]
 }
 
 /// The ways in which a correct shop can handle a request.
@@ -147,7 +130,9 @@ fn a_result_that_no_order_gives_never_matches() {
         let rng = &mut Rng::new(seed);
         let mut log = correct_log(rng);
 
-        let required: Vec<_> = (0..log.len()).filter(|&index| !is_optional(&log[index])).collect();
+        let required: Vec<_> = (0..log.len())
+            .filter(|&index| log[index].reply.outcome == Outcome::Acknowledged)
+            .collect();
         // No total is a multiple of three.
         log[pick(rng, &required)].reply = output(3 * seed, 0);
 
@@ -191,8 +176,9 @@ fn a_failed_request_takes_effect_at_most_once_and_a_repeat_must_be_answered() {
 #[test]
 fn timing_excuses_a_reply_but_never_a_state() {
     // A run of this shop that does not wait sees only the initial total.
-    let lagging_shop = |serial: &Serial, request_count: usize| {
-        shop(serial, if serial.wait.is_none() { 0 } else { request_count })
+    let lagging_shop = |position: &Position| {
+        let request_count = if position.serial.wait.is_none() { 0 } else { position.request_count };
+        shop(&Position { request_count, ..position.clone() })
     };
 
     let stale_reply = single_request(Part::Request(ADD), output(1, 0), 4);
@@ -204,9 +190,10 @@ fn timing_excuses_a_reply_but_never_a_state() {
 
 #[test]
 fn a_state_that_expires_in_a_long_case_is_no_violation() {
-    let expiring_shop = |serial: &Serial, request_count: usize| {
-        let has_expired = serial.wait > Some(Duration::from_secs(60));
-        shop(serial, if has_expired { 0 } else { request_count })
+    let expiring_shop = |position: &Position| {
+        let has_expired = position.serial.wait > Some(Duration::from_secs(60));
+        let request_count = if has_expired { 0 } else { position.request_count };
+        shop(&Position { request_count, ..position.clone() })
     };
     let judge_loss_at = |millis: u64| {
         let add = entry(Part::Request(ADD), 0..1, output(4, 0));
@@ -216,81 +203,4 @@ fn a_state_that_expires_in_a_long_case_is_no_violation() {
 
     assert_eq!(judge_loss_at(90_000), Finding::Expired("total".into()));
     assert!(matches!(judge_loss_at(9000), Finding::Differs { .. }));
-}
-
-#[test]
-fn a_random_word_or_key_does_not_hide_its_neighbors() {
-    for form in ["CODE\nCOUNT", r#"{"CODE": {"count": COUNT}}"#] {
-        let state = |code: u32, count: &str| {
-            ok(form.replace("CODE", &format!("order{code}")).replace("COUNT", count))
-        };
-        let runs = |serial: &Serial, _: usize| {
-            Ok(Observed { state: state(serial.variant, "1"), ..Observed::default() })
-        };
-        let log = |count: &str| [entry(Part::State, 0..1, state(77, count))];
-
-        assert_eq!(judge(&runs, &log("1")), Finding::Matches, "{form}");
-        assert_ne!(judge(&runs, &log("2")), Finding::Matches, "{form}");
-    }
-}
-
-/// Returns whether two states are equal without any learned masks.
-fn are_equal(requests: &Requests, [one, other]: [&str; 2]) -> bool {
-    let masks = Masks { requests, learned: &BTreeSet::new(), is_learning: false };
-    masks.view(Part::State, &ok(one)) == masks.view(Part::State, &ok(other))
-}
-
-#[test]
-fn masks_hide_generated_values_and_the_order_of_rows() {
-    for texts in [
-        [r#"[{"id": 1, "a": 1}, {"id": 2, "a": 2}]"#, r#"[{"a":2,"id":34},{"a":1,"id":35}]"#],
-        [r#"{"url": "/orders/1/", "userId": 1}"#, r#"{"url": "/orders/12/", "userId": 2}"#],
-        ["x-6fa406ac-37fc-c5ba-0509-b0c66b984e09", "x-00000000-37fc-c5ba-0509-b0c66b984e0a"],
-        ["2026-01-01T00:00:01.5Z|1767225600123", "2026-01-02T00:10:01Z|1767225699000"],
-        [" id | a\n----+---\n  1 | x\n(1 row)\n", " id  | a\n-----+---\n 100 | x\n(1 row)\n"],
-        ["id\ta\n1\tx\n2\t\n", "id\ta\n5\t\n7\tx\n"],
-        ["┌────┐\n│ id │\n├────┤\n│ 1  │\n└────┘", "┌────┐\n│ id │\n├────┤\n│ 9  │\n└────┘"],
-        ["b\norder id=1 paid", "order id=3 paid\nb"],
-        [r#"[{"worker_id": 1}, {"worker_id": 1}]"#, r#"[{"worker_id": 1}, {"worker_id": 2}]"#],
-    ] {
-        assert!(are_equal(&requests(), texts), "{texts:?}");
-    }
-}
-
-#[test]
-fn masks_keep_what_a_bug_changes() {
-    for texts in [
-        [r#"[{"id": 1}, {"id": 1}]"#, r#"[{"id": 1}, {"id": 2}]"#],
-        [r#"{"owner_id": null}"#, r#"{"owner_id": 1}"#],
-        [r#"{"paid": 1}"#, r#"{"paid": 2}"#],
-        ["[[1, 2]]", "[[2, 1]]"],
-        ["a\na", "a"],
-        [" id | a\n----+---\n  1 | x\n(1 row)\n", " id | a\n----+---\n  1 | y\n(1 row)\n"],
-        ["total 5\n-------\n", "total 6\n-------\n"],
-    ] {
-        assert!(!are_equal(&requests(), texts), "{texts:?}");
-    }
-}
-
-#[test]
-fn mask_and_exact_override_the_rules() {
-    let mask = vec!["tries".into(), "#1".into()];
-    let exact = vec!["log".into(), "owner_id".into()];
-    let requests = &Requests { mask, exact, ..requests() };
-
-    assert!(are_equal(requests, [r#"{"tries": 2} 1|a"#, "{} 2|a"]));
-    assert!(!are_equal(requests, [r#"{"log": [1, 2]}"#, r#"{"log": [2, 1]}"#]));
-    assert!(!are_equal(requests, [r#"{"owner_id": 1}"#, r#"{"owner_id": 2}"#]));
-}
-
-#[test]
-fn any_text_can_be_compared() {
-    let parts =
-        ["[", "]", "{\"id\":", "}", "1", "é", "|", "\n", "--", "id", ",", "=", "00:00:00.", " "];
-
-    for seed in 0..2000 {
-        let rng = &mut Rng::new(seed);
-        let text: String = (0..rng.below(20)).map(|_| pick(rng, &parts)).collect();
-        assert!(are_equal(&requests(), [&text, &format!("{text}\n")]), "{text:?}");
-    }
 }

@@ -1,8 +1,8 @@
 //! Parses the output of a command into JSON values, tables and lines.
 //!
 //! The oracle cannot compare outputs as text, because correct runs differ in their generated ids
-//! and in the order of their rows. To mask the ids and sort the rows, it must know where each row
-//! ends, and the *key* of each value. Users declare no format, so this file infers it.
+//! and in the order of their rows. To rename the ids and pair the rows, it must know where each
+//! row ends, and the *key* of each value. Users declare no format, so this file infers it.
 //!
 //! An output is a sequence of *documents*. Each is the first of these that fits:
 //!
@@ -14,8 +14,9 @@
 //!
 //! Parsing never fails: any other text, including malformed JSON, is compared as lines.
 
+use super::ids::is_id;
+use crate::json;
 use serde_json::Value;
-use std::fmt;
 use std::ops::RangeInclusive;
 
 /// The Unicode block of the characters with which some database shells frame their tables.
@@ -24,7 +25,6 @@ const BOX_DRAWING: RangeInclusive<char> = '─'..='╿';
 const JSON_OPENERS: [char; 2] = ['[', '{'];
 
 /// A document, or a part of one.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum Node {
     /// A JSON string.
     Text(String),
@@ -37,7 +37,7 @@ pub(super) enum Node {
 }
 
 /// The syntax in which a record is shown.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Style {
     /// A JSON object, or a row of a table.
     Object,
@@ -45,15 +45,6 @@ pub(super) enum Style {
     Tuple,
     /// A line of text with this separator.
     Line(char),
-}
-
-/// Returns whether a key usually holds a value from a sequence: `pk`, `user_id` and `userId` do,
-/// but `paid` does not.
-pub(super) fn is_id(key: &str) -> bool {
-    let last_word = key.rsplit('_').next().unwrap_or(key);
-    let is_snake_case_id = ["id", "ids", "pk"].contains(&last_word);
-    let is_camel_case_id = ["Id", "Ids", "ID"].iter().any(|suffix| key.ends_with(suffix));
-    is_snake_case_id || is_camel_case_id
 }
 
 /// Splits an output into its documents.
@@ -94,23 +85,25 @@ fn take_json(rest: &mut &str) -> Option<Value> {
         return None;
     }
 
+    // This pass only finds the end, because it rounds long numbers.
     let mut values = serde_json::Deserializer::from_str(rest).into_iter::<Value>();
-    let Some(Ok(value)) = values.next() else {
-        return None;
-    };
-    *rest = &rest[values.byte_offset()..];
+    values.next()?.ok()?;
+
+    let (text, after) = rest.split_at(values.byte_offset());
+    let value = json::parse(text).ok()?;
+    *rest = after;
     Some(value)
 }
 
 fn convert_json(value: Value) -> Node {
     match value {
-        Value::String(text) => Node::Text(text),
+        Value::String(text) if !json::is_long_number(&text) => Node::Text(text),
         Value::Array(items) => Node::List(items.into_iter().map(convert_array_item).collect()),
         Value::Object(fields) => {
             let fields = fields.into_iter().map(|(key, value)| (key, convert_json(value)));
             Node::Record(Style::Object, fields.collect())
         }
-        other => Node::Word(other.to_string()),
+        other => Node::Word(json::text(&other)),
     }
 }
 
@@ -226,7 +219,7 @@ fn take_table(header: &str, separator: char, rest: &mut &str) -> Node {
 fn parse_cell(cell: &str) -> Node {
     let cell = cell.trim();
     if cell.starts_with(JSON_OPENERS)
-        && let Ok(value) = serde_json::from_str(cell)
+        && let Ok(value) = json::parse(cell)
     {
         return convert_json(value);
     }
@@ -252,67 +245,4 @@ fn parse_line(line: &str) -> Node {
         }
     }
     Node::Record(Style::Line(separator), fields)
-}
-
-impl Node {
-    /// Returns the lines in which a diff shows this node: one for each item of its outermost lists.
-    pub(super) fn rows(&self) -> Vec<String> {
-        match self {
-            Self::List(items) => items.iter().map(Self::to_string).collect(),
-            Self::Record(Style::Object, fields) if self.has_rows() => object_rows(fields),
-            _ => vec![self.to_string()],
-        }
-    }
-
-    /// Returns whether this node is a list of records, or an object that contains one.
-    fn has_rows(&self) -> bool {
-        match self {
-            Self::List(items) => items.iter().all(|item| matches!(item, Self::Record(..))),
-            Self::Record(Style::Object, fields) => fields.iter().any(|(_, value)| value.has_rows()),
-            _ => false,
-        }
-    }
-}
-
-/// Splits an object into one row for its plain fields, and the rows of its lists. For example,
-/// `{"count": 1, "orders": [{"total": 5}]}` gives `{"count": 1}` and `orders: {"total": 5}`.
-fn object_rows(fields: &[(String, Node)]) -> Vec<String> {
-    let mut plain_fields = Vec::new();
-    let mut rows = Vec::new();
-    for (key, value) in fields {
-        if value.has_rows() {
-            rows.extend(value.rows().iter().map(|row| format!("{key}: {row}")));
-        } else {
-            plain_fields.push((key.clone(), value.clone()));
-        }
-    }
-
-    if !plain_fields.is_empty() {
-        rows.insert(0, Node::Record(Style::Object, plain_fields).to_string());
-    }
-    rows
-}
-
-impl fmt::Display for Node {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Text(text) => write!(f, "{text:?}"),
-            Self::Word(word) => f.write_str(word),
-            Self::List(_) => write!(f, "[{}]", self.rows().join(", ")),
-            Self::Record(style, fields) => {
-                let format_field = |(key, value): &(String, Self)| match style {
-                    Style::Object => format!("{key:?}: {value}"),
-                    _ if key.starts_with('#') => value.to_string(),
-                    _ => format!("{key}={value}"),
-                };
-                let fields: Vec<_> = fields.iter().map(format_field).collect();
-
-                match style {
-                    Style::Object => write!(f, "{{{}}}", fields.join(", ")),
-                    Style::Tuple => write!(f, "[{}]", fields.join(", ")),
-                    Style::Line(separator) => f.write_str(&fields.join(&separator.to_string())),
-                }
-            }
-        }
-    }
 }

@@ -1,0 +1,285 @@
+//! Decides whether the results of a case equal those of one serial run.
+//!
+//! The rule: **what all serial runs agree on is compared, whatever it looks like.** Each result is
+//! aligned with its *model*, the result at the same position of the serial run. Every word that
+//! differs then needs one of two excuses:
+//!
+//! - It is *generated*: that very word also differs between variants of the serial run, as a token
+//!   or a timestamp does. See [`generated`].
+//! - It is a new id with another number, or it repeats such an id. See [`renaming`].
+//!
+//! Neither excuses a word that a request should have replaced, or lets two ids merge
+//! ([`identity`]). A missing or extra row has no excuse at all.
+
+mod generated;
+mod identity;
+mod renaming;
+
+pub(crate) use renaming::{Initial, is_from_sequence, number_in};
+
+use crate::Oracle;
+use crate::align::{Alignment, Change, ChangeKind};
+use crate::learning::VARIANTS;
+use crate::model::{Position, Reading};
+use crate::output::Word;
+use checkers::Verdict;
+use renaming::Renaming;
+use std::cell::OnceCell;
+use std::collections::BTreeSet;
+use std::rc::Rc;
+use std::time::Duration;
+
+/// A result, aligned with its model.
+pub(crate) struct Comparison {
+    /// The position of the model.
+    pub(crate) position: Position,
+    pub(crate) model: Reading,
+    pub(crate) actual: Reading,
+    pub(crate) alignment: Rc<Alignment>,
+    /// The changes without an excuse, once they have been verified.
+    pub(crate) wrong: Vec<Change>,
+    /// Whether an id is wrong only in its relation to another.
+    pub(crate) breaks_identity: bool,
+    /// The model's variants, and the states before it. Each may cost a run, so they are lazy.
+    variants: [OnceCell<Other>; VARIANTS.len()],
+    earlier_states: Vec<OnceCell<Other>>,
+    lasting_words: Vec<OnceCell<BTreeSet<u64>>>,
+}
+
+/// Another result of a serial run, aligned with the model.
+struct Other {
+    reading: Reading,
+    alignment: Rc<Alignment>,
+}
+
+/// The facts about a run that decide which excuses it gets.
+#[derive(Default)]
+pub(crate) struct Circumstances {
+    /// Whether it has the serial runs' start, and thus the same values from `setup`.
+    pub(crate) shares_start: bool,
+    /// Whether two of its requests may have run at once.
+    pub(crate) has_overlap: bool,
+    /// The numeric ids in all its results.
+    pub(crate) ids: BTreeSet<u64>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Effort {
+    /// Runs no variants, and assumes that they would excuse each change in a varying field. That is
+    /// enough to rule out an order, but not to accept one.
+    Quick,
+    Full,
+}
+
+impl Comparison {
+    pub(crate) fn differs(&self) -> bool {
+        !self.wrong.is_empty()
+    }
+
+    /// Iterates over both sides' words in the wrong changes, without punctuation.
+    pub(crate) fn wrong_words(&self) -> impl Iterator<Item = &Word> {
+        let words = self.wrong.iter().flat_map(|change| self.words_of(change));
+        words.filter(|word| !word.form.is_punctuation())
+    }
+
+    pub(crate) fn wrong_paths(&self) -> BTreeSet<&str> {
+        self.wrong_words().map(|word| word.field.path.as_str()).collect()
+    }
+
+    fn words_of(&self, change: &Change) -> impl Iterator<Item = &Word> {
+        change.words(&self.model.output, &self.actual.output)
+    }
+
+    /// Returns the model's word and the actual one, if a change replaces just one.
+    fn single_words(&self, change: &Change) -> Option<[&Word; 2]> {
+        let [model, actual] = change.single_words()?;
+        Some([&self.model.output.words[model], &self.actual.output.words[actual]])
+    }
+}
+
+impl Oracle<'_> {
+    /// Aligns a result with its model. [`Self::verify`] then decides which changes are wrong.
+    pub(crate) fn compare(
+        &self,
+        position: Position,
+        actual: Reading,
+    ) -> Result<Comparison, Verdict> {
+        let model = self.reading_at(&position)?;
+        Ok(Comparison {
+            alignment: self.align(&model, &actual),
+            earlier_states: (0..position.request_count).map(|_| OnceCell::new()).collect(),
+            lasting_words: vec![OnceCell::new(); position.request_count],
+            variants: Default::default(),
+            wrong: Vec::new(),
+            breaks_identity: false,
+            position,
+            model,
+            actual,
+        })
+    }
+
+    /// Returns whether a result is wrong whatever the other results are. That rules out most orders
+    /// before their later requests have to run.
+    pub(crate) fn is_hopeless(&self, comparison: &Comparison, case: &Circumstances) -> bool {
+        !comparison.alignment.changes.iter().all(|change| {
+            is_excusable(comparison, change)
+                && (self.is_in_varying_field(comparison, change)
+                    || renaming::may_apply(comparison, change, case))
+        })
+    }
+
+    /// Finds the wrong changes in the results of one run. They are checked together, because ids
+    /// must be renamed alike in the replies and the state.
+    pub(crate) fn verify(
+        &self,
+        comparisons: &mut [&mut Comparison],
+        case: &Circumstances,
+        effort: Effort,
+    ) -> Result<(), Verdict> {
+        if comparisons.iter().all(|comparison| comparison.alignment.changes.is_empty()) {
+            return Ok(());
+        }
+
+        let all: Vec<&Comparison> = comparisons.iter().map(|comparison| &**comparison).collect();
+        let renaming = Renaming::new(self.initial()?, &all);
+        let mut unexcused = Vec::new();
+        for comparison in &all {
+            let mut wrong = Vec::new();
+            for change in &comparison.alignment.changes {
+                if !self.has_excuse(comparison, change, &renaming, case, effort)? {
+                    wrong.push(change.clone());
+                }
+            }
+            unexcused.push(wrong);
+        }
+
+        // Next to a wrong row, the pairing of ids means little.
+        let right = all.iter().zip(&unexcused).filter(|(_, wrong)| wrong.is_empty());
+        let right: Vec<&Comparison> = right.map(|(comparison, _)| *comparison).collect();
+        let mut broken = self.broken_identities(&right)?.into_iter();
+
+        for (comparison, wrong) in comparisons.iter_mut().zip(unexcused) {
+            let is_right = wrong.is_empty();
+            comparison.wrong = if is_right { broken.next().unwrap_or_default() } else { wrong };
+            comparison.breaks_identity = is_right && comparison.differs();
+        }
+        Ok(())
+    }
+
+    /// Compares two results of serial runs, as if the second were a case's.
+    pub(crate) fn compare_serial(
+        &self,
+        model: &Position,
+        other: &Position,
+    ) -> Result<Comparison, Verdict> {
+        let mut comparison = self.compare(model.clone(), self.reading_at(other)?)?;
+        let case = Circumstances { shares_start: true, ..Circumstances::default() };
+        self.verify(&mut [&mut comparison], &case, Effort::Full)?;
+        Ok(comparison)
+    }
+
+    fn has_excuse(
+        &self,
+        comparison: &Comparison,
+        change: &Change,
+        renaming: &Renaming<'_>,
+        case: &Circumstances,
+        effort: Effort,
+    ) -> Result<bool, Verdict> {
+        if !is_excusable(comparison, change) {
+            return Ok(false);
+        }
+        if self.is_renamed(comparison, change, renaming, case)? {
+            return Ok(true);
+        }
+
+        Ok(self.is_in_varying_field(comparison, change)
+            && (effort == Effort::Quick || self.is_generated(comparison, change, case)?))
+    }
+
+    /// Returns the number of requests after which the serial run still had the actual words here.
+    ///
+    /// Such a *stale* value means that a later request's write is lost. It must not pass for a new
+    /// one, as an old key would after its rotation.
+    fn stale_since(
+        &self,
+        comparison: &Comparison,
+        change: &Change,
+    ) -> Result<Option<usize>, Verdict> {
+        let actual = comparison.actual.output.text_of(&change.actual);
+        for request_count in 0..comparison.position.request_count {
+            if self.earlier_text(comparison, change, request_count)? == Some(actual) {
+                return Ok(Some(request_count));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns what an earlier state of the serial run had in place of a change's words, unless it
+    /// had the same words, or lacked their row.
+    fn earlier_text<'c>(
+        &self,
+        comparison: &'c Comparison,
+        change: &Change,
+        request_count: usize,
+    ) -> Result<Option<&'c str>, Verdict> {
+        if !comparison.position.part.is_state() {
+            return Ok(None);
+        }
+
+        let position = || self.state_after(&comparison.position.order()[..request_count]);
+        let earlier =
+            self.other(comparison, &comparison.earlier_states[request_count], position)?;
+        Ok(earlier.text_instead_of(change))
+    }
+
+    /// Returns whether a word of an earlier state is gone when the state is just read again, as a
+    /// CSRF token is. It was then never stored, and cannot be stale.
+    fn is_volatile(
+        &self,
+        comparison: &Comparison,
+        word: &Word,
+        request_count: usize,
+    ) -> Result<bool, Verdict> {
+        let cell = &comparison.lasting_words[request_count];
+        if cell.get().is_none() {
+            let words = self.lasting_words(&comparison.position.order()[..request_count])?;
+            cell.get_or_init(|| words);
+        }
+        Ok(cell.get().is_some_and(|lasting| !lasting.contains(&word.hash)))
+    }
+
+    /// Reads the state after an order for a second time, and returns the hashes of its words.
+    fn lasting_words(&self, order: &[usize]) -> Result<BTreeSet<u64>, Verdict> {
+        let again = self.state_after(order).later(self.requests.wait + Duration::from_secs(1));
+        Ok(self.reading_at(&again)?.output.words.iter().map(|word| word.hash).collect())
+    }
+
+    /// Aligns another result with the model, unless `cell` already has it.
+    fn other<'c>(
+        &self,
+        comparison: &Comparison,
+        cell: &'c OnceCell<Other>,
+        position: impl FnOnce() -> Position,
+    ) -> Result<&'c Other, Verdict> {
+        if let Some(known) = cell.get() {
+            return Ok(known);
+        }
+
+        let reading = self.reading_at(&position())?;
+        let alignment = self.align(&comparison.model, &reading);
+        Ok(cell.get_or_init(|| Other { reading, alignment }))
+    }
+}
+
+impl Other {
+    /// Returns this result's text, if it differs from the model in just the words of a change.
+    fn text_instead_of(&self, change: &Change) -> Option<&str> {
+        let own = self.alignment.change_at(change.model.words.start)?;
+        (own.model.words == change.model.words).then(|| self.reading.output.text_of(&own.actual))
+    }
+}
+
+fn is_excusable(comparison: &Comparison, change: &Change) -> bool {
+    change.kind == ChangeKind::Words && !comparison.words_of(change).any(|word| word.field.is_exact)
+}
