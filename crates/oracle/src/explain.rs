@@ -28,8 +28,8 @@ use std::collections::BTreeSet;
 pub(crate) const CHECKER: &str = "serial";
 /// The most keys in a signature, or that a hint adds to `mask`.
 const MAX_KEYS: usize = 4;
-/// The most keys that a message lists.
-const MAX_LISTED_KEYS: usize = 24;
+/// The most keys that a message lists for one serial run.
+const MAX_LISTED_KEYS: usize = 16;
 /// The key under which a reply's status or outcome differs.
 const OUTCOME: &str = "(outcome)";
 
@@ -62,8 +62,7 @@ impl Oracle<'_> {
         // A value without a key of its own, as in `[1, 2]`, has the command's name for a key.
         let mut keys = self.changed_keys(comparison);
         keys.retain(|key| key != name);
-        keys.truncate(MAX_LISTED_KEYS);
-        message += &differs_line(class, blamed, &keys);
+        message += &differs_line(class, blamed, &self.all_keys(nearest));
 
         keys.truncate(MAX_KEYS);
         let place = format!("{blamed} / {}", keys.join(", ")).trim_end_matches(" / ").to_owned();
@@ -127,6 +126,25 @@ impl Oracle<'_> {
         let mut keys = self.changed_keys(&main_difference(nearest).comparison);
         keys.truncate(MAX_KEYS);
         keys.join(", ")
+    }
+
+    /// Lists the keys against which saved signatures are matched. A new field can make a rival the
+    /// nearest run, so its keys count too, unless it only has further differences.
+    fn all_keys(&self, nearest: &Candidate<'_>) -> Vec<String> {
+        let main = main_difference(nearest);
+        let own_keys = self.changed_keys(&main.comparison);
+
+        let mut all: BTreeSet<String> = own_keys.iter().take(MAX_LISTED_KEYS).cloned().collect();
+        for rival in nearest.rivals.iter().map(main_difference) {
+            let keys = self.changed_keys(&rival.comparison);
+            if rival.entry.part == main.entry.part && own_keys.iter().any(|key| !keys.contains(key))
+            {
+                all.extend(keys.into_iter().take(MAX_LISTED_KEYS));
+            }
+        }
+
+        all.remove(self.requests.name(main.entry.part));
+        Vec::from_iter(all)
     }
 
     /// Returns the sorted keys whose values differ. If the statuses differ, only the outcome is

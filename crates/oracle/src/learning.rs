@@ -13,6 +13,7 @@ use crate::model::Position;
 use crate::output::words::Form;
 use crate::output::{Word, hash};
 use checkers::Verdict;
+use rustc_hash::{FxHashMap, FxHashSet};
 use service::requests::{Part, Serial};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,12 +35,12 @@ pub(crate) struct Learned {
     /// The path of each varying field, and what stands for its words.
     pub(crate) masks: BTreeMap<u64, Mask>,
     /// The words that have differed, each hashed with its place.
-    varied: BTreeSet<u64>,
+    varied: FxHashSet<u64>,
     /// The words on which all variants have agreed, likewise.
-    constant: BTreeSet<u64>,
+    constant: FxHashSet<u64>,
     /// For each field, the forms of those two kinds of words.
-    varied_forms: BTreeMap<u64, BTreeSet<Form>>,
-    constant_forms: BTreeMap<u64, BTreeSet<Form>>,
+    varied_forms: FxHashMap<u64, BTreeSet<Form>>,
+    constant_forms: FxHashMap<u64, BTreeSet<Form>>,
 }
 
 /// An order that prepares for a request, and ends with it.
@@ -62,7 +63,7 @@ impl Learned {
     /// A word that has differed once can agree only by chance, like the roll of a die. And if each
     /// time or UUID in a field has varied so far, so does the next one.
     pub(crate) fn is_generated(&self, word: &Word) -> bool {
-        let has_form = |forms: &BTreeMap<u64, BTreeSet<Form>>| {
+        let has_form = |forms: &FxHashMap<u64, BTreeSet<Form>>| {
             forms.get(&word.field.slot).is_some_and(|forms| forms.contains(&word.form))
         };
         let is_like_others = word.form.placeholder().is_some()

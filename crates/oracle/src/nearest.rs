@@ -32,6 +32,9 @@ pub(crate) struct Candidate<'log> {
     /// The number of entries that have been compared, and the results of those that have one.
     done: usize,
     results: Vec<Compared<'log>>,
+    /// For the nearest run, the others with as many wrong results. A request that is half done, for
+    /// example, is about as near to the run with it as to the run without.
+    pub(crate) rivals: Vec<Self>,
 }
 
 /// How far a case is from a serial run. Fields are compared from top to bottom, so a run with the
@@ -96,7 +99,8 @@ impl Oracle<'_> {
         for order in orders {
             let requests = Vec::from_iter(order.iter().filter_map(|entry| entry.part.request()));
             let serial = self.serial(&requests);
-            let mut candidate = Candidate { order, serial, done: 0, results: Vec::new() };
+            let mut candidate =
+                Candidate { order, serial, done: 0, results: Vec::new(), rivals: Vec::new() };
 
             let is_promising = self.compare_until_hopeless(&mut candidate, case)?;
             if is_promising && self.accepts(&mut candidate, case)? {
@@ -118,11 +122,16 @@ impl Oracle<'_> {
             mismatches.push(candidate);
         }
 
-        let mut nearest = mismatches.into_iter().min_by_key(Candidate::distance);
-        if let Some(nearest) = &mut nearest {
-            self.verify_all(&mut nearest.results, case, Effort::Full)?;
-        }
-        Ok(nearest)
+        mismatches.sort_by_cached_key(Candidate::distance);
+        let mut mismatches = mismatches.into_iter();
+        let Some(mut nearest) = mismatches.next() else { return Ok(None) };
+
+        let results_only =
+            |candidate: &Candidate<'_>| Distance { wrong_words: 0, ..candidate.distance() };
+        let least = results_only(&nearest);
+        nearest.rivals = mismatches.filter(|other| results_only(other) == least).collect();
+        self.verify_all(&mut nearest.results, case, Effort::Full)?;
+        Ok(Some(nearest))
     }
 
     /// Compares the next entries. Stops after one that is plainly wrong, and then returns `false`.

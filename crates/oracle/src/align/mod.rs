@@ -12,6 +12,7 @@ mod texts;
 
 use crate::output::words::Form;
 use crate::output::{Field, Kind, Output, Span, Tree, Word};
+use rustc_hash::FxHashSet;
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
 use std::ops::Range;
@@ -21,7 +22,7 @@ use std::rc::Rc;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Slots {
     /// The fields in which some word has differed between variants.
-    pub(crate) varying: BTreeSet<u64>,
+    pub(crate) varying: FxHashSet<u64>,
     /// The lists whose order is compared, because a request does nothing else to them.
     pub(crate) ordered: BTreeSet<u64>,
 }

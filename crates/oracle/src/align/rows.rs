@@ -10,7 +10,8 @@
 use super::Aligner;
 use crate::output::words::Form;
 use crate::output::{Kind, Output, Tree, Word, hash};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use rustc_hash::{FxHashMap, FxHashSet};
+use std::collections::{BTreeSet, VecDeque};
 use std::mem::discriminant;
 
 /// The most rows of a list that are paired by similarity.
@@ -45,7 +46,7 @@ struct Pairing<'a> {
 /// What the similarity of two rows depends on.
 struct Profile {
     /// The total weight of each word, both alone and with its key.
-    weights: BTreeMap<u64, u64>,
+    weights: FxHashMap<u64, u64>,
     total_time: i64,
 }
 
@@ -116,7 +117,7 @@ impl Pairing<'_> {
             return;
         }
 
-        let mut free = BTreeMap::<u64, VecDeque<usize>>::new();
+        let mut free = FxHashMap::<u64, VecDeque<usize>>::default();
         for row in &self.actual {
             free.entry(key(row)).or_default().push_back(row.index);
         }
@@ -180,7 +181,7 @@ impl Row<'_> {
     }
 
     fn profile(&self, weight: impl Fn(&Word) -> u64) -> Profile {
-        let mut weights = BTreeMap::new();
+        let mut weights = FxHashMap::default();
         for word in self.words().iter().filter(|word| !word.form.is_punctuation()) {
             for feature in [word.hash, hash((word.hash, &word.field.key))] {
                 *weights.entry(feature).or_default() += weight(word);
@@ -211,6 +212,6 @@ fn rows<'a>(output: &'a Output, trees: &'a [Tree]) -> Vec<Row<'a>> {
     trees.iter().enumerate().map(|(index, tree)| Row { output, tree, index }).collect()
 }
 
-fn vocabulary(rows: &[Row<'_>]) -> BTreeSet<u64> {
+fn vocabulary(rows: &[Row<'_>]) -> FxHashSet<u64> {
     rows.iter().flat_map(Row::words).map(|word| word.hash).collect()
 }

@@ -14,6 +14,7 @@ use crate::align::{Change, ChangeKind};
 use crate::output::words::Form;
 use crate::output::{Span, Word, hash};
 use checkers::Verdict;
+use rustc_hash::FxHashMap;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// An id in more places, such as a tenant's in each row, would take quadratic time to follow.
@@ -180,7 +181,7 @@ fn merged<'o, 'a>(occurrences: &'o [Occurrence<'a>]) -> Vec<&'o Occurrence<'a>> 
 
     let mut merged = Vec::new();
     for column in columns.into_values() {
-        let mut meanings = BTreeMap::<u64, BTreeSet<u64>>::new();
+        let mut meanings = FxHashMap::<u64, BTreeSet<u64>>::default();
         for id in &column {
             meanings.entry(id.actual.hash).or_default().insert(id.model.hash);
         }
@@ -197,8 +198,8 @@ fn merged<'o, 'a>(occurrences: &'o [Occurrence<'a>]) -> Vec<&'o Occurrence<'a>> 
 
 /// Returns the references whose targets have other ids in the case.
 fn dangling<'o, 'a>(occurrences: &'o [Occurrence<'a>]) -> Vec<&'o Occurrence<'a>> {
-    let mut by_text = BTreeMap::<u64, BTreeMap<u64, &Occurrence<'a>>>::new();
-    let mut places_in_case = BTreeMap::<u64, BTreeSet<u64>>::new();
+    let mut by_text = FxHashMap::<u64, BTreeMap<u64, &Occurrence<'a>>>::default();
+    let mut places_in_case = FxHashMap::<u64, BTreeSet<u64>>::default();
     for id in occurrences {
         by_text.entry(id.model.hash).or_default().insert(id.place, id);
         places_in_case.entry(id.actual.hash).or_default().insert(id.place);
@@ -206,7 +207,7 @@ fn dangling<'o, 'a>(occurrences: &'o [Occurrence<'a>]) -> Vec<&'o Occurrence<'a>
 
     // References in equal rows are paired arbitrarily too, so they pool their targets.
     let mut references = Vec::new();
-    let mut targets = BTreeMap::<u64, BTreeSet<u64>>::new();
+    let mut targets = FxHashMap::<u64, BTreeSet<u64>>::default();
     for id in occurrences {
         let equal_ids = &by_text[&id.model.hash];
         if equal_ids.len() > MAX_PLACES || !equal_ids.values().any(|other| id.refers_to(other)) {
