@@ -91,9 +91,7 @@ impl<'a> Side<'a> {
 
     fn rows(&self, are_changed: bool) -> Vec<Row<'a>> {
         let mut rows = Vec::new();
-        for document in &self.output.root.children {
-            self.add_rows(document, "", &mut rows);
-        }
+        self.add_rows(&self.output.root, "", &mut rows);
 
         let is_changed = |part: &&Tree| {
             let bytes = &part.span.bytes;
@@ -107,6 +105,11 @@ impl<'a> Side<'a> {
     fn add_rows(&self, tree: &'a Tree, label: &str, rows: &mut Vec<Row<'a>>) {
         let row = |parts| Row { label: label.to_owned(), parts };
         match tree.kind {
+            Kind::Documents(_) => {
+                for document in &tree.children {
+                    self.add_rows(document, label, rows);
+                }
+            }
             Kind::List(_) => rows.extend(tree.children.iter().map(|item| row(vec![item]))),
             Kind::Object if has_rows(tree) => {
                 let (lists, plain): (Vec<_>, Vec<_>) =

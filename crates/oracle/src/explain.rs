@@ -100,6 +100,9 @@ impl Oracle<'_> {
         }
 
         let remedy = match position.part.request() {
+            _ if comparison.wrong_words().any(|word| word.field.is_exact) => {
+                "remove its key from `exact`".into()
+            }
             Some(request) => format!("write {}", self.request_line(request, "reply = false")),
             None => {
                 "leave it out of `state`, add its key to `mask`, or raise `recovery_time`".into()
@@ -197,18 +200,22 @@ impl Oracle<'_> {
             return hints;
         }
 
-        if let Some(name) = self.possible_error(nearest) {
-            // `reply = false` would turn such an error into a lost write.
+        let possible_error = self.possible_error(log, nearest);
+        if let Some(name) = possible_error {
             hints.push(format!(
-                "if the reply to `{name}` reports an error, make its command fail then, as in \
-                 `reply=$(curl …) && echo \"$reply\" && ! echo \"$reply\" | grep -q 'THE ERROR'`"
+                "if the reply to `{name}` reports an error, make its command fail then: pipe it \
+                 into `jq -e CONDITION`, or into `awk '{{ print }} /WORD/ {{ exit 1 }}'`"
             ));
         }
 
         if let Some(request) = entry.part.request() {
             // `reply = false` helps only if the request succeeded with other content. A repeat that
-            // is refused, although the serial run accepts it, would still fail.
-            if entry.reply.outcome == Outcome::Acknowledged && !self.ignores_reply(entry.part) {
+            // is refused, although the serial run accepts it, would still fail, and an error would
+            // turn into a lost write.
+            if entry.reply.outcome == Outcome::Acknowledged
+                && !self.ignores_reply(entry.part)
+                && possible_error.is_none()
+            {
                 let line = self.request_line(request, "reply = false");
                 hints.push(format!("if this reply may differ, write {line}"));
             }
@@ -218,7 +225,7 @@ impl Oracle<'_> {
                 hints.push("if a failed request may leave such rows, omit them in `state`".into());
             }
             // Half-done work is harmless if the caller's next attempt completes it.
-            if !self.requests.list[failed].retry {
+            if !self.requests.list[failed].retry && entry.part != Part::LateState {
                 let line = self.request_line(failed, "retry = true");
                 hints.push(format!("if callers repeat it until it succeeds, write {line}"));
             }
@@ -228,14 +235,31 @@ impl Oracle<'_> {
 
     /// Names a request whose success follows a fault, and has words that the serial reply lacks. It
     /// may be an error with the keys of an ordinary reply, which only the user can recognize.
-    fn possible_error(&self, nearest: &Candidate<'_>) -> Option<&str> {
-        let reply = nearest.differences().find(|Compared { entry, comparison }| {
-            !entry.part.is_state()
-                && entry.reply.follows_fault
-                && entry.reply.outcome == Outcome::Acknowledged
-                && comparison.wrong_words().any(|word| word.form == Form::Plain)
-        })?;
-        Some(self.requests.name(reply.entry.part))
+    fn possible_error(&self, log: &[Entry], nearest: &Candidate<'_>) -> Option<&str> {
+        let has_other_words =
+            |comparison: &Comparison| comparison.wrong_words().any(|word| word.form == Form::Plain);
+        let is_suspect = |entry: &&Entry| {
+            if self.ignores_reply(entry.part) {
+                return self.usual_reply(entry).is_some_and(|usual| usual.text != entry.reply.text);
+            }
+            nearest
+                .differences()
+                .any(|result| result.entry == *entry && has_other_words(&result.comparison))
+        };
+
+        let requests =
+            log.iter().filter(|entry| !entry.part.is_state() && entry.reply.follows_fault);
+        let suspect = requests
+            .filter(|entry| entry.reply.outcome == Outcome::Acknowledged)
+            .find(is_suspect)?;
+        Some(self.requests.name(suspect.part))
+    }
+
+    /// Returns the serial reply to an entry's request where that request does real work.
+    fn usual_reply(&self, entry: &Entry) -> Option<Reply> {
+        let (request, others) =
+            self.learned.contexts.get(entry.part.request()?)?.order.split_last()?;
+        self.reply_at(&self.reply_after(others, *request)).ok()
     }
 
     /// Suggests a `mask` setting, if two outputs have the same rows but for a few values.
@@ -303,7 +327,7 @@ fn headline(wrong: &Entry, name: &str) -> String {
 fn ignore_hint(anomaly: &Anomaly) -> String {
     let signature = toml::Value::from(anomaly.signature());
     format!(
-        "to search past it, start tribunal.toml with `ignore = [{{ signature = {signature} }}]`"
+        "to search past it, start the test's file with `ignore = [{{ signature = {signature} }}]`"
     )
 }
 

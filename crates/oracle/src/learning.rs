@@ -76,6 +76,14 @@ impl Learned {
         self.constant.contains(&with_place(word)) && !self.varied.contains(&with_place(word))
     }
 
+    /// Returns whether a word that no serial run has may be generated. In `/orders/new`, the `new`
+    /// is not if the serial runs have a UUID there.
+    pub(crate) fn may_be_generated(&self, word: &Word) -> bool {
+        let fits = |form: &Form| *form == word.form || !matches!(form, Form::Uuid | Form::Time);
+        let forms = self.varied_forms.get(&word.field.slot);
+        forms.is_some_and(|forms| forms.iter().any(fits)) && !self.is_constant(word)
+    }
+
     /// Returns whether a field also has words on which the variants agree.
     pub(crate) fn has_constants(&self, slot: u64) -> bool {
         self.constant_forms.contains_key(&slot)

@@ -7,6 +7,7 @@
 //! - A body without a length ends when its connection closes, so a crash can truncate it.
 
 use crate::Oracle;
+use crate::comparison::Circumstances;
 use crate::learning::Learned;
 use crate::model::{Position, followed_by};
 use crate::orders::possible_orders;
@@ -16,11 +17,10 @@ use checkers::Verdict;
 use service::requests::{Entry, Outcome, Part, Reply, Requests};
 use std::collections::BTreeSet;
 
-/// What a reply looks like, without its values. The contents of arrays are no part of that, because
-/// an array that is wrongly empty must be compared.
+/// What a reply looks like, without its values or the lengths of its arrays.
 #[derive(Default, Hash)]
 struct Shape {
-    /// The hashes of the words of its `Location`, apart from ids and generated ones.
+    /// The hashes of the words of its `Location`, with 0 for ids and generated ones.
     location: Vec<u64>,
     /// Hashes of its outermost keys, and of the paths to all others.
     outer_keys: BTreeSet<u64>,
@@ -29,15 +29,19 @@ struct Shape {
 
 impl Shape {
     fn of(output: &Output, learned: &Learned) -> Self {
-        let is_fixed = |word: &&Word| {
-            let varies =
-                learned.slots.varying.contains(&word.field.slot) && !learned.is_constant(word);
-            let is_name =
-                word.form == Form::Plain || word.form == Form::Integer && !word.field.is_key;
-            is_name && word.id.is_none() && !varies
+        let is_fixed = |word: &Word| match word.form {
+            Form::Separator => true,
+            Form::Integer if word.field.is_key => false,
+            Form::Plain | Form::Integer => word.id.is_none() && !learned.may_be_generated(word),
+            _ => false,
         };
-        let fixed_words = |tree: &Tree| -> Vec<u64> {
-            output.words_of(&tree.span).iter().filter(is_fixed).map(|word| word.hash).collect()
+        let fixed_words = |tree: &Tree| {
+            let words = output.words_of(&tree.span).iter().filter(|word| word.form != Form::Joiner);
+            let mut hashes =
+                Vec::from_iter(words.map(|word| if is_fixed(word) { word.hash } else { 0 }));
+            // A token has any number of parts.
+            hashes.dedup();
+            hashes
         };
 
         let mut shape = Self::default();
@@ -52,7 +56,11 @@ impl Shape {
     }
 
     fn add_keys(&mut self, tree: &Tree, outer: Option<u64>, name: &dyn Fn(&Tree) -> Vec<u64>) {
-        let Kind::Object = tree.kind else { return };
+        if !matches!(tree.kind, Kind::Object) {
+            let path = Some(hash(outer));
+            return tree.children.iter().for_each(|item| self.add_keys(item, path, name));
+        }
+
         for entry in &tree.children {
             let path = hash((outer, name(&entry.children[0])));
             let keys = if outer.is_none() { &mut self.outer_keys } else { &mut self.inner_keys };
@@ -86,8 +94,11 @@ impl Oracle<'_> {
         let mut has_outline = false;
         for order in self.orders_to_consult(log, entry.part) {
             let part = entry.part.request().map_or(Part::State, Part::Request);
-            let serial = (self.runs)(&Position { part, ..self.state_after(&order) })?;
-            if serial.reply.outcome != Outcome::Acknowledged {
+            let position = Position { part, ..self.state_after(&order) };
+            let serial = (self.runs)(&position)?;
+            if serial.reply.outcome != Outcome::Acknowledged
+                || self.is_other_refusal(position, entry)?
+            {
                 continue;
             }
 
@@ -101,6 +112,22 @@ impl Oracle<'_> {
             }
         }
         Ok(true)
+    }
+
+    /// Returns whether a write has no effect in a serial run, and gets another reply than an entry.
+    ///
+    /// Such a reply does not say what success looks like. GraphQL gives a bid that is too low the
+    /// same keys as a lost database, so only that very reply is an ordinary one.
+    fn is_other_refusal(&self, position: Position, entry: &Entry) -> Result<bool, Verdict> {
+        let context = entry.part.request().and_then(|request| self.learned.contexts.get(request));
+        let is_write = context
+            .is_some_and(|context| context.changes_state && context.order != position.order());
+        if !is_write || self.effect_of(position.order())?.differs() {
+            return Ok(false);
+        }
+
+        let comparison = self.compare(position, self.reading_of(entry))?;
+        Ok(self.is_hopeless(&comparison, &Circumstances::default()))
     }
 
     /// Lists orders that end with a command, and begins with those that have probably run.
@@ -136,8 +163,7 @@ impl Oracle<'_> {
         let model = self.reading_at(position)?.output;
         let mut may_differ = BTreeSet::new();
         for word in &model.words {
-            let varies = self.learned.slots.varying.contains(&word.field.slot);
-            if word.id.is_some() || varies && !self.learned.is_constant(word) {
+            if word.id.is_some() || self.learned.may_be_generated(word) {
                 let parts = model.spell(word).split(|c: char| !c.is_alphanumeric());
                 may_differ.extend(parts.filter(|part| !part.is_empty()));
             }

@@ -158,8 +158,9 @@ impl Oracle<'_> {
 
         if !context.changes_state && !allowed.contains(&name) && !allowed.contains(&STATE) {
             survey.warnings.push(format!(
-                "`{name}` changes nothing in the state. That is fine for a read, but a write may \
-                 only reach a login page, or `state` may not print its effect. It gets: {}",
+                "`{name}` changes nothing in the state. It may only reach a login page, or `state` \
+                 may not print its effect. If it is a read, set `allow_unchecked = [{name:?}]`. It \
+                 gets: {}",
                 self.describe(&entry)
             ));
         }

@@ -1,7 +1,7 @@
 //! Makes sure that each request's effect is *visible*: that a case which loses it would fail.
 //!
 //! The test for that is the comparison itself. If the state before a request passes for the state
-//! after it, then the request is invisible. It may be a read, which is fine. But if it only reorders
+//! after it, then the request is invisible. It may be a read, which is fine. But if it reorders
 //! a list, as when a card moves to another column, that list's order must be compared.
 
 use crate::Oracle;
@@ -63,17 +63,20 @@ impl Oracle<'_> {
         self.compare_serial(&self.state_after(order), &self.state_after(&order[..order.len() - 1]))
     }
 
-    /// Compares the order of each list that the last request only reorders, if all variants agree.
+    /// Compares the order of each list that the last request reorders, if all variants agree.
     fn keep_order_of_moved_lists(&mut self, order: &[usize]) -> Result<(), Verdict> {
         let effect = self.effect_of(order)?;
         let moves = effect.alignment.moves.iter();
-        let only_moved = moves.filter(|moved| moved.has_same_items || !effect.differs());
+        let only_moved = moves.filter(|moved| moved.moves_unchanged_row || !effect.differs());
         let mut lists: Vec<u64> = only_moved.map(|moved| moved.list.slot).collect();
 
+        let before = self.state_after(&order[..order.len() - 1]);
         for variant in VARIANTS {
-            if !lists.is_empty() {
-                let other = self.compare_with_variant(&effect.position, variant)?.alignment;
-                lists.retain(|list| other.moves.iter().all(|moved| moved.list.slot != *list));
+            for state in [&effect.position, &before] {
+                if !lists.is_empty() {
+                    let other = self.compare_with_variant(state, variant)?.alignment;
+                    lists.retain(|list| other.moves.iter().all(|moved| moved.list.slot != *list));
+                }
             }
         }
         self.learned.slots.ordered.extend(lists);

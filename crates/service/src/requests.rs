@@ -26,6 +26,8 @@ pub const OTHER_START_DELAY: Duration = Duration::from_secs(71);
 pub struct Requests {
     /// The requests, in the order of the file. Elsewhere they are known by their indices.
     pub list: Vec<Request>,
+    /// The command that prints the state.
+    pub state: String,
     /// The keys whose values are not compared.
     pub mask: Vec<String>,
     /// The keys whose values are neither masked nor sorted.

@@ -97,6 +97,7 @@ pub(crate) fn of(file: &File) -> Option<Requests> {
 
     Some(Requests {
         list: entries.iter().map(|(name, request)| request.resolve(name.get_ref())).collect(),
+        state: workload.state.as_ref()?.get_ref().script().to_owned(),
         mask: workload.mask.clone(),
         exact: workload.exact.clone(),
         wait: workload.recovery_time.map_or(WAIT, |time| time.0),

@@ -23,7 +23,7 @@ use std::rc::Rc;
 pub(crate) struct Slots {
     /// The fields in which some word has differed between variants.
     pub(crate) varying: FxHashSet<u64>,
-    /// The lists whose order is compared, because a request does nothing else to them.
+    /// The lists whose order is compared, because a request changes it.
     pub(crate) ordered: BTreeSet<u64>,
 }
 
@@ -33,6 +33,8 @@ pub(crate) struct Alignment {
     pub(crate) changes: Vec<Change>,
     /// The lists whose items are paired in another order, whether or not that is a change.
     pub(crate) moves: Vec<Move>,
+    /// The pairs of values in varying fields that have no separator, whether or not they differ.
+    pub(crate) tokens: Vec<Change>,
     /// What has become of each word of the model.
     counterparts: Vec<Counterpart>,
     /// The model's bytes in the changes that add or remove a separator, such as a space.
@@ -60,8 +62,9 @@ pub(crate) enum ChangeKind {
 
 pub(crate) struct Move {
     pub(crate) list: Rc<Field>,
-    /// Whether the list has the same items, apart from words that may be generated.
-    pub(crate) has_same_items: bool,
+    /// Whether the order of rows that are otherwise equal differs. It means little that a changed
+    /// row has moved: PostgreSQL returns an updated row last.
+    pub(crate) moves_unchanged_row: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -164,7 +167,7 @@ impl Aligner<'_> {
                 self.report(ChangeKind::Structure, &model.span, &actual.span);
             }
             Kind::Object => self.align_objects(model, actual),
-            Kind::List(list) => self.align_lists(list, model, actual),
+            Kind::List(list) | Kind::Documents(list) => self.align_lists(list, model, actual),
         }
     }
 
@@ -201,17 +204,13 @@ impl Aligner<'_> {
 
         let mut partners = vec![None; model.children.len()];
         self.pair_rows(&model.children, &actual.children, &mut partners);
-        let earlier_changes = self.alignment.changes.len();
         self.align_partners(model, actual, &partners);
         if partners.iter().flatten().is_sorted() {
             return;
         }
 
-        let has_same_items = self.alignment.changes[earlier_changes..].iter().all(|change| {
-            change.kind == ChangeKind::Words
-                && change.words(self.model, self.actual).all(|word| self.may_vary(word))
-        });
-        self.alignment.moves.push(Move { list: list.clone(), has_same_items });
+        let moves_unchanged_row = self.moves_unchanged_row(&model.children, &actual.children);
+        self.alignment.moves.push(Move { list: list.clone(), moves_unchanged_row });
         if is_ordered {
             self.report_order(model, actual, &partners);
         }
@@ -247,6 +246,15 @@ impl Aligner<'_> {
     }
 
     fn align_texts(&mut self, model: &Span, actual: &Span) {
+        let words = self.model.words_of(model);
+        if words.first().is_some_and(|word| self.slots.varying.contains(&word.field.slot))
+            && words.iter().all(|word| word.form != Form::Separator)
+        {
+            let model = part_of(self.model, model, 0..model.words.len());
+            let actual = part_of(self.actual, actual, 0..actual.words.len());
+            self.alignment.tokens.push(Change { kind: ChangeKind::Words, model, actual });
+        }
+
         let stretches = texts::diff(self.model.words_of(model), self.actual.words_of(actual));
 
         for stretch in stretches {

@@ -88,6 +88,22 @@ impl Aligner<'_> {
         model.eq(rows(self.actual, actual).into_iter().map(outline))
     }
 
+    /// Returns whether the rows that both lists have exactly once are in different orders.
+    pub(super) fn moves_unchanged_row(&self, model: &[Tree], actual: &[Tree]) -> bool {
+        let lists = [rows(self.model, model), rows(self.actual, actual)];
+        let outline = |row: &Row<'_>| row.fingerprint(&|word| !self.may_vary(word));
+        let lists = lists.map(|rows| Vec::from_iter(rows.iter().map(outline)));
+
+        let mut counts = FxHashMap::<u64, [usize; 2]>::default();
+        for (side, list) in lists.iter().enumerate() {
+            list.iter().for_each(|row| counts.entry(*row).or_default()[side] += 1);
+        }
+
+        let [model, actual] =
+            lists.map(|list| list.into_iter().filter(|row| counts[row] == [1, 1]));
+        model.ne(actual)
+    }
+
     fn weight(&self, word: &Word) -> u64 {
         match &word.id {
             Some(id) if id.is_own => weight::OWN_ID,
@@ -169,7 +185,7 @@ impl Row<'_> {
                 let words = self.words().iter();
                 parts.extend(words.map(|word| if counts(word) { word.hash } else { blank(word) }));
             }
-            Kind::Object | Kind::List(_) => parts.sort_unstable(),
+            Kind::Object | Kind::List(_) | Kind::Documents(_) => parts.sort_unstable(),
             Kind::Entry | Kind::Tuple => {}
         }
         hash((discriminant(&self.tree.kind), parts))

@@ -25,8 +25,11 @@ use std::time::Duration;
 const ABSENT: [&str; 6] = ["null", "NULL", "None", "nil", "undefined", "false"];
 /// A random word of this length may well equal the one that it replaces.
 const SHORT: usize = 2;
-/// A shorter word, such as `pending`, cannot stand for a token.
-const MIN_TOKEN_LEN: usize = 12;
+/// A value of this length, such as a token, cannot shrink to half of it, such as `pending`.
+const LONG: usize = 8;
+/// How far a value is measured to each side of a change. This keeps the time linear.
+const MAX_REACH: usize = 256;
+const NIL_UUID: &str = "00000000-0000-0000-0000-000000000000";
 /// The most punctuation between two parts of an encoded value.
 const MAX_JOINERS: usize = 4;
 
@@ -47,6 +50,7 @@ impl Oracle<'_> {
     ) -> Result<bool, Verdict> {
         if is_present(comparison, change)
             && self.varies(comparison, change)?
+            && self.has_usual_length(comparison, change)?
             && self.is_on_time(comparison, change)?
             && self.is_fresh(comparison, change, case)?
             && !self.replaces_initial_name(comparison, change, case)?
@@ -112,6 +116,20 @@ impl Oracle<'_> {
             return Ok(false);
         }
         Ok(true)
+    }
+
+    /// Returns `false` for a short placeholder in place of a value that always has one length.
+    fn has_usual_length(&self, comparison: &Comparison, change: &Change) -> Result<bool, Verdict> {
+        let model = &*comparison.model.output;
+        let expected = extent(model, &change.model);
+        if expected < LONG || 2 * extent(&comparison.actual.output, &change.actual) > expected {
+            return Ok(true);
+        }
+
+        self.any_variant(comparison, |_, other| {
+            let own = other.alignment.change_at(change.model.words.start);
+            own.is_some_and(|own| extent(&other.reading.output, &own.actual) != expected)
+        })
     }
 
     /// Returns `false` for a time that is further from the model's than the two runs explain. A
@@ -192,16 +210,23 @@ fn is_present(comparison: &Comparison, change: &Change) -> bool {
     let forms = |words: &[Word]| Vec::from_iter(words.iter().map(|word| word.form));
 
     // In Base64, the part between two dashes can have any length.
-    let continues = |c: char| c.is_alphanumeric() || "-_+/%".contains(c);
+    let continues = |c: char| c.is_alphanumeric() || "-_+/%.".contains(c);
     let is_part = actual.text[..change.actual.bytes.start].ends_with(continues)
         || actual.text[change.actual.bytes.end..].starts_with(continues);
 
     match forms(comparison.model.output.words_of(&change.model))[..] {
-        _ if ABSENT.contains(&text) => false,
+        _ if ABSENT.contains(&text) || text == NIL_UUID => false,
         [Form::Uuid] => forms(actual.words_of(&change.actual)) == [Form::Uuid],
-        [Form::Token] => is_part || text.len() >= MIN_TOKEN_LEN,
         _ => is_part || !text.is_empty(),
     }
+}
+
+/// Returns the length of the value around a span, up to the next separators.
+fn extent(output: &Output, span: &Span) -> usize {
+    let continues = |c: &char| c.is_alphanumeric() || is_joiner(*c);
+    let before = output.text[..span.bytes.start].chars().rev().take(MAX_REACH);
+    let after = output.text[span.bytes.end..].chars().take(MAX_REACH);
+    before.take_while(continues).count() + span.bytes.len() + after.take_while(continues).count()
 }
 
 /// Returns whether two times can be the same distance from some moment of their own runs. The

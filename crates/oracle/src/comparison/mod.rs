@@ -223,7 +223,9 @@ impl Oracle<'_> {
         change: &Change,
         request_count: usize,
     ) -> Result<Option<&'c str>, Verdict> {
-        if !comparison.position.part.is_state() {
+        if !comparison.position.part.is_state()
+            || request_count >= comparison.position.request_count
+        {
             return Ok(None);
         }
 

@@ -11,7 +11,7 @@
 use super::{Circumstances, Comparison};
 use crate::Oracle;
 use crate::align::Change;
-use crate::output::ids::entity;
+use crate::output::ids::{entity, listed_by};
 use crate::output::words::Form;
 use crate::output::{Output, Word, hash};
 use checkers::Verdict;
@@ -24,6 +24,8 @@ pub(crate) struct Initial {
     ids: BTreeSet<u64>,
     /// The hashes of the stored UUIDs, codes and tokens.
     names: BTreeSet<u64>,
+    /// The entities that the command of the state names.
+    pub(super) listed: BTreeSet<String>,
 }
 
 /// How the ids of a case correspond to those of a serial run.
@@ -49,11 +51,13 @@ impl Initial {
         self.names.contains(&word.hash)
     }
 
-    /// Returns whether an id is old. So is an `owner_id` that names one of the initial `owners`.
+    /// Returns whether an id is old. So is an `owner_id`, or the `id` of an `owner`, that names one
+    /// of the initial `owners`.
     pub(crate) fn has_id(&self, word: &Word) -> bool {
         word.id.as_ref().is_some_and(|id| {
             self.ids.contains(&hash((id.column, word.hash)))
-                || !id.is_own && self.ids.contains(&hash((&id.entity, word.hash)))
+                || !(id.is_own && is_in_plural(word))
+                    && self.ids.contains(&hash((&id.entity, word.hash)))
         })
     }
 }
@@ -61,8 +65,9 @@ impl Initial {
 impl<'a> Renaming<'a> {
     pub(super) fn new(initial: &'a Initial, comparisons: &[&Comparison]) -> Self {
         let words = comparisons.iter().flat_map(|comparison| &comparison.model.output.words);
-        let entities: BTreeSet<&str> =
+        let mut entities: BTreeSet<&str> =
             words.filter_map(|word| Some(word.id.as_ref()?.entity.as_str())).collect();
+        entities.extend(initial.listed.iter().map(String::as_str));
 
         let mut ids = BTreeMap::<u64, Vec<Pair>>::new();
         let mut mentions = BTreeMap::<u64, Vec<Pair>>::new();
@@ -70,7 +75,11 @@ impl<'a> Renaming<'a> {
             let model = &*comparison.model.output;
             // The only number of a reply, as in `{"result": 34}`, is usually the new id.
             let is_number = |word: &&Word| word.form == Form::Integer && word.id.is_none();
+            let is_renamed_id = |index: usize| {
+                model.words[index].id.is_some() && comparison.alignment.change_at(index).is_some()
+            };
             let is_bare = !comparison.position.part.is_state()
+                && !(0..model.words.len()).any(is_renamed_id)
                 && model.words.iter().filter(is_number).count() == 1;
 
             for (index, word) in model.words.iter().enumerate() {
@@ -92,6 +101,10 @@ impl<'a> Renaming<'a> {
         });
         let has_renamed = ids.values().flatten().any(Pair::differs);
         Self { initial, columns, following: mentions.into_keys().collect(), has_renamed }
+    }
+
+    fn columns_with(&self, pair: Pair) -> usize {
+        self.columns.iter().filter(|column| column.get(&pair.model) == Some(&pair.actual)).count()
     }
 
     fn case_has_id(&self, id: u64) -> bool {
@@ -120,10 +133,14 @@ impl Oracle<'_> {
             return Ok(known);
         }
 
-        let mut initial = Initial::default();
+        let mut initial = Initial { listed: listed_by(&self.requests.state), ..Initial::default() };
         for word in &self.reading_at(&self.state_after(&[]))?.output.words {
             if let Some(id) = &word.id {
-                initial.ids.extend([hash((id.column, word.hash)), hash((&id.entity, word.hash))]);
+                initial.ids.insert(hash((id.column, word.hash)));
+                // Names such as `data` and `node` are shared by unrelated tables.
+                if !id.is_own || is_in_plural(word) {
+                    initial.ids.insert(hash((&id.entity, word.hash)));
+                }
             }
             if word.form.is_unique() {
                 initial.names.insert(word.hash);
@@ -151,11 +168,7 @@ impl Oracle<'_> {
         }
 
         if is_from_sequence(model) && is_from_sequence(actual) {
-            // Of two concurrent payments, the first may write `last_payment_id` last. But if the
-            // second id is nowhere else either, that field is a counter which has lost an update.
-            let may_be_overtaken = case.has_overlap
-                && pair_at(comparison, index).is_some_and(|pair| renaming.case_has_id(pair.model));
-            return Ok(may_be_overtaken || self.stale_since(comparison, change)?.is_none());
+            return self.may_be_renumbered(comparison, change, renaming, case);
         }
 
         // A token, such as an ETag, can be the hash of a renamed id.
@@ -168,11 +181,48 @@ impl Oracle<'_> {
         Ok(follows && !self.is_counter(comparison, change)?)
     }
 
+    /// Returns whether a gap or a race explains why an id differs, rather than a wrong write.
+    fn may_be_renumbered(
+        &self,
+        comparison: &Comparison,
+        change: &Change,
+        renaming: &Renaming<'_>,
+        case: &Circumstances,
+    ) -> Result<bool, Verdict> {
+        let index = change.model.words.start;
+        if let Some(pair) = pair_at(comparison, index) {
+            // Of two concurrent payments, the first may write `last_payment_id` last. But if the
+            // second id is nowhere else either, that field is a counter which has lost an update.
+            let is_lower = pair.actual < pair.model;
+            let is_overtaken = case.has_overlap && is_lower && renaming.case_has_id(pair.model);
+
+            // A reference that an old row already had, such as its `status_id`, rarely comes from
+            // a sequence. So another column must show the gap.
+            let is_reference =
+                comparison.model.output.words[index].id.as_ref().is_some_and(|id| !id.is_own);
+            let is_old_field = is_reference && self.was_number(comparison, change, 0)?;
+            if is_overtaken || is_old_field {
+                return Ok(is_overtaken || renaming.columns_with(pair) > 1);
+            }
+        }
+        Ok(self.stale_since(comparison, change)?.is_none())
+    }
+
+    /// Returns whether the state after some of the requests had another number in this place.
+    fn was_number(
+        &self,
+        comparison: &Comparison,
+        change: &Change,
+        request_count: usize,
+    ) -> Result<bool, Verdict> {
+        let earlier = self.earlier_text(comparison, change, request_count)?;
+        Ok(earlier.is_some_and(|text| text.parse::<u64>().is_ok()))
+    }
+
     /// Returns whether a number has replaced another, as in `2 orders`. An id comes with its row.
     fn is_counter(&self, comparison: &Comparison, change: &Change) -> Result<bool, Verdict> {
         for request_count in 0..comparison.position.request_count {
-            let earlier = self.earlier_text(comparison, change, request_count)?;
-            if earlier.is_some_and(|text| text.parse::<u64>().is_ok()) {
+            if self.was_number(comparison, change, request_count)? {
                 return Ok(true);
             }
         }
@@ -188,6 +238,10 @@ pub(crate) fn is_from_sequence(word: &Word) -> bool {
         Form::Code | Form::Token => id.is_own,
         _ => true,
     })
+}
+
+fn is_in_plural(word: &Word) -> bool {
+    word.field.table.name.ends_with('s')
 }
 
 fn is_in_text(word: &Word) -> bool {

@@ -46,8 +46,7 @@ struct Member {
 impl Output {
     /// Parses the result of the command `name`.
     pub(crate) fn parse(requests: &Requests, name: &str, reply: &Reply) -> Self {
-        // The space keeps the start of the whole output apart from that of its first row.
-        let mut output = Self { text: " ".into(), ..Self::default() };
+        let mut output = Self::default();
         let mut documents = Vec::new();
         if reply.outcome == Outcome::Unknown {
             output.head = "fails".into();
@@ -76,22 +75,29 @@ impl Output {
 impl Builder<'_> {
     fn finish(mut self, name: &str, documents: Vec<Node>) -> Output {
         let is_exact = self.is_exact(name, name);
-        let named = || Field { path: name.into(), key: name.into(), is_exact, ..Field::default() };
-        let field = Rc::new(Field { slot: hash(name), ..named() });
+        let field = Field {
+            path: name.into(),
+            slot: hash(name),
+            key: name.into(),
+            is_exact,
+            ..Field::default()
+        };
 
-        let mut children = Vec::new();
-        for document in documents {
-            if !matches!(document, Node::Record(Style::Line(_), _)) {
-                self.document_count += 1;
-            }
-            children.push(self.add_row(document, &field));
-            self.output.text.push(' ');
-        }
+        let root = self.add_documents(documents, &Rc::new(field));
+        Output { root, ..self.output }
+    }
 
+    fn add_documents(&mut self, documents: Vec<Node>, field: &Rc<Field>) -> Tree {
         // The order of the documents is learned apart from the order within an array among them.
-        let kind = Kind::List(Rc::new(Field { slot: hash((name, "documents")), ..named() }));
-        let span = Span { words: 0..self.output.words.len(), bytes: 0..self.output.text.len() };
-        Output { root: Tree { kind, span, children }, ..self.output }
+        let list = Rc::new(Field { slot: hash(field.slot), ..Field::clone(field) });
+
+        // The first space keeps the start of the whole apart from that of its first row.
+        self.add_joined(Kind::Documents(list), [" ", " ", ""], documents, |builder, document| {
+            if !matches!(document, Node::Record(Style::Line(_), _) | Node::Element(_)) {
+                builder.document_count += 1;
+            }
+            builder.add_row(document, field)
+        })
     }
 
     /// Returns a tree that covers all that `write` adds.
@@ -145,6 +151,7 @@ impl Builder<'_> {
                 let add_item = |builder: &mut Self, item| builder.add_row(item, &inner);
                 self.add_joined(Kind::List(field.clone()), ["[", ", ", "]"], items, add_item)
             }
+            Node::Element(lines) => self.add_documents(lines, field),
             Node::Record(style, values) => self.add_record(style, values, field),
         }
     }

@@ -15,6 +15,7 @@
 //! Parsing never fails: any other text, including malformed JSON, is compared as lines.
 
 use super::ids::is_id;
+use super::markup::Grouper;
 use crate::json;
 use serde_json::Value;
 use std::ops::RangeInclusive;
@@ -32,6 +33,8 @@ pub(super) enum Node {
     Word(String),
     /// The items of an array or the rows of a table. By default, their order is not compared.
     List(Vec<Node>),
+    /// The lines of an HTML element.
+    Element(Vec<Node>),
     /// Keys with their values. A value without a name has its position for a key, such as `#2`.
     Record(Style, Vec<(String, Node)>),
 }
@@ -52,15 +55,18 @@ pub(super) fn parse(text: &str) -> Vec<Node> {
     // Convert Unicode frames to ASCII, so that one parser reads both.
     let text = text.replace('│', "|").replace(|c| BOX_DRAWING.contains(&c), "-");
 
-    let mut documents = Vec::new();
+    let mut documents = Grouper::new(&text);
     let mut rest = text.trim_start();
     while !rest.is_empty() {
+        let source = rest;
         if let Some(document) = take_document(&mut rest) {
-            documents.push(document);
+            let is_line = matches!(document, Node::Record(Style::Line(_), _));
+            documents
+                .add(document, if is_line { &source[..source.len() - rest.len()] } else { "" });
         }
         rest = rest.trim_start();
     }
-    documents
+    documents.finish()
 }
 
 /// Consumes the next document. Returns `None` if it has only skipped a horizontal rule.

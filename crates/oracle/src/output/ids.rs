@@ -10,6 +10,8 @@
 //! | `/orders/3` | a segment of a URL's path |
 //! | `Order #3` | a number sign |
 
+use std::collections::BTreeSet;
+
 /// The keys that identify their own row. Other ids refer to some other row.
 const OWN_KEYS: [&str; 7] = ["id", "_id", "Id", "ID", "pk", "uuid", "rowid"];
 /// How far back a number's key or the start of its URL may be. This keeps parsing linear.
@@ -31,7 +33,7 @@ pub(super) fn is_id(key: &str) -> bool {
     is_own(key) || stem(key).is_some()
 }
 
-pub(super) fn is_own(key: &str) -> bool {
+pub(crate) fn is_own(key: &str) -> bool {
     OWN_KEYS.contains(&key)
 }
 
@@ -47,7 +49,27 @@ fn stem(key: &str) -> Option<&str> {
 /// Gives one name to `order_items`, `orderItem` and `order_item_id`.
 pub(crate) fn entity(name: &str) -> String {
     let name = stem(name).unwrap_or(name);
-    name.trim_end_matches('s').replace(['_', '-'], "").to_lowercase()
+    let name = name.replace(['_', '-'], "").to_lowercase();
+    match name.strip_suffix("ies") {
+        Some(start) => format!("{start}y"),
+        None => name.trim_end_matches(['s', 'e']).to_owned(),
+    }
+}
+
+/// Returns the entities that a command probably lists, as `curl web/orders` and `select * from
+/// orders` do. Their tables have no name in its output.
+pub(crate) fn listed_by(command: &str) -> BTreeSet<String> {
+    let words: Vec<&str> = command.split_whitespace().collect();
+
+    let mut entities = BTreeSet::new();
+    for pair in words.windows(2) {
+        let path = pair[1].split('?').next().unwrap_or_default();
+        let name = last_name(path.trim_end_matches(|c: char| !c.is_alphanumeric()));
+        if name.ends_with('s') && (path.contains('/') || pair[0].eq_ignore_ascii_case("from")) {
+            entities.insert(entity(name));
+        }
+    }
+    entities
 }
 
 /// Returns the name that makes a number an id, given the text before it: `orders` after `/orders/`.
@@ -58,7 +80,8 @@ pub(super) fn name_before(before: &str) -> Option<&str> {
     if let Some(path) = before.strip_suffix('/') {
         // A date such as 1/31 is no URL.
         let url = before.rsplit([' ', '\t', '"', '\'', '=', '(', '>', '|', ',']).next()?;
-        return (url.starts_with('/') || url.contains("://")).then(|| last_name(path));
+        return (url.starts_with('/') || url.contains("://") || path.ends_with('s'))
+            .then(|| last_name(path));
     }
     if let Some(label) = before.strip_suffix('#') {
         // `&#39;` is a character of HTML.
@@ -67,6 +90,8 @@ pub(super) fn name_before(before: &str) -> Option<&str> {
 
     let is_padding = |c| matches!(c, ' ' | '"' | '\'');
     let label = before.trim_end_matches(is_padding).strip_suffix(['=', ':'])?;
+    // A form has its keys in another attribute, as in `name="id" value="3"`.
+    let label = label.strip_suffix(" value").unwrap_or(label);
     let key = last_name(label.trim_end_matches(is_padding));
     is_id(key).then_some(key)
 }

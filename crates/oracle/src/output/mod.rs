@@ -6,6 +6,7 @@
 mod build;
 mod document;
 pub(crate) mod ids;
+mod markup;
 pub(crate) mod time;
 pub(crate) mod words;
 
@@ -65,6 +66,8 @@ pub(crate) enum Kind {
     Tuple,
     /// Items whose order is usually not compared, because a query need not sort its rows.
     List(Rc<Field>),
+    /// Like a list, for the documents of an output or the lines of an HTML element.
+    Documents(Rc<Field>),
 }
 
 /// A stretch of an output. If it is empty, it marks where something is missing.

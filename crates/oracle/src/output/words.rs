@@ -95,6 +95,10 @@ fn first_word(text: &str) -> Option<(usize, Form)> {
         });
     }
 
+    // The padding of Base64 depends on the length of the number that it encodes.
+    let is_padded = matches!(&text[len..], "=" | "==") && text.len() % 4 == 0;
+    let len = if is_padded { text.len() } else { len };
+
     let form = match len {
         TOKEN_LEN.. if digits > 0 => Form::Token,
         CODE_LEN.. if digits > 1 => Form::Code,

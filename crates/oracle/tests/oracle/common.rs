@@ -30,6 +30,7 @@ impl System {
     pub fn new(states: &[&str]) -> Self {
         let requests = Requests {
             list: vec![Request { name: "add".into(), reply: true, ..Request::default() }],
+            state: "curl web/orders".into(),
             wait: Duration::from_secs(2),
             late_wait: Duration::from_secs(180),
             ..Requests::default()

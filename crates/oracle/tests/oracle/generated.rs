@@ -49,7 +49,8 @@ fn a_generated_value_must_be_there_and_be_new() {
     for old in ["first", "$CODE0", "$UUID0"] {
         let key = |key: &str| format!(r#"[{{"key": "{key}"}}]"#);
         let new = key(if old == "$UUID0" { "$UUID1" } else { "$CODE1" });
-        System::new(&[&key(old), &new]).check(&[&new], &[&key(old), &key(""), &key("None")]);
+        System::new(&[&key(old), &new])
+            .check(&[&new], &[&key(old), &key(""), &key("None"), &key("-")]);
     }
 
     let codes = System::new(&["", "$CODE1", "$CODE1 $CODE2"]);
@@ -266,4 +267,14 @@ fn a_state_of_a_megabyte_can_be_compared() {
         assert_eq!(judge(1), Ok(Finding::Matches));
         assert!(matches!(judge(2), Ok(Finding::Differs { .. })));
     }
+}
+
+#[test]
+fn the_lines_of_an_element_stay_together() {
+    let row = |name, balance| format!("<tr>\n<td>{name}</td>\n<td>{balance}</td>\n</tr>\n");
+    let page = System::new(&["", &(row("a", 70) + &row("b", 30))]);
+    page.check(&[&(row("b", 30) + &row("a", 70))], &[&(row("a", 30) + &row("b", 70))]);
+
+    let board = System::new(&["todo\ncard\ndone\nmoves 0", "todo\ndone\ncard\nmoves 1"]);
+    board.check(&[], &["todo\ncard\ndone\nmoves 1"]);
 }

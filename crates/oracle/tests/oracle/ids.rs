@@ -129,3 +129,31 @@ fn any_consistent_renaming_matches_and_a_dangling_reference_does_not() {
         );
     }
 }
+
+#[test]
+fn a_token_with_dashes_is_one_id() {
+    let [first, second] = [r#"{"id": "$CODE1-x$CODE1"}"#, r#"{"id": "$CODE2-x$CODE2"}"#];
+    let other = r#"{"id": "$CODE3xx$CODE3"}"#;
+    let system = System::new(&["", first, &[first, second].concat()]).replying(&[first, second]);
+
+    assert!(system.accepts(&[other, first], &[first, other].concat()));
+    assert!(!system.accepts(&[other, other], &[other, other].concat()));
+    assert!(!system.accepts(&[other], first));
+}
+
+#[test]
+fn the_command_of_the_state_names_its_table() {
+    let order = |id| format!(r#"[{{"id": {id}, "items": [{{"order": {id}}}]}}]"#);
+    let system = System::new(&["[]", &order(1)]).replying(&["-> /orders/1"]);
+
+    assert!(system.accepts(&["-> /orders/2"], &order(2)));
+    assert!(!system.accepts(&["-> /orders/1"], &order(2)));
+}
+
+#[test]
+fn a_reference_of_an_old_row_needs_a_gap_elsewhere() {
+    System::new(&["status_id=1", "status_id=3"]).check(&[], &["status_id=2", "status_id=4"]);
+
+    let paid = System::new(&["last_id=0", "last_id=1\npayment id=1"]);
+    paid.check(&["last_id=2\npayment id=2"], &[]);
+}

@@ -22,6 +22,9 @@ fn other_keys_or_another_location_are_unfamiliar_only_after_a_fault() {
         ["-> /?notice=saved", "-> /?notice=error"],
         ["-> /orders/1", "-> /orders/new"],
         ["-> /done/$CODE1", "-> /retry"],
+        ["-> /orders/$UUID1", "-> /orders/new"],
+        ["-> /orders/$CODE1", "-> /orders/$CODE1?error=1"],
+        [r#"{"problems": []}"#, r#"{"problems": [{"message": "x"}]}"#],
         ["-> /done", "<form>"],
     ] {
         assert!(is_unfamiliar(&[success], error, true), "{error}");
@@ -63,4 +66,18 @@ fn a_body_without_a_length_may_only_be_cut_short() {
     for len in [68, 80] {
         assert!(!accepts(r#"{"code": "$UUID1", "id": 1, "won": false}"#, len), "{len} bytes");
     }
+}
+
+#[test]
+fn a_refusal_in_a_200_does_not_make_every_error_familiar() {
+    let refusal = r#"{"data": null, "errors": ["too low"]}"#;
+    let auction = System::new(&["0", "1"]).replying(&[r#"{"data": 1}"#, refusal]);
+    let is_unfamiliar = |reply: &str| {
+        let mut log = log(&[reply], "1");
+        log[0].reply.follows_fault = true;
+        auction.with_oracle(|oracle| oracle.is_unfamiliar(&log, &log[0]))
+    };
+
+    assert_eq!(is_unfamiliar(&refusal.replace("too low", "no database")), Ok(true));
+    assert_eq!(is_unfamiliar(refusal), Ok(false));
 }
