@@ -51,6 +51,8 @@ pub fn mask_signature(options: &Options, signature: &str) -> String {
 
 pub(in crate::execution) struct Secrets {
     values: Vec<Secret>,
+    /// For any two bytes, whether a piece can start with them. That skips most of a long text.
+    pairs: Vec<bool>,
     hosts: &'static [&'static str],
 }
 
@@ -133,6 +135,10 @@ impl Secret {
     }
 }
 
+fn pair_index(first: u8, second: u8) -> usize {
+    u16::from_be_bytes([first, second]).into()
+}
+
 /// Masks the label of an effect. A send's label has its first two words, and in Redis's inline
 /// `AUTH` the second is a password.
 fn mask_label(text: &mut String) {
@@ -168,7 +174,13 @@ impl Secrets {
                 values.extend(Secret::new(name, value, namesakes, reading));
             }
         }
-        Self { values, hosts }
+
+        let mut pairs = vec![false; 1 << 16];
+        for piece in values.iter().flat_map(|secret| secret.pieces.keys()) {
+            let seconds = piece.get(1).map_or(0..=u8::MAX, |second| *second..=*second);
+            seconds.for_each(|second| pairs[pair_index(piece[0], second)] = true);
+        }
+        Self { values, pairs, hosts }
     }
 
     /// Returns [`Config::mask`](kernel::Config::mask).
@@ -228,6 +240,12 @@ impl Secrets {
         let mut all = Vec::new();
         let mut start = 0;
         while start < bytes.len() {
+            if bytes.get(start + 1).is_some_and(|next| !self.pairs[pair_index(bytes[start], *next)])
+            {
+                start += 1;
+                continue;
+            }
+
             let is_cut = |len: usize| {
                 let (before, after) = bytes.split_at(start + len);
                 let mut marks = ["\"", "│", "…", "...", "***"].into_iter().map(str::as_bytes);

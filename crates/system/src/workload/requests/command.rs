@@ -18,6 +18,8 @@ use tokio::time::sleep;
 
 /// The time after which a command's outcome is unknown.
 const TIMEOUT: Duration = Duration::from_secs(60);
+/// More characters of a reply than a story shows. Masking the rest would only take time.
+const MAX_SHOWN: usize = 16 << 10;
 /// The most bytes that a command may print.
 const MAX_OUTPUT: usize = 1 << 20;
 
@@ -55,7 +57,7 @@ impl Requester<'_> {
         }
 
         // The story shows the reply on one line. For recovery, a refusal is an answer too.
-        let words = masked(&format!("{} {}", reply.summary, reply.text));
+        let words = masked(&format!("{} {:.MAX_SHOWN$}", reply.summary, reply.text));
         let text = one_line(&Vec::from_iter(words.split_whitespace()).join(" "));
         let (response, result) = match reply.outcome {
             Outcome::Acknowledged => (Response::Answered, Ok(text)),

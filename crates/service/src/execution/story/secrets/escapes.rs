@@ -41,8 +41,10 @@ pub(super) struct Decoded {
 
 impl Decoded {
     fn push(&mut self, bytes: &[u8], place: Range<usize>) {
-        self.bytes.extend(bytes);
-        self.places.resize(self.bytes.len(), place);
+        for byte in bytes {
+            self.bytes.push(*byte);
+            self.places.push(place.clone());
+        }
     }
 
     /// Replaces an escape at the end, and returns whether there was one.
@@ -81,7 +83,13 @@ fn utf8(character: char) -> Vec<u8> {
 fn decode_quoted(text: &str) -> Decoded {
     let mut decoded = Decoded::default();
     let mut start = 0;
-    while start < text.len() {
+    while let Some(&byte) = text.as_bytes().get(start) {
+        if byte.is_ascii_alphanumeric() {
+            decoded.push(&[byte], start..start + 1);
+            start += 1;
+            continue;
+        }
+
         let rest = text[start..].trim_start_matches('\\');
         let is_escaped = rest.len() < text.len() - start;
         let code = |range| u32::from_str_radix(rest.get(range)?, 16).ok();
@@ -106,10 +114,16 @@ fn decode_quoted(text: &str) -> Decoded {
 fn decode_encoded(text: &str) -> Decoded {
     // The result of one escape may be part of another, as in `%2526` and `\u0026amp;`.
     let mut all = Decoded::default();
+    let mut escapes_end = 0;
     for (start, character) in text.char_indices() {
         let place = start..start + character.len_utf8();
         all.push(&text.as_bytes()[place.clone()], place);
-        while all.unescape_end() {}
+
+        // Most of a long text is far from any escape.
+        if matches!(character, '%' | '\\' | '&') {
+            escapes_end = all.bytes.len() + MAX_ESCAPE;
+        }
+        while all.bytes.len() <= escapes_end && all.unescape_end() {}
     }
 
     // A backslash belongs to the next character, so that JSON stays valid if that is masked.
