@@ -9,6 +9,7 @@ use crate::Oracle;
 use crate::comparison::{Circumstances, Comparison, Effort};
 use crate::model::Position;
 use crate::nearest::{Candidate, Compared};
+use crate::sagas::Step;
 use checkers::Verdict;
 use service::requests::{Entry, Part};
 use std::time::Duration;
@@ -23,12 +24,12 @@ impl Oracle<'_> {
     pub(crate) fn compare_late(
         &self,
         entry: &Entry,
-        order: &[&Entry],
+        order: &[Step<'_>],
         position: &Position,
         case: &Circumstances,
     ) -> Result<Comparison, Verdict> {
         let actual = self.reading_of(entry);
-        let [shortest, longest] = waits(order.iter().copied(), entry);
+        let [shortest, longest] = waits(order.iter().map(|step| step.entry), entry);
 
         // Most states never change by themselves. The usual serial run then saves a slow one.
         let settled = Position { part: Part::State, ..position.clone() };

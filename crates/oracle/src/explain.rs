@@ -15,8 +15,9 @@ use crate::comparison::Comparison;
 use crate::diff::{Diff, Side};
 use crate::nearest::{Candidate, Compared};
 use crate::orders::{is_open, is_optional};
-use crate::output::Word;
 use crate::output::words::Form;
+use crate::output::{CANCELED, Word};
+use crate::sagas::{Fate, is_pending};
 use crate::{Finding, Oracle};
 use checkers::{Anomaly, Verdict};
 use explorer::output::one_line;
@@ -30,6 +31,8 @@ pub(crate) const CHECKER: &str = "serial";
 const MAX_KEYS: usize = 4;
 /// The most keys that a message lists for one serial run.
 const MAX_LISTED_KEYS: usize = 16;
+pub(crate) const CANCELED_HINT: &str = "if this is a saga that may be undone, say in [workload] what \
+    its row then looks like, as in `canceled = { status = \"canceled\" }`";
 /// The key under which a reply's status or outcome differs.
 const OUTCOME: &str = "(outcome)";
 
@@ -45,7 +48,7 @@ impl Oracle<'_> {
         message += &self.list_replies(&log);
         message += &format!(
             "\n  nearest  {}: the output of `{name}` in that serial run (-) and here (+){}",
-            self.requests.describe(comparison.position.order()),
+            self.describe_order(nearest, wrong),
             self.diff(comparison).text()
         );
         if comparison.breaks_identity {
@@ -100,7 +103,10 @@ impl Oracle<'_> {
         }
 
         let remedy = match position.part.request() {
-            _ if comparison.wrong_words().any(|word| word.field.is_exact) => {
+            _ if comparison
+                .wrong_words()
+                .any(|word| word.field.is_exact && word.field.key != CANCELED) =>
+            {
                 "remove its key from `exact`".into()
             }
             Some(request) => format!("write {}", self.request_line(request, "reply = false")),
@@ -161,6 +167,22 @@ impl Oracle<'_> {
         }
     }
 
+    /// Describes a candidate's requests up to an entry, as in `buy (canceled), then buy`.
+    fn describe_order(&self, candidate: &Candidate<'_>, last: &Entry) -> String {
+        let mut names = Vec::new();
+        for step in &candidate.order {
+            if !step.entry.part.is_state() {
+                let fate = if step.fate == Fate::Made { "" } else { " (canceled)" };
+                names.push(format!("{}{fate}", self.requests.name(step.entry.part)));
+            }
+            if std::ptr::eq(step.entry, last) {
+                break;
+            }
+        }
+
+        if names.is_empty() { self.requests.describe(&[]) } else { names.join(", then ") }
+    }
+
     /// Formats the reply to each request, as further lines of a message.
     fn list_replies(&self, log: &[Entry]) -> String {
         let mut lines = String::new();
@@ -190,7 +212,8 @@ impl Oracle<'_> {
     fn hints(&self, log: &[Entry], nearest: &Candidate<'_>) -> Vec<String> {
         let Compared { entry, comparison } = main_difference(nearest);
         let diff = self.diff(comparison);
-        let mut hints = Vec::from_iter(self.mask_hint(comparison));
+        let mut hints =
+            Vec::from_iter(self.saga_hint(log, nearest).or_else(|| self.mask_hint(comparison)));
         if diff.has(ChangeKind::Order) {
             hints.push("if the order of these rows may differ, make the command sort them".into());
         }
@@ -220,7 +243,7 @@ impl Oracle<'_> {
                 hints.push(format!("if this reply may differ, write {line}"));
             }
         } else if let Some(failed) = first_failed_request(log) {
-            // A state that only has extra rows may be recording the failure, as a canceled order.
+            // A state that only has extra rows may be recording the failure, as an audit log does.
             if diff.has_only_extra_rows() {
                 hints.push("if a failed request may leave such rows, omit them in `state`".into());
             }
@@ -231,6 +254,34 @@ impl Oracle<'_> {
             }
         }
         hints
+    }
+
+    /// Suggests `canceled` or `pending`, if the case looks like a saga that was undone.
+    fn saga_hint(&self, log: &[Entry], nearest: &Candidate<'_>) -> Option<String> {
+        let Compared { entry: wrong, comparison } = main_difference(nearest);
+        if self.requests.canceled.is_empty() {
+            // A key that was canceled stays canceled, so its repeat is refused.
+            let is_refused_repeat = |entry: &Entry| {
+                matches!(entry.part, Part::Repeat(_)) && entry.reply.outcome == Outcome::Refused
+            };
+            let may_be_undone = log
+                .iter()
+                .any(|entry| is_pending(self.requests, entry) || is_refused_repeat(entry))
+                || wrong.part.is_state()
+                    && log.iter().any(is_optional)
+                    && self.diff(comparison).has_only_extra_rows();
+            return may_be_undone.then(|| CANCELED_HINT.to_owned());
+        }
+
+        let is_promise = |entry: &&Entry| {
+            matches!(entry.part, Part::Request(_))
+                && !is_optional(entry)
+                && !is_pending(self.requests, entry)
+        };
+        let request = log.iter().find(is_promise)?.part.request()?;
+        let line = self.request_line(request, "pending = true");
+        (comparison.actual.output.canceled > comparison.model.output.canceled)
+            .then(|| format!("if its success only means that it was accepted, write {line}"))
     }
 
     /// Names a request whose success follows a fault, and has words that the serial reply lacks. It
@@ -276,7 +327,8 @@ impl Oracle<'_> {
         }
 
         // The outcome, and a value outside any record, have no field that `mask` could name.
-        let has_no_key = |word: &Word| word.field.path == word.field.key;
+        let has_no_key =
+            |word: &Word| word.field.path == word.field.key || word.field.key == CANCELED;
         if diff.has(ChangeKind::Head) || comparison.wrong_words().any(has_no_key) {
             return None;
         }
@@ -295,8 +347,9 @@ impl Oracle<'_> {
     fn request_line(&self, index: usize, new_setting: &str) -> String {
         let request = &self.requests.list[index];
         let retry = if request.retry { "retry = true, " } else { "" };
+        let pending = if request.pending { "pending = true, " } else { "" };
         let reply = if request.reply { "" } else { "reply = false, " };
-        format!("`{} = {{ run = \"…\", {retry}{reply}{new_setting} }}`", request.name)
+        format!("`{} = {{ run = \"…\", {retry}{reply}{pending}{new_setting} }}`", request.name)
     }
 }
 

@@ -47,8 +47,9 @@ pub(crate) struct Learned {
 #[derive(Clone, Debug)]
 pub(crate) struct Context {
     pub(crate) order: Vec<usize>,
-    /// Whether that last request succeeds and changes the state.
+    /// Whether that last request changes the state, and whether it always ends in a canceled row.
     pub(crate) changes_state: bool,
+    pub(crate) is_canceled: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -160,8 +161,7 @@ impl Oracle<'_> {
     /// Lists the results on which variants must agree: each reply, unless its request has
     /// `reply = false`, and then each state.
     pub(crate) fn compared_positions(&self, serial: &Serial) -> Vec<Position> {
-        let position =
-            |request_count, part| Position { serial: serial.clone(), request_count, part };
+        let position = |request_count, part| Position::new(serial.clone(), request_count, part);
 
         let mut positions = Vec::new();
         for (request_count, &request) in (1..).zip(&serial.order) {

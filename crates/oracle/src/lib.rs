@@ -15,6 +15,7 @@
 //! | `survey`, `visibility` | whether the serial runs can serve as a model at all |
 //! | `replies` | which successes are really errors, or truncated |
 //! | `orders` | in which orders the requests of a log may have taken effect |
+//! | `sagas` | which of them may have been canceled instead |
 //! | `nearest` | whether one of those orders matches, or else which is nearest |
 //! | `output`, `align` | which words of two outputs differ |
 //! | `comparison` | which of those differences are wrong: **start here** |
@@ -36,6 +37,7 @@ mod nearest;
 mod orders;
 mod output;
 mod replies;
+mod sagas;
 mod survey;
 mod visibility;
 

@@ -19,6 +19,8 @@ pub struct Position {
     pub request_count: usize,
     /// Selects the reply to the last of them, or a reading of the state after it.
     pub part: Part,
+    /// The canceled rows that the oracle adds to that state, for requests that the run leaves out.
+    pub extra_canceled: usize,
 }
 
 /// Returns a result of a serial run, or the run's verdict if it fails. The oracle asks for the same
@@ -44,6 +46,11 @@ pub(crate) struct Cache {
 }
 
 impl Position {
+    /// Identifies a result just as the run gives it.
+    pub fn new(serial: Serial, request_count: usize, part: Part) -> Self {
+        Self { serial, request_count, part, extra_canceled: 0 }
+    }
+
     /// Returns the requests up to here.
     pub fn order(&self) -> &[usize] {
         &self.serial.order[..self.request_count]
@@ -74,7 +81,7 @@ impl Oracle<'_> {
 
     /// Identifies the state at the end of an order's standard run.
     pub(crate) fn state_after(&self, order: &[usize]) -> Position {
-        Position { serial: self.serial(order), request_count: order.len(), part: Part::State }
+        Position::new(self.serial(order), order.len(), Part::State)
     }
 
     /// Identifies the reply to a request that follows some others.
@@ -87,15 +94,19 @@ impl Oracle<'_> {
     }
 
     pub(crate) fn reading_at(&self, position: &Position) -> Result<Reading, Verdict> {
-        Ok(self.reading_of(&(self.runs)(position)?))
+        Ok(self.parse(&(self.runs)(position)?, position.extra_canceled))
     }
 
     pub(crate) fn reading_of(&self, entry: &Entry) -> Reading {
+        self.parse(entry, 0)
+    }
+
+    fn parse(&self, entry: &Entry, extra_canceled: usize) -> Reading {
         let name = self.requests.name(entry.part);
         let Reply { outcome, status, text, locations, summary, .. } = &entry.reply;
-        let key = hash((name, *outcome as u8, status, text, locations, summary));
+        let key = hash((name, *outcome as u8, status, text, locations, summary, extra_canceled));
 
-        let parse = || Rc::new(Output::parse(self.requests, name, &entry.reply));
+        let parse = || Rc::new(Output::parse(self.requests, name, &entry.reply, extra_canceled));
         let output = self.cache.outputs.borrow_mut().entry(key).or_insert_with(parse).clone();
         Reading { output, key, at: entry.end, clock_error: entry.clock_error }
     }

@@ -12,6 +12,7 @@ use crate::Oracle;
 use crate::comparison::{Circumstances, Comparison, Effort};
 use crate::model::Position;
 use crate::orders::{is_open, is_optional, possible_orders};
+use crate::sagas::{Fate, Step, count_canceled, with_fates};
 use checkers::Verdict;
 use service::requests::{Entry, Outcome, Part, Reply, Serial};
 use std::cmp::Reverse;
@@ -27,7 +28,7 @@ pub(crate) struct Compared<'log> {
 
 /// An order, and the comparison of a case with its serial run.
 pub(crate) struct Candidate<'log> {
-    order: Vec<&'log Entry>,
+    pub(crate) order: Vec<Step<'log>>,
     pub(crate) serial: Serial,
     /// The number of entries that have been compared, and the results of those that have one.
     done: usize,
@@ -68,7 +69,7 @@ impl<'log> Candidate<'log> {
     /// Counts the required entries that have been compared. Optional entries (failed requests) do
     /// not count, or an order would rank higher just for including more of them.
     fn progress(&self) -> usize {
-        self.order[..self.done].iter().filter(|entry| !is_optional(entry)).count()
+        self.order[..self.done].iter().filter(|step| !is_optional(step.entry)).count()
     }
 
     fn distance(&self) -> Distance {
@@ -90,14 +91,14 @@ impl Oracle<'_> {
         log: &'log [Entry],
         case: &Circumstances,
     ) -> Result<Option<Candidate<'log>>, Verdict> {
-        let mut orders = possible_orders(&Vec::from_iter(log));
+        let mut orders = with_fates(self.requests, possible_orders(&Vec::from_iter(log)));
         // Short orders are the cheapest to run, and the easiest to understand.
-        orders.sort_by_key(Vec::len);
+        orders.sort_by_key(|order| (order.len(), count_canceled(order)));
 
         // Look for a match. One difference is enough to rule out an order.
         let mut candidates = Vec::new();
         for order in orders {
-            let requests = Vec::from_iter(order.iter().filter_map(|entry| entry.part.request()));
+            let requests = Vec::from_iter(order.iter().filter_map(Step::made_request));
             let serial = self.serial(&requests);
             let mut candidate =
                 Candidate { order, serial, done: 0, results: Vec::new(), rivals: Vec::new() };
@@ -140,12 +141,19 @@ impl Oracle<'_> {
         candidate: &mut Candidate<'_>,
         case: &Circumstances,
     ) -> Result<bool, Verdict> {
-        while let Some(&entry) = candidate.order.get(candidate.done) {
+        while let Some(&Step { entry, fate }) = candidate.order.get(candidate.done) {
             candidate.done += 1;
+            if fate != Fate::Made {
+                continue;
+            }
+
             let so_far = &candidate.order[..candidate.done];
-            let request_count = so_far.iter().filter(|entry| !entry.part.is_state()).count();
-            let position =
-                Position { serial: candidate.serial.clone(), request_count, part: entry.part };
+            let position = Position {
+                serial: candidate.serial.clone(),
+                request_count: so_far.iter().filter_map(Step::made_request).count(),
+                part: entry.part,
+                extra_canceled: count_canceled(so_far),
+            };
 
             let comparison = if entry.part == Part::LateState {
                 // Once a state is wrong, a later one adds nothing, and its runs are slow.

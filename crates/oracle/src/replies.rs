@@ -72,7 +72,7 @@ impl Shape {
 
 /// Identifies the shape of a reply to the command `name`, so that a later run can recognize it.
 pub fn shape_id(name: &str, reply: &Reply) -> u64 {
-    let output = Output::parse(&Requests::default(), name, reply);
+    let output = Output::parse(&Requests::default(), name, reply, 0);
     hash((name, Shape::of(&output, &Learned::default())))
 }
 

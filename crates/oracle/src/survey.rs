@@ -20,7 +20,7 @@
 
 use crate::Oracle;
 use crate::comparison::{Comparison, is_from_sequence};
-use crate::explain::{CHECKER, describe_failure, quote_log};
+use crate::explain::{CANCELED_HINT, CHECKER, describe_failure, quote_log};
 use crate::learning::{Context, Learned};
 use crate::model::{Position, Runs, followed_by};
 use checkers::{Anomaly, Verdict};
@@ -44,6 +44,8 @@ pub struct Survey {
     pub lines: Vec<String>,
     /// The warnings about requests and settings that have had no effect.
     pub warnings: Vec<String>,
+    /// The names of the requests that are canceled even without faults.
+    pub always_canceled: Vec<String>,
     /// The requests with `retry` whose second copy changes the state, each with its report.
     not_idempotent: BTreeMap<usize, Anomaly>,
     /// The requests that are answered over plain HTTP/1, so that their status is visible.
@@ -138,6 +140,11 @@ impl Oracle<'_> {
         }
         survey.lines.extend(self.list_masks(&seen)?);
         survey.warnings.extend(self.warn_of_unused_exact(&seen)?);
+        if survey.always_canceled.len() == all_requests.len() {
+            survey
+                .warnings
+                .push("every request is canceled even without faults, so no saga completes".into());
+        }
         survey.contexts = orders_to_sweep(&self.learned.contexts);
         Ok(Survey { learned: self.learned, ..survey })
     }
@@ -154,7 +161,14 @@ impl Oracle<'_> {
         let context = self.find_context(index)?;
         let position = Position { part: Part::Request(index), ..self.state_after(&context.order) };
         let entry = (self.runs)(&position)?;
-        check_request_succeeds(name, &entry.reply, allowed)?;
+        if context.is_canceled {
+            // A purchase that the bank always refuses is how a test reaches its compensation.
+            survey.always_canceled.push(name.to_owned());
+        } else {
+            let is_refused = entry.reply.outcome == Outcome::Refused;
+            let may_be_saga = is_refused && self.effect_of(&context.order)?.differs();
+            check_request_succeeds(name, &entry.reply, may_be_saga, allowed)?;
+        }
 
         if !context.changes_state && !allowed.contains(&name) && !allowed.contains(&STATE) {
             survey.warnings.push(format!(
@@ -173,8 +187,9 @@ impl Oracle<'_> {
             survey.http_requests.insert(index);
         }
 
+        let fate = if context.is_canceled { " (canceled)" } else { "" };
         let note = if request.reply { "" } else { " (not compared)" };
-        let title = self.requests.describe(&context.order) + note;
+        let title = self.requests.describe(&context.order) + fate + note;
         self.learned.contexts.push(context);
         Ok(Sample { title, position })
     }
@@ -338,7 +353,12 @@ impl Oracle<'_> {
 }
 
 /// Checks that a request's reply in its context is a success.
-fn check_request_succeeds(name: &str, reply: &Reply, allowed: &[&str]) -> Result<(), Verdict> {
+fn check_request_succeeds(
+    name: &str,
+    reply: &Reply,
+    may_be_saga: bool,
+    allowed: &[&str],
+) -> Result<(), Verdict> {
     if reply.outcome == Outcome::Acknowledged {
         return Ok(());
     }
@@ -348,7 +368,8 @@ fn check_request_succeeds(name: &str, reply: &Reply, allowed: &[&str]) -> Result
          command, or create what it needs in `setup`. A rerun shows the servers' logs",
         describe_failure(reply)
     );
-    refuse_unless_allowed(allowed, name, &why, &quote_log(reply))
+    let hint = if may_be_saga { format!("\n  hint     {CANCELED_HINT}") } else { String::new() };
+    refuse_unless_allowed(allowed, name, &why, &(quote_log(reply) + &hint))
 }
 
 /// Fails with an unknown verdict, unless `allow_unchecked` lists the command's name.

@@ -13,7 +13,7 @@ use service::requests::Outcome;
 
 impl Oracle<'_> {
     /// Finds an order in which a request succeeds and changes the state. Failing that, returns the
-    /// first in which it succeeds, as a read does, or else the request alone.
+    /// first in which it is canceled, or in which it succeeds as a read does, or the request alone.
     pub(crate) fn find_context(&mut self, request: usize) -> Result<Context, Verdict> {
         // Try it alone, after all that the user has listed before it, and after each other request.
         let mut prefixes: Vec<Vec<usize>> = vec![Vec::new(), (0..request).collect()];
@@ -23,30 +23,42 @@ impl Oracle<'_> {
             }
         }
 
+        let mut first_canceled = None;
         let mut first_success = None;
         for prefix in prefixes {
-            if self.reply_at(&self.reply_after(&prefix, request))?.outcome != Outcome::Acknowledged
+            let order = followed_by(&prefix, request);
+            let outcome = self.reply_at(&self.reply_after(&prefix, request))?.outcome;
+            if outcome != Outcome::Unknown
+                && self.canceled_rows(&order)? > self.canceled_rows(&prefix)?
             {
+                first_canceled.get_or_insert(order);
+                continue;
+            }
+            if outcome != Outcome::Acknowledged {
                 continue;
             }
 
-            let order = followed_by(&prefix, request);
             self.keep_order_of_moved_lists(&order)?;
             let effect = self.effect_of(&order)?;
             if effect.differs() {
                 self.note_replaced_names(&effect);
-                return Ok(Context { order, changes_state: true });
+                return Ok(Context { order, changes_state: true, is_canceled: false });
             }
             first_success.get_or_insert(order);
         }
 
-        let order = first_success.unwrap_or_else(|| vec![request]);
-        Ok(Context { order, changes_state: false })
+        let is_canceled = first_canceled.is_some();
+        let order = first_canceled.or(first_success).unwrap_or_else(|| vec![request]);
+        Ok(Context { order, changes_state: is_canceled, is_canceled })
+    }
+
+    fn canceled_rows(&self, order: &[usize]) -> Result<usize, Verdict> {
+        Ok(self.reading_at(&self.state_after(order))?.output.canceled)
     }
 
     /// Fails if what has been learned since the survey hides all that a request changes.
     pub(crate) fn check_effects_stay_visible(&self) -> Result<(), Verdict> {
-        for Context { order, changes_state } in &self.learned.contexts {
+        for Context { order, changes_state, .. } in &self.learned.contexts {
             if *changes_state && !self.effect_of(order)?.differs() {
                 let name = self.requests.describe(&order[order.len() - 1..]);
                 return Err(Verdict::Unknown(format!(

@@ -125,6 +125,10 @@ impl Campaign<'_> {
         ))
     }
 
+    fn has_sagas(&self) -> bool {
+        self.options.requests.is_some_and(|requests| !requests.canceled.is_empty())
+    }
+
     /// Formats how much of a sweep has run.
     pub(crate) fn swept(&self, Size { cases: all, seeds }: Size) -> String {
         let [struck, missed] = [true, false].map(|it| self.totals.cases(&Fact::Swept(it)));
@@ -151,6 +155,13 @@ impl Campaign<'_> {
         lines.extend(self.serial_lines().map(|line| format!("  {line}")));
         lines.extend(self.late_line());
         lines.extend(self.unfamiliar_line());
+        if self.has_sagas() {
+            let cases = totals.cases(&Fact::Canceled);
+            lines.push(format!(
+                "  sagas    a request was canceled in {cases} of {} cases",
+                report.cases
+            ));
+        }
         if totals.last_fault > 0 && totals.faults_end > 0 && self.options.client_kind.is_system() {
             let [last, end] = [totals.last_fault, totals.faults_end].map(|it| it as f64 / 1e9);
             lines.push(format!(
@@ -275,6 +286,14 @@ impl Campaign<'_> {
                 )),
                 _ => {}
             }
+        }
+        if self.has_sagas() && !self.totals.has(&Fact::Canceled) && self.report.findings.is_empty()
+        {
+            warnings.push(
+                "no request was canceled in any case, so compensation is untested. Check that \
+                 `canceled` fits a row of `state`, and list a request whose last step is refused"
+                    .to_owned(),
+            );
         }
         for key in self.unused_assumptions() {
             warnings.push(format!(

@@ -5,6 +5,7 @@
 //! runs. These types are the data that the two exchange, so they decide nothing themselves.
 
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The name of the command that prints the state.
@@ -32,11 +33,16 @@ pub struct Requests {
     pub mask: Vec<String>,
     /// The keys whose values are neither masked nor sorted.
     pub exact: Vec<String>,
+    /// What a row of the state looks like once its saga has been undone.
+    pub canceled: Vec<Pattern>,
     /// The time in which the state settles.
     pub wait: Duration,
     /// The time from the heal to the [late reading](Part::LateState) of the state.
     pub late_wait: Duration,
 }
+
+/// The keys that a row must have, each with its value as text.
+pub type Pattern = BTreeMap<String, String>;
 
 /// A command that makes one request.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -51,6 +57,8 @@ pub struct Request {
     pub retry: bool,
     /// Whether its reply is compared.
     pub reply: bool,
+    /// Whether its success promises no more than a 202, so that it may still be canceled.
+    pub pending: bool,
 }
 
 /// What a caller knows about the effect of its request.

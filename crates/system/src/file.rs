@@ -2,7 +2,7 @@
 
 use crate::compose::{Composed, Managed};
 use crate::maelstrom::{Kind, Topology};
-use crate::requests::{Request, State};
+use crate::requests::{Canceled, Request, State};
 use check::Check;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
@@ -248,6 +248,7 @@ pub(crate) struct Workload {
     pub(crate) mask: Vec<String>,
     #[serde(default)]
     pub(crate) exact: Vec<String>,
+    pub(crate) canceled: Option<Canceled>,
     pub(crate) clients: Option<Count<32>>,
     pub(crate) operations: Option<Count<1000>>,
     #[serde(default, deserialize_with = "check")]

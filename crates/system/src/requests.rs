@@ -19,10 +19,10 @@ use crate::file::{File, Script, Workload};
 use crate::validate::{Mistake, mistake};
 use serde::Deserialize;
 use service::REPEATS;
-use service::requests::{self, Requests, STATE};
+use service::requests::{self, Pattern, Requests, STATE};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use toml::Spanned;
+use toml::{Spanned, Value};
 
 /// The most requests of a test. The sweep pairs each with every other.
 const MAX_REQUESTS: usize = 8;
@@ -33,13 +33,14 @@ const WAIT: Duration = Duration::from_secs(2);
 const LATE_WAIT: Duration = Duration::from_secs(180);
 
 /// A value in `[requests]`. `retry` says that callers repeat the request until it succeeds, and
-/// `reply = false` that its reply is not compared.
+/// `reply = false` that its reply is not compared. With `pending`, a success may still be canceled.
 #[derive(Deserialize)]
 #[serde(untagged, deny_unknown_fields)]
-#[serde(expecting = "expected a command, or { run = \"COMMAND\", retry = true, reply = false }")]
+#[serde(expecting = "expected a command, or { run = \"COMMAND\", retry = true, reply = false, \
+                     pending = true }")]
 pub(crate) enum Request {
     Command(String),
-    Table { run: String, retry: Option<bool>, reply: Option<bool> },
+    Table { run: String, retry: Option<bool>, reply: Option<bool>, pending: Option<bool> },
 }
 
 /// The value of `state`. Its command runs where the requests do, unless it names a `machine`.
@@ -49,6 +50,42 @@ pub(crate) enum Request {
 pub(crate) enum State {
     Command(String),
     Table { run: String, machine: Option<String> },
+}
+
+/// The value of `canceled`: one pattern, or a list of them.
+#[derive(Deserialize)]
+#[serde(try_from = "Value")]
+pub(crate) struct Canceled(Vec<Pattern>);
+
+impl TryFrom<Value> for Canceled {
+    type Error = String;
+
+    fn try_from(value: Value) -> Result<Self, String> {
+        let patterns = match value {
+            Value::Array(patterns) if !patterns.is_empty() => patterns,
+            pattern => vec![pattern],
+        };
+        patterns.iter().map(read_pattern).collect::<Result<_, _>>().map(Self)
+    }
+}
+
+fn read_pattern(value: &Value) -> Result<Pattern, String> {
+    // An empty pattern would match every row, and leave nothing to compare.
+    let Some(fields) = value.as_table().filter(|fields| !fields.is_empty()) else {
+        return Err("`canceled` needs the fields of a canceled row, such as \
+                    { status = \"canceled\" }, or a list of such patterns"
+            .into());
+    };
+
+    let read_field = |(key, value): (&String, &Value)| match value {
+        Value::String(text) => Ok((key.clone(), text.clone())),
+        Value::Integer(_) | Value::Boolean(_) => Ok((key.clone(), value.to_string())),
+        _ => Err(format!(
+            "in `canceled`, {key:?} needs one string, integer or boolean. For alternatives, write \
+             a list: [{{ status = \"canceled\" }}, {{ status = \"failed\" }}]"
+        )),
+    };
+    fields.iter().map(read_field).collect()
 }
 
 impl State {
@@ -81,6 +118,7 @@ impl Request {
             name: name.to_owned(),
             run: self.script().to_owned(),
             retry: matches!(self, Self::Table { retry: Some(true), .. }),
+            pending: matches!(self, Self::Table { pending: Some(true), .. }),
             reply: !matches!(self, Self::Table { reply: Some(false), .. }),
         }
     }
@@ -98,6 +136,7 @@ pub(crate) fn of(file: &File) -> Option<Requests> {
     Some(Requests {
         list: entries.iter().map(|(name, request)| request.resolve(name.get_ref())).collect(),
         state: workload.state.as_ref()?.get_ref().script().to_owned(),
+        canceled: workload.canceled.iter().flat_map(|canceled| canceled.0.clone()).collect(),
         mask: workload.mask.clone(),
         exact: workload.exact.clone(),
         wait: workload.recovery_time.map_or(WAIT, |time| time.0),
@@ -173,7 +212,7 @@ fn adapt_commands(file: &mut File) -> Result<(), Mistake> {
 pub(crate) fn check_misplaced(text: &str) -> Result<(), Mistake> {
     #[derive(Deserialize)]
     struct Outline {
-        requests: BTreeMap<Spanned<String>, toml::Value>,
+        requests: BTreeMap<Spanned<String>, Value>,
     }
 
     let Ok(Outline { requests }) = toml::from_str(text) else { return Ok(()) };
@@ -211,6 +250,9 @@ fn check_without_state(file: &File) -> Result<(), Mistake> {
     {
         return Err(Mistake(None, "`mask` and `exact` need [requests] and `state`".into()));
     }
+    if file.workload.as_ref().is_some_and(|workload| workload.canceled.is_some()) {
+        return Err(Mistake(None, "`canceled` needs [requests] and `state`".into()));
+    }
     Ok(())
 }
 
@@ -231,6 +273,15 @@ fn check_conflicts(file: &File, workload: &Workload) -> Result<(), Mistake> {
             None,
             format!("[requests] replaces the clients and their check: remove `{key}`"),
         ));
+    }
+
+    for (name, request) in &file.requests {
+        if request.resolve(name.get_ref()).pending && workload.canceled.is_none() {
+            return mistake(
+                name,
+                "`pending` needs `canceled` in [workload], which describes a canceled row",
+            );
+        }
     }
 
     // `mask` leaves a value out of the comparison, and `exact` insists on comparing it.

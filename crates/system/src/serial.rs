@@ -93,7 +93,7 @@ impl SerialJudge {
         let mut request_count = 0;
         for entry in log {
             request_count += usize::from(!entry.part.is_state());
-            let position = Position { serial: serial.clone(), request_count, part: entry.part };
+            let position = Position::new(serial.clone(), request_count, entry.part);
             self.with_model(runs, |model| model.results.insert(Key::of(&position), entry));
         }
 
@@ -124,6 +124,7 @@ impl Judge for SerialJudge {
         let masked = oracle.learned_since(&survey).map(|path| Fact::Masked(one_line(path)));
         ruling.facts.extend(masked);
         ruling.facts.extend(survey.warnings.iter().cloned().map(Fact::Warning));
+        ruling.facts.extend(survey.always_canceled.iter().cloned().map(Fact::AlwaysCanceled));
         ruling.facts.push(Fact::Serial(survey.lines.join("\n")));
         Ok(ruling)
     }
@@ -168,6 +169,7 @@ fn compare(oracle: &mut Oracle<'_>, survey: &Survey, runs: &dyn Runs) -> Result<
     };
 
     ruling.facts.extend(unfamiliar);
+    ruling.facts.extend(oracle.has_canceled(&log)?.then_some(Fact::Canceled));
     Ok(ruling)
 }
 

@@ -7,8 +7,8 @@
 use super::document::{self, Node, Style};
 use super::ids::{self, Id};
 use super::words::{self, Form};
-use super::{Field, Kind, LOCATION, Output, Span, Table, Tree, Word, hash};
-use service::requests::{Outcome, Reply, Requests};
+use super::{CANCELED, Field, Kind, LOCATION, Output, Span, Table, Tree, Word, canceled, hash};
+use service::requests::{Outcome, Pattern, Reply, Requests, STATE};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::rc::Rc;
@@ -44,8 +44,13 @@ struct Member {
 }
 
 impl Output {
-    /// Parses the result of the command `name`.
-    pub(crate) fn parse(requests: &Requests, name: &str, reply: &Reply) -> Self {
+    /// Parses the result of the command `name`. A state gets `extra_canceled` more canceled rows.
+    pub(crate) fn parse(
+        requests: &Requests,
+        name: &str,
+        reply: &Reply,
+        extra_canceled: usize,
+    ) -> Self {
         let mut output = Self::default();
         let mut documents = Vec::new();
         if reply.outcome == Outcome::Unknown {
@@ -54,10 +59,17 @@ impl Output {
         } else {
             output.head = reply.status.map_or("ok".into(), |status| status.to_string());
             for target in &reply.locations {
-                let header = (LOCATION.to_owned(), Node::Word(target.clone()));
-                documents.push(Node::Record(Style::Line(' '), vec![header]));
+                documents.push(line(LOCATION, target.clone()));
             }
-            documents.extend(document::parse(&reply.text));
+
+            let patterns = if name == STATE { &requests.canceled[..] } else { &[] };
+            let columns =
+                Vec::from_iter(patterns.iter().flat_map(Pattern::keys).map(String::as_str));
+            documents.extend(document::parse(&reply.text, &columns));
+            if !patterns.is_empty() {
+                output.canceled = canceled::remove(&mut documents, patterns) + extra_canceled;
+                documents.push(line(CANCELED, output.canceled.to_string()));
+            }
         }
 
         let builder = Builder {
@@ -358,13 +370,17 @@ impl Builder<'_> {
 
     /// Returns whether `exact` lists a field, and records the entries that do.
     fn is_exact(&mut self, path: &str, key: &str) -> bool {
-        let mut is_listed = false;
+        let mut is_listed = key == CANCELED;
         for entry in self.requests.exact.iter().filter(|entry| names(entry, path, key)) {
             self.output.exact.insert(entry.clone());
             is_listed = true;
         }
         is_listed
     }
+}
+
+fn line(key: &str, value: String) -> Node {
+    Node::Record(Style::Line(' '), vec![(key.to_owned(), Node::Word(value))])
 }
 
 /// Returns whether an entry of `mask` or `exact` names a field. `<varies>` stands for any key.

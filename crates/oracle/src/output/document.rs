@@ -50,8 +50,8 @@ pub(super) enum Style {
     Line(char),
 }
 
-/// Splits an output into its documents.
-pub(super) fn parse(text: &str) -> Vec<Node> {
+/// Splits an output into its documents. `columns` are names that are known to be in a header.
+pub(super) fn parse(text: &str, columns: &[&str]) -> Vec<Node> {
     // Convert Unicode frames to ASCII, so that one parser reads both.
     let text = text.replace('│', "|").replace(|c| BOX_DRAWING.contains(&c), "-");
 
@@ -59,7 +59,7 @@ pub(super) fn parse(text: &str) -> Vec<Node> {
     let mut rest = text.trim_start();
     while !rest.is_empty() {
         let source = rest;
-        if let Some(document) = take_document(&mut rest) {
+        if let Some(document) = take_document(&mut rest, columns) {
             let is_line = matches!(document, Node::Record(Style::Line(_), _));
             documents
                 .add(document, if is_line { &source[..source.len() - rest.len()] } else { "" });
@@ -70,7 +70,7 @@ pub(super) fn parse(text: &str) -> Vec<Node> {
 }
 
 /// Consumes the next document. Returns `None` if it has only skipped a horizontal rule.
-fn take_document(rest: &mut &str) -> Option<Node> {
+fn take_document(rest: &mut &str, columns: &[&str]) -> Option<Node> {
     if let Some(value) = take_json(rest) {
         return Some(convert_json(value));
     }
@@ -79,8 +79,8 @@ fn take_document(rest: &mut &str) -> Option<Node> {
     if is_rule(line) {
         return None;
     }
-    match table_separator(line, rest) {
-        Some(separator) => Some(take_table(line, separator, rest)),
+    match table_separator(line, rest, columns) {
+        Some(separator) => Some(take_table(line, separator, rest, columns)),
         None => Some(parse_line(line)),
     }
 }
@@ -174,25 +174,27 @@ fn infer_separator(line: &str) -> char {
 ///
 /// The tests are strict because a header is compared only through the keys of its rows. If an
 /// underlined `total 5` were the header of an empty table, it would equal an underlined `total 6`.
-fn table_separator(line: &str, mut following: &str) -> Option<char> {
+fn table_separator(line: &str, mut following: &str, columns: &[&str]) -> Option<char> {
     let is_underlined = is_rule(take_line(&mut following));
     let is_title = |cell: &str| !cell.contains(char::is_numeric) || is_name(cell.trim());
     if is_underlined && line.split('|').all(is_title) {
         return Some('|');
     }
 
-    if is_plain_header(line) { Some(infer_separator(line)) } else { None }
+    if is_plain_header(line, columns) { Some(infer_separator(line)) } else { None }
 }
 
 /// Returns whether a line is a header even without a rule below it, such as `id,status`. It must
-/// name an id, because a row of data such as `ann,paid` also consists of names.
-fn is_plain_header(line: &str) -> bool {
+/// name an id or a known column, because a row such as `ann,paid` also consists of names.
+fn is_plain_header(line: &str, columns: &[&str]) -> bool {
     let separator = infer_separator(line);
-    separator != ' ' && line.split(separator).all(is_name) && line.split(separator).any(is_id)
+    separator != ' '
+        && line.split(separator).all(is_name)
+        && line.split(separator).any(|name| is_id(name) || columns.contains(&name))
 }
 
 /// Consumes the rows that follow a header, and the footer or rule that closes them.
-fn take_table(header: &str, separator: char, rest: &mut &str) -> Node {
+fn take_table(header: &str, separator: char, rest: &mut &str, columns: &[&str]) -> Node {
     let keys: Vec<String> = header.split(separator).map(|key| key.trim().to_owned()).collect();
 
     let mut rows = Vec::new();
@@ -208,7 +210,7 @@ fn take_table(header: &str, separator: char, rest: &mut &str) -> Node {
         }
 
         let has_all_cells = line.split(separator).count() >= keys.len();
-        if !has_all_cells || line.is_empty() || is_plain_header(line) {
+        if !has_all_cells || line.is_empty() || is_plain_header(line, columns) {
             // Leave this line for the next document.
             *rest = before_line;
             break;

@@ -4,6 +4,7 @@
 //! matter is decided later, from the serial runs.
 
 mod build;
+mod canceled;
 mod document;
 pub(crate) mod ids;
 mod markup;
@@ -20,6 +21,8 @@ use words::Form;
 
 /// The key of a reply's `Location` header.
 pub(crate) const LOCATION: &str = "Location";
+/// The key of the line that stands for the canceled rows of a state.
+pub(crate) const CANCELED: &str = "(canceled rows)";
 
 /// A reply, or a reading of the state.
 #[derive(Default)]
@@ -37,6 +40,8 @@ pub(crate) struct Output {
     pub(crate) rows: Vec<Range<usize>>,
     /// The values without any word, by their first byte.
     pub(crate) empty_values: BTreeMap<usize, Rc<Field>>,
+    /// The number of its canceled rows.
+    pub(crate) canceled: usize,
     /// The paths that `mask` has left out.
     pub(crate) masked: BTreeSet<String>,
     /// The entries of `exact` that apply to it.

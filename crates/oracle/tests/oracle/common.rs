@@ -44,7 +44,7 @@ impl System {
     }
 
     fn run(&self, position: &Position) -> Entry {
-        let Position { serial, request_count, part } = position;
+        let Position { serial, request_count, part, .. } = position;
         let nth = |all: &'_ [String], index: usize| all[index.min(all.len() - 1)].clone();
         let template = match &self.aged_state {
             Some(aged) if serial.late > Some(Duration::from_secs(120)) => aged.clone(),

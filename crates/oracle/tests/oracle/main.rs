@@ -8,3 +8,4 @@ mod ids;
 mod json;
 mod orders;
 mod replies;
+mod sagas;

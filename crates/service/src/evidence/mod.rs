@@ -165,6 +165,10 @@ pub enum Fact {
     Ignored,
     /// The case has no verdict.
     Undecided,
+    /// A request has left a canceled row.
+    Canceled,
+    /// The request with this name is canceled even without faults, so it need never succeed.
+    AlwaysCanceled(String),
     /// After a fault, a reply had JSON keys or a `Location` that no serial run gives, and counted
     /// as an unknown outcome.
     UnfamiliarReply {
@@ -237,13 +241,14 @@ impl Fact {
             | Note(text)
             | Serial(text)
             | Masked(text)
+            | AlwaysCanceled(text)
             | UnfamiliarReply { example: text, .. }
             | FailedRequest { quote: text, .. }
             | Suspect(text)
             | Warning(text) => Some(text),
             SlowRecovery | UnjudgedHistory | Effect | ScriptedFault | Unanswered | IoError
             | DiskWrite | Traffic | Program | Closure | Ignored | Undecided | Drawn(_) | Hit(_)
-            | Available | UnaskedRecovery | SlowState | LateReading | Swept(_) => None,
+            | Available | UnaskedRecovery | Canceled | SlowState | LateReading | Swept(_) => None,
         }
     }
 }

@@ -185,6 +185,11 @@ fn mistakes_in_these_keys_are_explained() {
         (&*many, SHOW, "too many requests"),
         ("''", SHOW, "expected a command"),
         ("{ run = 'true', retries = 1 }", SHOW, "retry = true"),
+        ("{ run = 'true', pending = true }", SHOW, "`pending` needs `canceled`"),
+        (ADD, "'true'\ncanceled = 'canceled'", "needs the fields of a canceled row"),
+        (ADD, "'true'\ncanceled = []", "needs the fields of a canceled row"),
+        (ADD, "'true'\ncanceled = [{}]", "needs the fields of a canceled row"),
+        (ADD, "'true'\ncanceled = { status = ['a', 'b'] }", "For alternatives, write a list"),
         (ADD, "'true'\nrun = 'true'", "remove `run`"),
         (ADD, "{ run = 'true', machine = 'db' }", "expected one of idle"),
     ] {
@@ -192,4 +197,10 @@ fn mistakes_in_these_keys_are_explained() {
     }
     Project::new(&format!("{IDLE}[requests]\na = 'true'")).expect("test", 65, &["add `state`"]);
     Project::new(&format!("{IDLE}[workload]\nstate = 'true'")).expect("test", 65, &["[requests]"]);
+}
+
+#[test]
+fn a_pass_warns_if_no_request_was_canceled() {
+    let words = ["was canceled in 0 of 4 cases", "compensation is untested"];
+    local(ADD, &format!("{SHOW}\ncanceled.status = 'canceled'")).expect("test", 0, &words);
 }
