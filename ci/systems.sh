@@ -51,6 +51,32 @@ check_systems() {
   finds tribunal test --repros "$work/repros"
 }
 
+# Usage: ci/check sagas [CASES]
+# Lints examples/sagas. Its saga and its TCC must hold for this many cases, by default 150, and each
+# of its flaws must be found.
+check_sagas() {
+  local protocol planted flaw tribunal=$target/debug/tribunal
+  provision apt-get install curl postgresql
+  need curl /usr/lib/postgresql
+  cargo build --bin tribunal --locked
+
+  enter_copy examples/sagas
+  cargo clippy -- -D warnings
+  cargo build
+  install -D "$CARGO_TARGET_DIR/debug/sagas" target/debug/sagas
+
+  for protocol in saga tcc; do
+    time step "$tribunal" test $protocol.toml --seeds "${1:-150}"
+  done
+
+  # Other builds of the programs may order the sweep differently, so allow for all of it.
+  for planted in tcc:empty-rollback tcc:late-try tcc:double-confirm saga:no-resume; do
+    flaw=${planted#*:}
+    sed "/^env.FLAW/s/none/$flaw/" "${planted%:*}.toml" >"$flaw.toml"
+    finds "$tribunal" test "$flaw.toml" --seeds 600 --no-shrink || fail "$flaw was not found"
+  done
+}
+
 # Follows examples/deposits/README.md, and compares the output of its commands with the page.
 check_tutorial() {
   provision apt-get install python3-venv postgresql

@@ -34,9 +34,10 @@ check_packages() {
   (cd "$work/my-protocol" && fix_planted_bug)
   (cd "$work/my-protocol" && time cargo run -- explore --engine madsim --seeds 300 transfers)
 
-  for service in own-service own-store own-service-axum payments bore sqlite tonic; do
+  for service in own-service own-store own-service-axum payments bore sqlite; do
     (cd "examples/$service" && time cargo test)
   done
+  (enter_copy tests/tonic && time cargo test)
   (cd examples/own-store && cargo test torn -- --nocapture)
 
   # A store with a bug saves a case, which the command line replays, draws and exports.

@@ -36,7 +36,7 @@ jobs:
           tokio, syscalls, like-linux, power-cut, programs, stack, known-bugs, systems, tutorial,
           compose, images, recipes, libraries, snapshots, crates, stores, fuzz-canary, search,
           aimed, power, benchmarks, turmoil, stateright, coverage, docker, arm64, installs, wheel,
-          semver]
+          semver, sagas]
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
