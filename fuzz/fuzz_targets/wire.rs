@@ -1,5 +1,5 @@
-//! Fuzzes the decoders of HTTP/1, PostgreSQL, MySQL and Redis. An input is the length of the
-//! client's bytes, those bytes, and the server's.
+//! Fuzzes the decoders of HTTP, gRPC, PostgreSQL, MySQL and Redis, and the description of other
+//! protocols. An input is the length of the client's bytes, those bytes, and the server's.
 //!
 //! ```console
 //! $ cargo fuzz run -s none --no-default-features --features systems wire
@@ -8,7 +8,7 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use service::wire::Decoder;
+use service::wire::{Decoder, opaque};
 
 fuzz_target!(|bytes: &[u8]| {
     let Some((len, rest)) = bytes.split_first_chunk() else { return };
@@ -20,5 +20,12 @@ fuzz_target!(|bytes: &[u8]| {
             assert!(stream.get(message.bytes.clone()).is_some());
             assert!(!message.text.contains(char::is_control));
         }
+    }
+
+    let turns = [0..requests.len(), requests.len()..rest.len()];
+    let mut stream = opaque::Stream::new(rest);
+    stream.hide_logins(&turns);
+    for turn in turns {
+        assert!(stream.describe(turn).is_some_and(|text| !text.contains(char::is_control)));
     }
 });

@@ -12,7 +12,7 @@ use httparse::{EMPTY_HEADER, ParserConfig, Status};
 /// The most headers of a response. A request may have any number.
 const MAX_HEADERS: usize = 256;
 /// The headers that decide what a repeated request does. Others are noise, or have credentials.
-const SHOWN_HEADERS: [&str; 3] = ["Idempotency-Key", "If-Match", "If-None-Match"];
+pub(super) const SHOWN_HEADERS: [&str; 3] = ["Idempotency-Key", "If-Match", "If-None-Match"];
 
 const SWITCHING_PROTOCOLS: u16 = 101;
 const NO_CONTENT: u16 = 204;
@@ -208,6 +208,11 @@ fn describe(method: &str, request: &Frame) -> String {
     format!("{method} {}{headers} {}", request.path(), text::of(&request.body))
 }
 
+/// Returns whether a method reads or writes.
+pub(super) fn intent_of(method: &str) -> Intent {
+    if matches!(method, "GET" | "HEAD" | "OPTIONS") { Intent::Read } else { Intent::Write }
+}
+
 /// Appends the exchanges of a connection, until its requests end or are no longer HTTP.
 pub(super) fn decode(
     mut requests: Reader<'_>,
@@ -217,8 +222,7 @@ pub(super) fn decode(
     loop {
         let request = Frame::request(requests.rest)?;
         let method = request.title().split(' ').next()?;
-        let intent =
-            if matches!(method, "GET" | "HEAD" | "OPTIONS") { Intent::Read } else { Intent::Write };
+        let intent = intent_of(method);
         let bytes = requests.at..requests.at + request.len;
         exchanges.push(Exchange::new(Language::Http, intent, bytes, describe(method, &request)));
         requests.take(request.len)?;

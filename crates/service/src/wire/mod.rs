@@ -1,4 +1,4 @@
-//! Decodes a connection into requests and replies: HTTP/1, PostgreSQL, MySQL and Redis.
+//! Decodes a connection into requests and replies: HTTP, gRPC, PostgreSQL, MySQL and Redis.
 //!
 //! A *story*, the report's account of a failing run, can then show `GET k → tea` in place of raw
 //! bytes. Servers may listen on any port, so a connection's first bytes decide its protocol.
@@ -7,8 +7,11 @@
 //! returns whole texts, so that secrets can be masked before [`Exchange::shorten`] cuts them.
 
 pub mod http;
+#[cfg(feature = "http2")]
+mod http2;
 mod mysql;
 pub mod names;
+pub mod opaque;
 mod postgres;
 mod redis;
 mod sql;
@@ -18,6 +21,9 @@ mod text;
 
 use explorer::engine::Intent;
 use std::ops::Range;
+
+/// The first bytes of a client that speaks HTTP/2.
+pub const HTTP2_PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
 /// A request or a reply.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -70,6 +76,10 @@ impl Decoder {
         // Each decoder returns `None` where it cannot go on. The exchanges before that are kept.
         let mut exchanges = Vec::new();
         match (requests, replies) {
+            #[cfg(feature = "http2")]
+            _ if requests.starts_with(HTTP2_PREFACE) => {
+                http2::decode(client, server, &mut exchanges)
+            }
             // A MySQL server speaks first: a packet's header, protocol 10, and its version as text.
             (_, [_, _, 0, 0, 10, b'0'..=b'9', ..]) => mysql::decode(client, server, &mut exchanges),
             // A PostgreSQL client starts with a small length in four big-endian bytes.

@@ -218,3 +218,74 @@ fn a_request_may_have_any_number_of_headers() {
     let frame = http::Frame::request(request.as_bytes()).expect("a request");
     assert_eq!(frame.len, request.len());
 }
+
+/// Decodes a recording into lines of a story.
+#[cfg(feature = "http2")]
+fn lines_of(recording: &Recording) -> Vec<String> {
+    let all = Decoder::default().decode(&recording.requests, &recording.replies);
+    let texts = all.iter().map(Exchange::shorten);
+    texts.map(|(request, reply)| format!("{request} → {}", reply.unwrap_or_default())).collect()
+}
+
+#[test]
+#[cfg(feature = "http2")]
+fn http2_has_methods_and_statuses_but_no_passwords() {
+    let grpc = [
+        r#"gRPC /Bank/Charge 0a 05 "alice" 10 07 → OK 08 01"#,
+        "gRPC /Bank/Refund 08 07 → NOT_FOUND no such charge",
+        "gRPC /Bank/Login <8 bytes> → OK <2 bytes>",
+    ];
+    let plain = ["POST /login user=ann&password=*** → 404 no"];
+
+    for recording in recordings("h2-") {
+        let expected = if recording.name == "h2-grpc" { &grpc[..] } else { &plain };
+        assert_eq!(lines_of(&recording), expected);
+    }
+}
+
+#[test]
+fn other_protocols_show_their_text_or_hex() {
+    for (bytes, shown) in [
+        (&b"\x50\x02\0\x01"[..], "50 02 00 01"),
+        (b"\x30\x08\0\x06orders", r#"30 08 00 06 "orders""#),
+        (b"PUB a 1\r\nb\r\n", r#""PUB a 1 b""#),
+        (b"CONNECT {\"jwt\":\"sesame\"}\r\n", r#""CONNECT" ***"#),
+        (b"\x02password\0\x07\0\0\0sesame\0", "02 *** 00"),
+        (&[0; 17], "<17 bytes>"),
+    ] {
+        assert_eq!(opaque::Stream::new(bytes).describe(0..bytes.len()).as_deref(), Some(shown));
+    }
+}
+
+#[test]
+fn no_byte_of_a_brokers_password_is_shown() {
+    for Recording { name, requests, .. } in recordings("broker-") {
+        let start = http::find(&requests, b"sesame").expect("a password");
+        let end = start + "sesame".len();
+        let mut stream = opaque::Stream::new(&requests);
+        stream.hide_logins(&[0..end, end..requests.len()]);
+
+        for at in start..end {
+            assert!(
+                matches!(stream.describe(at..at + 1).as_deref(), Some("***" | "<login>")),
+                "{name}"
+            );
+        }
+        assert!(stream.describe(end..requests.len()).is_some_and(|text| text.contains("orders")));
+    }
+}
+
+#[test]
+fn damaged_traffic_can_be_described_from_any_offset() {
+    for Recording { mut requests, .. } in recordings("") {
+        for mut rng in (0..20).map(Rng::new) {
+            let at = rng.below(requests.len() as u64) as usize;
+            requests[at] = rng.below(256) as u8;
+
+            let mut stream = opaque::Stream::new(&requests);
+            stream.hide_logins(&[0..at, at..requests.len()]);
+            let text = stream.describe(at / 2..requests.len()).expect("a description");
+            assert!(!text.contains(char::is_control));
+        }
+    }
+}

@@ -64,6 +64,18 @@ pub(super) fn quoted_len(text: &str, has_escapes: bool) -> usize {
 
 /// Hides the values of keys such as `password`, in forms, JSON and SQL.
 pub(super) fn without_passwords(text: &str) -> String {
+    let mut shown = String::new();
+    let mut copied = 0;
+    for value in passwords(text) {
+        shown.push_str(&text[copied..value.start]);
+        shown.push_str("***");
+        copied = value.end;
+    }
+    shown + &text[copied..]
+}
+
+/// Locates the values that [`without_passwords`] hides, in order.
+pub(super) fn passwords(text: &str) -> Vec<Range<usize>> {
     let lowercase = text.to_ascii_lowercase();
     let is_multipart = lowercase.contains("form-data;");
     let mut key_ends = BTreeSet::new();
@@ -80,20 +92,15 @@ pub(super) fn without_passwords(text: &str) -> String {
         name_start = name_end + separator.len();
     }
 
-    let mut shown = String::new();
-    let mut copied = 0;
+    let mut values: Vec<Range<usize>> = Vec::new();
     for key_end in key_ends {
         // This match lies within a value that is already hidden.
-        if key_end < copied {
+        if values.last().is_some_and(|value| key_end < value.end) {
             continue;
         }
-        if let Some(value) = value_after_key(text, key_end, is_multipart) {
-            shown.push_str(&text[copied..value.start]);
-            shown.push_str("***");
-            copied = value.end;
-        }
+        values.extend(value_after_key(text, key_end, is_multipart));
     }
-    shown + &text[copied..]
+    values
 }
 
 /// Locates the value for the secret name that ends at `key_end`. Returns `None` if the key is

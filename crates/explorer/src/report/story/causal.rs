@@ -3,6 +3,7 @@
 //! that the verdict cites, and to the end of the run.
 
 mod decoded;
+mod opaque;
 
 use super::exchanges::{self, Chosen, Placed};
 use super::{LINE_WIDTH, LOG_WIDTH, Line, Rank, TIME_WIDTH, clip, plural};
@@ -167,6 +168,7 @@ pub(super) fn choose(
         chooser.promote(chooser.placed[last].is_none().then_some(last), Reason::Context);
         chooser.add_context(last, chooser.lines[last].node, true);
     }
+    chooser.add_opaque(names);
     chooser.finish()
 }
 
@@ -475,10 +477,11 @@ impl<'a> Chooser<'a> {
 
     /// Returns the story. Some replies need lines of their own, so this may take several tries.
     fn finish(self) -> Vec<Result<Line, String>> {
-        let mut most = if self.is_decoded { MAX_DECODED } else { usize::MAX };
+        let limit = MAX_DECODED + self.extra_lines();
+        let mut most = if self.is_decoded { limit } else { usize::MAX };
         loop {
             let rows = self.rows(&self.select(most));
-            if !self.is_decoded || rows.len() <= MAX_DECODED + 1 || most <= MAX_DECODED / 2 {
+            if !self.is_decoded || rows.len() <= limit + 1 || most <= MAX_DECODED / 2 {
                 return rows;
             }
             most -= 1;
@@ -524,11 +527,15 @@ impl<'a> Chooser<'a> {
             };
             let width = match self.event(index).is_log() {
                 _ if self.placed[index].is_some() => usize::MAX,
+                _ if self.is_decoded && self.is_opaque(index) => usize::MAX,
                 true => LOG_WIDTH,
                 // The line may get its machine's name as a prefix.
-                false if !count.is_empty() => LINE_WIDTH - 2 * TIME_WIDTH - count.len(),
+                false if !count.is_empty() || self.is_opaque(index) => {
+                    LINE_WIDTH - 2 * TIME_WIDTH - count.len()
+                }
                 false => LINE_WIDTH,
             };
+            let clip = if self.is_opaque(index) { opaque::clip_message } else { clip };
             let line = Line { text: clip(&line.text, width) + &count, ..line.clone() };
             Chosen { line, placed: self.placed[index] }
         };

@@ -18,7 +18,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use world::{EventKind, TraceEvent};
 
 /// A longer pause between two requests ends a burst, in nanoseconds.
-const BURST_GAP: u64 = 25_000_000;
+pub(super) const BURST_GAP: u64 = 25_000_000;
 /// A message that takes longer than this is late, in nanoseconds.
 const LATE: u64 = 45_000_000;
 /// The width of a request that is repeated beside its late reply.

@@ -7,20 +7,25 @@
 //!
 //! So each stream is decoded as a whole, and the messages are matched to transfers by their byte
 //! ranges. A message gets the time and the line of the transfer with its last byte, because only
-//! then is it complete.
+//! then is it complete. In a protocol without a decoder, each transfer is described by itself.
 
 use super::causes::Transfer;
 use super::secrets::SECRETS;
 use crate::execution::state::State;
-use crate::wire::{self, Decoder, Language, Message};
+use crate::wire::{self, Decoder, HTTP2_PREFACE, Language, Message, opaque};
 use explorer::engine::{Exchange, Meaning};
 use std::collections::BTreeMap;
+use std::ops::Range;
 use world::EventKind;
 
 /// The most characters of a message that an event has.
 const MAX_TEXT: usize = 60_000;
 /// The text of a transfer in which no message ends.
 const PART: &str = "(part of a message)";
+/// The text of a transfer of HTTP/2 that belongs to no message, such as settings or a ping.
+const OTHER_FRAMES: &str = "(other HTTP/2 frames)";
+/// The longest line of text that needs no other description than the kernel's.
+const MAX_PLAIN_LINE: usize = 40;
 
 /// The most characters of a message that a fault on one of its packets quotes.
 const MAX_QUOTE: usize = 60;
@@ -77,6 +82,49 @@ impl<'a> Streams<'a> {
         Self { transfers, by_end }
     }
 
+    fn at(&self, end: End) -> &[usize] {
+        self.by_end.get(&end).map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns the sends and the receives of a stream.
+    fn at_both_ends(&self, stream: u64) -> Vec<usize> {
+        [self.at(End::Sender { stream }), self.at(End::Receiver { stream })].concat()
+    }
+
+    fn bytes(&self, index: usize) -> Range<usize> {
+        let bytes = &self.transfers[index].message.bytes;
+        bytes.start as usize..bytes.end as usize
+    }
+
+    /// Returns the bytes that a connection's client sends between each two of its receives.
+    fn turns(&self, connection: u64) -> Vec<Range<usize>> {
+        let sends = self.at(End::Sender { stream: request_stream(connection) });
+        let receives = self.at(End::Receiver { stream: reply_stream(connection) });
+        let received_before = |send: &usize| receives.partition_point(|receive| receive < send);
+
+        let turns = sends.chunk_by(|send, next| received_before(send) == received_before(next));
+        turns.map(|turn| self.bytes(turn[0]).start..self.bytes(turn[turn.len() - 1]).end).collect()
+    }
+
+    /// Describes the transfers of a stream that has no decoder, by their indices.
+    fn describe_opaque(&self, stream: u64, bytes: &[u8]) -> BTreeMap<usize, String> {
+        let connection = stream / 2;
+        let mut contents = opaque::Stream::new(bytes);
+        SECRETS.mask_stream(&mut contents);
+        if stream == request_stream(connection) {
+            contents.hide_logins(&self.turns(connection));
+        }
+
+        let mut texts = BTreeMap::new();
+        for index in self.at_both_ends(stream) {
+            let range = self.bytes(index);
+            if contents.hides(&range) || !bytes.get(range.clone()).is_some_and(is_plain_line) {
+                texts.extend(contents.describe(range).map(|text| (index, text)));
+            }
+        }
+        texts
+    }
+
     /// Finds the transfers whose bytes overlap those of a message.
     fn carriers(&self, end: End, message: &Message) -> Carriers<'_> {
         let Some(all) = self.by_end.get(&end) else { return Carriers::default() };
@@ -123,6 +171,11 @@ impl<'a> Streams<'a> {
     }
 }
 
+/// Returns whether the kernel has already quoted all of these bytes.
+fn is_plain_line(bytes: &[u8]) -> bool {
+    bytes.len() <= MAX_PLAIN_LINE && bytes.iter().all(|byte| matches!(byte, b' '..=b'~' | b'\n'))
+}
+
 /// The texts that the transfers have been given so far.
 #[derive(Default)]
 struct Labels {
@@ -133,6 +186,15 @@ struct Labels {
 }
 
 impl Labels {
+    /// Labels the transfers of a connection of HTTP/2 that carry no message.
+    fn add_other_frames(&mut self, streams: &Streams<'_>, connection: u64) {
+        for stream in [request_stream(connection), reply_stream(connection)] {
+            for index in streams.at_both_ends(stream) {
+                self.texts.entry(index).or_insert_with(|| vec![OTHER_FRAMES.to_owned()]);
+            }
+        }
+    }
+
     /// Labels all sends and receives that carry a message.
     fn add(&mut self, streams: &Streams<'_>, stream: u64, message: &Message, name: &str) {
         for end in [End::Sender { stream }, End::Receiver { stream }] {
@@ -156,6 +218,7 @@ impl State {
         let mut decoder = Decoder::default();
         let mut labels = Labels::default();
         let mut exchanges = Vec::new();
+        let mut opaque_texts = BTreeMap::new();
 
         for (&stream, requests) in captured.iter() {
             // Connection `n` has the streams `2n` and `2n + 1`. Both are decoded together, so visit
@@ -166,14 +229,24 @@ impl State {
             }
 
             let replies = captured.get(&reply_stream(connection)).map_or(&[][..], Vec::as_slice);
-            for mut exchange in decoder.decode(requests, replies) {
+            let decoded = decoder.decode(requests, replies);
+            let is_http2 = requests.starts_with(HTTP2_PREFACE);
+            let is_opaque = decoded.is_empty() && !is_http2 && !opaque::is_encrypted(requests);
+            if is_opaque && self.runs_programs() {
+                opaque_texts.extend(streams.describe_opaque(stream, requests));
+                opaque_texts.extend(streams.describe_opaque(reply_stream(connection), replies));
+            }
+
+            for mut exchange in decoded {
                 // Mask before shortening, which could cut a secret in two.
                 for message in exchange.messages() {
                     SECRETS.mask(&mut message.text);
                 }
                 let Some(summary) = streams.summarize(connection, &exchange) else { continue };
 
-                let name = format!("`{}`", summary.request);
+                // A name can reach a saved case, and a password in protobuf has no key to find.
+                let name =
+                    format!("`{}`", if is_http2 { &summary.object } else { &summary.request });
                 labels.add(&streams, stream, &exchange.request, &name);
                 if let Some(reply) = &exchange.reply {
                     let name = format!("the reply to {name}");
@@ -181,21 +254,28 @@ impl State {
                 }
                 exchanges.push(summary);
             }
+
+            if is_http2 && cfg!(feature = "http2") {
+                labels.add_other_frames(&streams, connection);
+            }
         }
 
         for (index, texts) in labels.texts {
             let text = if texts.is_empty() { PART.to_owned() } else { texts.join("; ") };
-            self.set_text(index, &text);
+            let connection = self.trace.transfers[index].message.stream / 2;
+            self.set_text(index, format!("#{connection} {text}"));
+            self.trace.transfers[index].mean(&mut self.trace.events, Meaning::Decoded);
+        }
+        for (index, text) in opaque_texts {
+            self.set_text(index, text);
         }
         Decoded { exchanges, names: labels.names }
     }
 
     /// Replaces the raw bytes in a transfer's line with a decoded text.
-    fn set_text(&mut self, index: usize, text: &str) {
+    fn set_text(&mut self, index: usize, text: String) {
         let transfer = &mut self.trace.transfers[index];
         let events = &mut self.trace.events;
-        let connection = transfer.message.stream / 2;
-        let text = format!("#{connection} {text}");
 
         // A fault on one of its packets quotes raw bytes, which may have a password. Such an event
         // has the transfer's time and reads `<fault>: <bytes>`, so quote the masked text instead.
@@ -213,6 +293,5 @@ impl State {
         } else {
             transfer.text = text;
         }
-        transfer.mean(events, Meaning::Decoded);
     }
 }

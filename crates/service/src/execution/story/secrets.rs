@@ -9,6 +9,7 @@ mod escapes;
 use crate::evidence::Fact;
 use crate::options::{self, Options};
 use crate::protocol::Ran;
+use crate::wire::opaque;
 use checkers::{Anomaly, Verdict};
 use escapes::{Decoded, Reading};
 use std::cmp::Reverse;
@@ -207,6 +208,15 @@ impl Secrets {
     /// even if both are pieces of a secret.
     pub(in crate::execution) fn mask_distinctly(&self, text: &mut String) {
         self.replace(text, Found::distinct_name);
+    }
+
+    /// Hides the secrets in a stream, whose bytes may be shown in pieces or in hex.
+    pub(super) fn mask_stream(&self, stream: &mut opaque::Stream<'_>) {
+        for reading in [Reading::Quoted, Reading::Encoded] {
+            for found in self.find(&stream.text, reading) {
+                stream.hide(found.place, &format!("${}", found.secret.name));
+            }
+        }
     }
 
     fn replace<'a>(&'a self, text: &mut String, name: fn(&Found<'a>) -> String) {

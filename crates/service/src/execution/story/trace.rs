@@ -250,6 +250,11 @@ impl State {
         Some(Origin::Fault(self.faults.plan.fault(index).id))
     }
 
+    /// Returns whether any machine is an unmodified program.
+    pub(super) fn runs_programs(&self) -> bool {
+        self.machines.iter().any(|machine| matches!(machine.code, Some(Code::Program(_))))
+    }
+
     /// Takes the events. With `package`, each gets the line of that package which caused it, and
     /// repeated writes are merged. Call this after the run.
     pub(in crate::execution) fn take_events(&mut self, package: Option<&Path>) -> Vec<RunEvent> {
@@ -259,7 +264,7 @@ impl State {
         let Some(lines) = package.map(kernel::source_lines) else { return events };
         // A reaction may have to connect first, which takes a round trip.
         let slowest = self.case.as_ref().map_or(0, |case| nanos(case.network.slowest));
-        let has_programs = self.machines.iter().any(|it| matches!(it.code, Some(Code::Program(_))));
+        let has_programs = self.runs_programs();
         let is_disturbed = |it: &&RunEvent| {
             matches!(it.what, EventKind::Fault | EventKind::Lifted | EventKind::Boot)
         };

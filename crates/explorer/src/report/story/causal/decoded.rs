@@ -30,7 +30,7 @@ const MAX_ROUNDS: usize = 2;
 
 /// How much the consequences of an operation matter, from most to least.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Interest {
+pub(super) enum Interest {
     /// The operation has probably led to the failure.
     Cause,
     /// It belongs to the client `final`, which only reads the result.
@@ -167,15 +167,14 @@ fn reason_for(
 }
 
 /// Returns whether an event belongs to the client that reads the final state.
-fn is_final(event: &TraceEvent, names: &[String]) -> bool {
+pub(super) fn is_final(event: &TraceEvent, names: &[String]) -> bool {
     names.get(event.node.index()).is_some_and(|name| name == "final")
 }
 
 impl<'a> Chooser<'a> {
     /// Ranks the messages, and the writes of machines that keep their own files.
     pub(super) fn add_decoded(&mut self, names: &[String]) {
-        let is_invoke = |line: &usize| self.event(*line).what == EventKind::Invoke;
-        let invokes: Vec<usize> = (0..self.lines.len()).filter(is_invoke).collect();
+        let invokes = self.invokes();
         let causes = self.find_causes(&invokes, names);
         self.promote(causes.iter().copied(), Reason::Context);
         // The last operation shows how the run ended.
@@ -199,9 +198,14 @@ impl<'a> Chooser<'a> {
         }
     }
 
+    /// Returns the lines at which operations start.
+    pub(super) fn invokes(&self) -> Vec<usize> {
+        (0..self.lines.len()).filter(|line| self.event(*line).what == EventKind::Invoke).collect()
+    }
+
     /// Selects the causes among `invokes`, the lines at which operations start. If there are too
     /// many, it prefers those that the verdict cites, and then the latest.
-    fn find_causes(&self, invokes: &[usize], names: &[String]) -> Vec<usize> {
+    pub(super) fn find_causes(&self, invokes: &[usize], names: &[String]) -> Vec<usize> {
         let mut causes = invokes.to_vec();
         causes.retain(|line| !is_final(self.event(*line), names));
 
@@ -216,7 +220,7 @@ impl<'a> Chooser<'a> {
 
     /// Returns the interest of each line: the highest among the operations that were open when the
     /// latest one started. It outlasts them, because their work can too, as a queued job does.
-    fn interests(&self, causes: &[usize], names: &[String]) -> Vec<Interest> {
+    pub(super) fn interests(&self, causes: &[usize], names: &[String]) -> Vec<Interest> {
         let mut interests = Vec::new();
         let mut open = FxHashMap::default();
         let mut current = Interest::None;
