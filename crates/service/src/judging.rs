@@ -6,14 +6,14 @@
 
 use crate::evidence::Fact;
 use crate::requests::{Entry, Serial};
-use checkers::Verdict;
+use checkers::{Anomaly, Verdict};
 use std::fmt::Debug;
 use std::time::Duration;
 
 /// A way to run one case.
 #[derive(Clone, Copy, Debug)]
 pub enum Run<'a> {
-    /// The case as it is. This is the run that a report shows.
+    /// The case as it is. A report shows this run, unless there is a [`LaterFailure`].
     Case,
     /// The case, with more time for the state to settle before it is read.
     Patient {
@@ -61,10 +61,24 @@ pub struct Ruling {
     pub decided_at: Option<Duration>,
     /// What the campaign's report should know about the case.
     pub facts: Vec<Fact>,
+    /// How the case fails with more time, if that differs from the verdict.
+    pub later: Option<LaterFailure>,
+}
+
+/// The failure of a [`Run::Patient`]. It explains more than the first run's, which may only be due
+/// to slowness: a payment that is still missing there may have been made twice here.
+#[derive(Debug)]
+pub struct LaterFailure {
+    /// What is wrong.
+    pub anomaly: Anomaly,
+    /// As in [`Ruling`].
+    pub decided_at: Duration,
+    /// The argument of that run.
+    pub error_shapes: Vec<u64>,
 }
 
 impl From<Verdict> for Ruling {
     fn from(verdict: Verdict) -> Self {
-        Self { verdict, decided_at: None, facts: Vec::new() }
+        Self { verdict, decided_at: None, facts: Vec::new(), later: None }
     }
 }

@@ -9,7 +9,7 @@ use checkers::{Anomaly, Verdict};
 use explorer::output::one_line;
 use oracle::{Case, Finding, Oracle, Position, Survey, shape_id};
 use service::driver::Fact;
-use service::judging::{Judge, Ruling, Run, Runs};
+use service::judging::{Judge, LaterFailure, Ruling, Run, Runs};
 use service::requests::{Entry, Outcome, Part, Requests, Serial};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -124,7 +124,6 @@ impl Judge for SerialJudge {
         let masked = oracle.learned_since(&survey).map(|path| Fact::Masked(one_line(path)));
         ruling.facts.extend(masked);
         ruling.facts.extend(survey.warnings.iter().cloned().map(Fact::Warning));
-        ruling.facts.extend(survey.always_canceled.iter().cloned().map(Fact::AlwaysCanceled));
         ruling.facts.push(Fact::Serial(survey.lines.join("\n")));
         Ok(ruling)
     }
@@ -158,13 +157,9 @@ fn compare(oracle: &mut Oracle<'_>, survey: &Survey, runs: &dyn Runs) -> Result<
             "the case took so long that time alone changes {keys}"
         ))),
 
-        // Late is not wrong: a worker that backs off after a fault may still do its job.
-        Finding::Differs { .. } if matches_later(oracle, survey, runs)? => {
-            holds_with(Fact::SlowState)
-        }
-
         Finding::Differs { anomaly, ended_at } => {
-            Ruling { decided_at: Some(ended_at), ..Verdict::Violated(anomaly).into() }
+            let first = Ruling { decided_at: Some(ended_at), ..Verdict::Violated(anomaly).into() };
+            reconsider(first, oracle, survey, runs)?
         }
     };
 
@@ -199,13 +194,22 @@ fn correct_outcomes(
     Ok(facts)
 }
 
-/// Returns whether the case matches a serial run if its state gets more time to settle, and its
-/// last commands get more attempts.
-fn matches_later(
+/// Returns whether a longer run has a result that the first lacks, or lacks one that it has.
+fn results_differ(first: &[Entry], later: &[Entry]) -> bool {
+    let is_in = |log: &[Entry], entry: &Entry| {
+        log.iter().any(|other| other.part == entry.part && other.reply.text == entry.reply.text)
+    };
+    !first.iter().all(|entry| is_in(later, entry)) || !later.iter().all(|entry| is_in(first, entry))
+}
+
+/// Revises the ruling on a `first` run that differs. In another run, the state gets more time to
+/// settle, and the last commands get more attempts.
+fn reconsider(
+    mut first: Ruling,
     oracle: &mut Oracle<'_>,
     survey: &Survey,
     runs: &dyn Runs,
-) -> Result<bool, Verdict> {
+) -> Result<Ruling, Verdict> {
     // A run cannot tell an error in a 200 from a success, so it would not attempt that again.
     let first_log = runs.log(Run::Case)?;
     let mut error_shapes = Vec::new();
@@ -219,7 +223,18 @@ fn matches_later(
         Ok(mut log) => {
             correct_outcomes(oracle, survey, &mut log)?;
             let case = Case { log: &log, shares_start: runs.shares_start(), may_expire: false };
-            Ok(matches!(oracle.judge(case)?, Finding::Matches | Finding::Aging(_)))
+            Ok(match oracle.judge(case)? {
+                // Late is not wrong: a worker that backs off after a fault may still do its job.
+                Finding::Matches | Finding::Aging(_) => {
+                    Ruling { facts: vec![Fact::SlowState], ..Verdict::Holds.into() }
+                }
+                Finding::Differs { anomaly, ended_at } if results_differ(&first_log, &log) => {
+                    let later = LaterFailure { anomaly, decided_at: ended_at, error_shapes };
+                    Ruling { later: Some(later), ..first }
+                }
+                // If time changes nothing, the first run has the shorter story.
+                _ => first,
+            })
         }
 
         // Without this run, we cannot tell a slow system from a wrong one.
@@ -229,6 +244,13 @@ fn matches_later(
         ))),
 
         // Another failure does not excuse the first.
-        Err(_) => Ok(false),
+        Err(other) => {
+            if let (Verdict::Violated(anomaly), Some(other)) = (&mut first.verdict, other.anomaly())
+            {
+                let signature = one_line(&other.signature());
+                anomaly.message += &format!("\n  note     with more time, it ends in {signature}");
+            }
+            Ok(first)
+        }
     }
 }

@@ -69,6 +69,9 @@ fn options(file: &File) -> Options {
     // The options last as long as the process.
     let leak = |text: &String| &*text.clone().leak();
     options.allow_unchecked = file.allow_unchecked.iter().map(leak).collect::<Vec<_>>().leak();
+    let known =
+        file.ignore.iter().map(|known| (leak(known.signature.get_ref()), leak(&known.message)));
+    options.ignore = known.collect::<Vec<_>>().leak();
     let errors = file.unsimulated.iter().map(|(call, error)| (leak(call), leak(error.get_ref())));
     options.unsimulated = errors.collect::<Vec<_>>().leak();
     let secrets = file.passed.iter().chain(&file.composed.secrets);

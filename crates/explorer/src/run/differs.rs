@@ -13,6 +13,8 @@ use crate::output::one_line;
 pub(super) const CHECKER: &str = "serial";
 const KINDS: [&str; 3] = ["state", "reply", "repeat"];
 const LABEL: &str = "\n  differs  ";
+/// Starts the line after that one, if the case differed in another way with less time to settle.
+const EARLIER_LABEL: &str = "  earlier  ";
 const PART_SEPARATOR: &str = " / ";
 const KEY_SEPARATOR: &str = ", ";
 /// Replaces the separator within a key, so that the key `a, b` cannot pass for `a` and `b`.
@@ -30,6 +32,30 @@ pub fn differs_line(kind: &str, requests: &str, keys: &[String]) -> String {
         line += &one_line(key).replace(KEY_SEPARATOR, ESCAPED_SEPARATOR);
     }
     line
+}
+
+/// Adds to the message of a longer run what differed in the `first` run. Earlier releases reported
+/// only that, so their signatures must still match.
+#[doc(hidden)]
+pub fn with_earlier_line(message: &str, first: &str) -> String {
+    match (lines_of(message).next(), lines_of(first).next()) {
+        (Some(line), Some(earlier)) if line != earlier => {
+            let line = format!("{LABEL}{line}");
+            message.replacen(&line, &format!("{line}\n{EARLIER_LABEL}{earlier}"), 1)
+        }
+        _ => message.to_owned(),
+    }
+}
+
+/// Returns a message's [`differs_line`], and then any of its first run, without their labels.
+fn lines_of(message: &str) -> impl Iterator<Item = &str> {
+    // The checker writes one line, so a second one is a program's output. Trusting the wrong one
+    // could hide a new bug behind an ignored signature.
+    let rest = message.split_once(LABEL).map(|(_, rest)| rest).filter(|rest| !has_line(rest));
+
+    let mut lines = rest.unwrap_or_default().lines();
+    let own = lines.next();
+    own.into_iter().chain(lines.next().and_then(|line| line.strip_prefix(EARLIER_LABEL)))
 }
 
 /// Returns whether a message has a [`differs_line`].
@@ -50,17 +76,6 @@ impl<'a> Parts<'a> {
         Self::parse(signature.strip_prefix(CHECKER)?.strip_prefix(PART_SEPARATOR)?)
     }
 
-    fn of_message(message: &'a str) -> Option<Self> {
-        let (_, rest) = message.split_once(LABEL)?;
-
-        // The checker writes one line, so a second one is a program's output. Trusting the wrong
-        // one could hide a new bug behind an ignored signature.
-        if has_line(rest) {
-            return None;
-        }
-        Self::parse(rest.lines().next()?)
-    }
-
     fn parse(text: &'a str) -> Option<Self> {
         let mut parts = text.splitn(3, PART_SEPARATOR);
         let kind = parts.next().filter(|kind| KINDS.contains(kind))?;
@@ -74,7 +89,10 @@ impl<'a> Parts<'a> {
 
     /// Returns whether the parts that are present match a message's line.
     pub(super) fn matches_as_prefix(&self, message: &str) -> bool {
-        let Some(line) = Parts::of_message(message) else { return false };
+        lines_of(message).filter_map(Parts::parse).any(|line| self.matches_line(&line))
+    }
+
+    fn matches_line(&self, line: &Parts<'_>) -> bool {
         let escaped = line.keys.into_iter().flat_map(|keys| keys.split(KEY_SEPARATOR));
         let differing: Vec<String> =
             escaped.map(|key| key.replace(ESCAPED_SEPARATOR, KEY_SEPARATOR)).collect();

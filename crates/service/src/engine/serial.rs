@@ -6,7 +6,7 @@
 use super::processes::{Processes, hash};
 use super::recovery::idle;
 use crate::evidence::Fact;
-use crate::judging::{Judge, Run, Runs};
+use crate::judging::{Judge, Ruling, Run, Runs};
 use crate::protocol::{Attempt, Course, Detail, Patience, Ran, Request, Snapshots};
 use crate::requests::{self, Entry, OTHER_START, OTHER_START_DELAY, Part, Reply, Serial};
 use crate::scenario::ServiceCase;
@@ -15,9 +15,13 @@ use crate::scenario::sweep::{Insight, Rehearsals};
 use checkers::Verdict;
 use explorer::Outcome;
 use explorer::output::one_line;
+use explorer::signature::{matches_pattern, pattern, with_earlier_line};
 use std::cell::OnceCell;
 use world::Seed;
 use world::parts::nanos;
+
+/// The first revision whose cases report the failure of their patient run.
+const REPORTS_LATER: u32 = 2;
 
 /// The runs of one case.
 struct CaseRuns<'a> {
@@ -25,6 +29,8 @@ struct CaseRuns<'a> {
     /// The request for the case itself, and its result once the judge has asked for it.
     request: Request,
     ran: OnceCell<Ran>,
+    /// Its run with more time, without events.
+    patient: OnceCell<Ran>,
     /// The case without calls and faults, from which serial runs derive, and the request for it.
     idle: ServiceCase,
     idle_request: Request,
@@ -50,7 +56,15 @@ impl<'a> CaseRuns<'a> {
         let text = toml::to_string(&idle).unwrap_or_default();
         let idle_request = engine.warm_request(&text, Detail::Outcome);
 
-        Self { engine, request, ran: OnceCell::new(), idle, idle_request, shares_start }
+        Self {
+            engine,
+            request,
+            ran: OnceCell::new(),
+            patient: OnceCell::new(),
+            idle,
+            idle_request,
+            shares_start,
+        }
     }
 
     /// Returns the run of the case itself, and makes it if the judge has not.
@@ -58,18 +72,63 @@ impl<'a> CaseRuns<'a> {
         self.ran.into_inner().unwrap_or_else(|| self.engine.run_once(self.request))
     }
 
+    /// Returns the run that a report should show, with its verdict.
+    fn into_reported(mut self, ruling: &Ruling) -> Ran {
+        if let Some(ran) = self.later_failure(ruling) {
+            return ran;
+        }
+
+        let mut ran = self.into_ran();
+        ran.outcome.verdict = ruling.verdict.clone();
+        // Events after the *horizon* cannot have caused the failure.
+        ran.horizon = ruling.decided_at.map(nanos).or(ran.horizon);
+        ran
+    }
+
+    /// Returns the patient run, if it fails in another way than the first.
+    fn later_failure(&mut self, ruling: &Ruling) -> Option<Ran> {
+        let later = ruling.later.as_ref()?;
+        let first = ruling.verdict.anomaly()?;
+
+        // An entry of `ignore` may quote a text that only the first run's message has.
+        let mut known = self.engine.options.ignore.iter();
+        if known.any(|(signature, text)| matches_pattern(first, &pattern(signature, text))) {
+            return None;
+        }
+
+        let mut ran = self.patient.take()?;
+        if self.request.detail != Detail::Outcome {
+            let attempt = self.patient_attempt(&later.error_shapes);
+            ran = self.engine.run_once(Request { attempt, ..self.request.clone() });
+        }
+        // A run that was cut short, as by its deadline, has no story of that failure.
+        if !ran.outcome.verdict.holds() {
+            return None;
+        }
+
+        let mut anomaly = later.anomaly.clone();
+        anomaly.message = with_earlier_line(&anomaly.message, &first.message);
+        ran.outcome.verdict = Verdict::Violated(anomaly);
+        ran.horizon = Some(nanos(later.decided_at));
+        Some(ran)
+    }
+
+    fn patient_attempt(&self, error_shapes: &[u64]) -> Attempt {
+        Attempt {
+            patience: Patience::Waits,
+            error_shapes: error_shapes.to_vec(),
+            ..self.request.attempt.clone()
+        }
+    }
+
     /// Repeats the case with the same faults and choices, but waits longer before it reads the
-    /// state. Nobody is shown this run, so it records no events, and may use a snapshot.
+    /// state. Few such runs are shown, so it records no events, and may use a snapshot.
     fn run_patiently(&self, error_shapes: &[u64]) -> Ran {
         let original = &self.request;
         let warm = self.engine.warm_request(&original.case, Detail::Outcome);
 
         self.engine.run_once(Request {
-            attempt: Attempt {
-                patience: Patience::Waits,
-                error_shapes: error_shapes.to_vec(),
-                ..original.attempt.clone()
-            },
+            attempt: self.patient_attempt(error_shapes),
             course: original.course,
             snapshots: original.snapshots.or(warm.snapshots),
             ..warm
@@ -105,7 +164,9 @@ impl Runs for CaseRuns<'_> {
     fn log(&self, run: Run<'_>) -> Result<Vec<Entry>, Verdict> {
         let ran = match run {
             Run::Case => self.ran.get_or_init(|| self.engine.run_once(self.request.clone())),
-            Run::Patient { error_shapes } => &self.run_patiently(error_shapes),
+            Run::Patient { error_shapes } => {
+                self.patient.get_or_init(|| self.run_patiently(error_shapes))
+            }
             Run::Serial(serial) => &self.run_serially(serial),
         };
 
@@ -152,7 +213,7 @@ impl Processes {
         case: &ServiceCase,
     ) -> Ran {
         let runs = CaseRuns::new(self, request.clone(), case);
-        let ruling = match judge.judge(&runs) {
+        let mut ruling = match judge.judge(&runs) {
             Ok(ruling) => ruling,
             // No case can be judged, so a search need not run this one.
             Err(Verdict::Unknown(why)) if !self.limits.loud => return Outcome::unknown(why).into(),
@@ -164,11 +225,11 @@ impl Processes {
             }
         };
 
-        let mut ran = runs.into_ran();
-        ran.outcome.verdict = ruling.verdict;
-        // Events after the *horizon* cannot have caused the failure.
-        ran.horizon = ruling.decided_at.map(nanos).or(ran.horizon);
-        let mut ran = self.check_recovery(request, ran);
+        // An older saved case has the digest and the signature of its first run.
+        if Settings::of(&case.nodes).revision < REPORTS_LATER {
+            ruling.later = None;
+        }
+        let mut ran = self.check_recovery(request, runs.into_reported(&ruling));
 
         // Results that the judge could not compare are no evidence that a fault was survived.
         if ruling.facts.iter().any(|fact| matches!(fact, Fact::Unchecked(_))) {
