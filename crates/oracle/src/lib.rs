@@ -21,7 +21,7 @@
 //! | `comparison` | which of those differences are wrong: **start here** |
 //! | `learning` | which words are generated |
 //! | `aging` | what time alone explains |
-//! | `explain`, `diff` | how a mismatch is reported |
+//! | `explain`, `diff`, `hints` | how a mismatch is reported |
 
 #![cfg(all(target_os = "linux", target_env = "gnu", target_arch = "x86_64", not(madsim)))]
 
@@ -30,6 +30,7 @@ mod align;
 mod comparison;
 mod diff;
 mod explain;
+mod hints;
 pub mod json;
 mod learning;
 mod model;

@@ -33,7 +33,7 @@ pub(crate) struct Candidate<'log> {
     /// The number of entries that have been compared, and the results of those that have one.
     done: usize,
     results: Vec<Compared<'log>>,
-    /// For the nearest run, the others with as many wrong results. A request that is half done, for
+    /// For the nearest run, the others that are almost as near. A request that is half done, for
     /// example, is about as near to the run with it as to the run without.
     pub(crate) rivals: Vec<Self>,
 }
@@ -131,6 +131,9 @@ impl Oracle<'_> {
             |candidate: &Candidate<'_>| Distance { wrong_words: 0, ..candidate.distance() };
         let least = results_only(&nearest);
         nearest.rivals = mismatches.filter(|other| results_only(other) == least).collect();
+        let most_words = 2 * nearest.distance().wrong_words;
+        nearest.rivals.retain(|other| other.distance().wrong_words <= most_words);
+
         self.verify_all(&mut nearest.results, case, Effort::Full)?;
         Ok(Some(nearest))
     }

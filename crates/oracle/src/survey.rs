@@ -20,7 +20,8 @@
 
 use crate::Oracle;
 use crate::comparison::{Comparison, is_from_sequence};
-use crate::explain::{CANCELED_HINT, CHECKER, describe_failure, quote_log};
+use crate::explain::{CHECKER, describe_failure, quote_log};
+use crate::hints::CANCELED_HINT;
 use crate::learning::{Context, Learned};
 use crate::model::{Position, Runs, followed_by};
 use checkers::{Anomaly, Verdict};
@@ -44,8 +45,6 @@ pub struct Survey {
     pub lines: Vec<String>,
     /// The warnings about requests and settings that have had no effect.
     pub warnings: Vec<String>,
-    /// The names of the requests that are canceled even without faults.
-    pub always_canceled: Vec<String>,
     /// The requests with `retry` whose second copy changes the state, each with its report.
     not_idempotent: BTreeMap<usize, Anomaly>,
     /// The requests that are answered over plain HTTP/1, so that their status is visible.
@@ -140,7 +139,7 @@ impl Oracle<'_> {
         }
         survey.lines.extend(self.list_masks(&seen)?);
         survey.warnings.extend(self.warn_of_unused_exact(&seen)?);
-        if survey.always_canceled.len() == all_requests.len() {
+        if self.learned.contexts.iter().all(|context| context.is_canceled) {
             survey
                 .warnings
                 .push("every request is canceled even without faults, so no saga completes".into());
@@ -161,10 +160,9 @@ impl Oracle<'_> {
         let context = self.find_context(index)?;
         let position = Position { part: Part::Request(index), ..self.state_after(&context.order) };
         let entry = (self.runs)(&position)?;
-        if context.is_canceled {
-            // A purchase that the bank always refuses is how a test reaches its compensation.
-            survey.always_canceled.push(name.to_owned());
-        } else {
+
+        // A purchase that the bank always refuses is how a test reaches its compensation.
+        if !context.is_canceled {
             let is_refused = entry.reply.outcome == Outcome::Refused;
             let may_be_saga = is_refused && self.effect_of(&context.order)?.differs();
             check_request_succeeds(name, &entry.reply, may_be_saga, allowed)?;
@@ -278,16 +276,11 @@ impl Oracle<'_> {
         };
 
         let name = &self.requests.list[request].name;
-        let mask_line = match self.mask_hint(&change) {
-            Some(hint) => format!("\n  hint     {hint}"),
-            None => String::new(),
-        };
         let message = format!(
             "`{name}` has `retry = true`, but a second copy changes the state again\n  \
-             compared the state after one copy (-) and after two (+), without faults{}{}\n  \
+             compared the state after one copy (-) and after two (+), without faults{}\n  \
              hint     if callers never repeat it, remove `retry = true`",
-            self.diff(&change).text(),
-            mask_line
+            self.diff(&change).text()
         );
         Ok(Some(Anomaly { place: name.clone().into(), ..Anomaly::new(CHECKER, "retry", message) }))
     }

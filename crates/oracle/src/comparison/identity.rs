@@ -11,7 +11,7 @@
 use super::{Comparison, Initial};
 use crate::Oracle;
 use crate::align::{Change, ChangeKind};
-use crate::output::ids::is_own;
+use crate::output::ids::{is_id, is_own};
 use crate::output::words::Form;
 use crate::output::{Output, Span, Word, hash};
 use checkers::Verdict;
@@ -168,7 +168,9 @@ fn is_token(output: &Output, span: &Span) -> bool {
     let is_mixed =
         text.bytes().filter(|byte| byte.is_ascii_digit() || byte.is_ascii_uppercase()).count()
             > text.len() / 4;
-    let is_opaque = is_mixed && text.bytes().filter(u8::is_ascii_alphabetic).count() > 2;
+    let has_id_key = output.words_of(span).iter().all(|word| is_id(&word.field.key));
+    let is_opaque =
+        (is_mixed || has_id_key) && text.bytes().filter(u8::is_ascii_alphabetic).count() > 2;
     text.len() >= MIN_TOKEN_LEN
         && is_opaque
         && !has_known_part

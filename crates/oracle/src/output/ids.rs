@@ -29,7 +29,7 @@ pub(crate) struct Id {
 }
 
 /// Returns whether a key usually holds an id: `pk`, `user_id` and `userId` do, but `paid` does not.
-pub(super) fn is_id(key: &str) -> bool {
+pub(crate) fn is_id(key: &str) -> bool {
     is_own(key) || stem(key).is_some()
 }
 

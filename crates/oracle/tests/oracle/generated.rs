@@ -278,3 +278,17 @@ fn the_lines_of_an_element_stay_together() {
     let board = System::new(&["todo\ncard\ndone\nmoves 0", "todo\ndone\ncard\nmoves 1"]);
     board.check(&[], &["todo\ncard\ndone\nmoves 1"]);
 }
+
+#[test]
+fn no_hint_masks_a_value_that_the_requests_change() {
+    let system = System::new(&["balance=0 restarts=0", "balance=5 restarts=0"])
+        .replying(&["ok seat=1", "ok seat=2"]);
+    let suggests_mask = |reply, state| match system.judge(&log(&[reply], state)) {
+        Finding::Differs { anomaly, .. } => anomaly.message.contains("mask = "),
+        other => panic!("{other:?}"),
+    };
+
+    assert!(suggests_mask("ok seat=1", "balance=5 restarts=1"));
+    assert!(!suggests_mask("ok seat=1", "balance=10 restarts=0"));
+    assert!(!suggests_mask("ok seat=2", "balance=5 restarts=0"));
+}

@@ -167,8 +167,6 @@ pub enum Fact {
     Undecided,
     /// A request has left a canceled row.
     Canceled,
-    /// The request with this name is canceled even without faults, so it need never succeed.
-    AlwaysCanceled(String),
     /// After a fault, a reply had JSON keys or a `Location` that no serial run gives, and counted
     /// as an unknown outcome.
     UnfamiliarReply {
@@ -241,7 +239,6 @@ impl Fact {
             | Note(text)
             | Serial(text)
             | Masked(text)
-            | AlwaysCanceled(text)
             | UnfamiliarReply { example: text, .. }
             | FailedRequest { quote: text, .. }
             | Suspect(text)

@@ -185,8 +185,7 @@ impl Campaign<'_> {
     fn failed_operations(&self) -> Vec<Reason> {
         let mut reasons = Vec::new();
         for (kind, &(attempts, successes, seed)) in &self.totals.operations {
-            let is_canceled = self.totals.has(&Fact::AlwaysCanceled(kind.clone()));
-            if successes == 0 && attempts >= MIN_ATTEMPTS && !is_canceled {
+            if successes == 0 && attempts >= MIN_ATTEMPTS {
                 let text =
                     format!("the operation {kind:?} never succeeded, in {attempts} attempts");
                 reasons.extend(self.unless_intended(kind, seed, text));
