@@ -73,6 +73,17 @@ check_page() {
     --model cas-register --html "$pages/nemesis.html"
   found "$target/debug/tribunal" explore naive::queue_pop_then_process naive::snapshot_isolation \
     --seeds 2000 --repros "$pages/repros" --report "$pages/report"
+
+  # A system's page also has a diff and decoded requests. Systems run only on Linux.
+  if [[ $OSTYPE == linux* ]]; then
+    need curl
+    mkdir -p "$pages/system"
+    cp tests/verdicts/slow-then-wrong/* tests/verdicts/web.py "$pages/system"
+    (cd "$pages/system" && found env -u CARGO_TARGET_DIR "$target/debug/tribunal" test --no-shrink)
+    find "$pages/system" -name page.html -exec cp {} "$pages/system.html" \;
+    [[ -s $pages/system.html ]] || fail 'the system has no page'
+  fi
+
   node crates/page/web/test.mjs "$pages"/*.html "$pages"/report/*.html
 }
 

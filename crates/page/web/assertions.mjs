@@ -97,6 +97,65 @@ async function checkLabels(page, complain) {
 }
 
 /**
+ * The details have no scroll bar, and a diff is on the first screen, with its text unchanged.
+ * @param {Page} page @param {Run} run @param {Complain} complain
+ */
+async function checkDetails(page, run, complain) {
+  if (await page.locator("#details").evaluate((box) => box.scrollHeight > box.clientHeight)) {
+    complain("the details are cut off");
+  }
+
+  const changes = run.message.split("\n").filter((line) => /^ {4}[-+] /.test(line));
+  if (!run.verbatim || changes.length === 0) return;
+  const shown = page.locator("#details .added, #details .removed");
+  if ((await shown.allTextContents()).join("") !== `${changes.join("\n")}\n`) return complain("the diff is altered");
+  if (!(await isInWindow(shown.last()))) complain("the diff is not on the first screen");
+}
+
+/** @param {import("playwright-core").Locator} locator */
+function isInWindow(locator) {
+  return locator.evaluate((element) => {
+    const { top, bottom } = element.getBoundingClientRect();
+    return top >= -1 && bottom <= innerHeight + 1;
+  });
+}
+
+/**
+ * A run opens with its story. The mouse and the keyboard lead from a line to its event, and back.
+ * @param {Page} page @param {Run} run @param {Complain} complain
+ */
+async function checkStory(page, run, complain) {
+  if (run.kind !== "run") return;
+  const story = run.story ?? [];
+  const shown = await page.locator("#lines > *").allTextContents();
+  if (shown.join("\n") !== story.map((line) => line.text).join("\n")) complain("the story is altered");
+
+  const linked = story.filter((line) => line.event !== null);
+  if (linked.length === 0) return complain("no line of the story has an event");
+  const links = page.locator("#lines button");
+  if (!(await isInWindow(links.first()))) complain("the story is not on the first screen");
+
+  /** @param {number} line */
+  const leadsToEvent = async (line) => {
+    await page.evaluate(() => new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done))));
+    const selected = page.locator(`#view .selected[data-event="${linked[line].event}"]`);
+    return (await selected.count()) === 1 && (await isInWindow(selected));
+  };
+
+  for (const key of ["s", "ArrowDown", "Enter"]) await page.keyboard.press(key);
+  if (!(await leadsToEvent(Math.min(1, linked.length - 1)))) complain("the keyboard does not lead to a line's event");
+
+  await page.locator("#filter").fill("hides every event");
+  await links.last().click();
+  if (!(await leadsToEvent(linked.length - 1))) complain("a click does not lead to a line's event");
+
+  await page.locator("#all").uncheck();
+  await page.locator("#back").click();
+  const hasFocus = await links.last().evaluate((link) => link === document.activeElement);
+  if (!hasFocus || !(await isInWindow(links.last()))) complain("there is no way back to the story");
+}
+
+/**
  * Checks a page that has just been opened, and again in a narrow window.
  * @param {Page} page @param {Run} run @param {Complain} complain
  */
@@ -106,8 +165,10 @@ export async function checkLayout(page, run, complain) {
     complain(`${operations.length} operations: the case was not shrunk`);
   }
   await checkOpening(page, run, complain);
+  await checkDetails(page, run, complain);
+  await checkStory(page, run, complain);
   await checkCycle(page, run, complain);
-  const original = page.viewportSize() ?? { width: 1400, height: 900 };
+  const original = page.viewportSize() ?? { width: 1440, height: 900 };
   for (const width of [760, original.width]) {
     await page.setViewportSize({ ...original, width });
     await page.evaluate(() => new Promise(requestAnimationFrame));

@@ -23,6 +23,12 @@ export interface Damage {
   write?: { kept: boolean; file: string; label: string };
 }
 
+/** A line of the terminal's story, and the index of the event that it describes. */
+export interface StoryLine {
+  text: string;
+  event: number | null;
+}
+
 /** A run, or a history that somebody recorded. */
 export interface Run {
   kind: "run" | "history";
@@ -42,6 +48,7 @@ export interface Run {
   /** Whether events have programs' own texts, which are not shortened like `Debug` texts. */
   verbatim?: boolean;
   events: Event[];
+  story?: StoryLine[];
   /** Texts that events have more than once: there stands the number of each. */
   texts?: string[];
   /** What nodes believed and had written, wherever that changed. */

@@ -1,7 +1,7 @@
 // Splits a verdict into a one-line headline and the details below it.
 
 import type { Run } from "./data";
-import { by } from "./dom";
+import { by, element } from "./dom";
 import { named } from "./words";
 
 export interface Summary {
@@ -11,15 +11,19 @@ export interface Summary {
 
 /** The longest headline, in characters, however wide the window is. */
 const MAX_LENGTH = 100;
+/** The deepest indentation of a wrapped line, in characters. */
+const MAX_HANG = 16;
 
 /** Returns the first line of a verdict, which omits its proof. */
 export const firstLine = (text: string) => text.split("\n")[0];
 
 /** Returns the verdict's text, without what the evidence panel shows. */
 function verdictText(run: Run): string {
+  // A diff quotes a program's data, in which `n1` is not a machine.
+  const message = run.verbatim ? run.message : named(run, run.message);
   const text =
     run.kind === "run"
-      ? named(run, run.message)
+      ? message
       : run.message.replace(/^(.+?): (.*: \1)$/, "$2").replace(/ \(call \d+\)/g, "");
   if (run.evidence?.kind !== "phenomena") return text;
   const claim = firstLine(text).replace(/\.$/, "");
@@ -56,6 +60,17 @@ export function summarize(run: Run, fits: (headline: string) => boolean = () => 
   };
 }
 
+/** Renders a line of the details. It wraps below its own text, after any label or sign of a diff. */
+function detailLine(text: string): HTMLElement {
+  const line = element("div", "", `${text}\n`);
+  line.classList.toggle("removed", /^ {4}- /.test(text));
+  line.classList.toggle("added", /^ {4}\+ /.test(text));
+
+  const prefix = /^ +([-+] |\w+ {2,})?/.exec(text)?.[0] ?? "";
+  line.style.setProperty("--hang", `${Math.min(prefix.length, MAX_HANG)}ch`);
+  return line;
+}
+
 /** Fills in the page's heading for the window's current width. */
 export function showHeadline(run: Run): void {
   const heading = by("message");
@@ -64,6 +79,6 @@ export function showHeadline(run: Run): void {
     return heading.scrollWidth <= heading.clientWidth;
   });
   heading.textContent = headline;
-  by("details").textContent = details;
+  by("details").replaceChildren(...details.split("\n").map(detailLine));
   by("details").hidden = details === "";
 }

@@ -9,6 +9,7 @@ import { by, count, list } from "./dom";
 import { evidence } from "./evidence";
 import { showHeadline, summarize } from "./headline";
 import { type Note, type Row } from "./model";
+import { Story, enterTimeline, scrollsWindow } from "./story";
 import { Timeline, matters } from "./timeline";
 import * as reasons from "./why";
 import { said } from "./words";
@@ -98,6 +99,17 @@ function showRun(run: Run): void {
     }
   };
 
+  const follow = (event: number) => {
+    go(event);
+    timeline.begin(timeline.selected);
+    enterTimeline();
+  };
+  const story = new Story(run, follow);
+  // The explanation and the tools can be in view while the timeline is still below the window.
+  by("run").addEventListener("click", ({ target }) => {
+    if (target instanceof HTMLButtonElement && target.id !== "back") by("view").scrollIntoView({ block: "nearest" });
+  });
+
   if (run.evidence) by("why").append(...evidence(run, go));
   by("why").append(...diskSections(run, go));
   if (run.why) by("why").append(...reasons.why(run, { go, beside }));
@@ -117,13 +129,15 @@ function showRun(run: Run): void {
     Home: () => timeline.select(0),
     "/": () => filter.focus(),
   };
+  if (run.story?.length) keys.s = () => story.enter();
   if (run.why?.nearest) keys.b = beside;
   if (run.why?.turning) keys.r = () => go(run.why!.futures[run.why!.turning![0]][0]);
   addEventListener("keydown", (key) => {
     if (key.target === filter || key.target === logs || key.ctrlKey || key.metaKey || key.altKey) return;
     const act = keys[key.key];
-    if (!act) return;
+    if (!act || scrollsWindow(key)) return;
     key.preventDefault();
+    enterTimeline();
     act();
   });
   filter.addEventListener("input", update);

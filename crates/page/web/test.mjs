@@ -44,7 +44,7 @@ async function open(path, look) {
     console.error(`${basename(path)}: ${what}`);
   };
   // Its own policy lets nothing in; the judge of accessibility has to be let in.
-  const context = await running.newContext({ bypassCSP: true, viewport: { width: 1400, height: 900 } });
+  const context = await running.newContext({ bypassCSP: true, viewport: { width: 1440, height: 900 } });
   const page = await context.newPage();
   page.on("request", (request) => {
     if (!request.url().startsWith("file:")) complain(`asks for ${request.url()}`);
@@ -187,7 +187,7 @@ function many(run) {
     events.push([at * 1e5 + 5e4, to, 1, "receive", from, 1 + Math.floor(at / 15000), origin, text, ""]);
   }
   const names = ["n0", "n1", "n2", "client 0"];
-  return { ...run, kind: "run", names, servers: 3, events, states: [], why: null, evidence: null };
+  return { ...run, kind: "run", names, servers: 3, events, story: [], states: [], why: null, evidence: null };
 }
 
 /** The first page of each kind. */

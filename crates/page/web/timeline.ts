@@ -246,7 +246,7 @@ export class Timeline {
     const arrives = ["receive", "request"].includes(what) || (client && peer >= 0 && !["drop", "send", "fault", "mark"].includes(what));
     const place = own ? this.gutter : this.x(node);
     if (!own) made.append(shape("circle", { cx: place, cy: this.y(at), r: arrives ? 2.5 : 4 }));
-    const line = arrives ? "" : labelText(this.run, this.shown.rows[at]);
+    const line = arrives && at !== this.selected ? "" : labelText(this.run, this.shown.rows[at]);
     const isBold = own || ["invoke", "ok", "fault", "drop"].includes(what);
     const { scrollLeft, clientWidth } = this.view;
     const left = Math.max(this.gutter, scrollLeft);

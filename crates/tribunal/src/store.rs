@@ -160,7 +160,7 @@ impl LegacyCommand {
         let (verdict, names, events) = (&replay.outcome.verdict, &replay.names, &replay.events);
         if let Self::View { out, .. } = self {
             let (title, command) = (name.to_owned(), format!("tribunal replay {}", path.display()));
-            let inside = &Inside::default();
+            let inside = &Inside::default().with_story(&replay.story);
             let page = Run { title, verdict, command, facts: Vec::new(), names, events, inside };
             return Ok((0, repro::write(out, &page.html())?.display().to_string()));
         }

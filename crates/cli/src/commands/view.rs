@@ -119,7 +119,7 @@ fn render_case(case: &Opened<'_>, format: Format) -> Result<String, Failure> {
     let (path, text, name) = (&case.saved.path, &case.saved.text, &case.header.case.scenario);
     let replay = case.replay(false)?;
     let inside = match format {
-        Format::Html | Format::Json => case.cases.inside(&case.saved),
+        Format::Html | Format::Json => case.cases.inside(&case.saved).with_story(&replay.story),
         _ => Inside::default(),
     };
     let mutant = repros::mutant(text).map(|mutant| mutant.to_string());

@@ -44,6 +44,26 @@ fn a_run_is_written_for_other_tools() {
 }
 
 #[test]
+#[ignore = "slow"]
+fn a_page_has_the_story_and_links_its_lines_to_events() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let view = |format| {
+        let out = dir.path().join(format);
+        ran(&["view", shown(&found().saved), "--as", format, "--out", shown(&out)]).exits(0);
+        fs::read_to_string(out).expect("what was written")
+    };
+    let data: serde_json::Value = serde_json::from_str(&view("json")).expect("JSON");
+    let lines = data["story"].as_array().expect("a story");
+
+    let texts: Vec<&str> = lines.iter().filter_map(|line| line["text"].as_str()).collect();
+    assert_eq!(texts.join("\n") + "\n", view("story"));
+
+    let call = texts.iter().position(|text| text.contains("invoke ")).expect("a call");
+    let event: usize = serde_json::from_value(lines[call]["event"].clone()).expect("a link");
+    assert_eq!(data["events"][event][3], "invoke");
+}
+
+#[test]
 fn a_history_has_a_page() {
     let dir = scratch_dir("history");
     let history = "\

@@ -11,20 +11,30 @@ const MAX_FULL: usize = 5_000;
 const START: usize = 600;
 const AROUND: usize = 200;
 const END: usize = 1_000;
+/// How many events to keep on each side of a line of the story, which has dozens of lines.
+const AROUND_LINE: usize = 10;
 
 /// The ranges of events to keep, sorted and disjoint.
 pub(super) struct Cut(Vec<Range<usize>>);
 
 impl Cut {
     /// Chooses the ranges for a run of `events` events. `places` are the indices of the important
-    /// ones.
-    pub(super) fn new(events: usize, places: impl IntoIterator<Item = usize>) -> Self {
+    /// ones, and `links` those of the story's lines.
+    pub(super) fn new(
+        events: usize,
+        places: impl IntoIterator<Item = usize>,
+        links: &[Option<usize>],
+    ) -> Self {
         if events <= MAX_FULL {
             return Self(std::iter::once(0..events).collect());
         }
         let around = |place: usize| place.saturating_sub(AROUND)..(place + AROUND).min(events);
         let ends = [0..START, events - END..events];
         let mut all: Vec<Range<usize>> = places.into_iter().map(around).chain(ends).collect();
+        for link in links.iter().flatten() {
+            all.push(link.saturating_sub(AROUND_LINE)..(link + AROUND_LINE).min(events));
+        }
+
         all.sort_dyn_by_key(|range| range.start);
         let mut kept: Vec<Range<usize>> = Vec::new();
         for range in all {
@@ -59,11 +69,11 @@ mod tests {
     #[test]
     fn a_long_run_keeps_what_explains_it() {
         let all: Vec<usize> = (0..20_000).collect();
-        let cut = Cut::new(all.len(), [9_000, 9_100]);
+        let cut = Cut::new(all.len(), [9_000, 9_100], &[None, Some(15_000)]);
         let kept: Vec<usize> = cut.of(&all).copied().collect();
-        assert_eq!(kept.len(), START + 2 * AROUND + 100 + END);
+        assert_eq!(kept.len(), START + 2 * AROUND + 100 + 2 * AROUND_LINE + END);
         assert_eq!(kept.len() + cut.left_out(all.len()), all.len());
-        for place in [0, 9_000, 9_100, 19_999] {
+        for place in [0, 9_000, 9_100, 15_000, 19_999] {
             assert_eq!(kept[cut.place(place)], place);
         }
         assert_eq!(cut.place(5_000), START, "what is left out is where the next one stands");
@@ -72,7 +82,7 @@ mod tests {
 
     #[test]
     fn others_are_whole() {
-        let cut = Cut::new(MAX_FULL, [7]);
+        let cut = Cut::new(MAX_FULL, [7], &[]);
         assert_eq!((cut.left_out(MAX_FULL), cut.place(4_321)), (0, 4_321));
     }
 }

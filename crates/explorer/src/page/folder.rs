@@ -31,6 +31,7 @@ impl Folder {
         root: &Path,
     ) -> io::Result<Self> {
         let verdict = Verdict::Violated(exhibit.anomaly.clone());
+        let inside = &inside.clone().with_story(&exhibit.story);
         let run = Run::of_failure(exhibit, &verdict, inside, command);
         Self::write(&run, &exhibit.events, root.join(repro::id(&exhibit.repro)))
     }
@@ -47,7 +48,7 @@ impl Folder {
             facts: vec![("digest", repro::hex(replay.outcome.digest))],
             names: &replay.names,
             events: split_history(&replay.events).0,
-            inside: &Inside::default(),
+            inside: &Inside::default().with_story(&replay.story),
         };
         Self::write(&run, &replay.events, root.join(file.file_stem().unwrap_or_default()))
     }

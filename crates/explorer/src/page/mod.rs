@@ -3,6 +3,7 @@
 mod cut;
 #[doc(hidden)]
 pub mod folder;
+mod links;
 mod sources;
 mod witness;
 
@@ -39,11 +40,12 @@ pub struct Run<'a> {
     pub inside: &'a Inside,
 }
 
-/// Details beyond the trace: the explanation of the failure, and the nodes' states and logs.
+/// Details beyond the trace: the story, the failure's explanation, and the nodes' states and logs.
 #[derive(Clone, Debug, Default)]
 pub struct Inside {
     why: Option<Why>,
     states: Vec<Seen>,
+    story: Vec<String>,
 }
 
 impl Inside {
@@ -56,13 +58,21 @@ impl Inside {
         Self {
             why: scenario.why(path, text).ok().flatten(),
             states: scenario.look(path, text).unwrap_or_default(),
+            story: Vec::new(),
         }
     }
 
     /// Returns the details of a case that has an explanation, but no states.
     #[doc(hidden)]
     pub fn explained(why: Option<Why>) -> Self {
-        Self { why, states: Vec::new() }
+        Self { why, ..Self::default() }
+    }
+
+    /// Adds the lines of the run's story, with which the page then opens.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_story(self, story: &[String]) -> Self {
+        Self { story: story.to_vec(), ..self }
     }
 
     /// Returns the explanation of the failure.
@@ -84,7 +94,13 @@ impl Run<'_> {
         let invocations = proof.as_ref().map(|proof| proof.invocations(self.events, self.names));
         let invocations = invocations.unwrap_or_default();
         let places = self.places().into_iter().chain(invocations.iter().flatten().copied());
-        let cut = Cut::new(self.events.len(), places);
+
+        let links = links::find(&self.inside.story, self.events, self.names);
+        let cut = Cut::new(self.events.len(), places, &links);
+        let lines = self.inside.story.iter().zip(links).map(
+            |(text, link)| json!({ "text": text, "event": link.map(|index| cut.place(index)) }),
+        );
+
         let mut facts = self.facts.clone();
         match cut.left_out(self.events.len()) {
             0 => {}
@@ -99,6 +115,7 @@ impl Run<'_> {
             "message": message,
             "command": self.command,
             "facts": facts,
+            "story": lines.collect::<Vec<_>>(),
             "names": self.names,
             "servers": story::servers(self.names),
             "verbatim": story::has_programs(self.events),
@@ -162,6 +179,9 @@ fn damage(event: &TraceEvent) -> Option<Value> {
         | Tag::Program
         | Tag::Reread { .. }
         | Tag::Cited
+        | Tag::Hold
+        | Tag::Stall
+        | Tag::Preemption
         | Tag::History
         | Tag::Backlog(_) => None,
     }
@@ -225,6 +245,7 @@ pub fn save(
 ) -> std::io::Result<PathBuf> {
     let path = folder.join(format!("{}.html", repro::id(&exhibit.repro)));
     let verdict = Verdict::Violated(exhibit.anomaly.clone());
+    let inside = &inside.clone().with_story(&exhibit.story);
     write(&path, &Run::of_failure(exhibit, &verdict, inside, command).html())?;
     Ok(path)
 }
