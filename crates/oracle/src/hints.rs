@@ -19,8 +19,8 @@ use std::collections::BTreeSet;
 
 /// The most keys that a hint adds to `mask`.
 const MAX_KEYS: usize = 4;
-pub(crate) const CANCELED_HINT: &str = "if this is a saga that may be undone, say in [workload] what \
-    its row then looks like, as in `canceled = { status = \"canceled\" }`";
+pub(crate) const CANCELED_HINT: &str = "if this is a saga that may be undone, say in \
+    [workload] what its row then looks like, as in `canceled = { status = \"canceled\" }`";
 const HARMLESS_HINT: &str = "this is a bug, unless the value only records how the work was done, \
     as a worker's id does: see \"Intended differences\" in docs/guides/requests.md";
 

@@ -132,8 +132,8 @@ impl Oracle<'_> {
 
     /// Lists orders that end with a command, and begins with those that have probably run.
     ///
-    /// They include a second copy of the request, even if the case has none. A winner who is sent to
-    /// `/sold-out` after a fault has got an ordinary reply in the wrong place, which is a bug.
+    /// They include a second copy of the request, even if the case has none. A winner who is sent
+    /// to `/sold-out` after a fault has got an ordinary reply in the wrong place, which is a bug.
     fn orders_to_consult(&self, log: &[Entry], part: Part) -> Vec<Vec<usize>> {
         let contexts = || self.learned.contexts.iter().map(|context| context.order.clone());
         let mut orders: Vec<Vec<usize>> = contexts().chain([Vec::new()]).collect();

@@ -96,7 +96,7 @@ fn first_word(text: &str) -> Option<(usize, Form)> {
     }
 
     // The padding of Base64 depends on the length of the number that it encodes.
-    let is_padded = matches!(&text[len..], "=" | "==") && text.len() % 4 == 0;
+    let is_padded = matches!(&text[len..], "=" | "==") && text.len().is_multiple_of(4);
     let len = if is_padded { text.len() } else { len };
 
     let form = match len {

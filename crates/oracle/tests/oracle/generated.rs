@@ -292,3 +292,22 @@ fn no_hint_masks_a_value_that_the_requests_change() {
     assert!(!suggests_mask("ok seat=1", "balance=10 restarts=0"));
     assert!(!suggests_mask("ok seat=2", "balance=5 restarts=0"));
 }
+
+#[test]
+fn a_diff_of_wide_rows_shows_what_tells_them_apart() {
+    let options: String = (0..40).map(|index| format!(r#""option_{index}": "off", "#)).collect();
+    let page = |title, views| format!(r#"{{{options} "title": "{title}", "views": {views}}}"#);
+    let diff =
+        |serial: &str, state: &str| match System::new(&["", serial]).judge(&log(&[""], state)) {
+            Finding::Differs { anomaly, .. } => anomaly.message,
+            other => panic!("{other:?}"),
+        };
+
+    let both = page("Welcome", 0) + &page("Pricing", 0);
+    assert!(diff(&both, &page("Welcome", 0)).contains(r#"- {"title": "Pricing", "#));
+    let viewed = page("Welcome", 0) + &page("Pricing", 1);
+    assert!(diff(&both, &viewed).contains(r#"+ {"views": 1, "title": "Pricing", "#));
+
+    let line = |count| format!("{}<b>{count} left</b>", "<p>text</p>".repeat(99));
+    assert!(diff(&line(1), &line(2)).contains("<b>2 left"));
+}

@@ -4,6 +4,8 @@
 //! row. A row is a line, or an item of an outermost list. Generated words appear as placeholders,
 //! such as `<time>`, unless they are what is wrong.
 
+mod abridge;
+
 use crate::align::{Change, ChangeKind};
 use crate::comparison::Comparison;
 use crate::learning::Learned;
@@ -81,9 +83,12 @@ impl<'a> Side<'a> {
         text + &source[done..span.bytes.end]
     }
 
-    fn format_row(&self, row: &Row<'_>) -> String {
+    fn format_row(&self, row: &Row<'_>, distinguishing: &BTreeSet<u64>) -> String {
         let parts: Vec<String> = row.parts.iter().map(|part| self.format(&part.span)).collect();
         match row.parts[0].kind {
+            _ if parts.concat().len() > abridge::WIDTH => {
+                row.label.clone() + &self.abridge(row, distinguishing)
+            }
             Kind::Entry => format!("{}{{{}}}", row.label, parts.join(", ")),
             _ => format!("{}{}", row.label, parts.concat()),
         }
@@ -128,25 +133,30 @@ impl<'a> Side<'a> {
         }
     }
 
-    fn signed_lines(&self, sign: char, rows: &[Row<'_>]) -> Vec<String> {
+    fn signed_lines(
+        &self,
+        sign: char,
+        rows: &[Row<'_>],
+        distinguishing: &BTreeSet<u64>,
+    ) -> Vec<String> {
         let shown = rows.iter().take(MAX_ROWS);
         let mut lines: Vec<_> =
-            shown.map(|row| format!("{sign} {}", self.format_row(row))).collect();
+            shown.map(|row| format!("{sign} {}", self.format_row(row, distinguishing))).collect();
         if rows.len() > MAX_ROWS {
             lines.push(format!("{sign} … {} rows in all", rows.len()));
         }
         lines
     }
 
-    /// Formats the unchanged rows, if there are few. They often show why the rest is wrong: an extra
-    /// charge is clearly a duplicate when the first charge stands next to it.
+    /// Formats the unchanged rows, if there are few. They often show why the rest is wrong: an
+    /// extra charge is clearly a duplicate when the first charge stands next to it.
     fn unchanged_lines(&self) -> Vec<String> {
         let rows = self.rows(false);
         if rows.len() > MAX_UNCHANGED_ROWS {
             return Vec::new();
         }
 
-        let mut lines = self.signed_lines(' ', &rows);
+        let mut lines = self.signed_lines(' ', &rows, &BTreeSet::new());
         lines.retain(|line| line.len() <= LONG_ROW);
         lines
     }
@@ -214,8 +224,9 @@ impl<'a> Diff<'a> {
     }
 
     fn lines(&self) -> Vec<String> {
-        let removed = self.model.signed_lines('-', &self.model.rows(true));
-        let added = self.actual.signed_lines('+', &self.actual.rows(true));
+        let slots = abridge::distinguishing_slots([self.model.output, self.actual.output]);
+        let removed = self.model.signed_lines('-', &self.model.rows(true), &slots);
+        let added = self.actual.signed_lines('+', &self.actual.rows(true), &slots);
         if self.has(ChangeKind::Head) || removed.is_empty() && added.is_empty() {
             return vec![format!("- {}", self.model.text()), format!("+ {}", self.actual.text())];
         }
