@@ -335,7 +335,7 @@ impl<'a> Session<'a> {
                 // An empty set of query attributes may precede the text.
                 let sql = body.strip_prefix(&[0, 1]).unwrap_or(body);
                 Command {
-                    exchange: sql::statement(bytes, sql, &[]),
+                    exchange: sql::statement(bytes, &sql::from_mysql(sql), &[]),
                     result: Statement::default().result(reply, RowFormat::Text, self.has_eof),
                 }
             }
@@ -355,7 +355,11 @@ impl<'a> Session<'a> {
                 let values =
                     if kind == EXECUTE { statement.bind(body, self.has_names) } else { None };
                 Command {
-                    exchange: sql::statement(bytes, statement.sql, &values.unwrap_or_default()),
+                    exchange: sql::statement(
+                        bytes,
+                        &sql::from_mysql(statement.sql),
+                        &values.unwrap_or_default(),
+                    ),
                     result: statement.result(reply, RowFormat::Binary, self.has_eof),
                 }
             }

@@ -24,6 +24,9 @@ const SYNC_FRAME: &[u8] = b"S\0\0\0\x04";
 mod client {
     pub(super) const BIND: u8 = b'B';
     pub(super) const CLOSE: u8 = b'C';
+    pub(super) const COPY_DATA: u8 = b'd';
+    pub(super) const COPY_DONE: u8 = b'c';
+    pub(super) const COPY_FAIL: u8 = b'f';
     pub(super) const DESCRIBE: u8 = b'D';
     pub(super) const EXECUTE: u8 = b'E';
     pub(super) const FLUSH: u8 = b'H';
@@ -41,6 +44,7 @@ mod server {
     pub(super) const CLOSE_COMPLETE: u8 = b'3';
     pub(super) const COMMAND_COMPLETE: u8 = b'C';
     pub(super) const COPY_BOTH: u8 = b'W';
+    pub(super) const COPY_IN: u8 = b'G';
     pub(super) const DATA_ROW: u8 = b'D';
     pub(super) const EMPTY_QUERY: u8 = b'I';
     pub(super) const ERROR: u8 = b'E';
@@ -93,6 +97,8 @@ struct Session<'a> {
     /// The results and the error that no exchange has taken yet.
     results: Vec<String>,
     error: Option<String>,
+    /// How often the server has asked for the data of a `COPY` that the decoder has yet to skip.
+    pending_copies: usize,
 }
 
 struct Frame<'a> {
@@ -166,6 +172,7 @@ impl<'a> Session<'a> {
             portals: BTreeMap::new(),
             results: Vec::new(),
             error: None,
+            pending_copies: 0,
         }
     }
 
@@ -183,6 +190,7 @@ impl<'a> Session<'a> {
                 server::ERROR => self.error = Some(format_error(body)),
                 server::PARAMETER_DESCRIPTION => statement.parameters = read_numbers(&mut body, 4)?,
                 server::ROW_DESCRIPTION => statement.columns = read_column_types(&mut body)?,
+                server::COPY_IN => self.pending_copies += 1,
                 server::DATA_ROW => {
                     if row_count == 0 {
                         first_row = values::read(&mut body, &statement.columns, &portal.formats)?;
@@ -277,6 +285,27 @@ impl<'a> Session<'a> {
         Some(login)
     }
 
+    /// Skips the client's part of a `COPY FROM STDIN`. A driver sends its usual `Sync` before it
+    /// learns that the statement is a copy, and the server does not answer that one.
+    fn skip_copy(&self, requests: &mut Reader<'a>) {
+        let mut has_data = false;
+        let mut ahead = *requests;
+        while let Some(Frame { kind, .. }) = read_frame(&mut ahead) {
+            match kind {
+                // Bad data ends the copy, so the server answers a later `Sync` again.
+                client::SYNC if has_data && self.error.is_some() => return,
+                client::SYNC | client::FLUSH => {}
+                client::COPY_DATA => has_data = true,
+                client::COPY_DONE | client::COPY_FAIL => {
+                    *requests = ahead;
+                    return;
+                }
+                _ => return,
+            }
+            *requests = ahead;
+        }
+    }
+
     /// Reads the client's frames and their replies, until they form an exchange.
     fn read_exchange(&mut self, requests: &mut Reader<'a>) -> Option<Exchange> {
         // Notifications are no replies.
@@ -292,6 +321,9 @@ impl<'a> Session<'a> {
             let portal = self.handle(kind, body)?;
             let ends = reply_ends(kind);
             let mut is_complete = ends.is_empty() || self.read_until(ends, &portal).is_some();
+            for _ in 0..std::mem::take(&mut self.pending_copies) {
+                self.skip_copy(requests);
+            }
 
             let statement = self.statements.get(portal.statement);
             let sql = statement.map(|statement| statement.sql).unwrap_or_default();

@@ -1,13 +1,13 @@
 //! Decodes Redis's protocol (RESP), in versions 2 and 3, into lines such as `GET k → tea`.
 //!
 //! A command is an array or a line, and gets one value as its reply, so the two streams are paired
-//! in order. Decoding stops at a command that ends this pairing, such as `SUBSCRIBE`. Each command
+//! in order. Decoding stops at a command that ends this pairing, such as `MONITOR`. Each command
 //! gets an [`Intent`], by which a report separates reads and writes from a client's housekeeping.
 //! Credentials are dropped, and a Lua script is shown as the commands that it calls.
 
 use super::names::is_credential;
 use super::text::{self, MAX_REQUEST, MAX_VALUE, clip, quoted_len};
-use super::{Exchange, Language, Reader};
+use super::{Exchange, Language, Message, Reader};
 use explorer::engine::Intent;
 use std::collections::BTreeMap;
 
@@ -22,6 +22,11 @@ const SESSION: &[&str] = &[
 const READ_SUFFIXES: &[&str] = &[
     "GET", "GETALL", "EXISTS", "TTL", "TYPE", "KEYS", "SCAN", "LEN", "CARD", "RANGE", "MEMBER",
     "MEMBERS", "SCORE", "RANK", "COUNT", "VALS", "LINDEX", "LPOS", "XREAD", "WATCH", "TIME",
+];
+/// The suffixes of common writes, by which a connection with inline commands is recognized.
+const WRITE_SUFFIXES: &[&str] = &[
+    "SET", "SETNX", "SETEX", "INCR", "INCRBY", "DECR", "DECRBY", "DEL", "PUSH", "POP", "ADD",
+    "REM", "APPEND", "EXPIRE", "MULTI", "EVAL", "EVALSHA", "PUBLISH", "FLUSHALL", "FLUSHDB",
 ];
 
 /// The summary of each loaded script, by its hash.
@@ -57,7 +62,13 @@ impl Value {
             // A bulk string, a verbatim string or a bulk error.
             (b'$' | b'=' | b'!', Ok(len)) => {
                 let bytes = stream.take(len.checked_add(2)?)?.strip_suffix(b"\r\n")?;
-                Self::Scalar(word(bytes))
+                // A verbatim string starts with its format, such as `txt:`.
+                Self::Scalar(word(if *kind == b'=' { bytes.get(4..)? } else { bytes }))
+            }
+            // Attributes only annotate the value that follows them.
+            (b'|', Ok(pairs)) => {
+                Self::read_list(stream, pairs.checked_mul(2)?, depth)?;
+                Self::read(stream, depth + 1)?
             }
             (b'*' | b'~' | b'>', Ok(count)) => Self::read_list(stream, count, depth)?,
             (b'%', Ok(pairs)) => Self::read_list(stream, pairs.checked_mul(2)?, depth)?,
@@ -116,9 +127,13 @@ pub(super) fn is_spoken(requests: &[u8], replies: &[u8]) -> bool {
     };
     let is_answered = Value::read(&mut Reader::new(replies), 0).is_some();
 
+    let first_word = requests.trim_ascii_start().split(u8::is_ascii_whitespace).next();
+    let name = text::of(first_word.unwrap_or_default()).to_ascii_uppercase();
+    let mut known = SESSION.iter().chain(READ_SUFFIXES).chain(WRITE_SUFFIXES);
+
     requests.starts_with(b"*")
         || (starts_with("AUTH ") && replies.is_empty())
-        || (is_answered && SESSION.iter().any(|name| starts_with(name)))
+        || (is_answered && known.any(|suffix| name.ends_with(suffix)))
         || replies.starts_with(b"-NOAUTH ")
 }
 
@@ -158,16 +173,19 @@ fn summarize(script: &str) -> String {
 }
 
 /// Decides the intent of a command. An unknown one may change data, so it counts as a write.
-fn classify(name: &str, reply: Option<&str>) -> Intent {
+fn classify(name: &str, words: &[String], reply: Option<&str>) -> Intent {
     let has_read_suffix = READ_SUFFIXES.iter().any(|suffix| name.ends_with(suffix));
     match name {
         _ if SESSION.contains(&name) => Intent::Session,
         "MULTI" => Intent::Begin,
         "EXEC" | "DISCARD" => Intent::End,
+        // `SETRANGE` ends like a read. The others return the old value, so nil means a new key.
+        "SETRANGE" | "GETSET" => Intent::Write,
+        "SET" if words.iter().skip(3).any(|word| word.eq_ignore_ascii_case("GET")) => Intent::Write,
         // `ZREMRANGEBYSCORE` ends like a read, but removes items.
         _ if has_read_suffix && !name.contains("REM") => Intent::Read,
         // A pop of an empty list changes nothing. A script may write and still return nil.
-        _ if reply == Some("nil") && !name.starts_with("EVAL") => Intent::Read,
+        _ if reply == Some("nil") && !name.starts_with("EVAL") && name != "FCALL" => Intent::Read,
         _ => Intent::Write,
     }
 }
@@ -196,6 +214,27 @@ fn describe(
     words.join(" ")
 }
 
+/// Reads push messages up to the one that repeats a command's name and its first channel.
+fn read_confirmation(replies: &mut Reader<'_>, command: &[String]) -> Option<Message> {
+    while replies.rest.starts_with(b">") {
+        let start = replies.at;
+        let Some(push) = Value::read(replies, 0) else {
+            // The remains of an incomplete message must not be taken for a reply.
+            replies.rest = &[];
+            break;
+        };
+
+        let words = push.into_words();
+        if words.iter().zip(command).take(2).all(|(word, sent)| word.eq_ignore_ascii_case(sent)) {
+            return Some(Message {
+                bytes: start..replies.at,
+                text: Value::List(words).into_text(),
+            });
+        }
+    }
+    None
+}
+
 /// Appends the exchanges of a connection, as long as commands and replies can be paired.
 pub(super) fn decode(
     mut requests: Reader<'_>,
@@ -208,6 +247,17 @@ pub(super) fn decode(
         let words = read_command(&mut requests)?;
         // An empty line gets no reply.
         let Some(name) = words.first().map(|name| name.to_ascii_uppercase()) else { continue };
+
+        // In version 3, a subscriber gets push messages, so its other commands still pair up.
+        if name.ends_with("SUBSCRIBE") && replies.rest.starts_with(b">") {
+            let bytes = request_start..requests.at;
+            let mut exchange =
+                Exchange::new(Language::Redis, Intent::Session, bytes, words.join(" "));
+            exchange.reply = read_confirmation(&mut replies, &words);
+            exchanges.push(exchange);
+            continue;
+        }
+
         let starts_stream =
             name.ends_with("SUBSCRIBE") || name.ends_with("SYNC") || name == "MONITOR";
         let may_mute_replies = name == "CLIENT" && words.get(1)?.eq_ignore_ascii_case("REPLY");
@@ -226,7 +276,8 @@ pub(super) fn decode(
         let lacks_script =
             is_error && reply.as_ref().is_some_and(|text| text.starts_with("NOSCRIPT"));
         let is_failure = is_error && !lacks_script && name != "CLIENT";
-        let intent = if lacks_script { Intent::Session } else { classify(&name, reply.as_deref()) };
+        let intent =
+            if lacks_script { Intent::Session } else { classify(&name, &words, reply.as_deref()) };
 
         let command = describe(&name, words, reply.as_deref(), scripts);
         let mut exchange =

@@ -20,28 +20,80 @@ const END_VERBS: &[&str] = &["COMMIT", "ROLLBACK", "END", "ABORT"];
 const SESSION_VERBS: &[&str] =
     &["SET", "SHOW", "USE", "RESET", "DISCARD", "DEALLOCATE", "UNLISTEN", "CLOSE"];
 const QUERY_VERBS: &[&str] = &["SELECT", "TABLE", "VALUES", "FETCH", "WITH"];
+const BEFORE_CODE: &[&str] = &["DO", "AS", "PLPGSQL"];
 /// Names in the queries with which drivers inspect the schema, or set up and reset a connection.
 const HOUSEKEEPING: &[&str] =
     &["set_config", "pg_catalog", "pg_type", "information_schema", "pg_advisory_unlock_all"];
 
 /// Splits a statement into words, quoted texts, comments and single characters. Each space is a
 /// token too, so concatenating the tokens restores the statement.
+///
+/// The quoting is PostgreSQL's, where `'\'` is a whole string. [`from_mysql`] converts MySQL's.
 fn tokenize(mut text: &str) -> impl Iterator<Item = &str> {
-    let is_word = |c: char| c.is_alphanumeric() || "_$".contains(c);
     std::iter::from_fn(move || {
-        let len = match text.chars().next()? {
-            // Only MySQL has escapes, but a text rarely ends with a backslash.
-            '\'' | '"' | '`' => Some(quoted_len(text, true)),
-            _ if text.starts_with("--") => text.find('\n'),
-            _ if text.starts_with("/*") => text.find("*/").map(|end| end + 2),
-            first if is_word(first) => text.find(|c| !is_word(c)),
-            first => Some(first.len_utf8()),
-        };
-
-        let (token, rest) = text.split_at(len.unwrap_or(text.len()));
+        let (token, rest) = text.split_at(token_len(text)?);
         text = rest;
         Some(token)
     })
+}
+
+/// Returns the length of the first token, unless the text is empty.
+fn token_len(text: &str) -> Option<usize> {
+    let word_len = || text.find(|c: char| !c.is_alphanumeric() && !"_$".contains(c));
+    let len = match text.chars().next()? {
+        '\'' | '"' | '`' => Some(quoted_len(text, false)),
+        'E' | 'e' if text[1..].starts_with('\'') => Some(1 + quoted_len(&text[1..], true)),
+        '$' => dollar_quoted(text).map(|body| body.end + body.start).or_else(word_len),
+        _ if text.starts_with("--") => text.find('\n'),
+        _ if text.starts_with("/*") => text[2..].find("*/").map(|end| end + 4),
+        first if first.is_alphanumeric() || first == '_' => word_len(),
+        first => Some(first.len_utf8()),
+    };
+    Some(len.unwrap_or(text.len()))
+}
+
+/// Locates the contents of the `$$…$$` or `$tag$…$tag$` at the start of a text.
+fn dollar_quoted(text: &str) -> Option<Range<usize>> {
+    let tag = text.strip_prefix('$').filter(|tag| !tag.starts_with(char::is_numeric))?;
+    let body =
+        tag.trim_start_matches(|c: char| c.is_alphanumeric() || c == '_').strip_prefix('$')?;
+
+    let start = text.len() - body.len();
+    Some(start..start + body.find(&text[..start])?)
+}
+
+/// Rewrites a statement of MySQL for [`tokenize`]: `'it\'s'` becomes `'it''s'`, a `#` comment
+/// starts with `--`, and `1--1`, which has no comment, gets a space.
+pub(super) fn from_mysql(sql: &[u8]) -> Vec<u8> {
+    let sql = String::from_utf8_lossy(sql);
+    let mut rest = &*sql;
+    let mut converted = String::new();
+    while !rest.is_empty() {
+        let len = match rest.as_bytes() {
+            [b'\'' | b'"', ..] => {
+                let len = quoted_len(rest, true);
+                let quote = &rest[..1];
+                let unescape = |part: &str| part.replace(&format!("\\{quote}"), &quote.repeat(2));
+                converted += &Vec::from_iter(rest[..len].split(r"\\").map(unescape)).join(r"\\");
+                len
+            }
+            [b'#', ..] => {
+                converted += "--";
+                rest.find('\n').unwrap_or(rest.len())
+            }
+            [b'-', b'-', next, ..] if !next.is_ascii_whitespace() => {
+                converted += "- ";
+                1
+            }
+            _ => {
+                let len = token_len(rest).unwrap_or(rest.len());
+                converted += &rest[..len];
+                len
+            }
+        };
+        rest = &rest[len..];
+    }
+    converted.into_bytes()
 }
 
 fn is_any(token: &str, keywords: &[&str]) -> bool {
@@ -80,7 +132,20 @@ pub(super) fn statement(bytes: Range<usize>, sql: &[u8], values: &[String]) -> E
 /// Hides the values that a list of columns names as credentials, as in
 /// `INSERT INTO u (name, password) VALUES ('a', ***), ('b', ***)`.
 fn without_passwords(sql: &str) -> String {
-    let tokens = Vec::from_iter(tokenize(sql));
+    let mut tokens = Vec::new();
+    for token in tokenize(sql) {
+        // After `DO` or `AS`, such a string is code, which may insert a password too.
+        let mut words = tokens.iter().copied().filter(|word: &&str| !word.trim().is_empty());
+        match dollar_quoted(token) {
+            Some(body) if words.next_back().is_some_and(|word| is_any(word, BEFORE_CODE)) => {
+                tokens.push(&token[..body.start]);
+                tokens.extend(tokenize(&token[body.clone()]));
+                tokens.push(&token[body.end..]);
+            }
+            _ => tokens.push(token),
+        }
+    }
+
     let mut rest = &tokens[..];
     let mut shown = String::new();
     // For each column of the current statement, whether its values are hidden.

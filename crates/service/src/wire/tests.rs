@@ -289,3 +289,71 @@ fn damaged_traffic_can_be_described_from_any_offset() {
         }
     }
 }
+
+/// Returns the text of each request's reply.
+fn replies_to(requests: &[u8], replies: &[u8]) -> Vec<String> {
+    let all = Decoder::default().decode(requests, replies);
+    all.into_iter().map(|exchange| exchange.reply.unwrap_or_default().text).collect()
+}
+
+/// Encodes PostgreSQL's frames. Each has its kind and its body, and `|` separates them.
+fn frames(list: &[u8]) -> Vec<u8> {
+    let encode =
+        |frame: &[u8]| [&frame[..1], &(frame.len() as u32 + 3).to_be_bytes(), &frame[1..]].concat();
+    list.split(|byte| *byte == b'|').flat_map(encode).collect()
+}
+
+const PG_LOGIN: &[u8] = b"\0\0\0\x10\0\x03\0\0user\0a\0\0";
+
+#[test]
+fn statements_after_a_copy_get_their_own_replies() {
+    for (data, result, shown) in [
+        ("S|d1|c|S", "CCOPY 1\0", "1 row"),
+        ("H|d1|S|d2|c|S", "CCOPY 2\0", "2 rows"),
+        ("S|fno\0|S", "ESERROR\0C1\0Mno\0", "ERROR 1: no"),
+        ("S|dx|S", "ESERROR\0C1\0Mno\0", "ERROR 1: no"),
+    ] {
+        let copy = "P\0COPY t FROM STDIN\0\0\0|B\0\0\0\0\0\0\0\0|E\0\0\0\0\0";
+        let requests = frames(format!("{copy}|{data}|QDELETE FROM t\0").as_bytes());
+        let replies = frames(format!("ZI|1|2|G|{result}|ZI|CDELETE 7\0|ZI").as_bytes());
+        assert_eq!(replies_to(&[PG_LOGIN, &requests].concat(), &replies), ["ok", shown, "7 rows"]);
+    }
+}
+
+#[test]
+fn an_oid_is_unsigned() {
+    let parse = frames(b"P\0SELECT $1\0\0\x01\0\0\0\x1a");
+    let run = frames(b"B\0\0\0\x01\0\x01\0\x01\0\0\0\x04\xff\xff\xff\xff\0\0|E\0\0\0\0\0");
+    let all = Decoder::default().decode(&[PG_LOGIN, &parse, &run].concat(), b"");
+    assert_eq!(all[1].request.text, "SELECT 4294967295");
+}
+
+#[test]
+fn each_dialect_has_its_own_quoting() {
+    let filled = |sql: &[u8]| sql::statement(0..0, sql, &["7".to_owned()]).request.text;
+    for text in [r"a LIKE b ESCAPE '\'", "$$a--'$1$$", "$x$ $$ -- $x$", r"E'\'--'", r#""a\""#] {
+        assert_eq!(filled(format!("SELECT {text}, $1").as_bytes()), format!("SELECT {text}, 7"));
+    }
+
+    let mysql = sql::from_mysql(br"SELECT 'it\'s?', '\\', 1--? # it's");
+    assert_eq!(filled(&mysql), r"SELECT 'it''s?', '\\', 1- -7 ");
+    assert!(!filled(b"DO $$ INSERT INTO u (password) VALUES ('sesame') $$").contains("sesame"));
+}
+
+#[test]
+fn resp3_is_decoded_after_a_subscription() {
+    let replies = b"%0\r\n>2\r\n+subscribe\r\n+a\r\n>2\r\n+subscribe\r\n+b\r\n\
+        |1\r\n+ttl\r\n:1\r\n=7\r\ntxt:tea\r\n";
+    assert_eq!(
+        replies_to(b"HELLO 3\nSUBSCRIBE a b\nGET k\n", replies),
+        ["[]", "[subscribe, a]", "tea"]
+    );
+}
+
+#[test]
+fn writes_that_resemble_reads_are_writes() {
+    let requests = b"SETRANGE a 0 x\nGETSET b x\nSET c x get\nSET c x NX\n";
+    let all = Decoder::default().decode(requests, b":1\r\n$-1\r\n_\r\n_\r\n");
+    let intents = Vec::from_iter(all.iter().map(|exchange| exchange.intent));
+    assert_eq!(intents, [Intent::Write, Intent::Write, Intent::Write, Intent::Read]);
+}

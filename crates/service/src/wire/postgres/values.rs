@@ -65,9 +65,8 @@ fn format_binary(type_id: u64, bytes: &[u8]) -> Option<String> {
 
     Some(match (type_id, bytes.len()) {
         (oid::BOOL, 1) => (number != 0).to_string(),
-        (oid::INT2 | oid::INT4 | oid::INT8 | oid::OID, len @ 1..=8) => {
-            signed(number, len).to_string()
-        }
+        (oid::OID, 4) => number.to_string(),
+        (oid::INT2 | oid::INT4 | oid::INT8, len @ 1..=8) => signed(number, len).to_string(),
         (oid::FLOAT4, 4) => f32::from_bits(number as u32).to_string(),
         (oid::FLOAT8, 8) => f64::from_bits(number).to_string(),
         // The first ten characters of a time are its date.
