@@ -114,6 +114,29 @@ pub(crate) fn auxiliary_vector() -> io::Result<Vec<u8>> {
     fs::read("/proc/self/auxv")
 }
 
+/// Like [`write_stream`], but escapes what GitHub's runner would take for a command, as reports do:
+/// `##[` anywhere, and `::` at the start of a line. Does not allocate, since that can change a run.
+pub(crate) fn write_log(fd: i32, bytes: &[u8]) {
+    let mut written = 0;
+    let mut is_line_start = true;
+    for (at, byte) in bytes.iter().enumerate() {
+        let escape = match byte {
+            b'[' if bytes[..at].ends_with(b"##") => Some(br"\u005b"),
+            b':' if is_line_start && bytes[at..].starts_with(b"::") => Some(br"\u003a"),
+            _ => None,
+        };
+        if let Some(escape) = escape {
+            write_stream(fd, &bytes[written..at]);
+            write_stream(fd, escape);
+            written = at + 1;
+        }
+
+        is_line_start =
+            matches!(byte, b'\n' | b'\r') || (is_line_start && !byte.is_ascii_graphic());
+    }
+    write_stream(fd, &bytes[written..]);
+}
+
 /// Writes to a standard stream of the real process, bypassing the locks of `std`, which the caller
 /// may hold. Returns whether it could, which must not affect a case.
 pub(crate) fn write_stream(fd: i32, mut bytes: &[u8]) -> bool {

@@ -2,7 +2,7 @@
 
 use crate::id::Pid;
 use crate::log::Activity;
-use crate::os::files::write_stream;
+use crate::os::files::write_log;
 use crate::state::Kernel;
 use std::borrow::Cow;
 
@@ -50,7 +50,7 @@ impl Kernel {
                 mask(shown.to_mut());
             }
             for part in [&self.machines[machine.0].name, ": ", &shown, "\n"] {
-                write_stream(libc::STDERR_FILENO, part.as_bytes());
+                write_log(libc::STDERR_FILENO, part.as_bytes());
             }
         }
         if job.is_none_or(|job| job.is_entrypoint) {

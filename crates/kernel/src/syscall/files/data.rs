@@ -8,7 +8,7 @@ use crate::fs::{Body, Device};
 use crate::id::{FileId, Ino};
 use crate::machine::Purpose;
 use crate::memory::{Addr, Buffers};
-use crate::os::files::{read_input, write_stream};
+use crate::os::files::{read_input, write_log};
 use crate::scheduler::Channel;
 use crate::syscall::io::{read_file, with_file, write_file};
 use world::Edge;
@@ -240,7 +240,7 @@ fn write_at(call: &mut Call<'_>, opened: Opened, buffers: &Buffers, at: Option<u
             return Err(Stop::Block);
         }
         Some(pid) => call.kernel.print(pid, stream, &bytes),
-        None => _ = write_stream(stream, &bytes),
+        None => write_log(stream, &bytes),
     }
     Ok(len)
 }

@@ -6,7 +6,7 @@
 use crate::errno::{Errno, SysResult, unsupported};
 use crate::id::ThreadId;
 use crate::memory::{Memory, SECOND};
-use crate::os::files::write_stream;
+use crate::os::files::write_log;
 use crate::state::Kernel;
 use crate::syscall::{self, describe::describe};
 use std::fmt::Display;
@@ -27,7 +27,7 @@ impl Tracer {
         if let Some(mask) = self.mask {
             mask(&mut line);
         }
-        write_stream(libc::STDERR_FILENO, format!("{} {line}\n", self.prefix).as_bytes());
+        write_log(libc::STDERR_FILENO, format!("{} {line}\n", self.prefix).as_bytes());
     }
 }
 
