@@ -97,6 +97,9 @@ pub struct Options {
     /// Whether a system's calls can be swept.
     #[doc(hidden)]
     pub has_sweep: bool,
+    /// Whether reports call the fault `cut` by its other name, `partition`.
+    #[doc(hidden)]
+    pub says_partition: bool,
 }
 
 /// The kind of a trial's clients.
@@ -163,6 +166,17 @@ impl ClientKind {
 }
 
 impl Options {
+    /// Returns the user's word for the kind of fault with this name.
+    pub(crate) fn fault_word<'a>(&self, name: &'a str) -> &'a str {
+        if self.says_partition && name == FaultKind::Cut.name() { "partition" } else { name }
+    }
+
+    /// Lists kinds of faults in the user's words.
+    pub(crate) fn fault_words(&self, kinds: Faults, separator: &str) -> String {
+        let list = kinds.list(",");
+        Vec::from_iter(list.split(',').map(|name| self.fault_word(name))).join(separator)
+    }
+
     /// Returns the kinds of `available_during`. A client that crashes cannot get its answer.
     pub(crate) fn available_kinds(&self) -> Faults {
         let kinds = parse_kinds(self.available_during, SERVICE_DEFAULT).unwrap_or_default();

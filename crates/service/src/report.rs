@@ -30,7 +30,8 @@ pub(crate) fn advise(report: &mut Report) {
 impl Campaign<'_> {
     /// Formats the number of cases, and how often each kind of fault hit a call.
     pub(crate) fn tried(&self) -> String {
-        let faults = self.report.faults.iter();
+        let faults =
+            self.report.faults.iter().map(|(kind, tally)| (self.options.fault_word(kind), tally));
         let faults: Vec<String> =
             faults.map(|(kind, it)| format!("{kind} {}/{}", it.effective, it.drawn)).collect();
         let (begun, ok) = self.report.operations;
@@ -174,8 +175,11 @@ impl Campaign<'_> {
             lines.push(format!("  unchecked  {cases} of {all} cases, such as seed {seed}: {why}"));
         }
         let faults = self.unchecked_faults_by_kind().into_iter();
-        let faults: Vec<_> =
-            faults.map(|(kind, it, all)| format!("{kind} {}/{all}", it.cases)).collect();
+        let faults: Vec<_> = faults
+            .map(|(kind, count, all)| {
+                format!("{} {}/{all}", self.options.fault_word(kind), count.cases)
+            })
+            .collect();
         if !faults.is_empty() {
             lines.push(format!("  unchecked  after a fault (cases): {}", faults.join(", ")));
         }
@@ -225,7 +229,7 @@ impl Campaign<'_> {
             "operations": Value::from_iter(operations),
             "assumed": Value::from_iter(assumed),
             "serial": Value::from_iter(self.serial_lines()),
-            "ignored": totals.cases(&Fact::Ignored),
+            "ignored": self.report.known.iter().map(|finding| finding.count).sum::<u64>(),
         })
     }
 
@@ -330,10 +334,14 @@ impl Campaign<'_> {
         let source = if totals.has(&Fact::ScriptedFault) { "generated " } else { "" };
         let mut untested = Vec::new();
         for (kind, _) in report.faults.iter().filter(|(_, tally)| tally.effective == 0) {
+            let kind = self.options.fault_word(kind);
             untested.push(format!("{source}{kind}: it took effect in no case"));
         }
-        let listed = self.kinds.all().map(|kind| kind.to_string());
-        let undrawn: Vec<_> = listed.filter(|kind| !report.faults.contains_key(&**kind)).collect();
+        let listed = self.kinds.all().map(world::parts::AnyKind::name);
+        let undrawn: Vec<_> = listed
+            .filter(|kind| !report.faults.contains_key(*kind))
+            .map(|kind| self.options.fault_word(kind))
+            .collect();
         if !undrawn.is_empty() {
             untested.push(format!("the {source}kinds that no case had: {}", undrawn.join(", ")));
         }
@@ -353,7 +361,10 @@ impl Campaign<'_> {
         let implied = self.options.requests.map_or(Faults::NONE, |_| REPEATS);
         let off = ALL_KINDS.without(self.kinds.and(implied));
         if !off.is_empty() && self.options.client_kind != ClientKind::Maelstrom {
-            untested.push(format!("the kinds that are not in `faults`: {}", off.list(", ")));
+            untested.push(format!(
+                "the kinds that are not in `faults`: {}",
+                self.options.fault_words(off, ", ")
+            ));
         }
         untested.iter().map(|what| format!("  not exercised   {what}")).collect()
     }

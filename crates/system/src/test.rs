@@ -92,6 +92,7 @@ fn options(file: &File) -> Options {
     (options.date, options.adapts_deadline) = (file.date, file.deadline_s.is_none());
     let mut conditions = file.machines.values().flat_map(|group| group.managed.conditions.values());
     options.has_plain_dependency = conditions.any(|it| *it == Condition::Started);
+    options.says_partition = !file.text.parse().is_ok_and(|table| lists_cut(&table));
     options.name_server = file.has_name_server();
     options.requests = requests::of(file).map(|it| &*Box::leak(Box::new(it)));
     // A script has faults of its own.
@@ -107,6 +108,15 @@ fn options(file: &File) -> Options {
             has_final: it.r#final.is_some(),
         });
     options
+}
+
+/// Returns whether any `faults` in a file has the word `cut`. The parsed kinds have lost their
+/// spelling. Other files get `partition`, which is also the word of scripts and stories.
+fn lists_cut(table: &toml::Table) -> bool {
+    table.iter().any(|(key, value)| match value.as_table() {
+        Some(inner) => lists_cut(inner),
+        None => key == "faults" && value.to_string().contains("cut"),
+    })
 }
 
 /// Prints which machines of the first run are ready.
@@ -248,6 +258,10 @@ impl runner::Test for Test {
         if file.expected != Expected::Holds {
             service.expected = explorer::Expected::Violated;
         }
+
+        let service = Arc::new(service);
+        engine.set_service(&service);
+
         let narrow = CaseOptions { engine: Some(engine), ..budget.narrow };
         // A copy of the file that runs a fixed release then tries the same seeds.
         let campaign = budget.campaign.or(Some(explorer::campaign_of("tribunal.toml")));

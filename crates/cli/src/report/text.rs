@@ -239,7 +239,7 @@ pub(crate) fn failure(
     saved: Option<&Path>,
     system: Option<&Path>,
 ) -> String {
-    let Counterexample { scenario, before, after, runs, story, .. } = exhibit;
+    let Counterexample { scenario, before, runs, story, .. } = exhibit;
     let mut text = match system.and_then(Path::parent) {
         Some(folder) => exhibit.headline_as(&system_title(folder, scenario)) + "\n",
         None => exhibit.headline() + "\n",
@@ -250,8 +250,11 @@ pub(crate) fn failure(
         text.push('\n');
     }
     if *runs > 0 {
-        let (before, after) = (size(*before), size(*after));
-        text.push_str(&format!("  shrunk   {before} → {after} ({runs} runs)\n"));
+        // The original size lacks the holds, so a case that only has those would seem to grow.
+        let after = exhibit.size();
+        let seems_to_grow = *before == exhibit.after && size(*before) != after;
+        let from = if seems_to_grow { "to".to_owned() } else { size(*before) + " →" };
+        text.push_str(&format!("  shrunk   {from} {after} ({runs} runs)\n"));
     } else if let Some(saved) = saved.filter(|saved| exhibit.is_saved_as(saved)) {
         text.push_str(&format!("  shrink   {}\n", repros::command(&["shrink"], saved)));
     }

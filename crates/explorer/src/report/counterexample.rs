@@ -13,6 +13,7 @@ use crate::shrink::{Deadline, Depth, Effort, Shrunk, shrink_case};
 use checkers::Anomaly;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
+use world::parts::Tag;
 use world::{Seed, TraceEvent};
 
 /// A shrunk failing case, with its story and the text of its repro.
@@ -83,6 +84,22 @@ impl Counterexample {
         repro::origin(&self.repro)?.get(1)?.parse().ok()
     }
 
+    /// Formats the size of the shrunk case, as in `2 ops, 0 faults, 1 hold`.
+    #[doc(hidden)]
+    pub fn size(&self) -> String {
+        let count = |tag: Tag| {
+            self.events.iter().filter(|event| event.tag().as_ref() == Some(&tag)).count()
+        };
+
+        // A case does not list a stall among its faults, although it amounts to a pause.
+        let (calls, faults) = self.after;
+        let mut parts = vec![story::size((calls, faults + count(Tag::Stall)))];
+        for (number, noun) in [(count(Tag::Hold), "hold"), (count(Tag::Preemption), "preemption")] {
+            parts.extend((number > 0).then(|| story::plural(number, noun)));
+        }
+        parts.join(", ")
+    }
+
     /// Returns the two lines that start the report of this failure.
     pub fn headline(&self) -> String {
         self.headline_as(&story::title(&self.scenario, self.mutant.as_deref()))
@@ -93,7 +110,7 @@ impl Counterexample {
     pub fn headline_as(&self, title: &str) -> String {
         let seed = self.token().map(|token| format!("seed {token} · ")).unwrap_or_default();
         let shrunk = if self.runs == 0 { "not shrunk:" } else { "shrunk to" };
-        let (nodes, size) = (story::plural(self.nodes, "node"), story::size(self.after));
+        let (nodes, size) = (story::plural(self.nodes, "node"), self.size());
         let (anomaly, digest) = (&self.anomaly, repro::hex(self.small_digest));
         format!(
             "{title}   VIOLATED   {anomaly}\n  {seed}{shrunk} {nodes}, {size} · digest {digest}"

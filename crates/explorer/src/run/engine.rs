@@ -151,6 +151,8 @@ pub struct Exchange {
     pub reply: Option<String>,
     /// Whether that is an error.
     pub is_error: bool,
+    /// Whether it gets another reply when the run's operations are made one at a time.
+    pub differs_from_serial: bool,
     /// When the request was sent.
     pub sent_at: u64,
     /// When the server read it.

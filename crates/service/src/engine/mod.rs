@@ -1,6 +1,8 @@
 //! The engine for services. It generates cases from what the test's body declares, and runs each in
 //! a new process, forked from a fork server that runs the same test binary.
 
+mod contrast;
+mod naming;
 mod prepare;
 mod processes;
 mod recovery;
@@ -396,7 +398,7 @@ impl Engine for Processes {
     fn trace(&self, _: &dyn AnyScenario, case: &str, purpose: Purpose) -> Traced {
         let variant = || self.run_variant(case, Course::Planned, Detail::Data);
         let has_programs = self.has_programs.load(Ordering::Relaxed);
-        let ran = match purpose {
+        let mut ran = match purpose {
             Purpose::Contrast if self.trusts_snapshots() => {
                 self.run_variant(case, Course::Planned, Detail::Sources)
             }
@@ -407,6 +409,9 @@ impl Engine for Processes {
             Purpose::Comparing => self.run_cold(case, Detail::Sources),
         };
         let is_story = matches!(purpose, Purpose::Story | Purpose::StoryWithLogs);
+        if is_story {
+            self.contrast_with_serial(case, &mut ran);
+        }
         let unchecked = (is_story && !self.limits.loud).then(|| self.why_vacuous(case, &ran));
         let mut run = Traced { unchecked: unchecked.flatten(), ..ran.into_traced() };
         if is_story && let Ok(case) = toml::from_str(case) {

@@ -22,13 +22,46 @@ use crate::scenario::config::{Config, Settings};
 use crate::scenario::timing::FINISH_TIMEOUT;
 use crate::scenario::{ServiceCase, starts};
 use checkers::Verdict;
+use explorer::campaign::Rank;
 use world::parts::AnyKind;
 use world::{Call, FaultKind, Faults};
 
 /// The most controls to remember.
 const MAX_CONTROLS: usize = 1000;
 
+/// The first revision whose cases must recover even if their replies differ.
+const CHECKS_PAST_REPLIES: u32 = 2;
+
 impl Processes {
+    /// Like [`Self::check_recovery`], but also checks a case in which only replies differ. A user
+    /// may accept those, and a service that then stays down must still fail.
+    pub(super) fn check_recovery_past_replies(
+        &self,
+        request: &Request,
+        case: &ServiceCase,
+        mut ran: Ran,
+    ) -> Ran {
+        let is_reply = ran.outcome.verdict.anomaly().map(Rank::of) == Some(Rank::Reply);
+        if !is_reply || Settings::of(&case.nodes).revision < CHECKS_PAST_REPLIES {
+            return self.check_recovery(request, ran);
+        }
+
+        let mut accepted = Ran { horizon: None, ..ran.clone() };
+        accepted.outcome.verdict = Verdict::Holds;
+        let recovered = self.check_recovery(request, accepted);
+
+        match &recovered.outcome.verdict {
+            Verdict::Violated(_) => return recovered,
+            Verdict::Holds => ran.evidence = recovered.evidence,
+            // The replies differ in any case, but accepting them must not count as a pass.
+            Verdict::Unknown(why) => {
+                ran.evidence.forget_checks();
+                ran.evidence.facts.insert(Fact::Unchecked(why.clone()));
+            }
+        }
+        ran
+    }
+
     /// Returns the final result of a case, given its `first` run.
     pub(super) fn check_recovery(&self, request: &Request, mut first: Ran) -> Ran {
         if !first.outcome.verdict.holds() || first.observed.is_settled(&Controls::default()) {
@@ -158,12 +191,10 @@ impl Processes {
     pub(super) fn control(
         &self,
         request: &Request,
-        mut case: ServiceCase,
+        case: ServiceCase,
         serial: Option<Serial>,
     ) -> Ran {
-        case.nodes.iter_mut().for_each(Config::remove_faults);
-        Settings::update(&mut case.nodes, |settings| settings.eager = false);
-        let mut request = request_without(request, case, ALL_KINDS);
+        let mut request = control_request(request, case);
         let key = (hash(&request.case), serial.clone());
         request.attempt.serial = serial;
 
@@ -227,6 +258,13 @@ fn mark_unknown(mut ran: Ran, which: &str, why: &str) -> Ran {
     ran
 }
 
+/// Returns the request for a case without any faults.
+pub(super) fn control_request(request: &Request, mut case: ServiceCase) -> Request {
+    case.nodes.iter_mut().for_each(Config::remove_faults);
+    Settings::update(&mut case.nodes, |settings| settings.eager = false);
+    request_without(request, case, ALL_KINDS)
+}
+
 /// Returns the request for a case without some kinds of faults.
 fn request_without(request: &Request, mut case: ServiceCase, omitted: Faults) -> Request {
     case.faults.retain(|fault| !omitted.has(fault.kind.kind()));
@@ -252,7 +290,7 @@ fn request_without(request: &Request, mut case: ServiceCase, omitted: Faults) ->
 }
 
 /// Returns a request's case, with the calls and faults that the scheduler has chosen.
-fn case_as_run(request: &Request, ran: &Ran) -> Option<ServiceCase> {
+pub(super) fn case_as_run(request: &Request, ran: &Ran) -> Option<ServiceCase> {
     let mut case: ServiceCase = toml::from_str(&request.case).ok()?;
     if let Some(scheduled) = ran.scheduled.clone() {
         // A scheduled call names its operation by an index into the planned calls.

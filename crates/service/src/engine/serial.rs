@@ -4,19 +4,21 @@
 //! they continue from the snapshot of a *start*: the time in which the machines get ready.
 
 use super::processes::{Processes, hash};
-use super::recovery::idle;
+use super::recovery::{case_as_run, idle};
 use crate::evidence::Fact;
 use crate::judging::{Judge, Ruling, Run, Runs};
 use crate::protocol::{Attempt, Course, Detail, Patience, Ran, Request, Snapshots};
 use crate::requests::{self, Entry, OTHER_START, OTHER_START_DELAY, Part, Reply, Serial};
-use crate::scenario::ServiceCase;
 use crate::scenario::config::Settings;
-use crate::scenario::sweep::{Insight, Rehearsals};
-use checkers::Verdict;
-use explorer::Outcome;
+use crate::scenario::sweep::{self, Insight, Rehearsals};
+use crate::scenario::{Service, ServiceCase};
+use checkers::{Anomaly, Verdict};
+use explorer::campaign::Rank;
 use explorer::output::one_line;
 use explorer::signature::{matches_pattern, pattern, with_earlier_line};
+use explorer::{Finding, Outcome};
 use std::cell::OnceCell;
+use std::sync::Arc;
 use world::Seed;
 use world::parts::nanos;
 
@@ -91,8 +93,9 @@ impl<'a> CaseRuns<'a> {
         let first = ruling.verdict.anomaly()?;
 
         // An entry of `ignore` may quote a text that only the first run's message has.
-        let mut known = self.engine.options.ignore.iter();
-        if known.any(|(signature, text)| matches_pattern(first, &pattern(signature, text))) {
+        // But an accepted reply must not hide a state that goes wrong later.
+        let hides_worse = Rank::of(first) == Rank::Reply && Rank::of(&later.anomaly) < Rank::Reply;
+        if self.engine.ignores(first) && !hides_worse {
             return None;
         }
 
@@ -196,13 +199,33 @@ impl Rehearsals for Processes {
         let ran = self.run_once(self.warm_request(&text, Detail::Data));
         ran.outcome.verdict.holds().then_some(ran.insight)
     }
+
+    fn set_service(&self, service: &Arc<Service>) {
+        self.service.get_or_init(|| Arc::downgrade(service));
+    }
+
+    fn swept_finding(&self, finding: &Finding) -> Option<Finding> {
+        self.with_stand_in(finding)
+    }
 }
 
 impl Processes {
+    /// Returns whether an entry of `ignore` matches an anomaly.
+    pub(super) fn ignores(&self, anomaly: &Anomaly) -> bool {
+        let mut known = self.options.ignore.iter();
+        known.any(|(signature, text)| matches_pattern(anomaly, &pattern(signature, text)))
+    }
+
     /// Returns the request for a run from the snapshot of the case's start, if it can have one.
     fn warm_request(&self, case: &str, detail: Detail) -> Request {
         let snapshots = self.with_start(case).map(|_| Snapshots::Start);
         Request { snapshots, ..self.request(case, Course::Planned, detail) }
+    }
+
+    /// Returns the request from which a case's serial runs derive.
+    pub(super) fn idle_request(&self, case: &str) -> Option<Request> {
+        let request = self.warm_request(case, Detail::Outcome);
+        Some(CaseRuns::new(self, request, &toml::from_str(case).ok()?).idle_request)
     }
 
     /// Runs a case, and gives it the judge's verdict.
@@ -225,11 +248,21 @@ impl Processes {
             }
         };
 
+        // Naming other failures may need this case, and then need not run it again.
+        let is_plain = request.course == Course::Planned && request.attempt == Attempt::default();
+        if is_plain && (sweep::has(case) || ruling.damage.is_some()) {
+            self.remember_damage(case, &ruling);
+        }
+        if ruling.damage.is_some() {
+            let as_run = runs.ran.get().and_then(|ran| case_as_run(request, ran));
+            self.name_failure(as_run.unwrap_or_else(|| case.clone()), &mut ruling);
+        }
+
         // An older saved case has the digest and the signature of its first run.
         if Settings::of(&case.nodes).revision < REPORTS_LATER {
             ruling.later = None;
         }
-        let mut ran = self.check_recovery(request, runs.into_reported(&ruling));
+        let mut ran = self.check_recovery_past_replies(request, case, runs.into_reported(&ruling));
 
         // Results that the judge could not compare are no evidence that a fault was survived.
         if ruling.facts.iter().any(|fact| matches!(fact, Fact::Unchecked(_))) {

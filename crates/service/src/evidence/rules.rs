@@ -8,6 +8,8 @@ use super::{Check, Count, Fact, Hit, Totals};
 use crate::evidence::strays::stray_warning;
 use crate::options::{ClientKind, Options};
 use explorer::Report;
+use explorer::story::plural;
+use std::cmp::Reverse;
 use world::parts::{STOPPING, ServiceKind};
 use world::{FaultKind, Faults, Seed};
 
@@ -62,6 +64,8 @@ pub(crate) struct Campaign<'a> {
     pub(crate) kinds: Faults,
     /// Each group of machines, with those of the kinds that can hit it.
     pub(crate) reach: Vec<(String, Faults)>,
+    /// The entries of `ignore` and `--except`, to which [`Fact::Matched`] refers.
+    pub(crate) patterns: Vec<String>,
 }
 
 impl Campaign<'_> {
@@ -88,8 +92,9 @@ impl Campaign<'_> {
 
     /// Returns a reason with its seed, and the setting with which a test accepts it.
     fn unless_intended(&self, name: &str, seed: Seed, text: String) -> Option<Reason> {
+        let word = self.options.fault_word(name);
         let text = format!(
-            "{text}. See seed {seed}. If that is intended, set `allow_unchecked = [{name:?}]`"
+            "{text}. See seed {seed}. If that is intended, set `allow_unchecked = [{word:?}]`"
         );
         (!self.allows(name)).then_some(Reason { text, seed: Some(seed) })
     }
@@ -114,8 +119,12 @@ impl Campaign<'_> {
     /// Returns a reason if the test lists faults, and none can hit any machine.
     fn unreachable(&self) -> Option<String> {
         let is_spared = self.reach.iter().all(|(_, kinds)| kinds.is_empty());
-        (is_spared && !self.kinds.is_empty() && !self.totals.has(&Fact::ScriptedFault))
-            .then(|| format!("no listed fault can reach any machine: {}", self.kinds.list(", ")))
+        (is_spared && !self.kinds.is_empty() && !self.totals.has(&Fact::ScriptedFault)).then(|| {
+            format!(
+                "no listed fault can reach any machine: {}",
+                self.options.fault_words(self.kinds, ", ")
+            )
+        })
     }
 
     /// Names the groups of a system that no case has stopped, although a listed kind could have.
@@ -173,13 +182,47 @@ impl Campaign<'_> {
     }
 
     /// Returns the most common reason why a case checked nothing.
-    pub(crate) fn commonest_cause(&self) -> &str {
+    pub(crate) fn commonest_cause(&self) -> String {
         let causes = self.totals.facts.iter().filter_map(|(fact, count)| match fact {
-            Fact::Unchecked(why) => Some((count.cases, &**why)),
-            Fact::Ignored => Some((count.cases, "the case ended in an ignored failure")),
+            Fact::Unchecked(why) => Some((count.cases, why.clone())),
+            Fact::Ignored => Some((count.cases, self.ignored_cause())),
             _ => None,
         });
-        causes.max().map_or("no assertion was evaluated", |(_, why)| why)
+        causes.max().map_or_else(|| "no assertion was evaluated".to_owned(), |(_, why)| why)
+    }
+
+    /// Says which entries of `ignore` have left cases unchecked, starting with the broadest.
+    fn ignored_cause(&self) -> String {
+        let hidden = |entry| self.totals.cases(&Fact::Matched { entry, hides_checks: true });
+        let mut entries: Vec<_> =
+            (0..self.patterns.len()).filter(|&entry| hidden(entry) > 0).collect();
+        entries.sort_by_key(|&entry| Reverse(hidden(entry)));
+
+        let mut parts = vec!["the case ended in an ignored failure".to_owned()];
+        for entry in entries {
+            let cases = plural(hidden(entry) as usize, "case");
+            parts.push(format!("the entry `{}` hides {cases}", self.patterns[entry]));
+        }
+        parts.join("; ")
+    }
+
+    /// Returns the entries of `ignore` that no case has matched, if every case of a sweep of this
+    /// size has a verdict. A shorter search may just not have reached their bugs.
+    pub(crate) fn unmatched_entries(&self, sweep_cases: u64) -> Vec<String> {
+        let totals = self.totals;
+        let swept = totals.cases(&Fact::Swept(true)) + totals.cases(&Fact::Swept(false));
+        if swept < sweep_cases || self.report.unknown > 0 {
+            return Vec::new();
+        }
+
+        let mut unmatched = Vec::new();
+        for (entry, pattern) in self.patterns.iter().enumerate() {
+            let has_matched = |hides_checks| totals.has(&Fact::Matched { entry, hides_checks });
+            if !has_matched(true) && !has_matched(false) {
+                unmatched.push(pattern.clone());
+            }
+        }
+        unmatched
     }
 
     fn failed_operations(&self) -> Vec<Reason> {
@@ -207,15 +250,27 @@ impl Campaign<'_> {
                  stale lock file or a lock in a static"
             }
         };
+        // Advice on the workload would mislead if `ignore` is the cause.
+        let all_unchecked = self.totals.unchecked(&None).map_or(0, |(count, _)| count.cases);
+        let ignored = self.totals.cases(&Fact::Ignored);
+        let advice_for = |cases: u64| {
+            if 2 * ignored > cases.max(all_unchecked) {
+                return format!("Most often {}", self.ignored_cause());
+            }
+            advice.to_owned()
+        };
+
         let mut reasons = Vec::new();
         for hit in self.totals.checks.keys().flatten().filter(|hit| !is_allowed(hit.kind)) {
             let Some((unchecked, all)) = self.mostly_unchecked(&Some(hit.clone())) else {
                 continue;
             };
             let Hit { kind, group } = hit;
+            let word = self.options.fault_word(kind.name());
+            let advice = advice_for(unchecked.cases);
             let on = group.as_ref().map(|group| format!(" on {group}")).unwrap_or_default();
             let text = format!(
-                "in {} of {all} cases with the fault {kind}{on}, no later result was checked. \
+                "in {} of {all} cases with the fault {word}{on}, no later result was checked. \
                  {advice}",
                 unchecked.cases
             );
@@ -269,9 +324,10 @@ impl Campaign<'_> {
         };
         for (kind, enough) in MUST_HIT {
             if tally(kind).drawn >= enough && tally(kind).effective == 0 {
+                let word = options.fault_word(kind.name());
                 reasons.push(format!(
-                    "{kind} hit no call in {} cases, because no node was serving clients at the \
-                     time: {advice}, or leave {kind} out of `faults`",
+                    "{word} hit no call in {} cases, because no node was serving clients at the \
+                     time: {advice}, or leave {word} out of `faults`",
                     tally(kind).drawn
                 ));
             }

@@ -39,6 +39,12 @@ pub enum Tag {
     /// A write or a timer of a node at which this many messages and requests have arrived, but are
     /// still waiting to be handled.
     Backlog(u16),
+    /// A message or a write waits briefly, so that another call can overtake it. This is no fault.
+    Hold,
+    /// It waits for so long that it counts as a pause.
+    Stall,
+    /// A thread is preempted at a system call.
+    Preemption,
 }
 
 /// Separates a run's events from its [`Tag::History`].
@@ -69,6 +75,9 @@ impl TraceEvent {
             (7, _) => Tag::Cited,
             (8, _) => Tag::History,
             (9, count) => Tag::Backlog(count),
+            (10, _) => Tag::Hold,
+            (11, _) => Tag::Stall,
+            (12, _) => Tag::Preemption,
             _ => return None,
         })
     }
@@ -87,6 +96,9 @@ impl TraceEvent {
             Tag::Cited => (7, 0, 0),
             Tag::History => (8, 0, 0),
             Tag::Backlog(count) => (9, 0, count),
+            Tag::Hold => (10, 0, 0),
+            Tag::Stall => (11, 0, 0),
+            Tag::Preemption => (12, 0, 0),
         };
         self.nth = u32::from_be_bytes([kind, start, 0, 0]) | u32::from(number);
     }
@@ -108,7 +120,11 @@ fn tags_round_trip_and_messages_have_none() {
     let writes = [true, false].map(|kept| Tag::Unsynced { kept, path: 9..4100 });
     let others = [Tag::Log, Tag::Panic, Tag::Program, Tag::Prevented, Tag::LostRecords(300)];
     let notes = [Tag::Reread { path: 6..9 }, Tag::Cited, Tag::History, Tag::Backlog(2)];
-    for tag in others.into_iter().chain(writes).chain(notes) {
+    for tag in others.into_iter().chain(writes).chain(notes).chain([
+        Tag::Hold,
+        Tag::Stall,
+        Tag::Preemption,
+    ]) {
         event.set_tag(tag.clone());
         assert_eq!(event.tag(), Some(tag));
         assert_eq!(TraceEvent { what: EventKind::Receive, ..event.clone() }.tag(), None);

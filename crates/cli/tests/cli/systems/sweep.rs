@@ -20,7 +20,7 @@ fn booking(bug: &str, faults: &str, request: &str) -> Project {
 
 fn find_replay_and_fix(bug: &str, faults: &str, fault_text: &str) {
     let project = booking(bug, faults, "agent book");
-    project.expect("test", 1, &["no serial run leaves this state", fault_text]);
+    project.expect("test", 1, &["no serial run leaves this state", "1 fault ·", fault_text]);
 
     let saved = saved_case(&project);
     project.expect(&format!("replay {saved}"), 1, &[", as saved", fault_text]);

@@ -4,6 +4,7 @@
 
 mod decoded;
 mod opaque;
+mod races;
 
 use super::exchanges::{self, Chosen, Placed};
 use super::{LINE_WIDTH, LOG_WIDTH, Line, Rank, TIME_WIDTH, clip, plural};
@@ -47,6 +48,8 @@ enum Reason {
     Decisive,
     /// It is what a fault has hit or destroyed, or the end of a fault.
     Context,
+    /// It is a statement that may have decided a race.
+    Race,
     /// It is a decoded request that changes data or fails, or one of the first errors.
     Change,
     /// It reads the same data, or begins such a transaction.
@@ -72,7 +75,7 @@ impl Reason {
     fn room(self, is_decoded: bool) -> usize {
         match self {
             Self::Decisive => usize::MAX,
-            Self::Context | Self::Change | Self::Dependency => 64,
+            Self::Context | Self::Race | Self::Change | Self::Dependency => 64,
             Self::Related => 56,
             Self::Operation | Self::Step => 48,
             Self::Final => 32,

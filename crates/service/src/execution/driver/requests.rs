@@ -27,10 +27,17 @@ const ERROR_WORDS: [&str; 4] = ["error", "exception", "fatal", "panic"];
 impl State {
     /// Describes the faults and the holds that have struck.
     pub(in crate::execution) fn struck(&self) -> Vec<String> {
-        let mut faults: Vec<_> =
-            self.trace.events.iter().filter(|event| event.what == EventKind::Fault).collect();
+        let mut faults: Vec<_> = self
+            .trace
+            .events
+            .iter()
+            .filter(|event| event.what == EventKind::Fault)
+            .cloned()
+            .collect();
         // One fault can leave several events at the same time.
         faults.dedup_by_key(|event| (event.at, event.origin));
+        self.tag_holds(&mut faults);
+        self.name_faults(&mut faults);
 
         faults
             .iter()

@@ -24,7 +24,7 @@ pub(in crate::execution) struct ClockErrors {
     drift_ppm: u64,
 }
 
-fn is_stall(anchor: &Anchor) -> bool {
+pub(in crate::execution) fn is_stall(anchor: &Anchor) -> bool {
     anchor.places.is_none() && anchor.delay > LONGEST_HOLD
 }
 

@@ -363,7 +363,8 @@ impl State {
             .facts
             .extend((!kinds.is_empty() && failure.is_none()).then_some(Fact::Available));
         if let Some(why) = failure {
-            let (kinds, required) = (kinds.list(", "), required.list(","));
+            let kinds = self.options.fault_words(kinds, ", ");
+            let required = self.options.fault_words(required, ",");
             let text = format!(
                 "{} got no answer to call {call}, although `available_during` is {required:?} and \
                  the faults so far are: {kinds}\n  {why}",

@@ -80,7 +80,7 @@ impl SharedRun {
                 Some(Status::Failed(restarts @ 1..)) => {
                     format!("{name} stays down after its {restarts} restarts: it exits {why}")
                 }
-                _ => format!("{name} exited unexpectedly: {why}"),
+                _ => format!("{name} exited unexpectedly: {why}") + &state.restart_hint(id, status),
             };
             let is_program = matches!(state.machines[id.index()].code, Some(Code::Program(_)));
             let is_awaited = match state.options.client_kind.is_system() {

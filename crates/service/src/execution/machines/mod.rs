@@ -9,10 +9,12 @@
 //! - `services`: planned stops, kills, and the end of a one-off task
 //! - `readiness`: waits for a port, a command or a line of output
 //! - `exits`: the end of a node's process
+//! - `dependencies`: the hint for a service that exits during another's outage
 //! - `jobs`: commands that run to their end
 //! - `setup`: disks that are prepared once for all cases
 
 pub(super) mod containers;
+mod dependencies;
 pub(super) mod exits;
 pub(super) mod images;
 pub(super) mod jobs;

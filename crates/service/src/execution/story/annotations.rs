@@ -20,6 +20,8 @@ impl State {
         self.add_rereads(events, lookups);
         self.add_hangups(events);
         self.mark_cited(events, verdict);
+        self.tag_holds(events);
+        self.name_faults(events);
         if self.driven.hides_clients {
             let clients = self.client(0)..self.client(self.clients.count());
             events.retain(|event| !clients.contains(&event.node));

@@ -163,6 +163,7 @@ impl<'a> Streams<'a> {
             request,
             reply,
             is_error: exchange.is_error,
+            differs_from_serial: false,
             sent_at: request_time(End::Sender { stream: request_stream(connection) })?,
             read_at: request_time(End::Receiver { stream: request_stream(connection) }),
             replied_at: reply_time(End::Sender { stream: reply_stream(connection) }),

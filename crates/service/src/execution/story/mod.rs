@@ -8,12 +8,14 @@
 //! - `hangups`: requests that lose their connection
 //! - `repeats`: merges repeated file events in the trace
 //! - `annotations`: adds the details that only a report needs
+//! - `fault_names`: names faults as the test does, and tells them from holds
 //! - `logs`: the service's own `tracing` events
 //! - `start_logs`: explains a first run that has failed
 //! - `secrets`: masks secrets
 
 pub(super) mod annotations;
 pub(super) mod causes;
+pub(super) mod fault_names;
 pub(super) mod hangups;
 pub(super) mod logs;
 pub(super) mod messages;

@@ -15,6 +15,7 @@ use crate::scenario::event::EventData;
 use explorer::engine::Meaning;
 use kernel::{Activity, PacketFault, Record, control};
 use node::NodeId;
+use std::collections::BTreeMap;
 use std::hash::Hash;
 use std::iter::from_fn;
 use std::ops::{Deref, DerefMut};
@@ -76,6 +77,8 @@ pub(in crate::execution) struct Trace {
     pub(in crate::execution) lost: Vec<LostEvent>,
     /// The sends and receives between machines, including those of clients.
     pub(in crate::execution) transfers: Vec<Transfer>,
+    /// When a fault has last broken a connection between two machines of a system.
+    pub(in crate::execution) broken_at: BTreeMap<[NodeId; 2], u64>,
     /// The random delays and losses of packets.
     pub(in crate::execution) drawn: Vec<Drawn>,
     /// The id of the call that started last. Packets are counted from its start.
@@ -162,6 +165,11 @@ impl State {
             }
             Activity::Break(id) | Activity::Lookup(id) => {
                 origin = Some(Origin::Fault(id));
+                if let Some((one, other)) = node.zip(peer)
+                    && self.options.client_kind.is_system()
+                {
+                    self.trace.broken_at.extend([([one, other], at), ([other, one], at)]);
+                }
                 if let Some(peer) = record.peer {
                     text = format!("connection with {} {text}", self.peer_name(peer));
                 }
@@ -216,6 +224,9 @@ impl State {
         }
         let peer = peer.filter(|_| !matches!(activity, Activity::Break(_)));
         let mut event = TraceEvent { peer, origin, ..TraceEvent::new(at, node, what, &text) };
+        if activity == Activity::Stall {
+            event.set_tag(Tag::Stall);
+        }
         if activity == Activity::Output {
             event.set_tag(Tag::Log);
             if self.script.awaits_output {

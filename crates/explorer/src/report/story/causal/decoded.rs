@@ -7,8 +7,8 @@
 //! An *operation* is a call by one of the test's clients, and a *cause* is an operation that has
 //! probably led to the failure. Each line is attributed to operations by its time, which gives its
 //! [`Interest`]. From that and from what its request does, it gets a [`Reason`]. The parent module
-//! fills the story by reason, in this order: `Context`, `Change`, `Dependency`, `Step`, `Final`. It
-//! hides lines with `Reason::None`. No verdict depends on these rules.
+//! fills the story by reason, in this order: `Context`, `Race`, `Change`, `Dependency`, `Step`,
+//! `Final`. It hides lines with `Reason::None`. No verdict depends on these rules.
 
 use super::{Chooser, Reason, is_message, is_operation};
 use crate::report::story::exchanges::Placed;
@@ -184,7 +184,7 @@ impl<'a> Chooser<'a> {
         let writes = self.writes_of_causes(&interests);
 
         let mut counter = RepetitionCounter::default();
-        for (line, interest) in interests.into_iter().enumerate() {
+        for (line, interest) in interests.iter().copied().enumerate() {
             if self.event(line).what == EventKind::Invoke {
                 counter.loops.clear();
             }
@@ -196,6 +196,8 @@ impl<'a> Chooser<'a> {
                 self.promote([line], Reason::Step);
             }
         }
+
+        self.add_races(&interests);
     }
 
     /// Returns the lines at which operations start.

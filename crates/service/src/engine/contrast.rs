@@ -1,0 +1,108 @@
+//! Finds the statements of a failing run whose results differ from those of a serial run.
+//!
+//! If two requests both get `0 rows` from a `SELECT`, and one after the other they get `0 rows` and
+//! `1 row`, that statement explains the race, and the story must show it. Finding it takes one more
+//! run, so this happens only when a story is told. No verdict depends on it.
+
+use super::processes::{Processes, ask};
+use super::recovery::control_request;
+use crate::protocol::{Detail, Ran};
+use crate::requests::{Entry, Serial};
+use explorer::engine::Exchange;
+use std::collections::BTreeMap;
+use world::parts::nanos;
+
+/// A word with a digit and this many characters is probably an id or a time, which differs anyway.
+const MIN_GENERATED_LEN: usize = 8;
+
+impl Processes {
+    /// Sets [`Exchange::differs_from_serial`] in a failing run of `[requests]`.
+    pub(super) fn contrast_with_serial(&self, case: &str, ran: &mut Ran) {
+        let has_statements = ran.exchanges.iter().any(|exchange| !exchange.is_http);
+        let Some(horizon) = ran.horizon.filter(|_| has_statements) else { return };
+
+        let mut entries =
+            Vec::from_iter(ran.log.iter().filter(|entry| nanos(entry.start) < horizon));
+        entries.sort_by_key(|entry| entry.start);
+        let order = entries.iter().filter_map(|entry| entry.part.request()).collect();
+        let Some(serial) = self.decode_serial_run(case, order) else { return };
+
+        let mut surplus = Surplus::default();
+        for exchange in serial.exchanges.iter().filter(|exchange| is_work(exchange, &serial.log)) {
+            surplus.add(exchange, -1);
+        }
+
+        let is_compared =
+            |exchange: &Exchange| exchange.sent_at < horizon && is_work(exchange, &ran.log);
+        for exchange in ran.exchanges.iter().filter(|exchange| is_compared(exchange)) {
+            surplus.add(exchange, 1);
+        }
+
+        for exchange in &mut ran.exchanges {
+            exchange.differs_from_serial = is_compared(exchange) && surplus.differs(exchange);
+        }
+    }
+
+    /// Makes these requests one at a time on a case's machines, and decodes their traffic.
+    fn decode_serial_run(&self, case: &str, order: Vec<usize>) -> Option<Ran> {
+        let wait = Some(self.options.requests?.wait);
+        let idle = self.idle_request(case)?;
+        let mut request = control_request(&idle, toml::from_str(&idle.case).ok()?);
+        request.attempt.serial = Some(Serial { order, wait, late: None, variant: 0 });
+        request.detail = Detail::Sources;
+
+        // Without a snapshot, `run_once` would print this run's output as if it were the case's.
+        match request.snapshots {
+            Some(_) => Some(self.run_once(request)),
+            None => ask(&self.pools.quiet, &request).ok(),
+        }
+    }
+}
+
+/// Returns whether an exchange is an answered statement that a request may have caused. The two
+/// runs read the state at different points, so those readings are left out.
+fn is_work(exchange: &Exchange, log: &[Entry]) -> bool {
+    let mut started = log.iter().filter(|entry| nanos(entry.start) <= exchange.sent_at).peekable();
+    let is_open_reading =
+        |entry: &Entry| entry.part.is_state() && exchange.sent_at <= nanos(entry.end);
+
+    !exchange.is_http
+        && exchange.reply.is_some()
+        && started.peek().is_some()
+        && !started.any(is_open_reading)
+}
+
+/// For each statement and each of its results, how much more often the failing run has it.
+#[derive(Default)]
+struct Surplus(BTreeMap<String, BTreeMap<String, i32>>);
+
+impl Surplus {
+    fn add(&mut self, exchange: &Exchange, count: i32) {
+        let results = self.0.entry(without_generated(&exchange.request)).or_default();
+        *results.entry(result(exchange)).or_default() += count;
+    }
+
+    /// Returns whether a result has taken the place of another. A poll that only runs more often
+    /// has a surplus too, but then no result is missing.
+    fn differs(&self, exchange: &Exchange) -> bool {
+        self.0.get(&without_generated(&exchange.request)).is_some_and(|results| {
+            results.get(&result(exchange)) > Some(&0) && results.values().any(|count| *count < 0)
+        })
+    }
+}
+
+fn result(exchange: &Exchange) -> String {
+    without_generated(exchange.reply.as_deref().unwrap_or_default())
+}
+
+/// Removes the words that look like ids or times.
+fn without_generated(text: &str) -> String {
+    // Colons belong to a time, but separate the parts of a key such as `cart:7`.
+    let words = text.split(|c: char| !c.is_alphanumeric() && !"-.:".contains(c));
+    let parts =
+        words.flat_map(|word| word.split(move |c| c == ':' && !word.starts_with(char::is_numeric)));
+
+    let is_stable =
+        |part: &&str| part.len() < MIN_GENERATED_LEN || !part.contains(char::is_numeric);
+    Vec::from_iter(parts.filter(is_stable)).join(" ")
+}
