@@ -48,7 +48,8 @@ export class Story {
       this.setCurrent(link);
       this.go(event);
     });
-    link.dataset.kind = this.run.events[event]?.[3];
+    // The event of a delayed or duplicated message is an ordinary arrival.
+    link.dataset.kind = text.includes("  FAULT ") ? "fault" : this.run.events[event]?.[3];
     link.tabIndex = -1;
     this.links.push(link);
     return link;
