@@ -61,6 +61,11 @@ impl State {
         };
         let is_slow = choices.slow && client.is_none() && !self.faults.are_over();
         let one_in = if is_slow { SLOW_ONE_IN } else { choices.preempt_one_in.unwrap_or(0) };
+
+        // A request's command is not under test, so preempting it would only clutter the case.
+        let is_command = client.is_some() && self.options.requests.is_some();
+        let one_in = if is_command && self.settings().revision >= 2 { 0 } else { one_in };
+
         Schedule { one_in, is_slow, preemptions: own.map(convert).collect() }
     }
 }
