@@ -3,9 +3,8 @@
 //! A *serial run* makes one request at a time, without faults. By now, the oracle has found that
 //! none has the case's results. This file chooses the difference to show, and builds:
 //!
-//! - The *signature*, such as `serial / state / buy / paid`: the checker, the kind of result, the
-//!   requests to blame, and the keys that differ. It has no values or times, so that cases with the
-//!   same bug share it, and `ignore` can name it.
+//! - The [`Damage`]: the kind of result that is wrong, and its paths. The engine compares it with
+//!   that of smaller cases, and so finds the requests that the signature names.
 //! - The *message*: the case's replies, a diff, and the `hints`.
 
 use crate::align::ChangeKind;
@@ -19,12 +18,12 @@ use crate::{Finding, Oracle};
 use checkers::{Anomaly, Verdict};
 use explorer::output::one_line;
 use explorer::signature::differs_line;
-use service::requests::{Entry, Outcome, Part, Reply};
+use service::requests::{Damage, DamageKind, Entry, Outcome, Part, Reply};
 use std::collections::BTreeSet;
 
 /// The checker's name in signatures.
 pub(crate) const CHECKER: &str = "serial";
-/// The most keys in a signature.
+/// The most keys in a warning.
 const MAX_KEYS: usize = 4;
 /// The most keys that a message lists for one serial run.
 const MAX_LISTED_KEYS: usize = 16;
@@ -51,29 +50,58 @@ impl Oracle<'_> {
                         the wrong row";
         }
 
+        // Signatures of earlier releases are matched against this line.
         let class = match wrong.part {
             Part::State | Part::LateState => "state",
             Part::Request(_) => "reply",
             Part::Repeat(_) => "repeat",
         };
         let blamed = if wrong.part.is_state() { &self.suspects(&log) } else { name };
-        // A value without a key of its own, as in `[1, 2]`, has the command's name for a key.
-        let mut keys = self.changed_keys(comparison);
-        keys.retain(|key| key != name);
         message += &differs_line(class, blamed, &self.all_keys(nearest));
 
-        keys.truncate(MAX_KEYS);
-        let place = format!("{blamed} / {}", keys.join(", ")).trim_end_matches(" / ").to_owned();
-        let mut anomaly = Anomaly { place: place.into(), ..Anomaly::new(CHECKER, class, message) };
-
-        let mut hints = self.hints(&log, nearest);
-        hints.push(ignore_hint(&anomaly));
-        for hint in hints {
+        let damage = self.damage(&log, nearest);
+        let mut anomaly = Anomaly::new(CHECKER, damage.class(), message);
+        for hint in self.hints(&log, nearest) {
             anomaly.message += &format!("\n  hint     {hint}");
         }
 
         let ended_at = log.iter().map(|entry| entry.end).max().unwrap_or(wrong.end);
-        Finding::Differs { anomaly, ended_at }
+        Finding::Differs { anomaly, damage, ended_at }
+    }
+
+    /// Summarizes how a case differs from its nearest serial run.
+    fn damage(&self, log: &[Entry], nearest: &Candidate<'_>) -> Damage {
+        let wrong = main_difference(nearest).entry;
+        let is_success =
+            |result: &Compared<'_>| result.entry.reply.outcome == Outcome::Acknowledged;
+        let kind = match wrong.part {
+            Part::Repeat(_) => DamageKind::Repeat,
+            Part::Request(_) if nearest.differences().all(is_success) => DamageKind::Reply,
+            // An order may leave out a refused request. If the nearest has it, it took effect.
+            Part::Request(_) | Part::State | Part::LateState => DamageKind::State,
+        };
+
+        let paths = self.damaged_paths(nearest);
+        let mut possible_paths = paths.clone();
+        possible_paths.extend(nearest.rivals.iter().flat_map(|rival| self.damaged_paths(rival)));
+
+        // A failed request after the first reading is only an attempt at the repeat.
+        let has_unknown_outcome =
+            log.iter().take_while(|entry| !entry.part.is_state()).any(is_open);
+        let follows_fault = log.iter().any(|entry| entry.reply.follows_fault);
+        Damage { kind, paths, possible_paths, has_unknown_outcome, follows_fault }
+    }
+
+    /// Returns the paths of the main difference from a serial run. If the status is wrong, or no
+    /// word is, the command's name stands for its whole output.
+    fn damaged_paths(&self, candidate: &Candidate<'_>) -> BTreeSet<String> {
+        let Compared { entry, comparison } = main_difference(candidate);
+        let paths = comparison.wrong_paths();
+        if paths.is_empty() || self.diff(comparison).has(ChangeKind::Head) {
+            return BTreeSet::from([self.requests.name(entry.part).to_owned()]);
+        }
+
+        paths.into_iter().map(str::to_owned).collect()
     }
 
     /// Builds the verdict for a serial run that differs from one of its variants. It is unknown,
@@ -147,6 +175,7 @@ impl Oracle<'_> {
             }
         }
 
+        // A value without a key of its own, as in `[1, 2]`, has the command's name for a key.
         all.remove(self.requests.name(main.entry.part));
         Vec::from_iter(all)
     }
@@ -225,14 +254,6 @@ fn headline(wrong: &Entry, name: &str) -> String {
         Part::Request(_) => format!("no serial run gives this reply to `{name}`"),
         Part::Repeat(_) => format!("after the faults, `{name}` is not answered as in a serial run"),
     }
-}
-
-/// Suggests ignoring a failure. The line must start the file, or TOML puts it in the last table.
-fn ignore_hint(anomaly: &Anomaly) -> String {
-    let signature = toml::Value::from(anomaly.signature());
-    format!(
-        "to search past it, start the test's file with `ignore = [{{ signature = {signature} }}]`"
-    )
 }
 
 /// Formats how a command has ended and what it has printed, such as `401 not logged in`.

@@ -51,7 +51,7 @@ use comparison::{Circumstances, Initial, number_in};
 use learning::Learned;
 use model::Cache;
 use nearest::Candidate;
-use service::requests::{Entry, Part, Requests};
+use service::requests::{Damage, Entry, Part, Requests};
 use std::cell::OnceCell;
 use std::time::Duration;
 
@@ -77,8 +77,10 @@ pub enum Finding {
     Expired(String),
     /// No serial run explains the case.
     Differs {
-        /// The report.
+        /// The report. Its signature is incomplete, because one log cannot show what the bug needs.
         anomaly: Anomaly,
+        /// What is wrong.
+        damage: Damage,
         /// The time by which the wrong result, and all commands that overlap it, had ended.
         ended_at: Duration,
     },

@@ -5,7 +5,7 @@
 //! needs through [`Runs`]. The judge is in the crate `system`, and a Rust test does not compile it.
 
 use crate::evidence::Fact;
-use crate::requests::{Entry, Serial};
+use crate::requests::{Damage, Entry, Serial};
 use checkers::{Anomaly, Verdict};
 use std::fmt::Debug;
 use std::time::Duration;
@@ -63,6 +63,9 @@ pub struct Ruling {
     pub facts: Vec<Fact>,
     /// How the case fails with more time, if that differs from the verdict.
     pub later: Option<LaterFailure>,
+    /// What remains wrong after that time, if the case differs from the serial runs. The engine
+    /// derives the failure's signature from it.
+    pub damage: Option<Damage>,
 }
 
 /// The failure of a [`Run::Patient`]. It explains more than the first run's, which may only be due
@@ -79,6 +82,6 @@ pub struct LaterFailure {
 
 impl From<Verdict> for Ruling {
     fn from(verdict: Verdict) -> Self {
-        Self { verdict, decided_at: None, facts: Vec::new(), later: None }
+        Self { verdict, decided_at: None, facts: Vec::new(), later: None, damage: None }
     }
 }

@@ -5,7 +5,7 @@
 //! runs. These types are the data that the two exchange, so they decide nothing themselves.
 
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// The name of the command that prints the state.
@@ -142,6 +142,55 @@ pub struct Serial {
     /// variants of one order, such as generated ids, are random, so the judge does not compare
     /// them.
     pub variant: u32,
+}
+
+/// What is wrong in a case that matches no serial run. It has no values, so that two cases with the
+/// same bug have similar damage.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Damage {
+    /// The kind of result that is wrong.
+    pub kind: DamageKind,
+    /// The paths that differ from the nearest serial run, such as `state.orders.total`.
+    pub paths: BTreeSet<String>,
+    /// Those, and the paths that differ from any run that is almost as near.
+    pub possible_paths: BTreeSet<String>,
+    /// Whether one of the case's calls has an unknown outcome.
+    pub has_unknown_outcome: bool,
+    /// Whether a fault took effect before the wrong result.
+    pub follows_fault: bool,
+}
+
+/// The kind of result that is wrong.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum DamageKind {
+    /// A state, which may have the effect of a refused request.
+    State,
+    /// Only successful replies.
+    Reply,
+    /// The reply to a repeat after the faults.
+    Repeat,
+}
+
+impl Damage {
+    /// Returns the class of its anomaly.
+    pub fn class(&self) -> &'static str {
+        match self.kind {
+            DamageKind::State if self.has_unknown_outcome => "half done",
+            DamageKind::State => "wrong state",
+            DamageKind::Reply => "reply",
+            DamageKind::Repeat => "repeat",
+        }
+    }
+
+    /// Returns whether it includes some of another case's damage.
+    pub fn overlaps(&self, other: &Self) -> bool {
+        self.kind == other.kind && !self.possible_paths.is_disjoint(&other.possible_paths)
+    }
+
+    /// Returns whether it includes all of another case's damage.
+    pub fn covers(&self, other: &Self) -> bool {
+        self.kind == other.kind && self.possible_paths.is_superset(&other.paths)
+    }
 }
 
 impl Part {

@@ -157,8 +157,12 @@ fn compare(oracle: &mut Oracle<'_>, survey: &Survey, runs: &dyn Runs) -> Result<
             "the case took so long that time alone changes {keys}"
         ))),
 
-        Finding::Differs { anomaly, ended_at } => {
-            let first = Ruling { decided_at: Some(ended_at), ..Verdict::Violated(anomaly).into() };
+        Finding::Differs { anomaly, damage, ended_at } => {
+            let first = Ruling {
+                decided_at: Some(ended_at),
+                damage: Some(damage),
+                ..Verdict::Violated(anomaly).into()
+            };
             reconsider(first, oracle, survey, runs)?
         }
     };
@@ -228,9 +232,11 @@ fn reconsider(
                 Finding::Matches | Finding::Aging(_) => {
                     Ruling { facts: vec![Fact::SlowState], ..Verdict::Holds.into() }
                 }
-                Finding::Differs { anomaly, ended_at } if results_differ(&first_log, &log) => {
+                Finding::Differs { anomaly, damage, ended_at }
+                    if results_differ(&first_log, &log) =>
+                {
                     let later = LaterFailure { anomaly, decided_at: ended_at, error_shapes };
-                    Ruling { later: Some(later), ..first }
+                    Ruling { later: Some(later), damage: Some(damage), ..first }
                 }
                 // If time changes nothing, the first run has the shorter story.
                 _ => first,

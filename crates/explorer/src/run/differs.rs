@@ -142,8 +142,9 @@ mod tests {
             ("serial / state / buy, pay / identity", false),
             ("serial / state / buy", false),
             ("serial / repeat / buy, pay", false),
-            ("serial / reply", false),
-            ("serial / reply / other", false),
+            ("serial / reply", true),
+            ("serial / reply / other", true),
+            ("serial / reply / buy, pay", false),
         ] {
             assert_eq!(starts_with(&anomaly, signature), is_match, "{signature}");
             assert_eq!(matches_pattern(&anomaly, signature), is_match, "{signature}");

@@ -45,20 +45,18 @@ pub(crate) fn panic_location(anomaly: &Anomaly) -> Option<&str> {
 
 /// Returns whether an anomaly has this signature, in the current or the legacy form.
 pub fn matches(anomaly: &Anomaly, signature: &str) -> bool {
-    match keyed(anomaly, signature) {
-        Some(parts) => parts.matches(&anomaly.message),
-        None => matches_strictly(anomaly, signature),
-    }
+    matches_strictly(anomaly, signature)
+        || keyed(anomaly, signature).is_some_and(|parts| parts.matches(&anomaly.message))
 }
 
-/// Parses a signature that must be compared with the anomaly's [`differs_line`].
+/// Parses a signature that can also be compared with the anomaly's [`differs_line`].
 fn keyed<'a>(anomaly: &Anomaly, signature: &'a str) -> Option<Parts<'a>> {
     // Another checker's message may quote such a line. A user's checker of the same name has none.
     let has_line = anomaly.checker == differs::CHECKER && differs::has_line(&anomaly.message);
     Parts::of_signature(signature).filter(|_| has_line)
 }
 
-/// Like [`matches()`], but no further keys may differ. Shrinking must not change a signature.
+/// Like [`matches()`], but without keyed signatures. Shrinking must not change a signature.
 pub(crate) fn matches_strictly(anomaly: &Anomaly, signature: &str) -> bool {
     anomaly.signature() == signature
         || panic_location(anomaly).is_some_and(|at| signature.strip_prefix(PREFIX) == Some(at))
@@ -67,8 +65,8 @@ pub(crate) fn matches_strictly(anomaly: &Anomaly, signature: &str) -> bool {
 
 /// Returns whether an anomaly's signature starts with these whole parts.
 pub fn starts_with(anomaly: &Anomaly, parts: &str) -> bool {
-    if let Some(parts) = keyed(anomaly, parts) {
-        return parts.matches_as_prefix(&anomaly.message);
+    if keyed(anomaly, parts).is_some_and(|parts| parts.matches_as_prefix(&anomaly.message)) {
+        return true;
     }
 
     let signature = anomaly.signature();
@@ -92,7 +90,7 @@ pub fn matches_pattern(anomaly: &Anomaly, pattern: &str) -> bool {
 
 /// Returns whether a new repro shows the failure of a saved one, by their signatures and messages.
 pub(crate) fn is_duplicate(saved: &str, saved_message: &str, new: &str, new_message: &str) -> bool {
-    // Two repros that both have the line come from one comparison, so other keys mean another bug.
+    // Two repros that both have the line are named alike, so their signatures decide.
     let predates_line = new.split(" / ").next() == Some(differs::CHECKER)
         && differs::has_line(new_message)
         && !differs::has_line(saved_message);

@@ -51,11 +51,13 @@ fn judge(runs: Runs<'_>, log: &[Entry]) -> Finding {
         .expect("the serial runs are a model")
 }
 
-/// Returns the signature with which a log of the shop fails, or `None` if it matches.
-fn signature(log: &[Entry]) -> Option<String> {
+/// Returns the class and the wrong paths of a log of the shop, or `None` if it matches.
+fn damage_of(log: &[Entry]) -> Option<String> {
     match judge(&shop, log) {
         Finding::Matches => None,
-        Finding::Differs { anomaly, .. } => Some(anomaly.signature()),
+        Finding::Differs { damage, .. } => {
+            Some(format!("{}: {}", damage.class(), Vec::from_iter(damage.paths).join(", ")))
+        }
         Finding::Expired(keys) | Finding::Aging(keys) => {
             panic!("nothing in the shop expires, but {keys} did")
         }
@@ -120,7 +122,7 @@ fn single_request(part: Part, reply: Reply, total: u64) -> [Entry; 2] {
 #[test]
 fn every_atomic_execution_matches() {
     for seed in 0..300 {
-        assert_eq!(signature(&correct_log(&mut Rng::new(seed))), None, "seed {seed}");
+        assert_eq!(damage_of(&correct_log(&mut Rng::new(seed))), None, "seed {seed}");
     }
 }
 
@@ -136,7 +138,7 @@ fn a_result_that_no_order_gives_never_matches() {
         // No total is a multiple of three.
         log[pick(rng, &required)].reply = output(3 * seed, 0);
 
-        let blames_total = signature(&log).is_some_and(|signature| signature.ends_with(" / total"));
+        let blames_total = damage_of(&log).is_some_and(|text| text.ends_with(".total"));
         assert!(blames_total, "seed {seed}");
     }
 }
@@ -150,15 +152,15 @@ fn an_order_must_respect_real_time() {
         [add, double, entry(Part::State, 30..31, output(5, 0))]
     };
 
-    assert_eq!(signature(&log(11)), None);
-    assert_eq!(signature(&log(10)).as_deref(), Some("serial / state / add, double / total"));
+    assert_eq!(damage_of(&log(11)), None);
+    assert_eq!(damage_of(&log(10)).as_deref(), Some("wrong state: state.total"));
 }
 
 #[test]
 fn a_failed_request_takes_effect_at_most_once_and_a_repeat_must_be_answered() {
     let accepts = |outcome: Outcome, applied: &[usize]| {
         let reply = Reply { outcome, ..Reply::default() };
-        signature(&single_request(Part::Request(ADD), reply, total_after(applied))).is_none()
+        damage_of(&single_request(Part::Request(ADD), reply, total_after(applied))).is_none()
     };
 
     assert!(accepts(Outcome::Unknown, &[]));
@@ -170,7 +172,22 @@ fn a_failed_request_takes_effect_at_most_once_and_a_repeat_must_be_answered() {
     assert!(!accepts(Outcome::Refused, &[ADD, ADD]));
 
     let repeat = single_request(Part::Repeat(ADD), unanswered(), 1);
-    assert_eq!(signature(&repeat).as_deref(), Some("serial / repeat / add / (outcome)"));
+    assert_eq!(damage_of(&repeat).as_deref(), Some("repeat: add"));
+}
+
+#[test]
+fn only_a_successful_reply_with_the_right_state_has_the_class_reply() {
+    let failed = |outcome| Reply { outcome, ..Reply::default() };
+    for (reply, applied, class) in [
+        (output(3, 0), &[ADD][..], "reply"),
+        (output(3, 0), &[], "wrong state"),
+        (failed(Outcome::Refused), &[ADD], "wrong state"),
+        (failed(Outcome::Unknown), &[ADD, ADD], "half done"),
+    ] {
+        let log = single_request(Part::Request(ADD), reply, total_after(applied));
+        let found = damage_of(&log).expect("a difference");
+        assert!(found.starts_with(class), "{found}");
+    }
 }
 
 #[test]

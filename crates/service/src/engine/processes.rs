@@ -17,7 +17,7 @@ use crate::job::{MAX_DEADLINES, REPORT_TIME};
 use crate::judging::Judge;
 use crate::options::Options;
 use crate::protocol::{Attempt, Course, Detail, Ran, Reply, Request, Shown, Snapshots};
-use crate::requests::Serial;
+use crate::requests::{Damage, Serial};
 use crate::scenario::config::{Settings, Start};
 use crate::scenario::{ServiceCase, starts, sweep};
 use checkers::{Anomaly, Verdict};
@@ -26,7 +26,7 @@ use explorer::output::one_line;
 use std::collections::BTreeMap;
 use std::hash::Hasher as _;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::Duration;
 use worker::Pool;
 use world::Digest;
@@ -97,7 +97,9 @@ pub(super) struct Processes {
     /// Whether a case has run a program.
     pub(super) has_programs: AtomicBool,
     /// The judge of `[requests]`, if the test has them.
-    judge: Option<Arc<dyn Judge>>,
+    pub(super) judge: Option<Arc<dyn Judge>>,
+    /// The service whose sweep helps to name failures. That sweep owns this engine.
+    pub(super) service: OnceLock<Weak<super::Service>>,
     memory: Mutex<Memory>,
 }
 
@@ -123,6 +125,8 @@ pub(super) struct Memory {
     pub(super) shown: Option<Ran>,
     /// The runs without faults.
     pub(super) controls: BTreeMap<(u64, Option<Serial>), Ran>,
+    /// How cases differ from the serial runs, if they do.
+    pub(super) damages: BTreeMap<u64, Option<Damage>>,
 }
 
 pub(super) fn hash(case: &str) -> u64 {
@@ -202,6 +206,7 @@ impl Processes {
             source: super::source_of(service),
             has_programs: service.runs_programs.into(),
             judge,
+            service: OnceLock::new(),
             memory: Mutex::new(memory),
         }
     }

@@ -18,7 +18,8 @@ use super::timing::{CALL_TIMEOUT, FINISH_TIMEOUT};
 use super::{Service, ServiceCase, programs, starts};
 use crate::judging::Runs;
 use crate::options::Options;
-use explorer::{Data, Engine};
+use explorer::{Data, Engine, Finding};
+use std::sync::Arc;
 use std::time::Duration;
 use world::case::{CASE_VERSION, Clients};
 use world::parts::{AnyKind, Breakage, Phase};
@@ -50,6 +51,9 @@ pub trait Sweep: Send + Sync {
     /// Returns the cases with the requests and the fault of a saved one, at each step that the code
     /// has now. An edit may only have moved the bug to another step.
     fn other_steps(&self, service: &Service, saved: &ServiceCase) -> Vec<ServiceCase>;
+
+    /// Returns the result of [`Rehearsals::swept_finding`].
+    fn swept_finding(&self, finding: &Finding) -> Option<Finding>;
 }
 
 /// The size of a sweep.
@@ -68,6 +72,13 @@ pub trait Rehearsals: Engine {
 
     /// Runs a case, and returns what its machines did. Returns `None` unless it passes.
     fn insight(&self, case: &ServiceCase) -> Option<Insight>;
+
+    /// Lets the engine name failures after the cases of this service's sweep.
+    fn set_service(&self, service: &Arc<Service>);
+
+    /// Replaces the random case of a finding with a swept one that has the same signature, if there
+    /// is one. A single fault or hold is easier to understand, and survives edits of the code.
+    fn swept_finding(&self, finding: &Finding) -> Option<Finding>;
 }
 
 /// Returns the seed of the case at this position in the plan.

@@ -19,7 +19,7 @@ mod steps;
 mod targets;
 
 use crate::serial::SerialJudge;
-use explorer::Data;
+use explorer::{Data, Finding};
 use plan::Plan;
 use service::Service;
 use service::scenario::ServiceCase;
@@ -114,6 +114,10 @@ impl Sweep for SystemSweep {
             Some((step.machine != saved_step.machine, step.does != saved_step.does))
         });
         similar
+    }
+
+    fn swept_finding(&self, finding: &Finding) -> Option<Finding> {
+        self.engine.swept_finding(finding)
     }
 }
 

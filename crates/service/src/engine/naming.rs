@@ -1,0 +1,252 @@
+//! Names the bug behind a failing case of `[requests]`, as in `wrong state / mute + mute / race`.
+//!
+//! Users accept a finding by its name. So all cases of one bug should share it, whatever else
+//! happens in them, and another bug should get another. It takes two steps:
+//!
+//! 1. *Reduce* the case: leave out its faults, and each call, as long as similar [`Damage`]
+//!    remains. That removes a *bystander*, such as a correct request that only met a crash.
+//! 2. In a random case, every removal shifts the timing, so needless parts can remain: a pause may
+//!    only make two requests overlap. Such a case takes the name of its *stand-in*, a swept case
+//!    that does the same damage with no other requests. The report shows that simpler case.
+//!
+//! A name depends only on the case and the test, so shards and replays agree. The cache of runs
+//! only saves time, and a passing case causes no run here.
+
+use super::processes::{Processes, hash};
+use crate::judging::Ruling;
+use crate::protocol::Course;
+use crate::requests::{Damage, DamageKind};
+use crate::scenario::sweep::{self, Rehearsals as _};
+use crate::scenario::{ServiceCase, anchors, config};
+use checkers::{Anomaly, Verdict};
+use explorer::shrink::edit::drop_call;
+use explorer::{Finding, Scenario as _};
+use std::sync::Weak;
+use world::Origin;
+
+/// The most swept races to try as a stand-in, and the most swept faults. Each may cost a run.
+const MAX_CANDIDATES: usize = 32;
+/// The most copies of a request in a name. A race among three copies is rarely another bug.
+const MAX_COPIES: usize = 2;
+
+/// A case that differs from the serial runs.
+#[derive(Clone)]
+struct Failure {
+    case: ServiceCase,
+    damage: Damage,
+}
+
+/// The parts of a signature.
+#[derive(PartialEq)]
+struct Name {
+    class: &'static str,
+    requests: Vec<String>,
+    needs_fault: bool,
+}
+
+/// A swept case that has the bug of a random one.
+struct StandIn {
+    case: ServiceCase,
+    name: Name,
+}
+
+impl Failure {
+    /// Returns the name of a reduced case.
+    fn name(&self) -> Name {
+        let mut requests = Vec::new();
+        for copies in requests_of(&self.case).chunk_by(String::eq) {
+            requests.extend(copies.iter().take(MAX_COPIES).cloned());
+        }
+
+        // A stall that only lets another request overtake finds the same bugs as a short hold.
+        let is_overtaken = !has_faults(&self.case)
+            && !self.damage.has_unknown_outcome
+            && anchors::of(&self.case).any(|anchor| anchor.places.is_none())
+            && anchors::of(&self.case).any(|anchor| matches!(anchor.places, Some(Origin::Call(_))));
+
+        let needs_fault = self.damage.follows_fault && !is_overtaken;
+        Name { class: self.damage.class(), requests, needs_fault }
+    }
+}
+
+impl Name {
+    /// Gives an anomaly this signature, and the hint to ignore it.
+    fn apply(&self, anomaly: &mut Anomaly) {
+        let cause = if self.needs_fault { "fault" } else { "race" };
+        anomaly.class = self.class.into();
+        anomaly.place = format!("{} / {cause}", self.requests.join(" + ")).into();
+
+        // The line must start the file, or TOML puts it in the last table.
+        let signature = toml::Value::from(anomaly.signature());
+        anomaly.message += &format!(
+            "\n  hint     to search past it, start the test's file with \
+             `ignore = [{{ signature = {signature} }}]`"
+        );
+    }
+}
+
+impl Processes {
+    /// Gives a ruling's anomalies their signature, if the case differs from the serial runs.
+    pub(super) fn name_failure(&self, case: ServiceCase, ruling: &mut Ruling) {
+        let Some(damage) = ruling.damage.clone() else { return };
+        let reduced = self.reduce(Failure { case, damage });
+        let name = self.stand_in(&reduced).map_or_else(|| reduced.name(), |swept| swept.name);
+
+        if let Verdict::Violated(anomaly) = &mut ruling.verdict {
+            name.apply(anomaly);
+        }
+        if let Some(later) = &mut ruling.later {
+            name.apply(&mut later.anomaly);
+        }
+    }
+
+    /// Returns a finding with its stand-in in place of its case, if it has one.
+    pub(super) fn with_stand_in(&self, finding: &Finding) -> Option<Finding> {
+        let case = toml::from_str(&finding.case).ok().filter(|case| !sweep::has(case))?;
+        let case = self.stand_in(&self.reduce(self.failure_of(case)?))?.case;
+        let text = toml::to_string(&case).ok()?;
+        let outcome = self.run_drawn(&text, Course::Planned).outcome;
+
+        // An entry of `ignore` with a message may cover the stand-in, but not the finding.
+        let anomaly = outcome.verdict.anomaly()?.clone();
+        if anomaly.signature() != finding.anomaly.signature() || self.ignores(&anomaly) {
+            return None;
+        }
+
+        Some(Finding { seed: case.seed, digest: outcome.digest, anomaly, case: text, ..*finding })
+    }
+
+    /// Remembers the damage of a case, unless its run has halted, which a busy host can cause.
+    pub(super) fn remember_damage(&self, case: &ServiceCase, ruling: &Ruling) {
+        if !matches!(ruling.verdict, Verdict::Unknown(_)) {
+            let key = key_of(case);
+            self.memory().damages.insert(key, ruling.damage.clone());
+        }
+    }
+
+    /// Judges a case without naming it. Returns `None` unless it differs from the serial runs.
+    fn failure_of(&self, case: ServiceCase) -> Option<Failure> {
+        let key = key_of(&case);
+        if let Some(known) = self.memory().damages.get(&key) {
+            return Some(Failure { case, damage: known.clone()? });
+        }
+
+        let ruling = self.judge.as_ref()?.judge(&*self.runs(&case)).ok()?;
+        self.remember_damage(&case, &ruling);
+        Some(Failure { case, damage: ruling.damage? })
+    }
+
+    /// Removes the faults and the calls that a failure does not need.
+    fn reduce(&self, mut failure: Failure) -> Failure {
+        // A swept case is a serial run, apart from the fault or the hold in one of its calls.
+        let step = anchors::of(&failure.case).next().filter(|_| sweep::has(&failure.case));
+        let swept_call = step.map(|anchor| anchor.since);
+
+        if swept_call.is_none() && failure.damage.follows_fault {
+            self.try_smaller(without_faults(&failure.case), &mut failure);
+        }
+
+        for index in (0..failure.case.calls.len()).rev() {
+            let mut smaller = failure.case.clone();
+            let is_swept = swept_call == Some(Origin::Call(smaller.calls[index].id));
+            drop_call(&mut smaller, index..index + 1);
+            if !is_swept && !smaller.calls.is_empty() {
+                self.try_smaller(smaller, &mut failure);
+            }
+        }
+        failure
+    }
+
+    /// Replaces a failure with a smaller case, if that does similar damage.
+    fn try_smaller(&self, case: ServiceCase, failure: &mut Failure) {
+        if let Some(smaller) = self.failure_of(case)
+            && smaller.damage.overlaps(&failure.damage)
+        {
+            *failure = smaller;
+        }
+    }
+
+    /// Finds the stand-in of a reduced case, if that is a random one.
+    fn stand_in(&self, random: &Failure) -> Option<StandIn> {
+        if sweep::has(&random.case) {
+            return None;
+        }
+
+        let own = random.name();
+        for case in self.candidates(random) {
+            let Some(swept) = self.failure_of(case) else { continue };
+            if !swept.damage.overlaps(&random.damage) {
+                continue;
+            }
+
+            // A stand-in must explain the case with less. Otherwise a request that is half done
+            // would hide the loss of the same request after its acknowledgement.
+            let name = self.reduce(swept.clone()).name();
+            let needs_less = if name.needs_fault == own.needs_fault {
+                name.requests.len() < own.requests.len()
+            } else {
+                own.needs_fault
+            };
+            if name == own || needs_less && swept.damage.covers(&random.damage) {
+                return Some(StandIn { case: swept.case, name });
+            }
+        }
+        None
+    }
+
+    /// Lists the swept cases that have no more than a random one, the likeliest first.
+    fn candidates(&self, random: &Failure) -> Vec<ServiceCase> {
+        let Some(service) = self.service.get().and_then(Weak::upgrade) else { return Vec::new() };
+        let available = requests_of(&random.case);
+
+        let planned = (0..).map_while(|position| service.planned_case(sweep::seed_at(position)));
+        let fitting = planned.filter(|case| is_among(&requests_of(case), &available));
+        let (mut faults, mut races): (Vec<_>, Vec<_>) = fitting.partition(has_faults);
+        races.truncate(MAX_CANDIDATES);
+        faults.truncate(if random.damage.follows_fault { MAX_CANDIDATES } else { 0 });
+
+        // A fault that has failed no request has probably only changed the timing.
+        if random.damage.has_unknown_outcome && random.damage.kind != DamageKind::Reply {
+            [faults, races].concat()
+        } else {
+            [races, faults].concat()
+        }
+    }
+}
+
+fn key_of(case: &ServiceCase) -> u64 {
+    hash(&toml::to_string(case).unwrap_or_default())
+}
+
+/// Returns the request of each call, sorted by name.
+fn requests_of(case: &ServiceCase) -> Vec<String> {
+    let mut names: Vec<String> = case.calls.iter().filter_map(|call| call.op.to().ok()).collect();
+    names.sort();
+    names
+}
+
+/// Returns whether one sorted list has all names of another, each at least as often.
+fn is_among(names: &[String], available: &[String]) -> bool {
+    let mut rest = available.iter();
+    names.iter().all(|name| rest.any(|other| other == name))
+}
+
+fn has_faults(case: &ServiceCase) -> bool {
+    without_faults(case) != *case
+}
+
+/// Removes a case's faults. Holds and preemptions stay, because a healthy system has those too.
+fn without_faults(case: &ServiceCase) -> ServiceCase {
+    // A message that is held until its sender gives up amounts to an outage.
+    let mut kept = config::anchors(&case.nodes).to_vec();
+    kept.retain(|anchor| anchor.event.as_ref().is_none_or(|event| event.awaits_close.is_none()));
+
+    let mut calm = anchors::with(case, kept);
+    calm.network = case.network.calm();
+    calm.faults.clear();
+    for node in &mut calm.nodes {
+        node.faults.clear();
+        node.choices.io_errors.clear();
+    }
+    calm
+}
