@@ -197,6 +197,8 @@ pub struct Summary {
     pub limits: Vec<String>,
     /// The warnings that the user must see even if the test passes.
     pub warnings: Vec<String>,
+    /// The entries of [`Budget::except`] that no case has matched, if a whole sweep has run.
+    pub unmatched: Vec<String>,
     /// The seed of a case that shows why the verdict is unknown.
     pub seed: Option<SeedToken>,
     /// The failures of the test's first run, which precedes the cases and so cannot be saved.

@@ -3,14 +3,21 @@
 
 use crate::caller::Caller;
 use crate::explored::Explored;
+use crate::overview::{Reported, Source, overview};
 use crate::saved::{Replayed, warn};
 use crate::test::Settings;
+use explorer::campaign::Rank;
 use explorer::page::folder::Folder;
 use explorer::story::plural;
 use explorer::subject::{Error, Summary, UNKNOWN_HELP};
-use explorer::{Anomaly, Broken, Budget, Counterexample, Verdict, signature};
+use explorer::{Anomaly, Broken, Budget, Counterexample, Replay, Verdict, signature};
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use worker::test_program::Searched;
+
+/// The line below the overview of a system's findings.
+const ACCEPT_HELP: &str = "  help     to accept one, add `{ signature = \"…\" }` to the list \
+    `ignore` at the top of the test's file";
 
 pub(crate) struct Conclusion<'a> {
     pub(crate) explored: &'a Explored,
@@ -28,7 +35,7 @@ impl Conclusion<'_> {
         let Explored { report, exhibit, replayed, caller, contradicted, .. } = self.explored;
         let verdict = self.verdict();
         if let Some(error) = replayed.iter().find_map(|case| case.replay.as_ref().err())
-            && matches!(caller, Caller::Command { .. })
+            && self.is_command()
             && !verdict.is_violated()
         {
             return Err(error.clone());
@@ -39,17 +46,18 @@ impl Conclusion<'_> {
         };
         let passes = is_met && contradicted.is_empty();
         if passes {
-            self.explored.warn_of_open_cases();
+            self.explored.warn_of_open_cases(self.unignored_cases());
             let warnings = self.summary.warnings.iter();
             warnings.for_each(|warning| warn(&format!("{}: {warning}", report.scenario)));
         }
         let is_unexpected = exhibit.iter().any(|it| !self.is_expected(&it.anomaly));
         let saved = is_unexpected.then(|| self.explored.save()?.ok()).flatten();
+        let failures = self.failures(saved.as_ref().map(|path| caller.shown(path)));
         Ok(Searched {
             passes,
             is_nondeterministic: self.nondeterminism().is_some(),
-            text: self.text(&verdict).join("\n"),
-            json: self.json(&verdict, passes),
+            text: self.text(&verdict, &failures).join("\n"),
+            json: self.json(&verdict, passes, &failures),
             verdict,
             shard: self.explored.shard.clone(),
             failure: exhibit.clone().map(|it| (Counterexample { events: Vec::new(), ..it }, saved)),
@@ -61,8 +69,8 @@ impl Conclusion<'_> {
         if let Some(why) = self.nondeterminism().or(report.broken.as_ref().map(Broken::to_string)) {
             return Verdict::Unknown(why);
         }
-        let mut failures = self.found().chain(self.failing_cases().filter_map(Replayed::failure));
-        if let Some(anomaly) = failures.next() {
+        let failures = self.found().chain(self.failing_cases().filter_map(Replayed::failure));
+        if let Some(anomaly) = failures.min_by_key(|anomaly| Rank::of(anomaly)) {
             return Verdict::Violated(anomaly.clone());
         }
         if let Some(problem) = replayed.iter().find_map(Replayed::problem) {
@@ -87,8 +95,12 @@ impl Conclusion<'_> {
         self.explored.replayed.iter().find(differs)?.problem()
     }
 
-    fn is_ignored(&self, anomaly: &Anomaly) -> bool {
-        self.budget.except.iter().any(|known| signature::matches_pattern(anomaly, known))
+    fn is_command(&self) -> bool {
+        matches!(self.explored.caller, Caller::Command { .. })
+    }
+
+    fn unignored_cases(&self) -> impl Iterator<Item = &Replayed> {
+        self.explored.replayed.iter().filter(|case| !case.is_ignored(self.budget))
     }
 
     fn is_expected(&self, anomaly: &Anomaly) -> bool {
@@ -110,7 +122,7 @@ impl Conclusion<'_> {
         let mut known: Vec<String> = repeated.map(Anomaly::signature).collect();
         let mut failures = Vec::new();
         for anomaly in self.summary.first_run.iter().filter(|_| self.settings.seed.is_none()) {
-            if !self.is_ignored(anomaly) && !known.contains(&anomaly.signature()) {
+            if !self.budget.excepts(anomaly) && !known.contains(&anomaly.signature()) {
                 known.push(anomaly.signature());
                 failures.push(anomaly);
             }
@@ -121,19 +133,24 @@ impl Conclusion<'_> {
     /// Returns the saved cases whose failure fails the test. Under `cargo test`, an open case is
     /// meant to fail.
     fn failing_cases(&self) -> impl Iterator<Item = &Replayed> {
-        let is_strict =
-            self.settings.expects_pass && matches!(self.explored.caller, Caller::Command { .. });
-        self.explored.replayed.iter().filter(move |case| {
-            case.failure().is_some_and(|it| !self.is_ignored(it))
-                && (is_strict || case.problem().is_some())
-        })
+        let is_strict = self.settings.expects_pass && self.is_command();
+        self.unignored_cases()
+            .filter(move |case| case.failure().is_some() && (is_strict || case.problem().is_some()))
     }
 
-    fn text(&self, verdict: &Verdict) -> Vec<String> {
+    fn text(&self, verdict: &Verdict, failures: &[Reported]) -> Vec<String> {
         let Explored { report, replayed, unclaimed, caller, .. } = self.explored;
         let mut lines = self.headlines(verdict);
         lines.extend(self.summary.gaps.iter().filter(|_| !verdict.is_violated()).cloned());
-        lines.extend(self.failures());
+        if verdict.is_violated() && failures.len() > 1 {
+            lines.extend(overview(&caller.title(&report.scenario), failures));
+            lines.extend(self.is_command().then(|| ACCEPT_HELP.to_owned()));
+            lines.extend(failures.iter().map(|failure| format!("\n{}", failure.text)));
+            lines.push(String::new());
+        } else {
+            lines.extend(failures.iter().map(|failure| failure.text.clone()));
+        }
+
         for case in
             replayed.iter().filter(|it| !self.failing_cases().any(|other| other.path == it.path))
         {
@@ -164,13 +181,8 @@ impl Conclusion<'_> {
         if let (Verdict::Unknown(_), Some(seed)) = (verdict, self.summary.seed) {
             lines.push(caller.rerun_line(seed));
         }
-        for known in &report.known {
-            let (cases, seed) = (plural(known.count as usize, "case"), report.token(known));
-            lines.push(format!(
-                "  ignored  {cases}, first seed {seed}: {}",
-                known.anomaly.signature()
-            ));
-        }
+        lines.extend(self.ignored_lines());
+        lines.extend(self.unmatched_entries().map(|entry| unmatched_warning(entry)));
         if report.cases > 0 {
             lines.extend(self.summary.lines.iter().cloned());
         }
@@ -182,10 +194,49 @@ impl Conclusion<'_> {
         lines
     }
 
+    /// Returns one line for each ignored finding, with the open cases that show it.
+    fn ignored_lines(&self) -> Vec<String> {
+        let Explored { report, replayed, .. } = self.explored;
+        let mut open = BTreeMap::<String, Vec<&str>>::new();
+        for case in replayed {
+            if let Some(failure) = case.failure().filter(|_| case.is_ignored(self.budget)) {
+                open.entry(failure.signature()).or_default().push(&case.shown);
+            }
+        }
+
+        let mut lines = Vec::new();
+        for known in &report.known {
+            let cases = plural(known.count as usize, "case");
+            let seed = report.token(known);
+            let signature = known.anomaly.signature();
+            let paths = open.remove(&signature).map(|paths| format!(" · {}", paths.join(", ")));
+            let paths = paths.unwrap_or_default();
+            lines.push(format!("  ignored  {cases}, first seed {seed}: {signature}{paths}"));
+        }
+        for (signature, paths) in open {
+            lines.push(format!("  ignored  no new case: {signature} · {}", paths.join(", ")));
+        }
+        lines
+    }
+
+    /// Iterates over the entries of `ignore` that neither a whole sweep nor any other run has
+    /// needed. Such an entry is mistyped, or would hide the return of a bug that is fixed.
+    fn unmatched_entries(&self) -> impl Iterator<Item = &String> {
+        let Explored { report, replayed, .. } = self.explored;
+        self.summary.unmatched.iter().filter(move |entry| {
+            // The shards of earlier releases have their findings, but no record of the entries.
+            let known = report.known.iter().map(|finding| &finding.anomaly);
+            let saved = replayed.iter().filter_map(Replayed::failure);
+            let mut failures = known.chain(saved).chain(&self.summary.first_run);
+            !failures.any(|failure| signature::matches_pattern(failure, entry))
+        })
+    }
+
     /// Returns the first lines of a report whose verdict is not a violation.
     fn headlines(&self, verdict: &Verdict) -> Vec<String> {
         let Explored { report, caller, .. } = self.explored;
-        let (name, open) = (caller.title(&report.scenario), self.explored.open_cases());
+        let name = caller.title(&report.scenario);
+        let open: Vec<_> = self.unignored_cases().filter_map(Replayed::open_failure).collect();
         match (self.nondeterminism(), &report.broken) {
             (Some(how), _) => {
                 let help = match caller {
@@ -208,55 +259,102 @@ impl Conclusion<'_> {
         }
     }
 
-    /// Returns the report of each failure.
-    fn failures(&self) -> Vec<String> {
+    /// Returns each failure with its report, worst first. `saved` is the first finding's file.
+    fn failures(&self, saved: Option<String>) -> Vec<Reported> {
         let Explored { report, caller, .. } = self.explored;
-        let (name, mut lines) = (caller.title(&report.scenario), Vec::new());
-        match (self.explored.new_failure(), &self.settings.expected) {
-            (Some(exhibit), _) if self.is_expected(&exhibit.anomaly) => {
-                lines.extend(self.explored.show(exhibit));
-                lines.push(format!("  expected {}", exhibit.anomaly.signature()));
-            }
-            (Some(exhibit), expected) => {
-                lines.push(self.explored.tell(exhibit));
-                lines.extend(expected.iter().map(|it| format!("  expected another failure: {it}")));
-            }
-            (None, _) => {}
-        }
-        lines.extend(self.explored.save_later_findings(!self.budget.first));
+        let mut failures = Vec::from_iter(self.first_finding(saved));
+        failures.extend(self.explored.save_later_findings(!self.budget.first));
+
         for anomaly in self.first_run_failures() {
-            lines.push(format!("{name}   VIOLATED   {anomaly}"));
-            lines.push(format!("  signature  {}", anomaly.signature()));
-            lines.push(
-                "  note     this happened in the first run, which has the setups and only \
-                 scripted faults. There is no case to save: run the test again to repeat it"
-                    .to_owned(),
+            let signature = anomaly.signature();
+            let text = format!(
+                "{}   VIOLATED   {anomaly}\n  signature  {signature}\n  note     this happened in \
+                 the first run, which has the setups and only scripted faults. There is no case to \
+                 save: run the test again to repeat it",
+                caller.title(&report.scenario)
             );
+            failures.push(Reported { signature, source: Source::FirstRun, saved: None, text });
         }
-        for case @ Replayed { shown, replay, .. } in self.failing_cases() {
-            let Ok(replay) = replay else { continue };
-            lines.push(format!("{name}   {}", replay.outcome.verdict));
-            lines.extend(replay.story.iter().cloned());
-            lines.push(match (case.problem(), &replay.replayed) {
-                _ if case.neighbor.is_some() => {
-                    format!("  saved    {shown} passes, but the similar case above fails")
-                }
-                (Some(problem), explorer::Replayed::Drifted(_)) => format!("  saved    {problem}"),
-                (Some(_), _) => format!("  saved    {shown}: fixed, but it fails again"),
-                (None, _) if report.cases > 0 => format!("  saved    {shown} still fails"),
-                (None, _) => {
-                    format!("  saved    {shown} still fails; --budget TIME searches nevertheless")
-                }
-            });
-            lines.push(format!("  why      {}", caller.command("why", shown)));
-            let again = caller.command("replay", shown);
-            let folder = Folder::of_replay(replay, &case.path, &again, &caller.pages());
-            lines.extend(caller.folder_lines(folder));
+        for case in self.failing_cases() {
+            self.add_saved_case(&mut failures, case);
         }
-        lines
+
+        failures.sort_by_key(|failure| Rank::of_signature(&failure.signature));
+        failures
     }
 
-    fn json(&self, verdict: &Verdict, passes: bool) -> Value {
+    fn first_finding(&self, saved: Option<String>) -> Option<Reported> {
+        let exhibit = self.explored.new_failure()?;
+        let signature = exhibit.anomaly.signature();
+
+        let mut lines = Vec::new();
+        if self.is_expected(&exhibit.anomaly) {
+            lines.extend(self.explored.show(exhibit));
+            lines.push(format!("  expected {signature}"));
+        } else {
+            lines.push(self.explored.tell(exhibit));
+            let expected = self.settings.expected.iter();
+            lines.extend(expected.map(|other| format!("  expected another failure: {other}")));
+        }
+
+        let cases = self.explored.report.findings.first().map_or(1, |finding| finding.count);
+        Some(Reported { signature, source: Source::Cases(cases), saved, text: lines.join("\n") })
+    }
+
+    /// Adds a failing saved case to the failure with its signature, or else as a further one.
+    fn add_saved_case(&self, failures: &mut Vec<Reported>, case: &Replayed) {
+        let (Ok(replay), Some(anomaly)) = (&case.replay, case.failure()) else { return };
+        let signature = anomaly.signature();
+
+        let Some(same) = failures.iter_mut().find(|failure| failure.signature == signature) else {
+            let mut findings = self.explored.report.findings.iter();
+            let finding = findings.find(|finding| finding.anomaly.signature() == signature);
+            failures.push(Reported {
+                signature,
+                source: finding.map_or(Source::Replay, |finding| Source::Cases(finding.count)),
+                saved: Some(case.shown.clone()),
+                text: self.tell_saved(case, replay),
+            });
+            return;
+        };
+
+        // One story is enough for an open bug. A fixed case that fails again is news.
+        let text = if case.problem().is_none() && case.neighbor.is_none() {
+            format!("  open     {} still fails", case.shown)
+        } else {
+            self.tell_saved(case, replay)
+        };
+        same.text = format!("{}\n{text}", same.text);
+    }
+
+    /// Returns the report of a saved case that fails.
+    fn tell_saved(&self, case: &Replayed, replay: &Replay) -> String {
+        let Explored { report, caller, .. } = self.explored;
+        let shown = &case.shown;
+        let name = caller.title(&report.scenario);
+
+        let mut lines = vec![format!("{name}   {}", replay.outcome.verdict)];
+        lines.extend(replay.story.iter().cloned());
+        lines.push(match (case.problem(), &replay.replayed) {
+            _ if case.neighbor.is_some() => {
+                format!("  saved    {shown} passes, but the similar case above fails")
+            }
+            (Some(problem), explorer::Replayed::Drifted(_)) => format!("  saved    {problem}"),
+            (Some(_), _) => format!("  saved    {shown}: fixed, but it fails again"),
+            (None, _) if report.cases > 0 => format!("  saved    {shown} still fails"),
+            (None, _) => {
+                format!("  saved    {shown} still fails; --keep-going searches nevertheless")
+            }
+        });
+        lines.push(format!("  why      {}", caller.command("why", shown)));
+
+        let again = caller.command("replay", shown);
+        let folder = Folder::of_replay(replay, &case.path, &again, &caller.pages());
+        lines.extend(caller.folder_lines(folder));
+        lines.join("\n")
+    }
+
+    fn json(&self, verdict: &Verdict, passes: bool, failures: &[Reported]) -> Value {
         let mut json = explorer::json::report(&self.explored.report, passes);
         // The bound counts on a share of random cases that only scenarios have.
         json["bound"].take();
@@ -269,7 +367,12 @@ impl Conclusion<'_> {
                 json["message"] = anomaly.message.clone().into();
             }
         }
-        if let Some(case) = self.failing_cases().next() {
+        for finding in json["findings"].as_array_mut().into_iter().flatten() {
+            let failure = failures.iter().find(|failure| finding["signature"] == failure.signature);
+            finding["saved"] = failure.and_then(|failure| failure.saved.clone()).into();
+        }
+        json["unmatched_ignore"] = self.unmatched_entries().cloned().collect();
+        if let Some(case) = self.failing_cases().min_by_key(|case| case.failure().map(Rank::of)) {
             json["saved"] = case.shown.clone().into();
         }
         let describe = |case: &Replayed| {
@@ -285,4 +388,11 @@ impl Conclusion<'_> {
         json["evidence"] = self.summary.evidence.clone().into();
         json
     }
+}
+
+fn unmatched_warning(entry: &str) -> String {
+    format!(
+        "  warning  the entry `{entry}` of `ignore` or --except matched nothing in a whole sweep. \
+         If its bug is fixed, remove it"
+    )
 }

@@ -2,14 +2,15 @@
 
 use crate::caller::Caller;
 use crate::failures::Failures;
+use crate::overview::{Reported, Source};
 use crate::saved::{Owner, Replayed, check_unclaimed, repro_dir, saved, warn};
 use crate::watch::{Watch, print};
 use explorer::page::folder::Folder;
 use explorer::printable;
 use explorer::subject::{OnEngine, SavedCase, Subject};
 use explorer::{
-    Budget, Counterexample, Drafts, Effort, Expected, Progress, Report, ReproError, Scenario,
-    SeedToken, Shard, Swept, Verdict, page, repro, signature,
+    Broken, Budget, Counterexample, Drafts, Effort, Expected, Finding, Progress, Report,
+    ReproError, Scenario, SeedToken, Shard, Swept, Verdict, page, repro,
 };
 use std::cell::Cell;
 use std::panic::AssertUnwindSafe;
@@ -19,6 +20,8 @@ use std::time::Duration;
 
 /// The most neighbors that a test with slow runs tries for all of its saved cases.
 const MAX_SLOW_NEIGHBORS: usize = 32;
+/// The most findings of a system that get a story, which takes further runs.
+const MAX_STORIES: usize = 12;
 
 /// A finished campaign, with its first failure shrunk.
 pub struct Explored {
@@ -26,6 +29,8 @@ pub struct Explored {
     pub report: Report,
     /// The first failure, shrunk.
     pub exhibit: Option<Counterexample>,
+    /// The findings that directly follow the first, with their stories. They are not shrunk.
+    later: Vec<Counterexample>,
     /// Saved cases that contradict their status, each with its story.
     pub contradicted: Vec<String>,
     /// The replays of the subject's own saved cases.
@@ -70,7 +75,7 @@ pub(crate) struct Plan {
     pub(crate) shrink_time: Option<Duration>,
     /// The directories with the cases to replay. The first has the committed ones.
     pub(crate) saved: Vec<PathBuf>,
-    /// Whether a saved case that fails takes the place of the search.
+    /// Whether a saved case takes the place of the search, if its failure would end that.
     pub(crate) stops_at_saved: bool,
     /// The directory for new cases.
     pub(crate) repros: PathBuf,
@@ -142,7 +147,7 @@ pub(crate) fn run(
     }
     let mut explored = replay_saved(subject, &plan);
     let Plan { budget, expects_pass, shrink_time, .. } = &plan;
-    let is_ignored = |it| budget.except.iter().any(|known| signature::matches_pattern(it, known));
+    let is_command = matches!(plan.caller, Caller::Command { .. });
     if let Some(seed) = plan.alone {
         let rerun = subject.rerun(seed, budget)?;
         if rerun.exhibit.is_none() {
@@ -152,7 +157,8 @@ pub(crate) fn run(
         return Ok(explored);
     }
     let mut failures = explored.replayed.iter().filter_map(Replayed::failure);
-    if plan.stops_at_saved && failures.any(|it| !is_ignored(it)) {
+    if plan.stops_at_saved && failures.any(|found| !budget.excepts(found) && budget.stops_at(found))
+    {
         return Ok(explored);
     }
     let (name, drafts) = (explored.caller.title(&subject.name()), &*explored.files.drafts);
@@ -175,19 +181,26 @@ pub(crate) fn run(
         };
         let failures = Failures { subject, budget, report: &report };
         let exhibit = failures.explain(first, shrink_time.map(|_| effort));
-        report.broken = exhibit.as_ref().err().cloned();
+        let mut broken = exhibit.as_ref().err().cloned();
+        if is_command && matches!(exhibit, Ok(Some(_))) {
+            match explain_later(&failures, stop) {
+                Ok(later) => explored.later = later,
+                Err(error) => broken = Some(error),
+            }
+        }
+        report.broken = broken;
         Ok::<_, String>((report, exhibit.ok().flatten()))
     })?;
     let keeps_one = budget.first && budget.time.is_none() && !stop.load(Ordering::Relaxed);
     if keeps_one && explored.exhibit.is_some() {
         // Only a slow search has drafts, and the saved cases must not depend on the host's speed.
-        for (signature, path) in later_drafts(drafts, &explored.report) {
+        for (signature, path) in other_drafts(drafts, explored.kept_findings()) {
             drafts.discard(&signature);
             let path = explored.caller.shown(&path);
             print(&format!("{name}: removed {path}, because only the first failure is kept"));
         }
-    } else if matches!(explored.caller, Caller::Command { .. }) && budget.first {
-        discard_unconfirmed(subject, drafts, &explored.report);
+    } else if is_command && budget.first {
+        discard_unconfirmed(subject, drafts, explored.kept_findings());
     }
     explored.files.announced = drafts.list();
     let is_scenario = explored.caller.is_scenario();
@@ -204,16 +217,33 @@ pub(crate) fn run(
     Ok(explored)
 }
 
-/// Returns the signature and the path of each draft besides the first failure's.
-fn later_drafts(drafts: &Drafts, report: &Report) -> Vec<(String, PathBuf)> {
-    let first = report.findings.first().map(|finding| finding.anomaly.signature());
-    drafts.list().into_iter().filter(|it| Some(&it.0) != first.as_ref()).collect()
+/// Runs the findings after the first again, for their stories and their anchors. Shrinking each
+/// could take longer than the search.
+fn explain_later(
+    failures: &Failures<'_>,
+    stop: &AtomicBool,
+) -> Result<Vec<Counterexample>, Broken> {
+    let mut later = Vec::new();
+    for finding in failures.report.findings.iter().take(MAX_STORIES).skip(1) {
+        if stop.load(Ordering::Relaxed) {
+            break;
+        }
+        let Some(case) = failures.explain(finding, None)? else { break };
+        later.push(case);
+    }
+    Ok(later)
 }
 
-/// Deletes the drafts besides the first failure's that do not fail when they run cold. Other
-/// threads have found them, from snapshots.
-fn discard_unconfirmed(subject: &dyn Subject, drafts: &Drafts, report: &Report) {
-    for (signature, path) in later_drafts(drafts, report) {
+/// Returns the signature and the path of each draft besides those of the `kept` findings.
+fn other_drafts(drafts: &Drafts, kept: &[Finding]) -> Vec<(String, PathBuf)> {
+    let kept: Vec<String> = kept.iter().map(|finding| finding.anomaly.signature()).collect();
+    drafts.list().into_iter().filter(|(signature, _)| !kept.contains(signature)).collect()
+}
+
+/// Deletes the drafts that do not fail when they run cold, besides those of the `kept` findings.
+/// Other threads have found them, from snapshots.
+fn discard_unconfirmed(subject: &dyn Subject, drafts: &Drafts, kept: &[Finding]) {
+    for (signature, path) in other_drafts(drafts, kept) {
         let replay = SavedCase::read(&path).map(|case| subject.cases().replay(&case, true));
         if matches!(replay, Ok(Ok(replay)) if !replay.outcome.verdict.is_violated()) {
             drafts.discard(&signature);
@@ -241,12 +271,8 @@ fn replay_saved(subject: &dyn Subject, plan: &Plan) -> Explored {
             replayed.push(case);
         }
         // A fixed case may now end in a known failure.
-        let is_ignored =
-            |it: &_| plan.budget.except.iter().any(|known| signature::matches_pattern(it, known));
         replayed.retain(|case| {
-            caller.is_scenario()
-                || case.problem().is_none()
-                || !case.failure().is_some_and(is_ignored)
+            caller.is_scenario() || case.problem().is_none() || !case.is_ignored(&plan.budget)
         });
         let owner = match caller {
             Caller::Scenario(_) => Owner::Scenario(&name),
@@ -262,7 +288,7 @@ fn replay_saved(subject: &dyn Subject, plan: &Plan) -> Explored {
     // Only a case that is known to fail as saved can stand for a new failure.
     let mut stale = saved(&name, &repros);
     stale.retain(|path| match replayed.iter().find(|it| it.path == *path) {
-        Some(case) => case.problem().is_some() || !plan.budget.except.is_empty(),
+        Some(case) => case.problem().is_some() || case.is_ignored(&plan.budget),
         None => !caller.is_scenario(),
     });
     let drafts = AssertUnwindSafe(subject.drafts(&repros, &plan.budget).despite(stale));
@@ -273,6 +299,7 @@ fn replay_saved(subject: &dyn Subject, plan: &Plan) -> Explored {
     Explored {
         report,
         exhibit: None,
+        later: Vec::new(),
         shard: None,
         contradicted,
         replayed,
@@ -322,9 +349,10 @@ impl Explored {
             problems.push(format!("{}: {verdict}", self.report.scenario));
         }
         // In a nightly search, a common failure must not hide the rarer ones.
-        problems.extend(self.save_later_findings(crate::overrides::has_time_budget()));
+        let later = self.save_later_findings(crate::overrides::has_time_budget());
+        problems.extend(later.into_iter().map(|failure| failure.text));
         assert!(problems.is_empty(), "{}", printable(&problems.join("\n\n")));
-        self.warn_of_open_cases();
+        self.warn_of_open_cases(self.replayed.iter());
         if let Some(bound) = self.report.shown_by_sweep() {
             println!("{}: {bound}\n  {}", printable(&self.report.scenario), Swept::limits());
         }
@@ -337,54 +365,81 @@ impl Explored {
         self.exhibit.as_ref().filter(|exhibit| !again.any(|it| exhibit.is_saved_as(&it.path)))
     }
 
-    /// Returns a line for each open case that still fails.
-    pub(crate) fn open_cases(&self) -> Vec<String> {
-        let open = self.replayed.iter().filter(|case| case.problem().is_none());
-        let describe = |case: &Replayed| {
-            Some(format!("the open case {} still fails: {}", case.shown, case.failure()?))
-        };
-        open.filter_map(describe).collect()
+    /// Returns the findings to save from a search that has stopped at a failure. A system's search
+    /// may have passed differences in replies before that.
+    fn kept_findings(&self) -> &[Finding] {
+        let findings = &self.report.findings;
+        match self.caller {
+            Caller::Command { .. } => findings,
+            _ => findings.get(..1).unwrap_or_default(),
+        }
     }
 
-    /// Names the failures of the open cases, which a test that passes would hide.
-    pub(crate) fn warn_of_open_cases(&self) {
-        for line in self.open_cases() {
+    /// Names the failures of the open ones among `cases`, which a test that passes would hide.
+    pub(crate) fn warn_of_open_cases<'a>(&self, cases: impl Iterator<Item = &'a Replayed>) {
+        for line in cases.filter_map(Replayed::open_failure) {
             warn(&format!("{}: {line}", self.report.scenario));
         }
     }
 
-    /// Reports the unshrunk failures besides the first: those that are saved already, and with
-    /// `all` a case of every other signature, which this saves.
-    pub(crate) fn save_later_findings(&self, all: bool) -> Vec<String> {
-        let (Report { scenario, findings, .. }, drafts) = (&self.report, &self.files.drafts);
-        let (scenario, mut reports) = (self.caller.title(scenario), Vec::new());
-        let mut unreported = drafts.list();
-        for finding in findings.iter().skip(self.exhibit.is_some().into()) {
+    /// Saves and reports the unshrunk failures besides the first: those of a system, those with a
+    /// draft, and with `all` a case of every other signature.
+    pub(crate) fn save_later_findings(&self, all: bool) -> Vec<Reported> {
+        let mut reports = Vec::new();
+        let mut unreported = self.files.drafts.list();
+        let mut explained = self.later.iter();
+        let is_command = matches!(self.caller, Caller::Command { .. });
+        let saves_all = all || is_command && self.report.broken.is_none();
+
+        for finding in self.report.findings.iter().skip(self.exhibit.is_some().into()) {
             let signature = finding.anomaly.signature();
-            let has_draft = unreported.extract_if(.., |it| it.0 == signature).count() > 0;
-            if !has_draft && !all {
-                continue;
+            let has_draft = unreported.extract_if(.., |(draft, _)| *draft == signature).count() > 0;
+            if let Some(case) = explained.next() {
+                reports.push(self.save_explained(finding, case));
+            } else if has_draft || saves_all {
+                reports.push(self.save_unexplained(finding));
             }
-            // A draft is the case of the fastest thread, but the report has the earliest seed.
-            if has_draft && drafts.text(finding).is_ok() {
-                drafts.discard(&signature);
-            }
-            let mut lines = vec![format!("{scenario}   VIOLATED   {}", finding.anomaly)];
-            lines.extend(drafts.origin(finding).map(|seed| self.caller.rerun_line(seed)));
-            lines.push(match drafts.save(finding) {
-                Ok(path) => format!("  saved    {}, not shrunk", self.caller.shown(&path)),
-                Err(error) => format!("  unsaved  {error}"),
-            });
-            reports.push(lines.join("\n"));
         }
+
         // Another thread has found these in cases that come after the campaign's end.
+        let name = self.caller.title(&self.report.scenario);
         for (signature, path) in unreported {
             let path = self.caller.shown(&path);
-            reports.push(format!(
-                "{scenario}   VIOLATED   {signature}\n  saved    {path}, not shrunk"
-            ));
+            let text = format!("{name}   VIOLATED   {signature}\n  saved    {path}, not shrunk");
+            reports.push(Reported { signature, source: Source::Cases(1), saved: Some(path), text });
         }
         reports
+    }
+
+    fn save_explained(&self, finding: &Finding, case: &Counterexample) -> Reported {
+        Reported {
+            signature: case.anomaly.signature(),
+            source: Source::Cases(finding.count),
+            text: self.tell_with(case, &page::Inside::default()),
+            saved: self.save_case(case).ok().map(|path| self.caller.shown(&path)),
+        }
+    }
+
+    fn save_unexplained(&self, finding: &Finding) -> Reported {
+        let drafts = &self.files.drafts;
+        let signature = finding.anomaly.signature();
+
+        // A draft is the case of the fastest thread, but the report has the earliest seed.
+        if drafts.text(finding).is_ok() {
+            drafts.discard(&signature);
+        }
+        let saved = drafts.save(finding).map(|path| self.caller.shown(&path));
+
+        let name = self.caller.title(&self.report.scenario);
+        let mut lines = vec![format!("{name}   VIOLATED   {}", finding.anomaly)];
+        lines.extend(drafts.origin(finding).map(|seed| self.caller.rerun_line(seed)));
+        lines.push(match &saved {
+            Ok(path) => format!("  saved    {path}, not shrunk"),
+            Err(error) => format!("  unsaved  {error}"),
+        });
+
+        let source = Source::Cases(finding.count);
+        Reported { signature, source, saved: saved.ok(), text: lines.join("\n") }
     }
 
     /// Asserts that a failure was found, as expected of a naive protocol or a planted bug.
@@ -414,9 +469,12 @@ impl Explored {
     /// # Errors
     /// If the file cannot be written.
     pub fn save(&self) -> Option<Result<PathBuf, ReproError>> {
-        let exhibit = self.exhibit.as_ref()?;
+        self.exhibit.as_ref().map(|exhibit| self.save_case(exhibit))
+    }
+
+    fn save_case(&self, case: &Counterexample) -> Result<PathBuf, ReproError> {
         self.files.are_kept.store(true, Ordering::Relaxed);
-        Some(self.files.drafts.replace(exhibit))
+        self.files.drafts.replace(case)
     }
 
     /// Formats the verdict and the story of a shrunk case.
@@ -428,9 +486,14 @@ impl Explored {
             .collect()
     }
 
+    /// Saves the first failure, and returns its report.
     pub(crate) fn tell(&self, exhibit: &Counterexample) -> String {
+        self.tell_with(exhibit, &self.inside)
+    }
+
+    fn tell_with(&self, exhibit: &Counterexample, inside: &page::Inside) -> String {
         let mut lines = self.show(exhibit);
-        if let Some(why) = self.inside.why().filter(|_| !self.caller.is_scenario()) {
+        if let Some(why) = inside.why().filter(|_| !self.caller.is_scenario()) {
             lines.splice(1..1, why.needs().into_iter().chain(why.certainty()));
         }
         if let Some(seed) = exhibit.token() {
@@ -440,8 +503,8 @@ impl Explored {
             lines.push(format!("  signature  {}", exhibit.anomaly.signature()));
         }
         let mut again = String::new();
-        match self.save() {
-            Some(Ok(path)) => {
+        match self.save_case(exhibit) {
+            Ok(path) => {
                 // An earlier case with the same signature is kept instead.
                 let same = exhibit.is_saved_as(&path);
                 again = self.caller.replay(&path);
@@ -470,16 +533,13 @@ impl Explored {
                     lines.push(format!("  why      {}", self.caller.command("why", &path)));
                 }
             }
-            Some(Err(error)) => {
-                lines.extend([format!("  unsaved  {error}"), exhibit.repro.clone()])
-            }
-            None => {}
+            Err(error) => lines.extend([format!("  unsaved  {error}"), exhibit.repro.clone()]),
         }
         let pages = &self.caller.pages();
         if !self.caller.is_scenario() {
-            let folder = Folder::of_failure(exhibit, &self.inside, &again, pages);
+            let folder = Folder::of_failure(exhibit, inside, &again, pages);
             lines.extend(self.caller.folder_lines(folder));
-        } else if let Ok(path) = page::save(exhibit, &self.inside, &again, pages) {
+        } else if let Ok(path) = page::save(exhibit, inside, &again, pages) {
             lines.push(format!("  view     {}", path.display()));
         }
         // Files saved in CI are discarded, so print the repro too.

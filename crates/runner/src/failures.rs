@@ -1,9 +1,7 @@
 //! Shrinks and saves the failures of a finished search, for tests, fuzzers and the command line.
 
 use explorer::subject::Subject;
-use explorer::{
-    Broken, Budget, Counterexample, Drafts, Effort, Finding, Report, ReproError, signature,
-};
+use explorer::{Broken, Budget, Counterexample, Drafts, Effort, Finding, Report, ReproError};
 use std::path::PathBuf;
 
 /// How many failures of one search are shrunk. Further ones often have the cause of an earlier one.
@@ -43,10 +41,7 @@ impl Failures<'_> {
         let Self { subject, budget, report } = self;
         let case = subject.explain(report, finding, effort)?;
         // An ignored failure can have the same signature, so shrinking may end in one.
-        let is_ignored = |case: &Counterexample| {
-            budget.except.iter().any(|known| signature::matches_pattern(&case.anomaly, known))
-        };
-        match case.as_ref().is_some_and(is_ignored) {
+        match case.as_ref().is_some_and(|case| budget.excepts(&case.anomaly)) {
             true => subject.explain(report, finding, None),
             false => Ok(case),
         }

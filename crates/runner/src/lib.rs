@@ -7,6 +7,7 @@ mod conclusion;
 mod explored;
 mod failures;
 pub mod overrides;
+mod overview;
 mod saved;
 #[cfg(feature = "processes")]
 mod test;

@@ -4,7 +4,7 @@ use crate::caller::Caller;
 use explorer::printable;
 use explorer::subject::{Cases, Error, MAX_NEIGHBORS, OnEngine, SavedCase};
 use explorer::unclaimed::{self, Sources};
-use explorer::{Anomaly, AnyScenario, CaseOptions, Replay, Scenario, Status, repro};
+use explorer::{Anomaly, AnyScenario, Budget, CaseOptions, Replay, Scenario, Status, repro};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -85,6 +85,17 @@ impl Replayed {
     /// Returns how the case fails now, if it does.
     pub(crate) fn failure(&self) -> Option<&Anomaly> {
         self.replay.as_ref().ok()?.outcome.verdict.anomaly()
+    }
+
+    /// Returns whether the case fails in a way that `budget` ignores.
+    pub(crate) fn is_ignored(&self, budget: &Budget) -> bool {
+        self.failure().is_some_and(|failure| budget.excepts(failure))
+    }
+
+    /// Describes the failure of an open case that still fails as saved.
+    pub(crate) fn open_failure(&self) -> Option<String> {
+        let failure = self.failure().filter(|_| self.problem().is_none())?;
+        Some(format!("the open case {} still fails: {failure}", self.shown))
     }
 
     /// Returns how the case contradicts its status, if it does.

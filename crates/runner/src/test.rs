@@ -217,7 +217,8 @@ impl Settings {
         budget.narrow.faults = flags.faults;
         budget.except.extend(flags.except.iter().cloned());
         // In a long search, a common failure must not hide the rarer ones.
-        budget.first = flags.first || !self.expects_pass || budget.time.is_none();
+        let keeps_going = flags.keep_going || budget.time.is_some();
+        budget.first = flags.first || !self.expects_pass || !keeps_going;
         self.shrinks &= !flags.no_shrink;
         self.seed = flags.seed.clone().or(self.seed.take());
     }
@@ -243,6 +244,11 @@ fn search(
     let default_repros = || if repro::in_ci() { caller.temporary_repros() } else { saved.clone() };
     let is_command = flags.typed.is_some();
     let also_saved = flags.repros.iter().filter(|it| is_command && *it != saved);
+
+    // `--first`, and a test that expects a failure, ask for just one, whatever its kind.
+    let wants_worst = is_command && *expects_pass && !flags.first;
+    let budget = if wants_worst { budget.past_replies() } else { budget };
+
     let plan = Plan {
         budget: budget.clone(),
         shard: if let Part::Shard(shard) = flags.part { Some(shard) } else { None },

@@ -6,6 +6,7 @@ use crate::execution::mask_signature;
 use crate::report;
 use crate::scenario::sweep::Size;
 use crate::scenario::{SHARED_KINDS, Service};
+use explorer::campaign::Rank;
 use explorer::page::Inside;
 use explorer::subject::{
     Cases, Checked, Error, Export, OnEngine, RERUN_EVERY, SavedCase, Subject, Summary,
@@ -54,7 +55,8 @@ impl<'a> Trials<'a> {
             (name.clone(), self.service.faults_on(name).and(faults.only(SHARED_KINDS)))
         };
         let reach = groups.iter().map(|group| reach(&group.name)).collect();
-        Campaign { report, totals, options: *options, kinds: *faults, reach }
+        let patterns = self.service.ledger.patterns().clone();
+        Campaign { report, totals, options: *options, kinds: *faults, reach, patterns }
     }
 
     /// Makes a campaign without a failure unknown, for the reasons that `rules` returns.
@@ -72,7 +74,10 @@ impl<'a> Trials<'a> {
             let reasons =
                 rules(&self.campaign(report, totals)).into_iter().map(|reason| reason.text);
             // If every operation has failed, the reason with their most common error comes first.
-            let at = if matches!(report.operations, (1.., 0)) { report.vacuous.len() } else { 0 };
+            // Ignored failures cut operations short, and are then the better explanation.
+            let is_all_ignored = totals.cases(&Fact::Ignored) == report.cases;
+            let has_only_errors = matches!(report.operations, (1.., 0)) && !is_all_ignored;
+            let at = if has_only_errors { report.vacuous.len() } else { 0 };
             report.vacuous.splice(at..at, reasons);
         }
         report::advise(report);
@@ -129,6 +134,7 @@ impl Subject for Trials<'_> {
     }
 
     fn search(&self, budget: &Budget, progress: &Progress) -> Report {
+        self.service.ledger.set_patterns(budget);
         let search = |seeds| {
             self.service.ledger.clear();
             self.on.search(&Budget { seeds, ..budget.clone() }, progress)
@@ -146,6 +152,7 @@ impl Subject for Trials<'_> {
         shard: Shard,
         progress: &Progress,
     ) -> Result<(Report, String), String> {
+        self.service.ledger.set_patterns(budget);
         self.service.ledger.start_shard();
         let (share, report) = explorer::explore_shard(self.service, budget, shard, progress);
         let entries = self.service.ledger.take();
@@ -156,6 +163,7 @@ impl Subject for Trials<'_> {
     }
 
     fn merge(&self, budget: &Budget, shards: &[String]) -> Result<Report, String> {
+        self.service.ledger.set_patterns(budget);
         let (mut shares, mut entries) = (Vec::new(), Entries::new());
         for text in shards {
             let read = serde_json::from_str::<(Share, Entries)>(text);
@@ -173,6 +181,7 @@ impl Subject for Trials<'_> {
 
     fn rerun(&self, seed: SeedToken, budget: &Budget) -> Result<Rerun, String> {
         self.service.ledger.clear();
+        self.service.ledger.set_patterns(budget);
         let mut rerun = self.on.rerun(seed, budget)?;
         self.judge(&mut rerun.report, |campaign| Vec::from_iter(campaign.nothing_checked()));
         Ok(rerun)
@@ -184,7 +193,8 @@ impl Subject for Trials<'_> {
         finding: &Finding,
         effort: Option<&Effort>,
     ) -> Result<Option<Counterexample>, Broken> {
-        self.on.explain(report, finding, effort)
+        let swept = self.service.sweep.as_ref().and_then(|sweep| sweep.swept_finding(finding));
+        self.on.explain(report, swept.as_ref().unwrap_or(finding), effort)
     }
 
     /// A limit on runs gives the same case on a busy machine, so the time is then only a backstop.
@@ -248,6 +258,7 @@ impl Subject for Trials<'_> {
             lines,
             limits: campaign.limits(),
             warnings,
+            unmatched: sweep.map(|size| campaign.unmatched_entries(size.cases)).unwrap_or_default(),
             seed: seed.map(SeedToken::from),
             first_run: self.service.first_run.failures.clone(),
             evidence: Some(evidence),
@@ -304,7 +315,7 @@ impl Cases for Trials<'_> {
 fn needs_more_cases(report: &Report) -> bool {
     (1..MIN_CASES_WITHOUT_EFFECT).contains(&report.cases)
         && report.findings.is_empty()
-        && report.known.is_empty()
+        && report.known.iter().all(|known| Rank::of(&known.anomaly) == Rank::Reply)
         && !report.vacuous.is_empty()
         && report.operations.1 > 0
         && report.unknown == 0

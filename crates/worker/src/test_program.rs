@@ -126,6 +126,9 @@ pub struct Search {
     pub jobs: Option<NonZero<usize>>,
     /// Whether to stop at the first failure, even with a time limit.
     pub first: bool,
+    /// Whether to run all cases, even after a failure.
+    #[serde(default)]
+    pub keep_going: bool,
     /// Whether to leave a failure unshrunk.
     pub no_shrink: bool,
     /// Whether to use the container images that were built before.

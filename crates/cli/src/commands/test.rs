@@ -55,7 +55,10 @@ pub(crate) struct Arguments {
     /// How many cases run at once; the result is the same for any number [default: one per core]
     #[arg(long, allow_negative_numbers = true, value_name = "J")]
     jobs: Option<NonZero<usize>>,
-    /// Stop at the first violation, even with --budget
+    /// Run all cases, even after a failure, and list every finding
+    #[arg(long, conflicts_with_all = ["first", "seed"])]
+    keep_going: bool,
+    /// Stop at the first violation, even with --budget, or if only replies differ
     #[arg(long)]
     first: bool,
     /// Do not shrink failing cases
@@ -167,6 +170,8 @@ impl Arguments {
         words.extend(self.seeds.map(|seeds| format!("--seeds={seeds}")));
         words.extend(self.campaign.map(|campaign| format!("--campaign={campaign}")));
         words.extend(self.faults.map(|kinds| format!("--faults={}", fault_list(kinds))));
+        words.extend(self.keep_going.then(|| "--keep-going".to_owned()));
+        words.extend(self.first.then(|| "--first".to_owned()));
         words.extend(self.no_build.then(|| "--no-build".to_owned()));
         words.extend(self.except.iter().map(|known| format!("--except={known}")));
         words
@@ -188,6 +193,7 @@ impl Arguments {
             campaign: self.campaign.map(|campaign| campaign.0),
             jobs: self.jobs,
             first: self.first,
+            keep_going: self.keep_going,
             no_shrink: self.no_shrink,
             no_build: self.no_build,
             repros: self.repros.as_deref().map(repros::for_test).transpose()?,

@@ -1,5 +1,6 @@
 //! The settings of a campaign, and its live progress.
 
+use super::rank::Rank;
 use super::report::Finding;
 use crate::case::erased::{AnyCase, Erased};
 use crate::generate::CaseOptions;
@@ -19,6 +20,8 @@ use world::{FaultKind, Faults, Seed};
 /// The entry of [`Budget::except`] that stands for all failures outside the scenario's focus.
 /// `Budget` is released and exhaustive, so it cannot have a field for this.
 const OUTSIDE_FOCUS: &str = "(outside the focus)";
+/// The entry that stands for [`Budget::past_replies`], for the same reason. It matches no failure.
+const PAST_REPLIES: &str = "(past replies)";
 
 /// The settings of a campaign: how many cases to run, and which.
 #[doc(alias("config", "options"))]
@@ -80,6 +83,28 @@ impl Budget {
         self.except.iter().any(|known| known == OUTSIDE_FOCUS)
     }
 
+    /// Searches on after a difference only in replies, even with `first`. Such a difference is
+    /// common and often harmless, so stopping there would hide a lost update.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn past_replies(mut self) -> Self {
+        self.except.push(PAST_REPLIES.to_owned());
+        self
+    }
+
+    /// Returns whether this failure ends the search, unless it is ignored.
+    #[doc(hidden)]
+    pub fn stops_at(&self, anomaly: &Anomaly) -> bool {
+        let passes_replies = self.except.iter().any(|entry| entry == PAST_REPLIES);
+        self.first && !(passes_replies && Rank::of(anomaly) == Rank::Reply)
+    }
+
+    /// Iterates over the entries of `except` that the user has written.
+    #[doc(hidden)]
+    pub fn patterns(&self) -> impl Iterator<Item = &String> {
+        self.except.iter().filter(|entry| ![OUTSIDE_FOCUS, PAST_REPLIES].contains(&entry.as_str()))
+    }
+
     /// Returns the number that the campaign's seeds derive from.
     pub(super) fn campaign_for(&self, scenario: &dyn Erased) -> u64 {
         self.campaign.unwrap_or_else(|| campaign_of(&scenario.name()))
@@ -125,8 +150,9 @@ impl Budget {
     }
 
     /// Returns whether `except` lists this anomaly.
-    pub(super) fn excepts(&self, anomaly: &Anomaly) -> bool {
-        self.except.iter().any(|known| signature::matches_pattern(anomaly, known))
+    #[doc(hidden)]
+    pub fn excepts(&self, anomaly: &Anomaly) -> bool {
+        self.patterns().any(|known| signature::matches_pattern(anomaly, known))
     }
 }
 

@@ -204,7 +204,7 @@ impl Workers<'_> {
             // ignored, or repeat a signature, are never shown.
             let is_trusted = |anomaly: &Anomaly| {
                 self.runner.engine().is_some_and(|engine| engine.trusts_snapshots())
-                    && (self.budget.first
+                    && (self.budget.stops_at(anomaly)
                         || self.budget.excepts(anomaly)
                         || self.progress.has_earlier(anomaly, index))
             };
@@ -248,7 +248,8 @@ impl Workers<'_> {
                     Err(broken) => text = Err(broken),
                 }
             }
-            let is_last = text.is_err() || violated && self.budget.first;
+            let stops = outcome.verdict.anomaly().is_some_and(|found| self.budget.stops_at(found));
+            let is_last = text.is_err() || violated && stops;
             if let Some(engine) = self.runner.engine() {
                 let (seed, verdict) = (case.seed, &outcome.verdict);
                 engine

@@ -10,6 +10,7 @@ mod budget;
 mod execute;
 #[doc(hidden)]
 pub mod fuzz;
+mod rank;
 mod report;
 mod shard;
 mod stats;
@@ -19,6 +20,8 @@ pub use crate::generate::seeds::{campaign_of, seed_of};
 pub use budget::{Budget, Progress};
 pub use execute::explore;
 pub(crate) use execute::run;
+#[doc(hidden)]
+pub use rank::Rank;
 pub use report::{Broken, Finding, Report, Tally};
 pub use shard::{Shard, Share, explore_shard, merge};
 pub use token::SeedToken;

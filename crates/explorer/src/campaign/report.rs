@@ -121,7 +121,8 @@ pub struct Report {
     pub unknown: u64,
     /// The reason for one of the unknown verdicts.
     pub reason: Option<String>,
-    /// One finding for each signature, in the order of their first cases.
+    /// One finding for each signature, in the order of their first cases. Those of a system's
+    /// `[requests]` are ordered by their kind first.
     pub findings: Vec<Finding>,
     /// The findings that [`Budget::except`](crate::Budget::except) ignored.
     pub known: Vec<Finding>,

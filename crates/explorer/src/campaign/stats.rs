@@ -1,6 +1,7 @@
 //! Adds up the results of cases, in seed order.
 
 use super::budget::Budget;
+use super::rank::Rank;
 use super::report::{Broken, Finding, Report, Tally};
 use crate::case::erased::{AnyCase, Erased};
 use crate::run::measure::Metric;
@@ -66,7 +67,9 @@ fn group(anomaly: &Anomaly, known: bool) -> String {
 /// faults of the kinds in `allowed`, but its nodes cannot notice those in `unused`.
 fn lacks_evidence(report: &Report, allowed: Faults, unused: Faults) -> Option<String> {
     let cases = if report.cases == 1 { "one case" } else { &format!("{} cases", report.cases) };
-    if report.known.iter().map(|finding| finding.count).sum::<u64>() == report.cases {
+    // A case with an ignored reply has passed every other check.
+    let unchecked = report.known.iter().filter(|known| Rank::of(&known.anomaly) != Rank::Reply);
+    if unchecked.map(|finding| finding.count).sum::<u64>() == report.cases {
         return Some(format!("only ignored failures, and no pass, in {cases}"));
     }
     // A client's crash only hides an answer, and does nothing to the system under test.
@@ -228,7 +231,7 @@ impl Stats {
         let ignored = self.findings.iter().filter(|(key, it)| **key == group(&it.anomaly, true));
         let ignored: Vec<u64> = ignored.map(|(_, finding)| finding.index).collect();
         let mut findings: Vec<Finding> = self.findings.into_values().collect();
-        findings.sort_dyn_by_key(|finding| finding.index);
+        findings.sort_dyn_by_key(|finding| (Rank::of(&finding.anomaly), finding.index));
         let known = |it: &mut Finding| ignored.contains(&it.index) || budget.excepts(&it.anomaly);
         let known = findings.extract_if(.., known).collect();
         let mut marks: BTreeMap<String, u64> =

@@ -10,7 +10,10 @@ pub(crate) mod rules;
 pub(crate) mod strays;
 
 use checkers::Verdict;
+use explorer::Budget;
+use explorer::campaign::Rank;
 use explorer::engine::Counted;
+use explorer::signature::matches_pattern;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicU64;
@@ -161,7 +164,7 @@ pub enum Fact {
     Program,
     /// A closure ran as a node.
     Closure,
-    /// The case's failure is a known one.
+    /// The case's failure is a known one, and may hide others.
     Ignored,
     /// The case has no verdict.
     Undecided,
@@ -186,6 +189,13 @@ pub enum Fact {
     },
     /// The state was read once more, minutes after the heal.
     LateReading,
+    /// The case's failure matches an entry of `ignore` or `--except`.
+    Matched {
+        /// The entry's position among all.
+        entry: usize,
+        /// Whether that has left the case unchecked.
+        hides_checks: bool,
+    },
 }
 
 impl Fact {
@@ -243,9 +253,27 @@ impl Fact {
             | FailedRequest { quote: text, .. }
             | Suspect(text)
             | Warning(text) => Some(text),
-            SlowRecovery | UnjudgedHistory | Effect | ScriptedFault | Unanswered | IoError
-            | DiskWrite | Traffic | Program | Closure | Ignored | Undecided | Drawn(_) | Hit(_)
-            | Available | UnaskedRecovery | Canceled | SlowState | LateReading | Swept(_) => None,
+            SlowRecovery
+            | UnjudgedHistory
+            | Effect
+            | ScriptedFault
+            | Unanswered
+            | IoError
+            | DiskWrite
+            | Traffic
+            | Program
+            | Closure
+            | Ignored
+            | Undecided
+            | Drawn(_)
+            | Hit(_)
+            | Available
+            | UnaskedRecovery
+            | Canceled
+            | SlowState
+            | LateReading
+            | Matched { .. }
+            | Swept(_) => None,
         }
     }
 }
@@ -339,6 +367,8 @@ impl Totals {
 #[derive(Debug, Default)]
 pub(crate) struct Ledger {
     merging: Mutex<Merging>,
+    /// The entries of `ignore` and `--except`.
+    patterns: Mutex<Vec<String>>,
     /// Why the engine has stopped using snapshots.
     warning: OnceLock<String>,
     /// The number of runs from snapshots that `TRIBUNAL_SNAPSHOTS=verify` has repeated cold.
@@ -370,15 +400,35 @@ impl Ledger {
         self.warning.get().cloned()
     }
 
+    /// Notes the failures that the next campaign ignores.
+    pub(crate) fn set_patterns(&self, budget: &Budget) {
+        *self.patterns() = budget.patterns().cloned().collect();
+    }
+
+    pub(crate) fn patterns(&self) -> MutexGuard<'_, Vec<String>> {
+        self.patterns.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Starts a new campaign.
     pub(crate) fn clear(&self) {
         *self.lock() = Merging::default();
     }
 
     pub(crate) fn add(&self, case: Counted<'_>, mut evidence: Evidence) {
-        if case.is_ignored {
-            evidence.facts.insert(Fact::Ignored);
-            evidence.forget_checks();
+        if let Some(failure) = case.verdict.anomaly().filter(|_| case.is_ignored) {
+            // A case reports one failure, which may hide another. But a reply is reported only if
+            // the state and the recovery are right.
+            let hides_checks = Rank::of(failure) != Rank::Reply;
+            if hides_checks {
+                evidence.facts.insert(Fact::Ignored);
+                evidence.forget_checks();
+            }
+
+            for (entry, pattern) in self.patterns().iter().enumerate() {
+                if matches_pattern(failure, pattern) {
+                    evidence.facts.insert(Fact::Matched { entry, hides_checks });
+                }
+            }
         } else if let Verdict::Unknown(_) = case.verdict {
             evidence.facts.insert(Fact::Undecided);
         }

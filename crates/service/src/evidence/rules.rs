@@ -30,6 +30,7 @@ pub(crate) const NETWORK_FAULTS: [FaultKind; 4] =
     [FaultKind::Cut, FaultKind::Delay, FaultKind::Loss, FaultKind::SlowLink];
 
 pub(crate) const NO_TRAFFIC: &str = "no machine sent data to another";
+const IGNORED: &str = "the case ended in an ignored failure";
 
 /// The kinds of faults that must hit a call in one of so many cases that contain them.
 const MUST_HIT: [(FaultKind, u64); 7] = [
@@ -164,7 +165,7 @@ impl Campaign<'_> {
     /// Returns a reason if no case checked anything.
     pub(crate) fn nothing_checked(&self) -> Option<Reason> {
         let (unchecked, all) = self.totals.unchecked(&None)?;
-        let text = format!("nothing was checked: {}", self.commonest_cause());
+        let text = format!("nothing was checked: {}", self.cause_and_entries());
         (unchecked.cases == all).then_some(Reason { text, seed: Some(unchecked.seed) })
     }
 
@@ -182,23 +183,28 @@ impl Campaign<'_> {
     }
 
     /// Returns the most common reason why a case checked nothing.
-    pub(crate) fn commonest_cause(&self) -> String {
+    pub(crate) fn commonest_cause(&self) -> &str {
         let causes = self.totals.facts.iter().filter_map(|(fact, count)| match fact {
-            Fact::Unchecked(why) => Some((count.cases, why.clone())),
-            Fact::Ignored => Some((count.cases, self.ignored_cause())),
+            Fact::Unchecked(why) => Some((count.cases, &**why)),
+            Fact::Ignored => Some((count.cases, IGNORED)),
             _ => None,
         });
-        causes.max().map_or_else(|| "no assertion was evaluated".to_owned(), |(_, why)| why)
+        causes.max().map_or("no assertion was evaluated", |(_, why)| why)
     }
 
-    /// Says which entries of `ignore` have left cases unchecked, starting with the broadest.
-    fn ignored_cause(&self) -> String {
+    /// Like [`Self::commonest_cause`], with any entries of `ignore` that have hidden checks.
+    fn cause_and_entries(&self) -> String {
+        self.with_entries(self.commonest_cause())
+    }
+
+    /// Adds to a cause the entries of `ignore` that have left cases unchecked, broadest first.
+    fn with_entries(&self, cause: &str) -> String {
         let hidden = |entry| self.totals.cases(&Fact::Matched { entry, hides_checks: true });
         let mut entries: Vec<_> =
             (0..self.patterns.len()).filter(|&entry| hidden(entry) > 0).collect();
         entries.sort_by_key(|&entry| Reverse(hidden(entry)));
 
-        let mut parts = vec!["the case ended in an ignored failure".to_owned()];
+        let mut parts = vec![cause.to_owned()];
         for entry in entries {
             let cases = plural(hidden(entry) as usize, "case");
             parts.push(format!("the entry `{}` hides {cases}", self.patterns[entry]));
@@ -255,7 +261,7 @@ impl Campaign<'_> {
         let ignored = self.totals.cases(&Fact::Ignored);
         let advice_for = |cases: u64| {
             if 2 * ignored > cases.max(all_unchecked) {
-                return format!("Most often {}", self.ignored_cause());
+                return format!("Most often {}", self.with_entries(IGNORED));
             }
             advice.to_owned()
         };
@@ -280,7 +286,7 @@ impl Campaign<'_> {
         if !self.totals.checks.keys().flatten().any(|hit| is_allowed(hit.kind))
             && let Some((unchecked, all)) = self.mostly_unchecked(&None)
         {
-            let (cases, why) = (unchecked.cases, self.commonest_cause());
+            let (cases, why) = (unchecked.cases, self.cause_and_entries());
             let text = format!("{cases} of {all} cases checked nothing: {why}");
             reasons.extend(self.unless_intended("cases", unchecked.seed, text));
         }
@@ -397,10 +403,16 @@ impl Campaign<'_> {
     /// Returns a reason for each mark or assertion that some case had to reach, and none has.
     fn missed_marks(&self) -> Vec<String> {
         let is_reached = |mark: &str| self.report.marks.get(mark).is_some_and(|cases| *cases > 0);
+        // An assertion whose failure is accepted has been reached, and need never be true.
+        let is_accepted = |id: &str| {
+            let mut known = self.report.known.iter().map(|finding| &finding.anomaly);
+            known.any(|anomaly| anomaly.checker == "assertion" && anomaly.class == id)
+        };
+
         let mut reasons = Vec::new();
         for fact in self.totals.facts.keys() {
             match fact {
-                Fact::Required(id) if !is_reached(id) => {
+                Fact::Required(id) if !is_reached(id) && !is_accepted(id) => {
                     reasons.push(format!("the assertion {id:?} was never reached, or never true"));
                 }
                 Fact::Duplicated(what) if !is_reached(what) => {

@@ -15,6 +15,7 @@ mod edits;
 mod evidence;
 mod exec;
 mod faults;
+mod findings;
 mod guides;
 mod images;
 mod lifecycle;
