@@ -10,7 +10,7 @@
 
 pub(super) mod adversary;
 pub(super) mod disks;
-mod exposure;
+pub(super) mod exposure;
 pub(super) mod preemptions;
 pub(super) mod probes;
 pub(super) mod service_faults;
