@@ -1,7 +1,7 @@
 """A post. Each reply can miss or include the other request's change, which is harmless.
 
-With `racy`, `like` also loses concurrent updates. With `poison`, a stale reply of `like` also leaves
-a key that the `worker` cannot survive.
+With `racy`, `like` also loses concurrent updates. With `poison`, a stale reply of `like` also
+leaves a key that the `worker` cannot survive.
 """
 
 import sys
