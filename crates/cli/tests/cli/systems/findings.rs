@@ -66,7 +66,7 @@ fn merged_shards_have_the_findings_of_one_run() {
 #[test]
 fn a_search_of_ignored_cases_names_the_entry() {
     let project = Project::of_client("assert always true true false low", "");
-    project.set("ignore = [{ signature = 'service' }, { signature = 'assertion / low' }]");
+    project.set("ignore = [{ signature = 'service / ended' }, { signature = 'assertion / low' }]");
 
     project.expect("test", 2, &["failure; the entry `assertion / low` hides 3 cases"]);
 }
