@@ -21,16 +21,18 @@ use std::collections::BTreeSet;
 const MAX_KEYS: usize = 4;
 pub(crate) const CANCELED_HINT: &str = "if this is a saga that may be undone, say in \
     [workload] what its row then looks like, as in `canceled = { status = \"canceled\" }`";
-const HARMLESS_HINT: &str = "this is a bug, unless the value only records how the work was done, \
-    as a worker's id does: see \"Intended differences\" in docs/guides/requests.md";
+const HARMLESS_HINT: &str = "use `mask` only if the value records how the work was done, as a \
+    worker's id does: see \"Intended differences\" in docs/guides/requests.md";
 
 impl Oracle<'_> {
     /// Suggests the changes to the test that would accept a difference.
     pub(crate) fn hints(&self, log: &[Entry], nearest: &Candidate<'_>) -> Vec<String> {
         let Compared { entry, comparison } = main_difference(nearest);
         let diff = self.diff(comparison);
-        let mut hints =
-            Vec::from_iter(self.saga_hint(log, nearest).or_else(|| self.mask_hint(comparison)));
+
+        // Requests also change values that look the same afterwards, such as the money on hold.
+        let mask_hint = || if entry.part.is_state() { None } else { self.mask_hint(comparison) };
+        let mut hints = Vec::from_iter(self.saga_hint(log, nearest).or_else(mask_hint));
         if hints.is_empty()
             && comparison.wrong.iter().all(|change| change.kind == ChangeKind::Words)
         {

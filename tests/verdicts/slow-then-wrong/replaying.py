@@ -1,4 +1,4 @@
-"""Replays its journal a minute after a restart, and wrongly charges a fee for that."""
+"""Replays its journal four minutes after a restart, and wrongly charges a fee for that."""
 
 import os
 import time
@@ -10,7 +10,7 @@ journal = os.open("journal", os.O_WRONLY | os.O_CREAT | os.O_APPEND)
 
 
 def replay(payments: int) -> None:
-    time.sleep(60)
+    time.sleep(240)
     account["paid"] += payments
     account["fees"] += payments
 

@@ -281,16 +281,17 @@ fn the_lines_of_an_element_stay_together() {
 
 #[test]
 fn no_hint_masks_a_value_that_the_requests_change() {
-    let system = System::new(&["balance=0 restarts=0", "balance=5 restarts=0"])
-        .replying(&["ok seat=1", "ok seat=2"]);
+    let system = System::new(&["balance=0 held=0", "balance=5 held=0"])
+        .replying(&["via=a seat=1", "via=a seat=2"]);
     let suggests_mask = |reply, state| match system.judge(&log(&[reply], state)) {
         Finding::Differs { anomaly, .. } => anomaly.message.contains("mask = "),
         other => panic!("{other:?}"),
     };
 
-    assert!(suggests_mask("ok seat=1", "balance=5 restarts=1"));
-    assert!(!suggests_mask("ok seat=1", "balance=10 restarts=0"));
-    assert!(!suggests_mask("ok seat=2", "balance=5 restarts=0"));
+    assert!(suggests_mask("via=b seat=1", "balance=5 held=0"));
+    assert!(!suggests_mask("via=a seat=1", "balance=5 held=1"));
+    assert!(!suggests_mask("via=a seat=1", "balance=10 held=0"));
+    assert!(!suggests_mask("via=a seat=2", "balance=5 held=0"));
 }
 
 #[test]
