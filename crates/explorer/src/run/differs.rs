@@ -7,8 +7,6 @@
 //! `Anomaly` is released and exhaustive, so a line of its message carries those facts. Only that
 //! line is read, which leaves the anomaly's class and place free to change.
 
-use crate::output::one_line;
-
 /// The checker that compares a case with serial runs.
 pub(super) const CHECKER: &str = "serial";
 const KINDS: [&str; 3] = ["state", "reply", "repeat"];
@@ -29,7 +27,7 @@ pub fn differs_line(kind: &str, requests: &str, keys: &[String]) -> String {
 
     for (index, key) in keys.iter().enumerate() {
         line += if index == 0 { PART_SEPARATOR } else { KEY_SEPARATOR };
-        line += &one_line(key).replace(KEY_SEPARATOR, ESCAPED_SEPARATOR);
+        line += &key.replace(char::is_control, " ").replace(KEY_SEPARATOR, ESCAPED_SEPARATOR);
     }
     line
 }
@@ -115,7 +113,6 @@ fn consists_of(list: &str, keys: &[String]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::case::repro::Repro;
     use crate::run::signature::{is_duplicate, matches, matches_pattern, starts_with};
     use checkers::Anomaly;
 
@@ -156,9 +153,8 @@ mod tests {
     #[test]
     fn a_saved_case_matches_while_its_keys_differ() {
         let anomaly = differing(&["id", "paid"]);
-        let repro = Repro { signature: SAVED.into(), ..Repro::open(&anomaly, 0, ()) };
-        assert!(repro.matches(&anomaly));
-        assert!(!repro.matches(&differing(&["id"])));
+        assert!(matches(&anomaly, SAVED));
+        assert!(!matches(&differing(&["id"]), SAVED));
 
         let is_known = |new: &Anomaly| is_duplicate(SAVED, "wrong", &new.signature(), &new.message);
         assert!(is_known(&anomaly));
