@@ -38,9 +38,6 @@ impl Oracle<'_> {
         {
             hints.push(HARMLESS_HINT.into());
         }
-        if diff.has(ChangeKind::Order) {
-            hints.push("if the order of these rows may differ, make the command sort them".into());
-        }
 
         // The other remedies concern a command's output, and do not help if it gets no answer.
         if entry.reply.outcome == Outcome::Unknown {
