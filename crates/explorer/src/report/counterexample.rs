@@ -110,7 +110,8 @@ impl Counterexample {
     pub fn headline_as(&self, title: &str) -> String {
         let seed = self.token().map(|token| format!("seed {token} · ")).unwrap_or_default();
         let shrunk = if self.runs == 0 { "not shrunk:" } else { "shrunk to" };
-        let (nodes, size) = (story::plural(self.nodes, "node"), self.size());
+        let nodes = story::plural(self.nodes, "node");
+        let size = self.size();
         let (anomaly, digest) = (&self.anomaly, repro::hex(self.small_digest));
         format!(
             "{title}   VIOLATED   {anomaly}\n  {seed}{shrunk} {nodes}, {size} · digest {digest}"

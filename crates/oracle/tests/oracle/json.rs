@@ -21,7 +21,8 @@ fn json() -> impl Strategy<Value = String> {
 
 #[test]
 fn values_are_shown_as_they_were_recorded() {
-    let (runner, strategy) = (&mut TestRunner::deterministic(), json());
+    let runner = &mut TestRunner::deterministic();
+    let strategy = json();
     for _ in 0..2000 {
         let recorded = strategy.new_tree(runner).expect("a value").current();
         assert_eq!(show(&parse(&recorded).expect("it is JSON")), recorded);

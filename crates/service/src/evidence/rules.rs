@@ -286,7 +286,8 @@ impl Campaign<'_> {
         if !self.totals.checks.keys().flatten().any(|hit| is_allowed(hit.kind))
             && let Some((unchecked, all)) = self.mostly_unchecked(&None)
         {
-            let (cases, why) = (unchecked.cases, self.cause_and_entries());
+            let cases = unchecked.cases;
+            let why = self.cause_and_entries();
             let text = format!("{cases} of {all} cases checked nothing: {why}");
             reasons.extend(self.unless_intended("cases", unchecked.seed, text));
         }

@@ -232,7 +232,7 @@ impl Reader<'_> {
             }
             "group_add" => {
                 let groups = typed::<Vec<Value>>(value)?;
-                self.set(|it| it.groups(groups.iter().map(oracle::json::word)));
+                self.set(|container| container.groups(groups.iter().map(oracle::json::word)));
             }
             "extra_hosts" => {
                 for entry in typed::<Vec<String>>(value)? {

@@ -120,7 +120,8 @@ impl Kernel {
                 let last =
                     &mut self.net.connections.arrivals[flow.number][usize::from(flow.initiator)];
                 *last = self.now.saturating_add(delay).max(*last);
-                let (name, time) = (&self.machines[peer.0].name, Duration::from_nanos(delay));
+                let name = &self.machines[peer.0].name;
+                let time = Duration::from_nanos(delay);
                 let text = format!("a message to {name} is held for {time:?}");
                 self.record(here, Activity::Hold, None, text, &[]);
             }
