@@ -9,7 +9,7 @@ use crate::disk::Write;
 use crate::file::File;
 use crate::id::{Id, Ino, Pid, Slot, ThreadId};
 use crate::net::dns;
-use crate::os::files::project_root;
+use crate::os::files::{project_root, uses_host_paths};
 use crate::os::fingerprint::Observation;
 use crate::state::Kernel;
 use std::ffi::OsStr;
@@ -185,6 +185,10 @@ impl FileSystem {
     /// Replaces the paths of the build directory and the package in `text` with fixed aliases, and
     /// mounts those directories at the aliases.
     pub(crate) fn portable(&mut self, text: &OsStr) -> Vec<u8> {
+        if uses_host_paths() {
+            return text.as_bytes().to_vec();
+        }
+
         // The directory of an installed `tribunal`, such as /usr/bin, is no build directory.
         let build =
             self.host.program.parent().filter(|it| it.ends_with("deps")).and_then(Path::parent);
@@ -238,6 +242,11 @@ impl FileSystem {
         {
             // Containers may mount different files at one path.
             let path = match self[inode].volume == VolumeId::default() {
+                // An input keeps its name in another checkout.
+                true if uses_host_paths() => {
+                    let project = project_root().unwrap_or(&self.host.working_directory);
+                    replace_directory(&self.path(inode), project.as_os_str().as_bytes(), b".", true)
+                }
                 true => self.path(inode),
                 false => self.portable(host.as_os_str()),
             };

@@ -14,6 +14,18 @@ use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
 static ROOT: OnceLock<PathBuf> = OnceLock::new();
+static HOST_PATHS: OnceLock<Vec<PathBuf>> = OnceLock::new();
+
+/// Makes the programs of all later simulations see the project at its real path, because an
+/// existing test may have that compiled in. `needed` stay visible even in a temporary directory.
+pub fn use_host_paths(needed: Vec<PathBuf>) {
+    HOST_PATHS.get_or_init(|| needed);
+}
+
+/// Returns whether [`use_host_paths`] has been called.
+pub(crate) fn uses_host_paths() -> bool {
+    HOST_PATHS.get().is_some()
+}
 
 /// Makes an ancestor of the current directory the top of the project, for all later simulations of
 /// this process. Programs see that directory at a fixed path. Call this before [`hide_outputs`].
@@ -53,6 +65,7 @@ impl Environment {
             return None;
         }
         let needed = [&self.working_directory, &self.program].into_iter().chain(&self.temporary);
+        let needed = needed.chain(HOST_PATHS.get().into_iter().flatten());
         let names = needed.filter_map(|path| path.strip_prefix(directory).ok()?.iter().next());
         Some(names.collect::<BTreeSet<_>>().into_iter().map(|name| directory.join(name)).collect())
     }

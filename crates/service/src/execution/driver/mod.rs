@@ -55,7 +55,9 @@ pub use commands::{CommandsHandle, Recorded, Transcript};
 pub use evidence::EvidenceHandle;
 pub use faults::{CallFault, FaultsHandle};
 pub use inspection::InspectionHandle;
-pub use kernel::{DEFAULT_PATH, check_error_name, host_fingerprint, set_project_root};
+pub use kernel::{
+    DEFAULT_PATH, check_error_name, host_fingerprint, set_project_root, use_host_paths,
+};
 pub use machines::MachinesHandle;
 pub use network::{NetworkHandle, Sent};
 pub use preparation::PreparationHandle;
