@@ -13,8 +13,15 @@ pub(crate) enum Caller {
     /// A `#[tribunal::test]`, by libtest's name for it. `rerun` is the command that has started it,
     /// if `cargo test` would run other cases.
     Test { name: String, rerun: Option<String> },
-    /// `tribunal test`, as the user has typed it.
-    Command { program: String, arguments: String, directory: PathBuf },
+    /// `tribunal test`, as the user has typed it. The fields are those of `worker`'s `Typed`.
+    Command {
+        program: String,
+        arguments: String,
+        directory: PathBuf,
+        title: Option<String>,
+        rerun: Option<String>,
+        target: Option<PathBuf>,
+    },
 }
 
 impl Caller {
@@ -24,6 +31,10 @@ impl Caller {
 
     /// Returns the directory for generated files: cargo's, or one beside a system's file.
     pub(crate) fn target(&self) -> PathBuf {
+        if let Self::Command { target: Some(target), .. } = self {
+            return target.clone();
+        }
+
         let test = std::env::current_exe().unwrap_or_default();
         let target = test.ancestors().find(|folder| folder.join("CACHEDIR.TAG").is_file());
         let target = target.filter(|_| !matches!(self, Self::Command { .. }));
@@ -64,6 +75,7 @@ impl Caller {
     /// Returns a test's name in a headline. Most systems' files have the same name.
     pub(crate) fn title(&self, name: &str) -> String {
         match self {
+            Self::Command { title: Some(title), .. } => title.clone(),
             Self::Command { .. } => explorer::story::system_title(&package(), name),
             _ => name.to_owned(),
         }
@@ -102,6 +114,7 @@ impl Caller {
     /// Formats the report's line with the command that runs this seed alone.
     pub(crate) fn rerun_line(&self, seed: SeedToken) -> String {
         let test = match self {
+            Self::Command { rerun: Some(command), .. } => command.clone(),
             Self::Command { program, arguments, .. } => {
                 return format!("  rerun    {program} {arguments} --seed {seed}");
             }

@@ -144,7 +144,8 @@ impl Conclusion<'_> {
         lines.extend(self.summary.gaps.iter().filter(|_| !verdict.is_violated()).cloned());
         if verdict.is_violated() && failures.len() > 1 {
             lines.extend(overview(&caller.title(&report.scenario), failures));
-            lines.extend(self.is_command().then(|| ACCEPT_HELP.to_owned()));
+            let has_file = matches!(caller, Caller::Command { title: None, .. });
+            lines.extend(has_file.then(|| ACCEPT_HELP.to_owned()));
             lines.extend(failures.iter().map(|failure| format!("\n{}", failure.text)));
             lines.push(String::new());
         } else {

@@ -103,6 +103,8 @@ fn explore_scenario(
     repros: PathBuf,
 ) -> Explored {
     thread_local!(static CALLS: Cell<u32> = const { Cell::new(0) });
+    crate::nested::decline_if_simulated();
+
     let call = CALLS.get() + 1;
     CALLS.set(call);
     let expects_pass =

@@ -6,6 +6,7 @@ mod caller;
 mod conclusion;
 mod explored;
 mod failures;
+pub mod nested;
 pub mod overrides;
 mod overview;
 mod saved;

@@ -21,6 +21,15 @@ pub fn apply(budget: Budget, expects_pass: bool) -> Budget {
         .unwrap_or_else(|error| panic!("{error}"))
 }
 
+/// Checks the variables that [`apply`] reads.
+///
+/// # Errors
+/// Names a variable with an invalid value.
+#[expect(clippy::disallowed_methods, reason = "a test entry point may read the environment")]
+pub fn check() -> Result<(), String> {
+    apply_from(Budget::seeds(1), true, &|name| std::env::var(name).ok()).map(drop)
+}
+
 /// Returns whether `TRIBUNAL_BUDGET` is set.
 pub fn has_time_budget() -> bool {
     std::env::var_os("TRIBUNAL_BUDGET").is_some()
@@ -74,7 +83,11 @@ fn parse_jobs(text: &str) -> Result<NonZero<usize>, String> {
     text.parse().map_err(|_| "expected a number from 1".into())
 }
 
-fn parse_time(text: &str) -> Result<Duration, String> {
+/// Like [`parse_duration`], for a time limit.
+///
+/// # Errors
+/// Also for zero.
+pub fn parse_time(text: &str) -> Result<Duration, String> {
     parse_duration(text).and_then(|time| match time.is_zero() {
         true => Err("expected a time above zero".into()),
         false => Ok(time),

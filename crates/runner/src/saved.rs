@@ -184,7 +184,7 @@ pub(crate) fn check_unclaimed(owner: Owner<'_>, root: &Path, cases: &dyn Cases) 
         if is_of_system && !package().join(name).is_file() {
             warn(&format!("{}: no test runs this saved case: {name} is missing", shown(&path)));
         }
-        if is_of_system || matches!(owner, Owner::System(_)) {
+        if is_of_system || unclaimed::is_of_command(name) || matches!(owner, Owner::System(_)) {
             continue;
         }
         let is_of_test = matches!(header.engine.as_deref(), Some("service" | "store"));

@@ -104,6 +104,8 @@ pub fn conclude(report: Result<String, String>) {
 /// a role, plays that role and exits.
 #[expect(clippy::disallowed_methods, reason = "a test entry point may read the environment")]
 pub fn run(test: &dyn Test) -> Result<String, String> {
+    crate::nested::decline_if_simulated();
+
     let argument = std::env::var(ARGUMENT).unwrap_or_default();
     let result = match Role::current() {
         None => {
@@ -233,8 +235,8 @@ fn search(
     let Settings { expects_pass, shrinks, seed, saved, .. } = settings;
     let alone = seed.as_deref().map(str::parse).transpose();
     let caller = match flags.typed.clone() {
-        Some(Typed { program, arguments, directory }) => {
-            Caller::Command { program, arguments, directory }
+        Some(Typed { program, arguments, directory, title, rerun, target }) => {
+            Caller::Command { program, arguments, directory, title, rerun, target }
         }
         None => Caller::Test {
             name: libtest_name(&subject.name()).to_owned(),

@@ -399,6 +399,12 @@ impl File {
         (self.all_faults().without(REPEATS) != usual.without(REPEATS)).then_some(usual)
     }
 
+    /// Returns the workload's command if there are no machines. It is then the whole test.
+    pub(crate) fn plain_command(&self) -> Option<&Script> {
+        let has_machines = !self.machines.is_empty() || self.compose.is_some();
+        self.workload.as_ref()?.run.as_ref().filter(|_| !has_machines)
+    }
+
     pub(crate) fn has_name_server(&self) -> bool {
         self.name_server
             || self.compose.is_some()

@@ -18,11 +18,13 @@
 //! - `history`, `assertions`: what programs report
 //! - `maelstrom`: nodes that speak Maelstrom's protocol
 //! - `test`: the trial, as the runner sees it
+//! - `command`: a test that is only a command, as in `tribunal test -- COMMAND`
 //! - `exec`: a command in the middle of a saved case
 
 #![cfg(all(target_os = "linux", target_env = "gnu", target_arch = "x86_64", not(madsim)))]
 
 mod assertions;
+mod command;
 mod compose;
 mod containers;
 mod exec;

@@ -24,7 +24,7 @@ use service::wire::names::suggests_secret;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-pub(crate) use sources::search;
+pub(crate) use sources::{of_environment, search};
 
 /// The length of the shortest value that `service` masks. Shorter ones also occur by chance.
 const MIN_MASKED_LEN: usize = 6;

@@ -6,7 +6,8 @@ use crate::file::{Expected, File, Workload};
 use crate::serial::SerialJudge;
 use crate::sweep::SystemSweep;
 use crate::{
-    containers, exec, maelstrom, prepared, reach, requests, secrets, shell, validate, workload,
+    command, containers, exec, maelstrom, prepared, reach, requests, secrets, shell, validate,
+    workload,
 };
 use explorer::subject::{Error, Subject, ticking};
 use explorer::{Budget, CaseOptions, Verdict, signature};
@@ -19,6 +20,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
+use worker::command::TestCommand;
 use worker::test_program::{ARGUMENT, Role};
 
 /// The files through which programs report.
@@ -29,8 +31,11 @@ pub(crate) const REPORT_FILES: [&str; 3] =
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
 /// If this process was started as the test program of a system, plays that role and exits. Its
-/// first argument is then the name of a file in the current directory.
+/// first argument is then the name of a file in the current directory, unless it tests a command.
 pub fn play_role() {
+    if let Some(given) = Role::current().and_then(|_| TestCommand::current()) {
+        runner::conclude(runner::run(&command::Test::configure(given)));
+    }
     if let Some(name) = Role::current().and_then(|_| std::env::args().nth(1)) {
         shell::project();
         let file = validate::read(&name);
@@ -95,6 +100,11 @@ fn options(file: &File) -> Options {
     options.says_partition = !file.text.parse().is_ok_and(|table| lists_cut(&table));
     options.name_server = file.has_name_server();
     options.requests = requests::of(file).map(|it| &*Box::leak(Box::new(it)));
+    if file.plain_command().is_some() {
+        options.is_plain = true;
+        return options;
+    }
+
     // A script has faults of its own.
     let can_wait =
         |it: &Workload| it.has_clients() && it.script.is_none() && it.pace != Some(false);
@@ -149,6 +159,11 @@ pub(crate) async fn play(
 ) -> Verdict {
     file.marks.iter().for_each(|id| driver.evidence().add_fact(Fact::Required(id.clone())));
     let run = async {
+        if let Some((workload, script)) = file.workload.as_ref().zip(file.plain_command()) {
+            let mut command = shell::script(file, &workload.env, script.get_ref());
+            return command::run(trial, command.current_dir(shell::project())).await;
+        }
+
         match (&file.workload, &file.maelstrom) {
             (Some(it), _) => workload::run(file, it, trial, driver, assertions).await,
             (_, Some(it)) => maelstrom::run(file, it, trial, driver).await,
@@ -249,12 +264,16 @@ impl runner::Test for Test {
         if has_sweep {
             service.sweep = Some(Box::new(SystemSweep::new(engine.clone(), judge)));
         }
-        service.calls = match &file.workload {
-            Some(it) => it.clients() * it.operations(file),
-            None => file.calls.map_or(40, |calls| calls.0),
-        };
-        service.faults = chosen.unwrap_or(file.all_faults());
-        service.gaps = reach::gaps(file, &service, chosen.unwrap_or(file.default_faults()));
+        if file.plain_command().is_some() {
+            command::set_up(&mut service, chosen.or(file.faults))?;
+        } else {
+            service.calls = match &file.workload {
+                Some(it) => it.clients() * it.operations(file),
+                None => file.calls.map_or(40, |calls| calls.0),
+            };
+            service.faults = chosen.unwrap_or(file.all_faults());
+            service.gaps = reach::gaps(file, &service, chosen.unwrap_or(file.default_faults()));
+        }
         if file.expected != Expected::Holds {
             service.expected = explorer::Expected::Violated;
         }

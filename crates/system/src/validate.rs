@@ -226,8 +226,40 @@ fn check(file: &File) -> Result<(), Mistake> {
                 }
             })
         }
-        _ => Err(Mistake(None, "expected [machines.NAME] and [workload], or [maelstrom]".into())),
+        _ => match file.plain_command() {
+            Some(command) => check_plain(file, command),
+            None => {
+                Err(Mistake(None, "expected [machines.NAME] and [workload], or [maelstrom]".into()))
+            }
+        },
     }
+}
+
+/// Checks a file without machines. It must not pass if a part of it, such as `final`, never runs.
+fn check_plain(file: &File, command: &Script) -> Result<(), Mistake> {
+    const NEED_MACHINES: [&str; 7] = [
+        "available_during",
+        "call_timeout",
+        "calls",
+        "fault_period",
+        "prepare",
+        "requests",
+        "startup_time",
+    ];
+
+    let table: toml::Table = file.text.parse().unwrap_or_default();
+    let workload = table.get("workload").and_then(toml::Value::as_table);
+    let inner = workload.into_iter().flat_map(toml::Table::keys);
+    let inner = inner.filter(|key| !["run", "env"].contains(&key.as_str()));
+    let outer = table.keys().filter(|key| NEED_MACHINES.contains(&key.as_str()));
+
+    if let Some(key) = inner.chain(outer).next() {
+        return mistake(
+            command,
+            format!("`{key}` needs [machines.NAME]: without, `run` is the whole test"),
+        );
+    }
+    check_client(command)
 }
 
 fn check_template(name: &Spanned<String>, workload: &Workload) -> Result<(), Mistake> {

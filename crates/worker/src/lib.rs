@@ -3,12 +3,14 @@
 //! - [`protocol`] has the messages between a host and its worker.
 //! - [`Worker`] and [`Pool`] are the host's end of that protocol, and [`child`] is the worker's.
 //! - [`test_program`] drives a user's `#[tribunal::test]` from another process.
+//! - [`command`] passes on the command of `tribunal test -- COMMAND`.
 //! - `build`, behind the feature of that name, builds the parts of Tribunal that an ordinary build
 //!   leaves out.
 
 #[cfg(feature = "build")]
 pub mod build;
 pub mod child;
+pub mod command;
 mod pool;
 mod process;
 pub mod protocol;

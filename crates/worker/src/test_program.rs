@@ -11,6 +11,7 @@ use crate::protocol::Hello;
 use explorer::subject::{Cases, Checked, Error, Export, SavedCase};
 use explorer::{Counterexample, Effort, Replay, Shard, Verdict, Why};
 use serde::{Deserialize, Serialize};
+use std::ffi::OsString;
 use std::io::{self, Write as _};
 use std::num::NonZero;
 use std::path::PathBuf;
@@ -94,7 +95,7 @@ impl Role {
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Request {
     /// Replays the test's saved cases, searches for failures, and saves one.
-    Search(Search),
+    Search(Box<Search>),
     /// [`Cases::replay`]
     Replay(SavedCase, bool),
     /// [`Cases::check`]
@@ -164,7 +165,7 @@ pub enum Part {
 }
 
 /// A command as the user has typed it, for the commands that its report suggests.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Typed {
     /// The words that start the command line.
     pub program: String,
@@ -172,6 +173,15 @@ pub struct Typed {
     pub arguments: String,
     /// The directory of the system's file.
     pub directory: PathBuf,
+    /// The test's name in a headline, if it has no file.
+    #[serde(default)]
+    pub title: Option<String>,
+    /// The command line that runs the case in `TRIBUNAL_SEED`, if `--seed` cannot be appended.
+    #[serde(default)]
+    pub rerun: Option<String>,
+    /// The directory for generated files, if that is not `target` in the test's directory.
+    #[serde(default)]
+    pub target: Option<PathBuf>,
 }
 
 /// A message from a test in the role [`Role::Subject`]. All but `Shrinking` end the request.
@@ -230,6 +240,8 @@ pub struct TestProgram {
     pub outputs: Vec<PathBuf>,
     /// The absolute path of a saved case, whose container images replace those that the test names.
     pub pinned: Option<PathBuf>,
+    /// The names and values of further environment variables.
+    pub variables: Vec<(OsString, OsString)>,
 }
 
 /// Returns the [`TestProgram::pinned`] with which this process was started.
@@ -251,13 +263,21 @@ impl TestProgram {
     /// Returns a test of the running program.
     pub fn own(name: &str) -> Self {
         let program = std::env::current_exe().unwrap_or_default();
-        Self { program, name: name.to_owned(), package: None, outputs: Vec::new(), pinned: None }
+        Self {
+            program,
+            name: name.to_owned(),
+            package: None,
+            outputs: Vec::new(),
+            pinned: None,
+            variables: Vec::new(),
+        }
     }
 
     /// Returns the command that runs the test in a role.
     pub fn command(&self, role: Role) -> Command {
         let mut command = Command::new(&self.program);
         command.args([libtest_name(&self.name), "--exact", "--include-ignored", "--nocapture"]);
+        command.envs(self.variables.iter().cloned());
         if let Some(package) = &self.package {
             command.current_dir(package).env("CARGO_MANIFEST_DIR", package);
         }
@@ -291,7 +311,7 @@ impl TestProgram {
     /// # Errors
     /// If the test cannot run.
     pub fn search(&self, search: Search, stop: &AtomicBool) -> Result<Searched, Error> {
-        match self.ask(&Request::Search(search), stop, &|_| {})? {
+        match self.ask(&Request::Search(Box::new(search)), stop, &|_| {})? {
             Response::Searched(searched) => Ok(*searched),
             _ => Err(self.mismatch()),
         }

@@ -2,6 +2,7 @@
 //! debugger.
 
 use crate::exit::Failure;
+use crate::resolve::command::notes;
 use crate::resolve::scenarios::Registry;
 use crate::resolve::{cases, rebuild, repros, systems, tests};
 use crate::terminal::progress;
@@ -70,6 +71,7 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
         Some(_) if is_test => {
             let test = match unclaimed::is_of_system(&header) {
                 true => systems::of_case(&path, name)?,
+                false if unclaimed::is_of_command(name) => notes::find(&path, name)?.test,
                 false => cases::test_of(&path, name, |it| debug_flags(it, &arguments.with))?,
             };
             let debugged = test.command(Role::Debug);

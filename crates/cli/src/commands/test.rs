@@ -1,5 +1,8 @@
-//! `tribunal test`: searches the system that a `tribunal.toml` describes.
+//! `tribunal test`: searches the system that a `tribunal.toml` describes, or tests a command.
 
+mod campaigns;
+mod command;
+mod rerun;
 pub(super) mod shards;
 
 use super::explore::Output;
@@ -15,24 +18,27 @@ use clap::{Args, FromArgMatches as _};
 use explorer::subject::Error;
 use explorer::{SeedToken, Shard};
 use shards::{SystemResult, fingerprint};
+use std::ffi::OsString;
 use std::num::NonZero;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
-use worker::test_program::{Part, Search, Searched, Typed};
+use worker::test_program::{Part, Search, Searched, TestProgram, Typed};
 use world::{Faults, Seed};
 
-/// Test the Compose services or the programs that a tribunal.toml describes
+/// Test the Compose services or the programs of a tribunal.toml, or any command
 #[derive(Args)]
 #[command(
     after_help = "Examples:\n  tribunal init --programs my-system && tribunal test my-system\n  \
-    tribunal test --faults crash,partition --budget 10m"
+    tribunal test --faults crash,partition --budget 10m\n  \
+    tribunal test --seeds 10 -- pytest tests/test_queue.py\n  \
+    CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_RUNNER='tribunal test --' cargo test"
 )]
 pub(crate) struct Arguments {
     /// The file, or its directory
     #[arg(default_value = systems::FILE)]
     file: PathBuf,
-    /// How many cases to run [default: the file's `seeds`, or 100]
+    /// How many cases to run [default: the file's `seeds`, or 100; 32 for a command]
     #[arg(long, allow_negative_numbers = true, value_name = "N")]
     seeds: Option<NonZero<u64>>,
     /// How long to search, such as 30s or 1h30m; the search then goes on after a failure
@@ -84,9 +90,23 @@ pub(crate) struct Arguments {
     /// target/tribunal/repros]
     #[arg(long, value_name = "DIR")]
     repros: Option<PathBuf>,
+    /// The real time that one case of a command may take [default: 30s]
+    #[arg(long, value_name = "TIME", requires = "command", conflicts_with = "file")]
+    #[arg(value_parser = runner::overrides::parse_time)]
+    deadline: Option<Duration>,
+    /// Print the command's program and environment, for the `replay` that has started cargo
+    #[arg(long, hide = true, requires = "command")]
+    describe: bool,
+    /// A command to test instead of a file: it must exit with 0 under every seed. It gets no faults
+    /// unless --faults lists `pause` or `delay`
+    #[arg(last = true, conflicts_with_all = ["file", "shard", "no_build"])]
+    command: Vec<OsString>,
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<u8, Failure> {
+    if let [program, rest @ ..] = &arguments.command[..] {
+        return command::run(arguments, program, rest);
+    }
     arguments.run(arguments.shard.map_or(Part::Whole, Part::Shard))
 }
 
@@ -122,10 +142,7 @@ impl Arguments {
         let test = systems::open(file).inspect_err(|it| _ = write_junit(Err(it.message.clone())));
         let (mut test, search) = (test?, Search { part, ..self.search(file)? });
         let mut results = Results::open(*json, out.as_deref())?;
-        test.outputs = results.outputs(search.repros.as_deref());
-        // The directory for cases may be the project itself, which stays visible.
-        let folders = search.repros.iter().map(|it| explorer::repro::folder(it, &test.name, None));
-        test.outputs.extend(folders.chain(self.junit.iter().flat_map(std::path::absolute)));
+        self.hide_outputs(&mut test, &results, &search);
         let stop = progress::stop_on_interrupt()?;
         let searched = test.search(search, &stop);
         let written = write_junit(searched.as_ref().map_err(Error::to_string));
@@ -162,6 +179,15 @@ impl Arguments {
             Err(error) => return Err(error.into()),
         };
         results.close().and(code)
+    }
+
+    /// Hides the files that this command writes from the code under test.
+    fn hide_outputs(&self, test: &mut TestProgram, results: &Results, search: &Search) {
+        test.outputs.extend(results.outputs(search.repros.as_deref()));
+        // The directory for cases may be the project itself, which stays visible.
+        let folders =
+            search.repros.iter().map(|root| explorer::repro::folder(root, &test.name, None));
+        test.outputs.extend(folders.chain(self.junit.iter().flat_map(std::path::absolute)));
     }
 
     /// Returns the arguments on which the result of a search depends.
@@ -201,7 +227,12 @@ impl Arguments {
             except: self.except.clone(),
             rerun: None,
             part: Part::Whole,
-            typed: Some(Typed { program: paste::line(&[]), arguments, directory }),
+            typed: Some(Typed {
+                program: paste::line(&[]),
+                arguments,
+                directory,
+                ..Typed::default()
+            }),
         })
     }
 }

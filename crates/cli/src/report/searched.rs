@@ -24,7 +24,8 @@ pub(crate) fn report(
     Ok(exit_code(searched))
 }
 
-fn exit_code(searched: &Searched) -> u8 {
+/// Returns the exit code for a search.
+pub(crate) fn exit_code(searched: &Searched) -> u8 {
     match searched.verdict {
         _ if searched.is_nondeterministic => exit::NONDETERMINISM,
         Verdict::Violated(_) => exit::VIOLATED,

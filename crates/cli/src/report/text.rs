@@ -225,6 +225,11 @@ fn format_list(head: &str, items: &[String]) -> String {
 /// Returns the command that reproduces a failure from its seed, if it has one. `system` is its
 /// `tribunal.toml`.
 pub(crate) fn rerun_command(exhibit: &Counterexample, system: Option<&Path>) -> Option<String> {
+    // A case does not contain its command.
+    if explorer::unclaimed::is_of_command(&exhibit.scenario) {
+        return None;
+    }
+
     let flags = repro::origin(&exhibit.repro)?;
     let file = system.map(|file| paste::relative(file).display().to_string());
     let mut words = file.as_ref().map_or(vec!["explore", &exhibit.scenario], |it| vec!["test", it]);

@@ -2,6 +2,7 @@
 //! the case's package.
 
 use crate::exit::{self, Failure};
+use crate::resolve::command::notes;
 use crate::resolve::scenarios::{Registry, find};
 use crate::resolve::{engines, repros, systems, tests};
 use crate::terminal::paste;
@@ -49,6 +50,11 @@ pub(crate) fn open_with<'a>(
     let (saved, header) = read(name)?;
     let pinned = std::path::absolute(&saved.path).ok().filter(|_| is_pinned);
     let scenario = &header.case.scenario;
+    if unclaimed::is_of_command(scenario) && find(registry, scenario).is_err() {
+        let found = notes::find(&saved.path, scenario)?;
+        let target = paste::relative(&found.target);
+        return Ok(Opened { saved, header, cases: Box::new(found.test), target, system: None });
+    }
     if unclaimed::is_of_system(&header) && find(registry, scenario).is_err() {
         let test = system_of(&saved.path, scenario, is_pinned)?;
         let package = test.package.clone().unwrap_or_default();
@@ -96,10 +102,14 @@ pub(crate) fn build_images(cases: &[Opened<'_>]) -> Result<(), Failure> {
 pub(crate) fn system_of(case: &Path, name: &str, is_pinned: bool) -> Result<TestProgram, Failure> {
     let pinned = std::path::absolute(case).ok().filter(|_| is_pinned);
     let mut test = TestProgram { pinned, ..systems::of_case(case, name)? };
-    // The search that saved the case did not see its directory.
-    let folder = case.canonicalize().ok().and_then(|it| Some(it.parent()?.to_owned()));
-    test.outputs.extend(folder.filter(|it| it.ends_with(repro::folder("".as_ref(), name, None))));
+    test.outputs.extend(own_folder(case, name));
     Ok(test)
+}
+
+/// Returns a case's directory if the test `name` has made it. Its search did not see that.
+pub(crate) fn own_folder(case: &Path, name: &str) -> Option<PathBuf> {
+    let folder = case.canonicalize().ok()?.parent()?.to_owned();
+    folder.ends_with(repro::folder("".as_ref(), name, None)).then_some(folder)
 }
 
 impl Opened<'_> {

@@ -43,7 +43,8 @@ fn package() -> PathBuf {
 }
 
 /// Splits the name of a file in cargo's `deps` folder into the crate's name and the build's hash.
-fn split_hash(program: &Path) -> Option<(&str, &str)> {
+#[doc(hidden)]
+pub fn split_hash(program: &Path) -> Option<(&str, &str)> {
     program.file_stem()?.to_str()?.rsplit_once('-').filter(|(_, hash)| hash.len() == 16)
 }
 
@@ -75,16 +76,22 @@ impl Settings {
             features: String,
             rustflags: Vec<String>,
         }
-        let mut records = program.ancestors().take(3).map(|folder| folder.join(".fingerprint"));
-        let records = records.find(|folder| folder.is_dir())?;
-        let built = original(program)?;
-        let (_, hash) = split_hash(&built)?;
-        let ours = entries(&records).find(|folder| folder.to_string_lossy().ends_with(hash))?;
-        let file = entries(&ours).find(|file| file.extension().is_some_and(|it| it == "json"))?;
+        let file = fingerprint_file(program)?;
         let Fingerprint { features, rustflags } =
             serde_json::from_slice(&fs::read(file).ok()?).ok()?;
         Some(Self { features: serde_json::from_str(&features).ok()?, rustflags })
     }
+}
+
+/// Returns cargo's record of a program's build. Its name has the kind and the name of the target.
+#[doc(hidden)]
+pub fn fingerprint_file(program: &Path) -> Option<PathBuf> {
+    let mut records = program.ancestors().take(3).map(|folder| folder.join(".fingerprint"));
+    let records = records.find(|folder| folder.is_dir())?;
+    let built = original(program)?;
+    let (_, hash) = split_hash(&built)?;
+    let ours = entries(&records).find(|folder| folder.to_string_lossy().ends_with(hash))?;
+    entries(&ours).find(|file| file.extension().is_some_and(|extension| extension == "json"))
 }
 
 /// Returns the file that cargo linked or copied to `program`. That file has the build's hash in its
@@ -108,7 +115,8 @@ fn entries(folder: &Path) -> impl Iterator<Item = PathBuf> + use<> {
 }
 
 /// Returns the shortest flags that enable exactly these features of a package.
-fn flags_for(mut enabled: Vec<String>, manifest: &str) -> Vec<String> {
+#[doc(hidden)]
+pub fn flags_for(mut enabled: Vec<String>, manifest: &str) -> Vec<String> {
     let manifest: toml::Table = manifest.parse().unwrap_or_default();
     let declared = |feature: &str| manifest.get("features")?.get(feature)?.as_array();
     let mut flags = Vec::new();

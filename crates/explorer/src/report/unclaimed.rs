@@ -76,6 +76,13 @@ pub fn is_of_system(header: &repro::Header) -> bool {
     header.engine.as_deref() == Some("service") && !header.case.scenario.contains("::")
 }
 
+/// Returns whether a scenario is that of `tribunal test -- COMMAND`, such as `run-pytest::4f1c2a90`
+/// or `cargo-test::api::login`. The path of a `#[tribunal::test]` cannot have a hyphen.
+#[doc(hidden)]
+pub fn is_of_command(scenario: &str) -> bool {
+    scenario.contains("::") && ["cargo-", "run-"].iter().any(|start| scenario.starts_with(start))
+}
+
 /// Returns whether the package can have a test program with this crate name.
 pub fn has_test_program(package: &Path, name: &str) -> bool {
     let manifest = fs::read_to_string(package.join("Cargo.toml")).unwrap_or_default();

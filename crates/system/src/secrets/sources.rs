@@ -8,7 +8,8 @@ use crate::shell::{self, PROJECT};
 use crate::validate;
 use serde_json::Value;
 use service::wire::names::is_credential;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 /// Endings of names that describe a secret, as in `TOKEN_URL` and `KEY_PREFIX`.
@@ -18,17 +19,14 @@ const SETTING_ENDS: [&str; 7] =
 const SAMPLES: [&str; 4] = ["example", "sample", "template", "dist"];
 /// The length of the longest word or number that may be an ordinary value.
 const MAX_ORDINARY_LEN: usize = 11;
+/// The length from which a mix of letters and digits looks like a generated token.
+const MIN_TOKEN_LEN: usize = 20;
 
 /// Returns the secrets that the file does not list, and that [`unlisted`] does not return.
 pub(crate) fn search(file: &File) -> Vec<(String, String)> {
     let mut found = Vec::new();
     for (name, value) in variables(file) {
-        let mut secrets = of_variable(&name, &value);
-        secrets.retain(|(_, secret)| *secret != value || !is_setting(&name, &value));
-        found.extend(secrets);
-
-        let passwords = connections::passwords(&value).into_iter();
-        found.extend(passwords.map(|password| (name.clone(), password)));
+        found.extend(in_variable(&name, &value));
     }
 
     // In a command, `$PASSWORD` or `$(cat file)` only says where the password is.
@@ -49,6 +47,46 @@ pub(crate) fn search(file: &File) -> Vec<(String, String)> {
     known.extend(file.passed.values().chain(file.composed.secrets.values()).cloned());
     found.retain(|(_, secret)| secret.len() >= MIN_MASKED_LEN && known.insert(secret.clone()));
     found
+}
+
+/// Returns the secrets among the variables of `tribunal test -- COMMAND`, and in the env files of
+/// its directory. Nobody has listed any, so a value that looks generated counts under any name.
+pub(crate) fn of_environment(variables: &BTreeMap<OsString, OsString>) -> Vec<(String, String)> {
+    let text = |text: &OsString| text.to_string_lossy().into_owned();
+    let mut all = Vec::from_iter(variables.iter().map(|(name, value)| (text(name), text(value))));
+    let paths = std::fs::read_dir(".").into_iter().flatten().flatten().map(|entry| entry.path());
+    for path in BTreeSet::from_iter(paths.filter(|path| is_env_file(path))) {
+        all.extend(dotenv(&text_of(&path)));
+    }
+
+    // A path only says where a secret is, and may have a hash, as in Nix's store.
+    let exists = |path: PathBuf| path.is_absolute() && path.exists();
+    all.retain(|(_, value)| !std::env::split_paths(value).next().is_some_and(exists));
+
+    let mut found = Vec::new();
+    for (name, value) in all {
+        found.extend(in_variable(&name, &value));
+
+        let words = value.split(|c: char| !c.is_ascii_alphanumeric());
+        found.extend(words.filter(|word| is_token(word)).map(|word| (name.clone(), word.into())));
+    }
+    found.dedup();
+    found
+}
+
+fn in_variable(name: &str, value: &str) -> Vec<(String, String)> {
+    let mut found = of_variable(name, value);
+    found.retain(|(_, secret)| secret != value || !is_setting(name, value));
+
+    let passwords = connections::passwords(value).into_iter();
+    found.extend(passwords.map(|password| (name.to_owned(), password)));
+    found
+}
+
+fn is_token(word: &str) -> bool {
+    word.len() >= MIN_TOKEN_LEN
+        && word.contains(char::is_numeric)
+        && word.contains(char::is_alphabetic)
 }
 
 fn is_word(value: &str) -> bool {

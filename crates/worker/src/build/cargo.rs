@@ -81,7 +81,7 @@ pub fn run(cargo: &mut Command, progress: Progress<'_>) -> Result<Vec<Artifact>,
 /// Removes the variables with which `cargo run` and `cargo test` describe the running package. Some
 /// build scripts, such as `ring`'s, watch them, so cargo would rebuild those crates and their
 /// dependents, and again in the user's next build.
-fn remove_package_variables(cargo: &mut Command) {
+pub fn remove_package_variables(cargo: &mut Command) {
     let prefixes = ["CARGO_MANIFEST_", "CARGO_PKG_"];
     for (name, _) in std::env::vars_os() {
         let text = name.to_string_lossy();

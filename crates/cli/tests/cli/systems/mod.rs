@@ -8,6 +8,7 @@ mod builder;
 mod builds;
 mod checks;
 mod ci;
+mod commands;
 mod compose;
 mod costs;
 mod determinism;

@@ -1,0 +1,268 @@
+//! Runs the campaigns of `tribunal test -- COMMAND`, and collects their results.
+
+use super::{Arguments, rerun};
+use crate::exit::{self, Failure};
+use crate::report::results::Results;
+use crate::report::{json, junit, searched};
+use crate::resolve::command::{DEADLINE, Subject, cargo, notes};
+use crate::terminal::print::{note, print_line};
+use crate::terminal::{paste, progress};
+use explorer::story::plural;
+use explorer::subject::Error;
+use explorer::{SeedToken, Verdict, repro};
+use runner::nested::DECLINED;
+use std::num::NonZero;
+use std::process::Command;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Instant;
+use worker::test_program::{Search, Searched, Typed};
+
+/// The seed of the run that shows the output of a test that passes.
+const SHOWN_SEED: &str = "0x1";
+
+/// The campaigns of one command.
+pub(super) struct Campaigns<'a> {
+    flags: &'a Arguments,
+    search: Search,
+    results: Results,
+    cases: Vec<junit::Case>,
+    stop: Arc<AtomicBool>,
+    /// Whether a test that passes runs once more, to show its output.
+    pub(super) shows_output: bool,
+    /// The exit code so far.
+    pub(super) code: u8,
+}
+
+/// The result of one subject.
+pub(super) struct Ended {
+    pub(super) code: u8,
+    verdict: Verdict,
+    /// The result in a few words.
+    pub(super) summary: String,
+    /// The whole report.
+    pub(super) text: String,
+}
+
+impl<'a> Campaigns<'a> {
+    pub(super) fn new(flags: &'a Arguments) -> Result<Self, Failure> {
+        runner::overrides::check().map_err(Failure::usage)?;
+        let mut search = flags.search(&flags.file)?;
+        if let Some(text) = std::env::var_os("TRIBUNAL_SEED").filter(|_| search.seed.is_none()) {
+            let seed = text.to_string_lossy().parse::<SeedToken>();
+            let seed = seed.map_err(|why| Failure::usage(format!("TRIBUNAL_SEED: {why}")))?;
+            search.seed = Some(seed.to_string());
+        }
+
+        // nextest already runs a test on each core.
+        if std::env::var_os("NEXTEST").is_some() && std::env::var_os("TRIBUNAL_JOBS").is_none() {
+            search.jobs.get_or_insert(NonZero::<usize>::MIN);
+        }
+
+        Ok(Self {
+            flags,
+            search,
+            results: Results::open(flags.json, flags.out.as_deref())?,
+            cases: Vec::new(),
+            stop: progress::stop_on_interrupt()?,
+            shows_output: false,
+            code: exit::HOLDS,
+        })
+    }
+
+    pub(super) fn is_stopped(&self) -> bool {
+        self.stop.load(Ordering::Relaxed)
+    }
+
+    /// Prints text, unless standard output is for JSON.
+    pub(super) fn print(&self, text: &str) -> Result<(), Failure> {
+        if self.flags.json { Ok(()) } else { print_line(text) }
+    }
+
+    /// Runs a command's only subject, prints its report, and returns the exit code.
+    pub(super) fn run_only(mut self, subject: &Subject<'_>) -> Result<u8, Failure> {
+        let ended = self.run(subject)?;
+        self.print(&ended.text)?;
+        self.finish(Vec::new())
+    }
+
+    /// Completes the files with the results, and returns the exit code.
+    pub(super) fn finish(mut self, not_run: Vec<String>) -> Result<u8, Failure> {
+        if !not_run.is_empty() {
+            self.results.report_not_run(not_run)?;
+            self.code = exit::worse(self.code, exit::UNKNOWN);
+        }
+
+        let written = junit::write(self.flags.junit.as_deref(), &self.cases);
+        self.results.close().and(written).and(Ok(self.code))
+    }
+
+    /// Runs one subject, and records its result.
+    #[expect(clippy::disallowed_methods, reason = "JUnit's format requires the elapsed time")]
+    pub(super) fn run(&mut self, subject: &Subject<'_>) -> Result<Ended, Failure> {
+        let started = Instant::now();
+        let typed = rerun::typed(self.flags, subject);
+        let searched = if cargo::is_doctest(&subject.program.path) {
+            self.search_doctest(subject, &typed)
+        } else {
+            self.search(subject, &Search { typed: Some(typed.clone()), ..self.search.clone() })
+        };
+
+        let ended = match searched {
+            Ok(searched) if has_declined(subject, &searched) => {
+                self.report_without_cases(subject, run_natively(subject)?)?
+            }
+            Ok(searched) => self.report(subject, searched, &typed)?,
+            // A wrong flag is wrong for all tests. Any other error must not keep them from running.
+            Err(error @ Error::Unsupported(_)) => return Err(error.into()),
+            Err(error) => self.report_without_cases(subject, Ended::of_error(subject, error))?,
+        };
+
+        self.code = exit::worse(self.code, ended.code);
+        self.cases.push(junit::Case {
+            name: subject.title(),
+            problem: (ended.code != exit::HOLDS).then(|| ended.verdict.clone()),
+            output: ended.text.clone(),
+            time: started.elapsed(),
+        });
+        Ok(ended)
+    }
+
+    fn search(&self, subject: &Subject<'_>, search: &Search) -> Result<Searched, Error> {
+        let mut test = subject.open(self.flags.deadline.unwrap_or(DEADLINE));
+        self.flags.hide_outputs(&mut test, &self.results, search);
+
+        let searched = test.search(search.clone(), &self.stop)?;
+        if self.shows_output && searched.passes && search.seed.is_none() {
+            let once = Search { seed: Some(SHOWN_SEED.to_owned()), ..search.clone() };
+            let shown = test.search(once, &self.stop)?;
+            if shown.verdict.is_violated() {
+                return Ok(shown);
+            }
+        }
+        Ok(searched)
+    }
+
+    /// Searches without keeping any file. rustdoc gives all its programs the same name, and does
+    /// not say which of them should panic, so no later run could use a saved case.
+    fn search_doctest(&self, subject: &Subject<'_>, typed: &Typed) -> Result<Searched, Error> {
+        let scratch = tempfile::tempdir().map_err(|error| Error::File(error.to_string()))?;
+        let directory = Some(scratch.path().to_owned());
+        let search = Search {
+            typed: Some(Typed { target: directory.clone(), ..typed.clone() }),
+            repros: directory,
+            no_shrink: true,
+            ..self.search.clone()
+        };
+
+        let mut searched = self.search(subject, &search)?;
+        if let Some((case, saved)) = &mut searched.failure {
+            let mut lines = vec![case.headline_as(&subject.title())];
+            lines.extend(rerun::of_case(typed, case).map(|line| format!("  rerun    {line}")));
+            lines.extend(case.story.iter().cloned());
+            searched.text = lines.join("\n");
+            *saved = None;
+        }
+        Ok(searched)
+    }
+
+    fn report(
+        &mut self,
+        subject: &Subject<'_>,
+        searched: Searched,
+        typed: &Typed,
+    ) -> Result<Ended, Failure> {
+        self.results.write_line(&searched.json)?;
+        if let Some((case, saved)) = &searched.failure {
+            let mut line = json::failure_json(case, saved.as_deref(), None);
+            let path = saved.as_ref().map(|path| paste::quote(&path.to_string_lossy()));
+            line["rerun"] = rerun::of_case(typed, case).into();
+            line["replay"] = path.map(|path| format!("{} replay {path}", typed.program)).into();
+            self.results.write_line(&line)?;
+        }
+
+        if has_saved_case(subject, &searched)
+            && let Err(failure) = notes::write(subject, self.flags.deadline)
+        {
+            note!("warning: `replay` may not find this command: {}", failure.message);
+        }
+
+        let code = searched::exit_code(&searched);
+        let cases = searched.json["cases"].as_u64().unwrap_or_default();
+        let summary = match (code, &searched.verdict) {
+            (exit::HOLDS, _) => format!("ok ({})", plural(cases as usize, "seed")),
+            (exit::VIOLATED, Verdict::Violated(anomaly)) => {
+                format!("FAILED ({})", anomaly.signature())
+            }
+            (exit::NONDETERMINISM, _) => "NONDETERMINISM".to_owned(),
+            (_, Verdict::Unknown(why)) => {
+                format!("UNKNOWN ({})", why.lines().next().unwrap_or_default())
+            }
+            _ => "UNKNOWN".to_owned(),
+        };
+
+        // The kernel and Rust's panic hook suggest settings that have other names here.
+        let text = searched.text.replace("`deadline_s`", "`--deadline`");
+        let text = text.replace("with `RUST_BACKTRACE=", "with `TRIBUNAL_BACKTRACE=");
+        Ok(Ended { code, summary, verdict: searched.verdict, text })
+    }
+
+    fn report_without_cases(
+        &mut self,
+        subject: &Subject<'_>,
+        ended: Ended,
+    ) -> Result<Ended, Failure> {
+        let mut line = serde_json::json!({
+            "version": json::JSON_VERSION, "kind": "report", "scenario": subject.name(),
+            "cases": 0, "verdict": explorer::json::verdict(&ended.verdict),
+        });
+        if let Verdict::Unknown(why) = &ended.verdict {
+            line["undecided_reason"] = why.clone().into();
+        }
+        self.results.write_line(&line).and(Ok(ended))
+    }
+}
+
+impl Ended {
+    fn of_error(subject: &Subject<'_>, error: Error) -> Self {
+        let Failure { code, message } = error.into();
+        let verdict = Verdict::Unknown(message);
+        let text = format!("{}   {verdict}", subject.title());
+        Self { code, verdict, summary: "UNKNOWN".to_owned(), text }
+    }
+}
+
+fn has_saved_case(subject: &Subject<'_>, searched: &Searched) -> bool {
+    let committed = subject.program.directory.join("tests/repros");
+    let has_failed = searched.verdict.is_violated() && !cargo::is_doctest(&subject.program.path);
+    has_failed || repro::folder(&committed, &subject.name(), None).is_dir()
+}
+
+/// Returns whether a subject is one of Tribunal's own tests. A script that only calls such a test
+/// does not count, because the rest of it must not run natively.
+fn has_declined(subject: &Subject<'_>, searched: &Searched) -> bool {
+    let is_rust = subject.test.is_some() || cargo::is_doctest(&subject.program.path);
+    is_rust && matches!(&searched.verdict, Verdict::Unknown(why) if why.contains(DECLINED))
+}
+
+/// Runs one of Tribunal's own tests, as cargo would without a runner.
+fn run_natively(subject: &Subject<'_>) -> Result<Ended, Failure> {
+    let program = &subject.program.path;
+    let output = Command::new(program).args(&subject.arguments).output();
+    let output = output.map_err(|error| Failure::io(program, &error))?;
+
+    let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    let summary = |result| format!("{result} (runs its own simulations)");
+    if output.status.success() {
+        return Ok(Ended {
+            code: exit::HOLDS,
+            verdict: Verdict::Holds,
+            summary: summary("ok"),
+            text,
+        });
+    }
+
+    let verdict =
+        Verdict::Violated(explorer::Anomaly::new("test", "exit", output.status.to_string()));
+    Ok(Ended { code: exit::VIOLATED, verdict, summary: summary("FAILED"), text })
+}

@@ -1,0 +1,147 @@
+//! Recognizes the programs that cargo gives to its runner, and gets a test program from cargo.
+
+use crate::exit::{self, Failure};
+use crate::terminal::print::print_line;
+use explorer::invocation;
+use serde::{Deserialize, Serialize};
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+/// The variable that sets cargo's runner on the only platform that simulates programs.
+pub(crate) const RUNNER: &str = "CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_RUNNER";
+
+/// The kinds of targets, as the flags of `cargo test` name them.
+const KINDS: [&str; 5] = ["lib", "bin", "test", "example", "bench"];
+
+/// A target of a package that is built as a test.
+pub(crate) struct Target {
+    kind: &'static str,
+    name: String,
+}
+
+/// A test program with the environment that cargo gives it.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Described {
+    pub(super) program: OsString,
+    pub(super) variables: Vec<(OsString, OsString)>,
+}
+
+impl Target {
+    /// Returns the target from which cargo has built a test program.
+    pub(super) fn of(program: &Path) -> Option<Self> {
+        invocation::split_hash(program)?;
+
+        // The record has a name such as `test-lib-shop` or `test-integration-test-api`.
+        let record = invocation::fingerprint_file(program)?;
+        let text = record.file_stem()?.to_str()?.strip_prefix("test-")?;
+        let (kind, name) = text.trim_start_matches("integration-").split_once('-')?;
+        Self::new(kind, name)
+    }
+
+    /// Returns the target at the start of a scenario's name.
+    pub(super) fn of_scenario(scenario: &str) -> Option<Self> {
+        let mut parts = scenario.strip_prefix("cargo-")?.split("::");
+        Self::new(parts.next()?, parts.next()?)
+    }
+
+    /// Accepts only a plain name, because one from a saved case becomes an argument of cargo.
+    fn new(kind: &str, name: &str) -> Option<Self> {
+        let kind = KINDS.into_iter().find(|known| *known == kind)?;
+        let is_plain = name.chars().all(|c| c.is_alphanumeric() || "-_".contains(c));
+        (is_plain && !name.starts_with('-')).then(|| Self { kind, name: name.to_owned() })
+    }
+
+    /// Returns the start of the names of its tests' scenarios.
+    pub(super) fn scenario(&self) -> String {
+        format!("cargo-{}::{}", self.kind, self.name)
+    }
+
+    /// Returns the flags of `cargo test` that select it.
+    pub(crate) fn flags(&self) -> Vec<String> {
+        let mut flags = vec![format!("--{}", self.kind)];
+        flags.extend((self.kind != "lib").then(|| self.name.clone()));
+        flags
+    }
+
+    /// Builds it with these flags. Only a runner learns a test's environment, so cargo runs this
+    /// program as one that calls [`describe`].
+    pub(super) fn build(&self, package: &Path, flags: &[String]) -> Result<Described, Failure> {
+        // Cargo splits the runner at spaces, which this program's own path may have.
+        let runner = format!("/proc/{}/exe test --describe --", std::process::id());
+        let mut cargo = Command::new("cargo");
+        cargo.arg("test").args(flags).args(self.flags()).current_dir(package).env(RUNNER, runner);
+        worker::build::cargo::remove_package_variables(&mut cargo);
+
+        let output = cargo.stderr(Stdio::inherit()).output();
+        let output = output.map_err(|error| Failure::io("cargo".as_ref(), &error))?;
+        serde_json::from_slice(&output.stdout).map_err(|_| {
+            let target = self.flags().join(" ");
+            Failure::bad_input(format!("{}: `cargo test {target}` has failed", package.display()))
+        })
+    }
+}
+
+/// Prints a program and this process's environment, for [`Target::build`].
+pub(crate) fn describe(program: &Path) -> Result<u8, Failure> {
+    let described = Described { program: program.into(), variables: std::env::vars_os().collect() };
+    print_line(serde_json::json!(described).to_string()).map(|()| exit::HOLDS)
+}
+
+/// Returns whether cargo or nextest has started this process, or one of its ancestors.
+pub(crate) fn is_caller() -> bool {
+    std::env::var_os("CARGO_PKG_NAME").is_some()
+}
+
+/// Returns the flags that give a package's test program its profile and its features.
+pub(crate) fn build_flags(program: &Path, package: &Path) -> Vec<String> {
+    let profile = program.ancestors().nth(2).and_then(Path::file_name).unwrap_or_default();
+    let mut flags = Vec::new();
+    if profile != "debug" {
+        flags.extend(["--profile".to_owned(), profile.to_string_lossy().into_owned()]);
+    }
+
+    if let Some(settings) = invocation::Settings::of(program) {
+        let manifest = std::fs::read_to_string(package.join("Cargo.toml")).unwrap_or_default();
+        flags.extend(invocation::flags_for(settings.features, &manifest));
+    }
+    flags
+}
+
+/// Returns the target directory of a test program, which is in `[TRIPLE/]PROFILE/deps` there.
+pub(super) fn target_directory(program: &Path) -> Option<&Path> {
+    program.ancestors().skip(3).find(|directory| !directory.ends_with("x86_64-unknown-linux-gnu"))
+}
+
+/// Returns whether a program is one that rustdoc has built from examples in documentation.
+pub(crate) fn is_doctest(program: &Path) -> bool {
+    is_caller() && program.ends_with("rust_out")
+}
+
+/// Returns whether `cargo run` has given its program to the runner.
+///
+/// A `#[test]` that calls `tribunal test` on its package's binary has the same variables. So a
+/// runner must also be configured: that test would then be inside a simulation itself.
+pub(crate) fn is_run(program: &Path, directory: &Path) -> bool {
+    let is_built = program.ancestors().take(3).any(|folder| folder.join(".fingerprint").is_dir());
+    is_caller() && is_built && invocation::split_hash(program).is_none() && has_runner(directory)
+}
+
+fn has_runner(directory: &Path) -> bool {
+    // The program may have any name, as in `cargo run -- test --`.
+    let is_ours = |runner: &str| runner.contains("test") && runner.contains("--");
+    let sets_runner = |file: PathBuf| {
+        let text = std::fs::read_to_string(file).unwrap_or_default();
+        let config: toml::Table = text.parse().unwrap_or_default();
+        let targets = config.get("target").and_then(toml::Value::as_table);
+        let mut runners =
+            targets.into_iter().flatten().filter_map(|(_, target)| target.get("runner"));
+        runners.any(|runner| is_ours(&runner.to_string()))
+    };
+
+    let folders = directory.ancestors().map(|folder| folder.join(".cargo"));
+    let folders = folders.chain(std::env::var_os("CARGO_HOME").map(PathBuf::from));
+    let mut files = folders.flat_map(|folder| [folder.join("config.toml"), folder.join("config")]);
+    std::env::var_os(RUNNER).is_some_and(|runner| is_ours(&runner.to_string_lossy()))
+        || files.any(sets_runner)
+}

@@ -1,0 +1,196 @@
+//! `tribunal test -- COMMAND`, by itself and as cargo's runner.
+
+use super::{Project, guide_block};
+use crate::common::{Ran, command, files, json, run, shown};
+use std::fs;
+use std::path::Path;
+
+const TRIBUNAL: &str = env!("CARGO_BIN_EXE_tribunal");
+const MANIFEST: &str =
+    "package = { name = 'shop', version = '0.1.0', edition = '2021' }\n[workspace]";
+
+const SUITE: &str = r#"
+use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
+
+#[test]
+fn finds_its_files() {
+    std::fs::write("written", std::env::var("CARGO_PKG_NAME").unwrap()).unwrap();
+    assert_eq!(std::fs::read(concat!(env!("CARGO_MANIFEST_DIR"), "/written")).unwrap(), b"shop");
+}
+
+#[test]
+#[should_panic]
+fn panics() {
+    panic!()
+}
+
+#[test]
+fn races() {
+    static COUNT: AtomicU32 = AtomicU32::new(0);
+    let add = || {
+        let old = COUNT.load(SeqCst);
+        std::thread::yield_now();
+        COUNT.store(old + 1, SeqCst);
+    };
+    for thread in [add, add].map(std::thread::spawn) {
+        thread.join().unwrap();
+    }
+    assert!(COUNT.load(SeqCst) == 2, "an update was lost");
+}
+
+#[test]
+#[ignore = "slow"]
+fn slow() {
+    std::thread::sleep(std::time::Duration::from_secs(3600));
+}
+"#;
+
+/// Creates a package whose runner is set as in the guide.
+fn package(suite: &str) -> Project {
+    let config = guide_block("existing-tests.md", "[target.");
+    Project::empty()
+        .with("Cargo.toml", MANIFEST)
+        .with(".cargo/config.toml", config)
+        .with("tests/suite.rs", suite)
+}
+
+/// Runs a shell's command line in a project, with `tribunal` and cargo in `PATH`. The result's
+/// `err` has both streams.
+fn shell(project: &Project, line: &str) -> Ran {
+    let mut shell = command("/bin/sh", &["-c", &format!("PATH=$BIN:$PATH; {line}")]);
+    shell.env("BIN", Path::new(TRIBUNAL).parent().expect("a directory"));
+    for name in ["CARGO_TARGET_DIR", "CARGO_MANIFEST_DIR", "CARGO_PKG_NAME", "NEXTEST"] {
+        shell.env_remove(name);
+    }
+
+    let ran = run(shell.current_dir(project.path("")));
+    Ran { err: ran.out.clone() + &ran.err, ..ran }
+}
+
+fn rerun_line(ran: &Ran) -> &str {
+    ran.out.lines().find_map(|line| line.strip_prefix("  rerun    ")).expect("a rerun line")
+}
+
+#[test]
+fn a_command_gets_its_arguments_and_variables_and_leaves_nothing() {
+    let script = r#"sleep 1d; touch x; test "$1|$2|$OWN|$NEXTEST_RUN_ID" = '|a $b|1|'"#;
+    let project = Project::empty().with("check.sh", script);
+    let line =
+        "OWN=1 NEXTEST_RUN_ID=1 TRIBUNAL_SEEDS=3 tribunal test --json -- sh check.sh '' 'a $b'";
+
+    assert_eq!(json(&shell(&project, line).exits(0))[0]["cases"], 3);
+    assert_eq!(fs::read_dir(project.path("")).expect("the project").count(), 1);
+}
+
+#[test]
+fn a_command_that_cannot_run_is_no_violation() {
+    let project = Project::empty();
+    shell(&project, "tribunal test -- no-such-program").exits(74).mentions(&["not found in PATH"]);
+    shell(&project, "tribunal test --seeds 1 -- sh -c no-such-program").exits(2);
+    shell(&project, "tribunal test --faults crash -- true").exits(64);
+    shell(&project, "TRIBUNAL_SEEDS=many tribunal test -- true").exits(64);
+}
+
+#[test]
+fn a_saved_case_has_neither_its_command_nor_a_secret() {
+    let project = Project::empty().with("check.sh", "echo $DB $OTHER; exit 3");
+    let line =
+        "DB=postgres://app:hunter22@db OTHER=a1b2c3d4e5f6g7h8i9j0k tribunal test -- sh check.sh";
+    let failed = shell(&project, line).exits(1).mentions(&["test / exit / status 3"]);
+    shell(&project, rerun_line(&failed)).exits(1);
+
+    let case = &files(&project.path("tests/repros"))[0];
+    let text = fs::read_to_string(case).expect("the case");
+    assert!(
+        text.contains("$DB") && !text.contains("hunter22") && !text.contains("a1b2c3"),
+        "{text}"
+    );
+
+    let replay = &format!("tribunal replay '{}'", shown(case));
+    shell(&project, replay).exits(1);
+    fs::remove_dir_all(project.path("target")).expect("the notes");
+    shell(&project, replay).exits(65).mentions(&["does not contain its command"]);
+    shell(&project, line).exits(1).mentions(&["still fails"]);
+    shell(&project, replay).exits(1);
+}
+
+#[test]
+fn a_file_without_machines_is_its_own_client() {
+    let project = Project::new("seeds = 2\n[workload]\nrun = 'test -f functions.sh'");
+    shell(&project, "tribunal test").exits(0);
+
+    project.edit(
+        "tribunal.toml",
+        "test -f functions.sh",
+        ". ./functions.sh; assert always true true false x",
+    );
+    shell(&project, "tribunal test --no-shrink").exits(1);
+
+    project.edit("tribunal.toml", "run =", "final = 'false'\nrun =");
+    shell(&project, "tribunal test").exits(65).mentions(&["`final` needs [machines.NAME]"]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn each_test_of_cargo_has_its_own_result_and_its_case_survives_a_rebuild() {
+    let project = package(SUITE);
+    let results = guide_block("existing-tests.md", "running 4 tests");
+    let failed = shell(&project, "cargo test").exits(101).mentions(&[&results]);
+    shell(&project, rerun_line(&failed)).exits(101).mentions(&["an update was lost"]);
+    assert!(!project.path("written").exists());
+
+    // The version changes the hash in the program's name. These are nextest's arguments.
+    project.edit("Cargo.toml", "0.1.0", "0.2.0");
+    let line = "NEXTEST=1 RUST_BACKTRACE=1 cargo test -- --exact races --nocapture";
+    shell(&project, line).exits(101).mentions(&["still fails"]);
+
+    let case = "tests/repros/cargo-test/suite/races/*";
+    fs::remove_dir_all(project.path("target/tribunal")).expect("the notes");
+    shell(&project, &format!("tribunal replay {case}")).exits(1);
+    project.edit("tests/suite.rs", "store(old + 1", "fetch_add(1");
+    shell(&project, &format!("tribunal mark-fixed {case}")).exits(0);
+    project.edit("tests/suite.rs", "fn races", "fn renamed");
+    shell(&project, &format!("tribunal replay {case}")).exits(65).mentions(&["has no test"]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn cargo_selects_and_lists_tests_as_usual() {
+    let project = package(SUITE);
+    for (arguments, expected) in [
+        ("--skip races", "2 passed; 0 failed; 0 unknown; 1 ignored"),
+        ("--ignored --format terse", "test slow ... ok (1 seed)"),
+        ("--exact race", "no test ran"),
+        ("--list", "races: test"),
+    ] {
+        let line = format!("TRIBUNAL_SEEDS=1 cargo test -- {arguments}");
+        shell(&project, &line).exits(0).mentions(&[expected]);
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn only_cargo_run_and_tribunals_own_tests_run_natively() {
+    let writes = "fn main() { std::fs::write(\"written\", \"\").unwrap() }";
+    let declines = format!(
+        "#[test] fn own() {{ assert!(std::env::var({:?}).is_err(), {:?}) }}",
+        runner::nested::SIMULATED,
+        runner::nested::DECLINED
+    );
+    let project = package(&declines)
+        .with("Cargo.toml", format!("{MANIFEST}\n[[test]]\nname = 'custom'\nharness = false"))
+        .with("tests/custom.rs", writes)
+        .with("src/main.rs", writes)
+        .with("src/lib.rs", format!("//! ```\n//! {writes}\n//! ```"));
+
+    let tested = shell(&project, "TRIBUNAL_SEEDS=1 cargo test").exits(0);
+    tested.mentions(&[
+        "custom   HOLDS",
+        "own ... ok (runs its own simulations)",
+        "(line 1) ... ok",
+    ]);
+    assert!(!project.path("written").exists());
+
+    shell(&project, "cargo run").exits(0);
+    assert!(project.path("written").exists());
+}

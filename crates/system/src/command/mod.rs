@@ -1,0 +1,160 @@
+//! The command of `tribunal test -- COMMAND` as a test of the runner.
+//!
+//! The command runs alone on one machine, and its exit status is the verdict. Unlike the programs
+//! of a `tribunal.toml`, it was not written for Tribunal, so it keeps its directory, the real paths
+//! of its files, and most of its [`environment`].
+
+mod environment;
+
+use crate::{secrets, shell};
+use explorer::output::describe_output;
+use explorer::signature::panic_anomaly;
+use explorer::subject::{Error, Subject};
+use explorer::{Anomaly, Budget, CaseOptions, Verdict};
+use runner::Settings;
+use runner::nested::DECLINED;
+use service::driver::use_host_paths;
+use service::{Limits, Machine, Options, Service, Trial, Trials};
+use std::io;
+use std::os::unix::process::ExitStatusExt as _;
+use std::path::Path;
+use std::process::{Command, Output};
+use std::time::Duration;
+use worker::command::TestCommand;
+use world::Faults;
+
+/// The default number of cases. It is below a system's, because a package has hundreds of tests.
+const SEEDS: u64 = 32;
+
+/// The statuses with which a shell or the dynamic linker says that a program cannot start.
+const NOT_STARTED: [i32; 2] = [126, 127];
+
+pub(crate) struct Test {
+    name: String,
+    command: Command,
+    deadline: Duration,
+}
+
+impl Test {
+    /// Creates the test, and configures this process for it.
+    pub(crate) fn configure(given: TestCommand) -> Self {
+        let variables = environment::variables();
+        use_host_paths(environment::paths(given.words.iter().chain(variables.values())));
+
+        // The options last as long as the process.
+        let found = secrets::of_environment(&variables).into_iter();
+        let leaked = found.map(|(name, value)| (&*name.leak(), &*value.leak()));
+        let mut options = Options::default();
+        options.is_plain = true;
+        options.newer_secrets = Vec::from_iter(leaked).leak();
+        service::configure(options);
+
+        let mut command = Command::new(&given.words[0]);
+        command.args(&given.words[1..]).envs(variables).current_dir(shell::project());
+        Self { name: given.name, command, deadline: given.deadline }
+    }
+
+    async fn body(&self, trial: Trial) -> Verdict {
+        run(&trial, &self.command).await
+    }
+}
+
+/// Completes the service whose body calls [`run`].
+pub(crate) fn set_up(service: &mut Service, faults: Option<Faults>) -> Result<(), Error> {
+    // The first run only declares the machine, so it has seen no program.
+    service.runs_programs = true;
+    service.set_faults(faults).map_err(Error::Unsupported)
+}
+
+/// Runs a command as a whole test.
+pub(crate) async fn run(trial: &Trial, command: &Command) -> Verdict {
+    let test = async |machine: Machine| match machine.exec(command).await {
+        Ok(output) => judge(&output),
+        Err(error) => Verdict::Unknown(error.to_string()),
+    };
+    trial.run_alone(test).await
+}
+
+fn judge(output: &Output) -> Verdict {
+    if output.status.success() {
+        return Verdict::Holds;
+    }
+
+    let errors = String::from_utf8_lossy(&output.stderr);
+    if errors.lines().any(|line| line == DECLINED) {
+        return Verdict::Unknown(DECLINED.to_owned());
+    }
+
+    let message = format!("the command ends with {}", describe_output(output));
+    let place = match output.status.code() {
+        Some(status) if NOT_STARTED.contains(&status) => return Verdict::Unknown(message),
+        Some(status) => format!("status {status}"),
+        None => format!("signal {}", output.status.signal().unwrap_or_default()),
+    };
+
+    // Every failed Rust test has the same status. The panic only names the failure, so that
+    // shrinking does not slip from one assertion to another.
+    let exit = Anomaly { place: place.into(), ..Anomaly::new("test", "exit", message) };
+    Verdict::Violated(last_panic(&errors).unwrap_or(exit))
+}
+
+/// Parses the last message of Rust's panic hook. A test may have expected the earlier panics.
+fn last_panic(errors: &str) -> Option<Anomaly> {
+    let mut lines = errors.rsplit_once(" panicked at ")?.1.lines();
+    let (path_and_line, _column) = lines.next()?.strip_suffix(':')?.rsplit_once(':')?;
+    let location = path_and_line.rsplit('/').next()?;
+
+    let message = lines.take_while(|line| !line.is_empty() && !line.starts_with("note: run with"));
+    Some(panic_anomaly("", location, &Vec::from_iter(message).join("\n")))
+}
+
+impl runner::Test for Test {
+    fn name(&self) -> &str {
+        &self.name
+    }
+
+    fn settings(&self) -> Settings {
+        Settings {
+            budget: runner::overrides::apply(Budget::seeds(SEEDS), true),
+            expects_pass: true,
+            expected: None,
+            shrinks: true,
+            seed: None,
+            saved: shell::project().join("tests/repros"),
+            package: None,
+        }
+    }
+
+    fn with_subject(
+        &self,
+        budget: Budget,
+        loud: bool,
+        work: &mut dyn FnMut(&dyn Subject, Budget),
+    ) -> Result<(), Error> {
+        let strace = runner::overrides::strace();
+        let limits = Limits { deadline: self.deadline, loud, strace, unlisted_faults: None };
+        let (mut service, engine) =
+            service::campaign(&self.name, &|trial| Box::pin(self.body(trial)), limits)?;
+        set_up(&mut service, budget.narrow.faults)?;
+
+        let narrow = CaseOptions { engine: Some(engine), ..budget.narrow };
+        work(&Trials::new(&service, narrow.clone()), Budget { narrow, ..budget });
+        Ok(())
+    }
+
+    fn serve_cases(&self) -> io::Result<()> {
+        service::answer(&|trial| Box::pin(self.body(trial)))
+    }
+
+    fn debug(&self, path: &Path) -> Result<Verdict, String> {
+        service::run_in_process(&self.name, &|trial| Box::pin(self.body(trial)), path)
+    }
+
+    fn legacy_command(&self, _: &str) -> Result<u8, String> {
+        Err("this command line is older than `tribunal test`".into())
+    }
+
+    fn exit(&self) -> fn(i32) -> ! {
+        service::exit
+    }
+}
