@@ -15,7 +15,7 @@ check_lint() {
   rustfmt --edition 2024 --check tests/search/{src/main,fuzz/fuzzer,{tuning,unseen}/src/lib}.rs \
     tests/{stateright,antithesis}/src/main.rs crates/kernel/loader/main.rs tests/programs/packaged.rs \
     examples/{redis-payments,postgres-transfers}/*/*.rs tests/service-search/tests/*/main.rs \
-    examples/job-queues/apalis/adapter.rs examples/sagas/src/main.rs tests/coverage/trials.rs
+    examples/job-queues/apalis/adapter.rs examples/sagas/*/{main,faults}.rs tests/coverage/trials.rs
   shellcheck .ci/run ci/check ci/*.sh tests/images/{,*/}*.sh crates/image/tests/tool.sh \
     examples/{workflows,deposits,python-workers,recipes,sagas,findings,job-queues/kit}/*.sh tests/{arm64,like-docker}/*.sh
   shellcheck --severity error --shell bash tests/verdicts/*/*.sh tests/outages/*.sh

@@ -55,19 +55,14 @@ check_systems() {
 # Lints examples/sagas. Its saga and its TCC must hold for this many cases, by default 150, and each
 # of its flaws must be found.
 check_sagas() {
-  local protocol planted flaw tribunal=$target/debug/tribunal
+  local planted flaw tribunal=$target/debug/tribunal
   provision apt-get install curl postgresql
   need curl /usr/lib/postgresql
   cargo build --bin tribunal --locked
 
   enter_copy examples/sagas
-  cargo clippy -- -D warnings
-  cargo build
-  install -D "$CARGO_TARGET_DIR/debug/sagas" target/debug/sagas
-
-  for protocol in saga tcc; do
-    time step "$tribunal" test $protocol.toml --seeds "${1:-150}"
-  done
+  cargo clippy --all-targets -- -D warnings
+  time step env PATH="$target/debug:$PATH" TRIBUNAL_SEEDS="${1:-150}" cargo test
 
   # Other builds of the programs may order the sweep differently, so allow for all of it.
   for planted in tcc:empty-rollback tcc:late-try tcc:double-confirm saga:no-resume; do
