@@ -62,6 +62,10 @@ pub(crate) struct Attempt {
     pub(crate) serial: Option<Serial>,
     /// See [`Run::Patient`](crate::judging::Run::Patient).
     pub(crate) error_shapes: Vec<u64>,
+    /// Whether the clients start after the shared start. See `engine::late_clients`.
+    pub(crate) has_late_clients: bool,
+    /// Whether the run ends as soon as it knows whether it needs that. Such a run is cold.
+    pub(crate) only_starts: bool,
 }
 
 /// What a run does for a system that has not recovered at once.
@@ -108,6 +112,8 @@ pub(crate) struct Ran {
     pub(crate) inputs: BTreeMap<String, String>,
     /// Why the run could not leave a snapshot at its start.
     pub(crate) refusal: Option<String>,
+    /// Whether the run was abandoned, and must be repeated with [`Attempt::has_late_clients`].
+    pub(crate) needs_late_clients: bool,
     /// The result of writing [`Shown::disk`].
     pub(crate) exported: Option<Result<(), String>>,
 }
@@ -131,6 +137,7 @@ impl From<Outcome> for Ran {
             scheduled,
             inputs,
             refusal,
+            needs_late_clients: false,
             exported,
         }
     }

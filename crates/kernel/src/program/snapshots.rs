@@ -68,6 +68,20 @@ impl Kernel {
         stops
     }
 
+    /// Counts a call that ends its thread.
+    pub(crate) fn count_thread_exit(&mut self, thread: ThreadId, call: &Pending) {
+        let machine = self.scheduler.threads[thread].machine.0;
+        self.machines[machine].ended_threads += usize::from(call.number == libc::SYS_exit);
+    }
+
+    /// Returns whether a machine's programs have started several threads, of which one has ended.
+    pub(crate) fn has_finished_worker(&self, machine: Id) -> bool {
+        let own = self.programs.processes.values().filter(|process| process.machine == machine);
+        let running: usize = own.map(|process| process.threads.len().saturating_sub(1)).sum();
+        let ended = self.machines[machine.0].ended_threads;
+        ended > 0 && ended + running > 1
+    }
+
     /// Returns whether a machine has stopped at its gate, or waits for a report to be read.
     pub(crate) fn awaits_harness(&self, machine: Id) -> bool {
         self.machines[machine.0].paused || self.programs.reports.has_unread(machine)

@@ -2,6 +2,7 @@
 //! a new process, forked from a fork server that runs the same test binary.
 
 mod contrast;
+mod late_clients;
 mod naming;
 mod prepare;
 mod processes;
@@ -31,7 +32,7 @@ use checkers::Verdict;
 use explorer::engine::{Brief, Counted, Disk, Judged, Purpose, Scheduled, Traced};
 use explorer::subject::Error;
 use explorer::{AnyScenario, Engine, Outcome, Record};
-use processes::{Mode, Pools, Processes, ask};
+use processes::{Mode, Pools, Processes};
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::hash::{Hash as _, Hasher as _};
@@ -122,26 +123,40 @@ pub fn campaign_from(
     for group in &mut service.groups {
         group.faults = group.faults.or(limits.unlisted_faults);
     }
-    let unstored = |error| Error::File(format!("the prepared disks' temporary file: {error}"));
-    let disks = Arc::new(execution::store_disks().map_err(unstored)?);
+    let servers = fork_servers(test, options.resumes_at, service.is_solo).map_err(Error::File)?;
     let outputs = [Stdio::null, Stdio::inherit, Stdio::null, Stdio::null, Stdio::null];
-    let [quiet, loud, warm, usual, other] = outputs.map(|stderr| {
-        let (test, disks) = (test.clone(), disks.clone());
-        Pool::new(move || {
-            let mut server =
-                test.start(Role::ForkServer, |it| execution::disable_aslr(it.stderr(stderr())))?;
-            let stored =
-                disks.as_ref().as_ref().map(|(names, path, _)| (names.clone(), path.clone()));
-            server.send(
-                &Opening::Serve(stored, execution::export_images(), options.resumes_at),
-                &[],
-            )?;
-            server.receive::<()>(REPORT_TIME).map(|_| server)
-        })
-    });
+    let [quiet, loud, warm, usual, other] = outputs.map(servers);
     let pools = Pools { quiet, loud, warm, usual, other };
     let engine = Arc::new(Processes::new(limits, pools, &service, mode, judge));
     Ok((service, engine))
+}
+
+/// Stores the prepared disks, and returns a function that creates a pool of fork servers for them.
+/// Its argument opens their standard error.
+fn fork_servers(
+    test: TestProgram,
+    resumes_at: Option<u64>,
+    is_solo: bool,
+) -> Result<impl Fn(fn() -> Stdio) -> Pool, String> {
+    let unstored = |error| format!("the prepared disks' temporary file: {error}");
+    let disks = Arc::new(execution::store_disks().map_err(unstored)?);
+
+    Ok(move |stderr: fn() -> Stdio| {
+        let (test, disks) = (test.clone(), disks.clone());
+        Pool::new(move || {
+            let mut server = test.start(Role::ForkServer, |command| {
+                execution::disable_aslr(command.stderr(stderr()));
+                // A backtrace reads files, so a saved case would depend on these variables.
+                if is_solo {
+                    command.env_remove("RUST_BACKTRACE").env_remove("RUST_LIB_BACKTRACE");
+                }
+            })?;
+            let stored =
+                disks.as_ref().as_ref().map(|(names, path, _)| (names.clone(), path.clone()));
+            server.send(&Opening::Serve(stored, execution::export_images(), resumes_at), &[])?;
+            server.receive::<()>(REPORT_TIME).map(|_| server)
+        })
+    })
 }
 
 /// Returns the name and the fingerprint of the file that defines a test.
@@ -198,7 +213,7 @@ pub fn run_in_process(name: &str, body: Body<'_>, path: &Path) -> Result<Verdict
     // prepares the disks.
     let (prepared, disks) = prepare(name, None)?;
     execution::import_images(prepared.images.clone())?;
-    run_here(body, path, (prepared, disks), Shown { echo: true, ..Shown::default() })
+    run_here(name, body, path, (prepared, disks), Shown { echo: true, ..Shown::default() })
 }
 
 /// Like [`run_in_process`], without the programs' output. The images must be loaded.
@@ -211,10 +226,11 @@ pub fn inspect(
     path: &Path,
     prepared: Option<(Prepared, Vec<u8>)>,
 ) -> Result<Verdict, String> {
-    run_here(body, path, prepared.map_or_else(|| prepare(name, None), Ok)?, Shown::default())
+    run_here(name, body, path, prepared.map_or_else(|| prepare(name, None), Ok)?, Shown::default())
 }
 
 fn run_here(
+    name: &str,
     body: Body<'_>,
     path: &Path,
     (Prepared { names, run, .. }, disks): (Prepared, Vec<u8>),
@@ -228,7 +244,8 @@ fn run_here(
     let options = Options { resumes_at: run.date, ..options::current() };
     let (course, detail) = (Course::Planned, Detail::Outcome);
     let (case, attempt) = (saved.case, Attempt::default());
-    let job = Job { case, options, course, attempt, detail, deadline: None, snapshots: None };
+    let mut job = Job { case, options, course, attempt, detail, deadline: None, snapshots: None };
+    job.attempt.has_late_clients = late_clients::are_needed(name, &job)?;
     Ok(execution::run(&|shared| body(Trial::on(shared)), job, shown, None).outcome.verdict)
 }
 
@@ -447,7 +464,7 @@ impl Engine for Processes {
     fn export(&self, case: &str, disk: &Disk) -> Result<(), String> {
         let mut request = self.request(case, Course::Planned, Detail::Outcome);
         request.shown.disk = Some(disk.clone());
-        let Ran { exported, outcome, .. } = ask(&self.pools.quiet, &request)?;
+        let Ran { exported, outcome, .. } = self.serve(&self.pools.quiet, &request)?;
         exported.unwrap_or_else(|| Err(outcome.verdict.to_string()))
     }
 

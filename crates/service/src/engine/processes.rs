@@ -23,7 +23,7 @@ use crate::scenario::{ServiceCase, starts, sweep};
 use checkers::{Anomaly, Verdict};
 use explorer::Outcome;
 use explorer::output::one_line;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::Hasher as _;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
@@ -123,6 +123,8 @@ pub(super) struct Memory {
     failing: Option<ServiceCase>,
     /// The run of the only case of a command that shows one.
     pub(super) shown: Option<Ran>,
+    /// The shared starts that need late clients.
+    pub(super) late_starts: BTreeSet<u64>,
     /// The runs without faults.
     pub(super) controls: BTreeMap<(u64, Option<Serial>), Ran>,
     /// How cases differ from the serial runs, if they do.
@@ -352,7 +354,7 @@ impl Processes {
 
     /// Serves a request from a snapshot. Returns `None` if it must run cold.
     fn run_warm(&self, request: &Request) -> Option<Ran> {
-        let ran = ask(self.warm_pool(&request.case), request);
+        let ran = self.serve(self.warm_pool(&request.case), request);
         // Another thread may just have learned that an idle snapshot has died. That report was no
         // answer, so its server's replies are now one request behind.
         if self.memory().mode == Mode::Off {
@@ -403,7 +405,7 @@ impl Processes {
         let ran = request.snapshots.and_then(|_| self.run_warm(&request)).unwrap_or_else(|| {
             request.snapshots = None;
             let pool = if is_loud { &self.pools.loud } else { &self.pools.quiet };
-            let ran = ask(pool, &request).unwrap_or_else(|why| Outcome::unknown(why).into());
+            let ran = self.serve(pool, &request).unwrap_or_else(|why| Outcome::unknown(why).into());
             if is_planned && !ran.inputs.is_empty() && request.attempt.omitted.is_empty() {
                 self.memory().inputs = Some((hash(&request.case), ran.inputs.clone()));
             }

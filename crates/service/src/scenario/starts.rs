@@ -80,7 +80,14 @@ pub(crate) fn usual(service: &Service) -> Option<Start> {
 
 fn with_seed(seed: Option<u64>, service: &Service) -> Option<Start> {
     let at = timing::setup_time(service).saturating_sub(LOAD_TIME);
-    u32::try_from(at.as_micros()).ok().map(|clients_at_us| Start { seed, clients_at_us })
+    let clients_at_us = u32::try_from(at.as_micros()).ok()?;
+
+    // Without a seed of its own, the start already differs in each case. Rust clients and
+    // `[requests]` run nothing during a start.
+    let options = &service.options;
+    let only_loads =
+        seed.is_some() && options.client_kind.is_program() && options.requests.is_none();
+    Some(Start { seed, clients_at_us, only_loads })
 }
 
 /// Returns a failing case's machines with a start that its variants can share, unless they have one
@@ -191,7 +198,7 @@ pub(crate) mod tests {
     pub(crate) fn case() -> ServiceCase {
         let mut nodes = vec![Config::from(Name("server".into())); 3];
         Settings::update(&mut nodes, |it| {
-            it.start = Some(Start { seed: Some(8), clients_at_us: 50_000 })
+            it.start = Some(Start { seed: Some(8), clients_at_us: 50_000, only_loads: false })
         });
         let call = |id: u32| {
             let (at, op) = (ms(100 + 100 * u64::from(id)), Data::Text(id.to_string()));
@@ -243,12 +250,13 @@ pub(crate) mod tests {
         let changes: [fn(&mut ServiceCase); 5] = [
             |case| {
                 Settings::update(&mut case.nodes, |it| {
-                    it.start = Some(Start { seed: Some(7), clients_at_us: 50_000 })
+                    it.start =
+                        Some(Start { seed: Some(7), clients_at_us: 50_000, only_loads: false })
                 })
             },
             |case| {
                 Settings::update(&mut case.nodes, |it| {
-                    it.start = Some(Start { seed: Some(8), clients_at_us: 1 })
+                    it.start = Some(Start { seed: Some(8), clients_at_us: 1, only_loads: false })
                 })
             },
             |case| case.nodes[1].choices.posix = true,
@@ -268,7 +276,7 @@ pub(crate) mod tests {
     fn a_start_without_a_seed_has_that_of_its_case() {
         let own = changed(|case| {
             Settings::update(&mut case.nodes, |it| {
-                it.start = Some(Start { seed: None, clients_at_us: 0 })
+                it.start = Some(Start { seed: None, clients_at_us: 0, only_loads: false })
             });
         });
         assert_eq!([case(), own].map(|it| prefix(&it).map(|it| it.seed.0)), [Some(8), Some(9)]);

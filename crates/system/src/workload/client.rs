@@ -108,6 +108,10 @@ impl<'a> Client<'a> {
     /// Runs the program during a shared start, and then waits until it may go on.
     async fn load(&self, client: u16, program: impl Future) {
         let driver = self.run.driver;
+        if self.run.workload.has_clients() {
+            driver.clients().note_loading(client);
+        }
+
         // A program that writes a history stops by itself, at its first line.
         driver.clients().gate(client, self.run.workload.check.is_none());
         tokio::select! {

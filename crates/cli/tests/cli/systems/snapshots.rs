@@ -1,7 +1,7 @@
 //! Snapshots save time, and change nothing else.
 
 use super::Project;
-use crate::common::{Ran, copy, run, wait_until};
+use crate::common::{Ran, copy, files, run, wait_until};
 use std::fs;
 use std::path::Path;
 use std::process::Stdio;
@@ -119,4 +119,63 @@ fn no_snapshot_outlives_a_command_that_is_killed() {
     wait_until("a snapshot and its fork", || programs() >= 12);
     test.kill().and_then(|()| test.wait()).expect("it is alive");
     wait_until("the end of all programs", || programs() == 0);
+}
+
+/// A shell function that reports a random number, as the name of an assertion.
+const DRAW: &str = r"
+draw() { n=$(($(od -An -N4 -tu4 /dev/urandom))); assert always true true true drew-$n; }
+";
+
+/// Runs some cases, and returns how many runs have drawn each number. The first run counts too.
+fn count_draws(script: &str, clients: u16, cases: u16) -> Vec<u64> {
+    let project = Project::of_client(&format!("{DRAW}{script}"), "");
+    project.edit("tribunal.toml", "clients = 1", &format!("clients = {clients}"));
+    let ran = project.run(&format!("test --seeds {cases} --json")).exits(0);
+
+    let report: serde_json::Value = serde_json::from_str(&ran.out).expect("one report");
+    let marks = report["marks"].as_object().expect("the marks").iter();
+    let draws = marks.filter(|(name, _)| name.starts_with("drew-"));
+    draws.filter_map(|(_, count)| count.as_u64()).collect()
+}
+
+#[test]
+fn a_client_that_ends_or_sleeps_within_the_start_runs_in_each_case() {
+    for script in ["draw", "draw; sleep 1; read call <$TRIBUNAL_PLAN"] {
+        assert_eq!(count_draws(script, 1, 6), [1; 7], "{script}");
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_client_whose_threads_have_finished_runs_in_each_case() {
+    let script = "draw; python3 -S -c 'import threading
+for _ in range(2): threading.Thread().start()'; read call <$TRIBUNAL_PLAN";
+    assert_eq!(count_draws(script, 1, 4), [1; 5]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn one_client_that_ends_under_some_starts_never_counts_twice() {
+    let script = "checked; coin=$(($(od -An -N1 -tu1 /dev/urandom) % 2))
+        if [ $TRIBUNAL_CLIENT$coin = 10 ]; then draw; else read call <$TRIBUNAL_PLAN; fi";
+    let counts = count_draws(script, 2, 96);
+    assert_eq!(counts.iter().max(), Some(&1), "{counts:?}");
+}
+
+#[test]
+fn a_client_that_only_loads_keeps_the_shared_start() {
+    let counts = count_draws("draw; read call <$TRIBUNAL_PLAN", 1, 6);
+    assert!(counts.iter().any(|count| *count > 1), "{counts:?}");
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_case_with_late_clients_replays_and_can_be_inspected() {
+    let project = Project::of_client("exit 1", "");
+    project.expect("test", 1, &["nonzero exit"]);
+
+    let saved = files(&project.path("tests/repros")).remove(0);
+    let saved = saved.strip_prefix(&project.0).expect("its own").display();
+    project.expect(&format!("replay {saved}"), 1, &[", as saved"]);
+    project.expect(&format!("exec {saved} idle -- echo inside"), 0, &["inside"]);
 }

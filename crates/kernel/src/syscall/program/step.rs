@@ -104,6 +104,7 @@ impl Kernel {
         }
         let progress = Progress::default();
         let call = Box::new(Pending { number, arguments, progress, preemptible, is_linking });
+        self.count_thread_exit(thread, &call);
         let is_gated = self.stop_at_gate(thread, &call);
         if is_gated {
             self.yield_thread(thread);

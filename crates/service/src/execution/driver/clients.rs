@@ -8,13 +8,15 @@
 //! - A case with its own start is known from the beginning. Faults begin as the clients start.
 //! - With a *shared start*, many cases reuse one snapshot of the run instead of each booting the
 //!   system. The run knows only what those cases have in common until the clients have loaded their
-//!   programs. Then it is *bound*: it learns its case's seed, calls and faults.
+//!   programs. Then it is *bound*: it learns its case's seed, calls and faults. Clients that would
+//!   do more than load start only after that: see `engine::late_clients`.
 //!
 //! A run only *offers* snapshots: it marks the points from which other runs may be forked. A
 //! *story* is the account of a run that the user reads, with a *column* for each participant.
 
 use super::{Driver, generated};
 use crate::execution::state::SharedRun;
+use crate::scenario::starts;
 use kernel::control;
 use std::time::Duration;
 
@@ -109,6 +111,10 @@ impl ClientsHandle<'_> {
         }
         let quotas = self.shared.state().tell_quotas(if has_requests { 0 } else { quota });
 
+        if self.shared.state().has_late_clients() {
+            self.bind();
+        }
+
         run(&quotas).await;
         quotas
     }
@@ -133,7 +139,41 @@ impl ClientsHandle<'_> {
             }
         }
 
-        // Offer the snapshot that the cases share, and only then learn this run's own case.
+        let start = self.shared.state().case.as_ref().and_then(starts::of);
+        let loading = self.shared.state().binding.loading.clone();
+        if start.is_some_and(|start| start.only_loads)
+            && loading.into_iter().any(|client| self.has_worked(client))
+        {
+            self.shared.state().binding.needs_late_clients = true;
+            return std::future::pending().await;
+        }
+        if self.shared.state().only_starts() {
+            return self.driver.refuse("the run was meant to end after its start".into()).await;
+        }
+
+        self.bind();
+    }
+
+    /// Records that a client's program starts during a shared start.
+    pub fn note_loading(self, client: u16) {
+        self.shared.state().binding.loading.push(client);
+    }
+
+    /// Returns whether a client may have done more than load by the end of a shared start.
+    fn has_worked(self, client: u16) -> bool {
+        let machine = self.driver.machine(Some(client));
+
+        // A client that has exited, or sleeps, may never ask for anything that its case decides.
+        let is_running = self.shared.state().driven.running.contains(&Some(client));
+        let needs_case = is_running && control::awaits_harness(machine);
+
+        // Threads that have finished may have raced. Those of a runtime such as Go's stay, and a
+        // single one is usually a lookup of a name, as in curl.
+        !needs_case || control::has_finished_worker(machine)
+    }
+
+    /// Offers the snapshot that the cases share, and only then learns this run's own case.
+    fn bind(self) {
         self.shared.bind();
         let workload = generated(self.count());
         self.shared.state().start_workload(workload);

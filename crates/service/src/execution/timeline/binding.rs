@@ -82,6 +82,11 @@ pub(in crate::execution) struct Binding {
     omitted: Option<Faults>,
     patience: Option<Patience>,
     error_shapes: Option<Vec<u64>>,
+    has_late_clients: Option<bool>,
+    /// The clients whose programs have started during the shared start.
+    pub(in crate::execution) loading: Vec<u16>,
+    /// Whether one of them has done more than load, which abandons the run.
+    pub(in crate::execution) needs_late_clients: bool,
     /// The draft for a scheduler that has not started yet.
     pub(in crate::execution) draft: Option<Draft>,
     /// Whether the case has chosen the writes that a power loss discards.
@@ -176,6 +181,17 @@ impl State {
         self.binding.error_shapes.insert(shapes).clone()
     }
 
+    /// Returns [`Attempt::has_late_clients`].
+    pub(in crate::execution) fn has_late_clients(&mut self) -> bool {
+        let is_late = self.attempt().has_late_clients;
+        *self.binding.has_late_clients.insert(is_late)
+    }
+
+    /// Returns [`Attempt::only_starts`].
+    pub(in crate::execution) fn only_starts(&self) -> bool {
+        self.attempt().only_starts
+    }
+
     /// Returns whether the start is over, so that the case is bound or is about to be.
     pub(in crate::execution) fn has_loaded(&self) -> bool {
         self.binding.has_loaded
@@ -210,10 +226,12 @@ impl State {
         if self.binding.quotas.as_ref().is_some_and(|(most, told)| order.quotas(*most) != *told) {
             return false;
         }
-        let Attempt { omitted, patience, serial, error_shapes } = &order.job.attempt;
+        let Attempt { omitted, patience, serial, error_shapes, has_late_clients, only_starts: _ } =
+            &order.job.attempt;
         if self.binding.omitted.is_some_and(|told| told != *omitted)
             || self.binding.patience.as_ref().is_some_and(|told| told != patience)
             || self.binding.error_shapes.as_ref().is_some_and(|told| told != error_shapes)
+            || self.binding.has_late_clients.is_some_and(|told| told != *has_late_clients)
         {
             return false;
         }
