@@ -18,6 +18,9 @@ impl Machine {
     /// The command runs once per test, without faults. In each case, this call instead gives the
     /// machine the disk that the command has left, all synced, and takes no time. So the command
     /// must not change anything else. If it fails, so does the test, with its output.
+    ///
+    /// Its real time does not count against the test's `deadline_s`. It has a limit of its own,
+    /// which is 15 times as long.
     pub async fn setup(&self, command: impl Borrow<Command>) {
         self.shared.set_up(self.id, command.borrow()).await;
     }

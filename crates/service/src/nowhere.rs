@@ -149,6 +149,10 @@ impl SharedRun {
         match *self.nothing {}
     }
 
+    pub(crate) fn restart_on_exit(&self, _: NodeId) {
+        match *self.nothing {}
+    }
+
     pub(crate) fn set_grace(&self, _: NodeId, _: Duration) {
         match *self.nothing {}
     }
@@ -231,6 +235,18 @@ impl SharedRun {
     }
 
     pub(crate) async fn exec(&self, _: NodeId, _: &Command) -> std::io::Result<Output> {
+        match *self.nothing {}
+    }
+
+    pub(crate) fn tester(&self) -> NodeId {
+        match *self.nothing {}
+    }
+
+    pub(crate) async fn run_alone(&self, _: impl Future<Output = Verdict>) -> Verdict {
+        match *self.nothing {}
+    }
+
+    pub(crate) async fn run_function(&self, _: impl FnOnce() -> Verdict) -> Verdict {
         match *self.nothing {}
     }
 

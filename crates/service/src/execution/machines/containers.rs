@@ -240,6 +240,7 @@ impl SharedRun {
         let Some(step) = self.state().begin_step(node) else { return };
         let Some(container) = self.state().container(node).cloned() else { return };
         let (began, machine) = (kernel::now(), self.state().kernel_id(node));
+        let _running = self.time_step(node, "its first start");
         let program = container.program(command).as_init();
         let (mut job, mut ready) = (pin!(self.run_job(machine, &program, false)), pin!(ready));
         let early_exit = poll_fn(|cx| match job.as_mut().poll(cx) {

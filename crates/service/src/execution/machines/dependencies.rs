@@ -2,7 +2,8 @@
 //!
 //! Many services exit if their database is down, and rely on a supervisor. Every driver words that
 //! error differently, so the hint rests on who connects to whom, and on where the faults have hit.
-//! Any other exit gets no hint, because a restart could hide its bug.
+//! Any other exit in a system gets no hint, because a restart could hide its bug. A Rust test's
+//! body can cause outages that are no faults, as by starting its database last, so it always does.
 
 use crate::execution::state::State;
 use node::NodeId;
@@ -19,8 +20,16 @@ impl State {
     /// Returns the line to append to the report of an unexpected exit, or an empty string.
     pub(super) fn restart_hint(&self, node: NodeId, status: Option<i32>) -> String {
         let has_restart = self.driven.supervised.contains_key(&node);
-        if !self.options.client_kind.is_system() || has_restart || status == Some(0) {
+        if has_restart || status == Some(0) {
             return String::new();
+        }
+
+        let group = &self.names[node.index()].0;
+        if !self.options.client_kind.is_system() {
+            return format!(
+                "\n  hint     if {group} may exit, and production restarts it, call \
+                 `Machine::restart_on_exit`"
+            );
         }
 
         let mut needed = self.dependencies(node).into_iter();
@@ -28,7 +37,6 @@ impl State {
             return String::new();
         };
 
-        let group = &self.names[node.index()].0;
         let setting = match self.machines[node.index()].life {
             Some(_) => "`restart: on-failure` for it in the Compose file".to_owned(),
             None => format!("`restart = true` in [machines.{group}]"),

@@ -102,9 +102,13 @@ impl SharedRun {
         }
         // A list names the statuses with which the program is meant to end.
         let is_listed = state.driven.supervised.get(&id).is_some_and(Option::is_some) && may_exit;
-        let is_failure = status != Some(0) && !is_listed;
+        // A Rust test has no recovery phase that would notice a loop of exits with status 0.
+        let is_failure = status != Some(0) && !is_listed || state.restarts_on_exit(id);
         if let Some(verdict) = state.crash_loop(id, is_failure, &why) {
             return state.found(verdict);
+        }
+        if state.restarts_on_exit(id) {
+            state.raise_stable_time(id);
         }
         if is_failure && state.driven.watched.as_mut().is_some_and(|failed| !failed.insert(id)) {
             let text = format!("{name} keeps exiting, although the faults have ended: {why}");
@@ -172,7 +176,8 @@ impl State {
     fn crash_loop(&mut self, node: NodeId, is_failure: bool, why: &str) -> Option<Verdict> {
         let (name, now, has_faults) = (self.name(node), kernel::now(), self.has_faults());
         let machine = &mut self.machines[node.index()];
-        if has_faults || !is_failure || now >= machine.started_at + STABLE_TIME {
+        let stable_time = machine.stable_time.unwrap_or(STABLE_TIME);
+        if has_faults || !is_failure || now >= machine.started_at + stable_time {
             machine.crash_loop = None;
             return None;
         }

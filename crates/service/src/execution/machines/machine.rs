@@ -73,6 +73,8 @@ pub(in crate::execution) struct Machine {
     pub(in crate::execution) watched_exits: u32,
     /// When its processes began to fail soon after each start, without a fault, and how many have.
     pub(in crate::execution) crash_loop: Option<(u64, u32)>,
+    /// How long its process must run to count as recovered, once `restart_on_exit` has applied.
+    pub(in crate::execution) stable_time: Option<u64>,
     /// When its process should have recovered from its last restart, pause or disk fault.
     pub(in crate::execution) ready_at: u64,
     /// The time that it gets for that.
@@ -149,6 +151,15 @@ impl SharedRun {
 
     /// Starts or restarts a node's process.
     pub(in crate::execution) fn boot(&self, id: NodeId) {
+        if self.state().settings().solo {
+            // A solo body can be preempted, but its servers are meant to start together.
+            kernel::uninterrupted(|| self.start_process(id));
+        } else {
+            self.start_process(id);
+        }
+    }
+
+    fn start_process(&self, id: NodeId) {
         let (machine, code) = {
             let mut state = self.state();
             let busy = state.is_busy();
@@ -197,6 +208,7 @@ impl SharedRun {
             (Code::Closure(life), shared) => kernel::start(machine, move || shared.live(id, &life)),
             (Code::Program(program), _) => self.start_program(id, machine, &program),
         }
+        self.shelter_start(id);
     }
 
     /// Runs one incarnation of a node.
@@ -245,6 +257,7 @@ impl State {
             late_failures: 0,
             watched_exits: 0,
             crash_loop: None,
+            stable_time: None,
             ready_at: 0,
             startup_time: nanos(self.options.time_to_start()),
             sync_delay: 0,

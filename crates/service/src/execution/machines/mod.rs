@@ -9,6 +9,7 @@
 //! - `services`: planned stops, kills, and the end of a one-off task
 //! - `readiness`: waits for a port, a command or a line of output
 //! - `exits`: the end of a node's process
+//! - `restarts`: when a Rust test's node has recovered from its exits
 //! - `dependencies`: the hint for a service that exits during another's outage
 //! - `jobs`: commands that run to their end
 //! - `setup`: disks that are prepared once for all cases
@@ -21,5 +22,6 @@ pub(super) mod jobs;
 pub(super) mod machine;
 pub(super) mod programs;
 pub(super) mod readiness;
+mod restarts;
 pub(super) mod services;
 pub(super) mod setup;

@@ -17,6 +17,7 @@ use std::os::fd::AsRawFd as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
+use std::time::Duration;
 
 /// The images of this process's trial, by the names of their steps.
 pub(in crate::execution) static PREPARED: OnceLock<BTreeMap<String, Image>> = OnceLock::new();
@@ -24,6 +25,9 @@ pub(in crate::execution) static PREPARED: OnceLock<BTreeMap<String, Image>> = On
 /// Why a case cannot run if it has no image for a step.
 const UNPREPARED: &str =
     "a disk was not prepared: call `setup` and `load_disk` in every run, before the clients start";
+
+/// A step's limit in real time, as a multiple of a case's. It runs only once, so it may be slow.
+const DEADLINES_PER_STEP: u32 = 15;
 
 /// What the first run has done to prepare the disks.
 #[derive(Default)]
@@ -38,6 +42,44 @@ pub(in crate::execution) struct Setups {
     until: u64,
     /// The state of the volumes that each running step must not change.
     omitted: BTreeMap<kernel::Id, Vec<(String, u64)>>,
+    /// A description of each step that is running.
+    running: BTreeMap<NodeId, String>,
+}
+
+/// A guard that restores the first run's usual deadline when a step ends or is cancelled.
+pub(super) struct RunningStep<'a> {
+    shared: &'a SharedRun,
+    node: NodeId,
+}
+
+impl Drop for RunningStep<'_> {
+    fn drop(&mut self) {
+        self.shared.state().setups.running.remove(&self.node);
+        kernel::offer_snapshot();
+    }
+}
+
+/// Returns the real time that the first run gets from now on, if a case gets `deadline`.
+pub(in crate::execution) fn time_limit(run: Option<&SharedRun>, deadline: Duration) -> Duration {
+    let Some(state) = run.and_then(SharedRun::try_state) else { return deadline };
+
+    // A deadline that adapts already grows as much, while the step makes progress.
+    if state.setups.running.is_empty() || state.options.adapts_deadline {
+        return deadline;
+    }
+    deadline.saturating_mul(DEADLINES_PER_STEP)
+}
+
+/// Describes why the first run has halted, and names the steps that it has left unfinished.
+pub(in crate::execution) fn explain_halt(run: Option<&SharedRun>, halt: &kernel::Halt) -> String {
+    let Some(state) = run.and_then(SharedRun::try_state) else { return halt.to_string() };
+
+    let mut parts = Vec::new();
+    for (node, step) in &state.setups.running {
+        parts.push(format!("{}: {step} has not ended", state.name(*node)));
+    }
+    parts.push(halt.to_string());
+    parts.join("\n  ")
 }
 
 /// Keeps the images that a run has made for all later runs.
@@ -88,6 +130,7 @@ pub(crate) fn disk_hashes() -> Vec<(String, u64)> {
 impl SharedRun {
     pub(crate) async fn set_up(&self, node: NodeId, command: &Command) {
         let Some(step) = self.state().begin_step(node) else { return };
+        let _running = self.time_step(node, &format!("the setup {}", show(command)));
         let began = kernel::now();
         let output = self.exec_on(node, command, true).await;
         let (machine, name) = {
@@ -99,6 +142,15 @@ impl SharedRun {
             return self.refuse(format!("{name}: the setup {command} ends with {how}")).await;
         }
         self.end_step(machine, step, began);
+    }
+
+    /// Replaces the deadline with a step's [`time_limit`], until the result is dropped.
+    pub(super) fn time_step(&self, node: NodeId, description: &str) -> RunningStep<'_> {
+        self.state().setups.running.insert(node, description.to_owned());
+
+        // The first run takes no snapshots. It renews its deadline at each offer.
+        kernel::offer_snapshot();
+        RunningStep { shared: self, node }
     }
 
     /// Keeps the disk that a step has left, which has begun at this time.
