@@ -48,6 +48,14 @@ fn the_readme_quotes_its_test_exactly() {
     assert_eq!(block, &source[start..end]);
 }
 
+#[test]
+fn the_guide_quotes_its_scripted_partition_exactly() {
+    let guide = include_str!("../../../docs/guides/existing-tests.md");
+    let block = guide.split_once("```rust\n").and_then(|(_, rest)| rest.split_once("```"));
+    let (block, _) = block.expect("a Rust block");
+    assert!(include_str!("../../tribunal/tests/service/solo.rs").contains(block), "{block}");
+}
+
 /// Returns the output of `cargo metadata`.
 fn metadata() -> serde_json::Value {
     let mut metadata = Command::new(env!("CARGO"));

@@ -31,6 +31,8 @@ pub(crate) struct Machine {
     pub(crate) paused: bool,
     /// Whether it pauses as soon as one of its programs tries to reach another machine.
     pub(crate) is_gated: bool,
+    /// The number of its programs' threads that have ended before their process.
+    pub(crate) ended_threads: usize,
     /// Whether it has sent a packet since the harness last asked.
     pub(crate) has_sent: bool,
     pub(crate) pids: PidNamespace,
@@ -51,6 +53,9 @@ pub struct Schedule {
     /// Whether the machine is slow: its random preemptions outlast round trips, and also hit a lone
     /// thread.
     pub is_slow: bool,
+    /// A few random preemptions last up to 256 ms, as on a loaded host. They are rarer the larger
+    /// this is, and zero disables them.
+    pub long_rarity: u32,
     /// The calls at which threads are always preempted.
     pub preemptions: Vec<Preemption>,
 }
@@ -94,6 +99,7 @@ impl Machine {
             power_losses: 0,
             paused: false,
             is_gated: false,
+            ended_threads: 0,
             has_sent: false,
             pids: PidNamespace::default(),
             clock: Clock::default(),

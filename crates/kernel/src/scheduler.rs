@@ -19,11 +19,26 @@ use world::parts::nanos;
 pub(crate) const CALL_TIME: u64 = 200;
 /// The number of calls after which a thread that has not blocked yields.
 const TIME_SLICE: u32 = 1000;
+/// The time that counts as one call of a time slice, in nanoseconds.
+const NANOS_PER_CALL: u64 = 1000;
 /// The number of consecutive clock reads and yields after which a thread counts as spinning.
 const SPIN_AFTER: u32 = 5000;
 /// The virtual time that each call of a spinning thread takes, in nanoseconds. It is long, so that
 /// a busy-wait for a deadline needs few calls.
 const SPIN_TIME: u64 = 10_000;
+
+/// The most long preemptions of one run, and the shortest one.
+const MAX_LONG_PREEMPTIONS: usize = 3;
+const LONG_PREEMPTION: Duration = Duration::from_millis(1);
+
+/// Whether the harness wants to hear that no thread can ever run again.
+#[derive(Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) enum DeadlockWatch {
+    #[default]
+    Off,
+    Watching,
+    Seen,
+}
 
 /// What a thread can wait for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -101,6 +116,8 @@ pub(crate) struct Thread {
     /// effect only after the thread has run on and blocked.
     interrupted: bool,
     calls: u32,
+    /// The number of the system call that was last counted in `calls`.
+    pub(crate) last_call: Option<i64>,
     /// The number of calls since it last blocked or yielded.
     slice: u32,
     /// The number of consecutive clock reads and yields.
@@ -127,6 +144,11 @@ pub(crate) struct Scheduler {
     last_readied: Option<ThreadId>,
     /// The preemptions so far.
     pub(crate) preempted: Vec<(Id, Preemption)>,
+    /// The system call of each of them.
+    pub(crate) preempted_calls: Vec<Option<i64>>,
+    /// How many of them were drawn as long ones.
+    long_preemptions: usize,
+    pub(crate) deadlock: DeadlockWatch,
 }
 
 impl Kernel {
@@ -150,6 +172,7 @@ impl Kernel {
             shielded: false,
             interrupted: false,
             calls: 0,
+            last_call: None,
             slice: 0,
             idle_calls: 0,
             cpu_at_work: 0,
@@ -267,6 +290,11 @@ impl Kernel {
                 self.scheduler.last_readied = None;
                 return self.scheduler.ready.remove(position);
             }
+            if self.scheduler.deadlock == DeadlockWatch::Watching && self.next_timer().is_none() {
+                self.scheduler.deadlock = DeadlockWatch::Seen;
+                self.interrupt_harness();
+                continue;
+            }
             let idle = self.next_timer()?.saturating_sub(self.now);
             self.now += idle;
             // Only idle time is progress, because spinning on a clock advances that clock too.
@@ -302,11 +330,13 @@ impl Kernel {
 
     /// Charges a thread for a call. `idle` is whether the call only reads a clock or yields.
     pub(crate) fn charge(&mut self, id: ThreadId, idle: bool) {
+        let call_time = self.config.call_time.map_or(CALL_TIME, nanos);
         let thread = &mut self.scheduler.threads[id];
         thread.calls = thread.calls.saturating_add(1);
-        thread.slice += 1;
+        // Slower calls must not make the other threads wait longer for their turn.
+        thread.slice += (call_time / NANOS_PER_CALL).clamp(1, TIME_SLICE.into()) as u32;
         thread.idle_calls = if idle { thread.idle_calls.saturating_add(1) } else { 0 };
-        let time = if thread.idle_calls > SPIN_AFTER { SPIN_TIME } else { CALL_TIME };
+        let time = if thread.idle_calls > SPIN_AFTER { SPIN_TIME } else { call_time };
         self.now += time;
         self.use_cpu(id, time);
         if !idle {
@@ -317,7 +347,6 @@ impl Kernel {
 
     /// Charges a thread for extra time. Returns whether that has used up its time slice.
     pub(crate) fn charge_extra(&mut self, id: ThreadId, nanos: u64) -> bool {
-        const NANOS_PER_CALL: u64 = 1000;
         self.now += nanos;
         self.use_cpu(id, nanos);
         let slice = &mut self.scheduler.threads[id].slice;
@@ -327,10 +356,12 @@ impl Kernel {
 
     /// Preempts a thread before or after its current call, if that is due. Returns whether it was.
     pub(crate) fn preempt(&mut self, id: ThreadId, after: bool) -> bool {
-        let delay = self.scheduled_preemption(id, after).map(|preemption| {
+        let due = self.draw_long_preemption(id, after);
+        let delay = due.or_else(|| self.scheduled_preemption(id, after)).map(|preemption| {
             let (machine, Preemption { thread, delay, .. }) =
                 (self.scheduler.threads[id].machine, preemption);
             self.scheduler.preempted.push((machine, preemption));
+            self.scheduler.preempted_calls.push(self.scheduler.threads[id].last_call);
             let time = if delay.is_zero() { String::new() } else { format!(" for {delay:?}") };
             let text = format!("thread {thread} is preempted{time}");
             self.record(machine, Activity::Preempt, None, text, &[]);
@@ -382,6 +413,36 @@ impl Kernel {
         settled
     }
 
+    /// Draws whether a thread is held up for 1 to 256 ms at its current call.
+    ///
+    /// The length of a test is not known in advance. So the chance falls with the call's number,
+    /// which gives a thread's first ten calls about as many preemptions as its next hundred.
+    fn draw_long_preemption(&mut self, id: ThreadId, after: bool) -> Option<Preemption> {
+        const FIRST_ONE_IN: u64 = 4;
+        // A process with one thread is often still loading, and would use up the few preemptions.
+        const LONE_RARITY: u64 = 4;
+        const DOUBLINGS: u64 = 8;
+
+        let Thread { machine, ordinal: thread, calls: call, .. } = self.scheduler.threads[id];
+        let machine = &self.machines[machine.0];
+        let rarity = u64::from(machine.schedule.long_rarity);
+        if rarity == 0 || self.scheduler.long_preemptions >= MAX_LONG_PREEMPTIONS {
+            return None;
+        }
+
+        let rarity = if machine.threads < 2 { rarity * LONE_RARITY } else { rarity };
+        let mut rng = Rng::at(!machine.key(self.config.seed), [thread.into(), call.into()]);
+        let is_chosen = rng.below(rarity.saturating_mul(FIRST_ONE_IN + u64::from(call))) == 0;
+        let is_after = call > 0 && rng.below(2) == 0;
+        if !is_chosen || is_after != after {
+            return None;
+        }
+
+        self.scheduler.long_preemptions += 1;
+        let delay = LONG_PREEMPTION * (1 << rng.below(DOUBLINGS + 1));
+        Some(Preemption { incarnation: machine.incarnation, thread, call, after, delay })
+    }
+
     fn scheduled_preemption(&self, id: ThreadId, after: bool) -> Option<Preemption> {
         const DELAYS_US: [u64; 4] = [0, 10, 100, 1000];
         const SLOW_DELAYS_US: [u64; 4] = [300, 1000, 3000, 15_000];
@@ -389,7 +450,7 @@ impl Kernel {
         const WAKE_PER_MILLE: [u16; 4] = [100, 750, 900, 1000];
         let Thread { machine, ordinal: thread, calls: call, .. } = self.scheduler.threads[id];
         let machine = &self.machines[machine.0];
-        let (Schedule { one_in, is_slow, preemptions }, incarnation) =
+        let (Schedule { one_in, is_slow, preemptions, .. }, incarnation) =
             (&machine.schedule, machine.incarnation);
         if machine.paused {
             return None;

@@ -1,17 +1,29 @@
 //! The macros. `#[tribunal::test]` expands to an ordinary `#[test]` that passes the function and
-//! its package's details to `tribunal::service::test_with` or `tribunal::store::test`.
+//! its package's details to `tribunal::service::test_with` or `tribunal::plain`.
 //! `#[derive(Deserialize)]` is a derive for the protocols that compiles fast.
 
 mod faults;
+mod plain;
 mod reading;
 
 use proc_macro::TokenStream;
-use quote::quote;
+use proc_macro2::TokenTree;
+use quote::{ToTokens as _, quote};
 use syn::meta::ParseNestedMeta;
-use syn::{DeriveInput, Error, ExprArray, ItemFn, LitBool, LitInt, LitStr, parse_macro_input};
+use syn::{
+    Attribute, DeriveInput, Error, ExprArray, FnArg, ItemFn, LitBool, LitInt, LitStr,
+    parse_macro_input,
+};
 
-/// Tests an async service under faults. `async fn name(trial: Trial)` runs once for each case, in a
-/// simulation that crashes, partitions and pauses its nodes. See `tribunal::service`.
+/// Runs a test in simulation, once for each of many seeds.
+///
+/// A function without arguments, async or not, is an ordinary test: this attribute replaces
+/// `#[test]` or `#[tokio::test]`. It gets virtual time, simulated sockets and files, and seeded
+/// threads. It gets no faults, unless it lists `pause` or `delay`. With `#[should_panic]`, it must
+/// panic under every seed.
+///
+/// `async fn name(trial: Trial)` tests a service, in a simulation that crashes, partitions and
+/// pauses its nodes. See `tribunal::service`. Both kinds may return a `Result`.
 ///
 /// - `seeds = 200`: how many cases to run (default: 200)
 /// - `faults = "crash,cut,pause"`: the kinds of faults, or `"none"`. `"default,reset"` adds a kind
@@ -44,13 +56,15 @@ use syn::{DeriveInput, Error, ExprArray, ItemFn, LitBool, LitInt, LitStr, parse_
 /// - `posix = true`: power losses may also reorder directory operations; the same as
 ///   `disk = "posix"`
 /// - `io_errors = true`: any call on a disk may fail with `EIO` or `ENOSPC`, or be short
-/// - `flavor = "multi_thread"`: run nodes on tokio's multi-thread runtime
+/// - `flavor = "multi_thread"`: use tokio's multi-thread runtime
+/// - `worker_threads = 2`, `start_paused = true`: as for `#[tokio::test]`, on an async function
+///   without arguments
 /// - `features = "a,b"`: accepted but not needed, because a trial is built with the test itself
 ///
 /// On `fn name() -> Sweep`, it crash-tests a storage engine instead. That form has no options. See
 /// `tribunal::store`.
 ///
-/// Both forms need 64-bit Linux with glibc. On other platforms, such as macOS, the test compiles
+/// All forms need 64-bit Linux with glibc. On other platforms, such as macOS, the test compiles
 /// and is listed as ignored. If you run it there with `--include-ignored`, it fails and says why.
 #[proc_macro_attribute]
 pub fn test(arguments: TokenStream, item: TokenStream) -> TokenStream {
@@ -59,9 +73,11 @@ pub fn test(arguments: TokenStream, item: TokenStream) -> TokenStream {
     let parser = syn::meta::parser(|meta| asked.take(&meta));
     parse_macro_input!(arguments with parser);
     let function = parse_macro_input!(item as ItemFn);
-    let is_sweep = function.sig.asyncness.is_none() && function.sig.inputs.is_empty();
-    let test =
-        if is_sweep { expand_sweep(has_options, &function) } else { expand(&asked, &function) };
+    let test = if function.sig.inputs.is_empty() {
+        plain::expand(&asked, has_options, &function)
+    } else {
+        expand_trial(&asked, &function)
+    };
     test.unwrap_or_else(|error| error.to_compile_error()).into()
 }
 
@@ -94,7 +110,8 @@ pub fn deserialize(item: TokenStream) -> TokenStream {
 const KNOWN: &str = "expected seeds, faults, calls, deadline_s, expected, ignore, \
                      allow_unchecked, unsimulated, shrink, shrink_runs, fault_period, \
                      call_timeout, finish_timeout, startup_time, marks, allow_caught_panics, \
-                     disk, posix, io_errors, name_server, available_during, flavor or features";
+                     disk, posix, io_errors, name_server, available_during, flavor, \
+                     worker_threads, start_paused or features";
 const LISTS: [&str; 3] = ["marks", "allow_unchecked", "unsimulated"];
 const SWITCHES: [&str; 3] = ["allow_caught_panics", "io_errors", "name_server"];
 const TIMES: [&str; 4] = ["fault_period", "call_timeout", "finish_timeout", "startup_time"];
@@ -109,6 +126,7 @@ struct Arguments {
     shrink: bool,
     /// Whether `disk` or `posix = true` has been given.
     has_disk: bool,
+    runtime: plain::Runtime,
     /// A pair of a signature and a message for each known failure.
     ignore: Vec<proc_macro2::TokenStream>,
     /// Assignments to fields of `options`.
@@ -128,6 +146,7 @@ impl Default for Arguments {
             violated,
             shrink: true,
             has_disk: false,
+            runtime: plain::Runtime::default(),
             ignore: Vec::new(),
             options,
         }
@@ -194,6 +213,11 @@ impl Arguments {
                 _ => return Err(meta.error("expected \"current_thread\" or \"multi_thread\"")),
             };
             self.options.extend(quote!(options.multi_thread = #multi_thread;));
+            self.runtime.multi_thread = multi_thread;
+        } else if meta.path.is_ident("worker_threads") {
+            self.runtime.worker_threads = Some(number()?.base10_parse()?);
+        } else if meta.path.is_ident("start_paused") {
+            self.runtime.start_paused = meta.value()?.parse::<LitBool>()?.value;
         } else {
             return Err(meta.error(KNOWN));
         }
@@ -257,77 +281,111 @@ fn ignore_if_unsupported(function: &ItemFn) -> Option<proc_macro2::TokenStream> 
     })
 }
 
-fn expand_sweep(has_options: bool, function: &ItemFn) -> Result<proc_macro2::TokenStream, Error> {
-    let ItemFn { attrs, vis, sig, block, .. } = function;
-    if has_options {
-        return Err(Error::new_spanned(sig, "a sweep's options are the methods of `Sweep`"));
+/// Expands `async fn name(trial: Trial)`.
+fn expand_trial(asked: &Arguments, function: &ItemFn) -> Result<proc_macro2::TokenStream, Error> {
+    let signature = &function.sig;
+    if signature.asyncness.is_none() || signature.inputs.len() != 1 {
+        let what = "expected a function without arguments, or `async fn name(trial: Trial)`";
+        return Err(Error::new_spanned(signature, what));
     }
-    let (name, text) = (&sig.ident, sig.ident.to_string());
+    asked.runtime.check(signature)?;
+
+    let expects_clients = match &signature.inputs[0] {
+        FnArg::Typed(trial) => starts_clients(
+            function.block.to_token_stream(),
+            &trial.pat.to_token_stream().to_string(),
+        ),
+        FnArg::Receiver(_) => false,
+    };
+    let settings = settings(asked, function, quote!(options.expects_clients = #expects_clients;));
+    let run = quote!(#settings ::tribunal::service::test_with(&test, options, __body););
+    Ok(ordinary_test(asked, function, run))
+}
+
+/// Returns whether some code calls a method of `trial` that starts clients or a script.
+fn starts_clients(code: proc_macro2::TokenStream, trial: &str) -> bool {
+    const METHODS: [&str; 4] = ["clients", "requests", "script", "script_requests"];
+    let tokens = Vec::from_iter(code);
+
+    (0..tokens.len()).any(|index| match &tokens[index..] {
+        [TokenTree::Group(group), ..] => starts_clients(group.stream(), trial),
+        [TokenTree::Ident(receiver), TokenTree::Punct(dot), TokenTree::Ident(method), ..] => {
+            receiver == trial && dot.as_char() == '.' && METHODS.iter().any(|name| method == name)
+        }
+        _ => false,
+    })
+}
+
+/// Returns a `#[test]` with the function's name. In `run`, the function is called `__body`.
+fn ordinary_test(
+    asked: &Arguments,
+    function: &ItemFn,
+    run: proc_macro2::TokenStream,
+) -> proc_macro2::TokenStream {
+    let ItemFn { attrs, vis, sig, block, .. } = function;
+    let name = &sig.ident;
     let platform = ignore_if_unsupported(function);
-    Ok(quote! {
-        #(#attrs)*
+
+    // A test that never runs, or is meant to fail, has always compiled with any list.
+    let mut paths = attrs.iter().map(Attribute::path);
+    let is_exempt = paths.any(|path| path.is_ident("ignore") || path.is_ident("should_panic"));
+    let check = asked.faults.as_ref().filter(|_| !is_exempt).map(faults::check);
+
+    // Inner attributes at the start of the body are among `attrs`.
+    let attrs = attrs.iter().map(|attribute| &attribute.meta);
+    quote! {
+        #check
+        #(#[#attrs])*
         #platform
         #[::core::prelude::v1::test]
         #vis fn #name() {
             #sig #block
-            ::tribunal::store::test(
-                ::core::concat!(::core::module_path!(), "::", #text),
-                ::core::env!("CARGO_MANIFEST_DIR"),
-                #name(),
-            );
-        }
-    })
-}
-
-fn expand(asked: &Arguments, function: &ItemFn) -> Result<proc_macro2::TokenStream, Error> {
-    let signature = &function.sig;
-    if signature.asyncness.is_none() || signature.inputs.len() != 1 {
-        let what = "expected `async fn name(trial: Trial)` or `fn name() -> Sweep`";
-        return Err(Error::new_spanned(signature, what));
-    }
-    let Arguments { seeds, calls, deadline_s, faults, features, violated, shrink, options, .. } =
-        asked;
-    let (name, attributes) = (&signature.ident, &function.attrs);
-    // A test that never runs, or is meant to fail, has always compiled with any list.
-    let is_exempt = attributes
-        .iter()
-        .any(|it| it.path().is_ident("ignore") || it.path().is_ident("should_panic"));
-    let check = faults.as_ref().filter(|_| !is_exempt).map(faults::check);
-    let faults = faults.as_ref().map(LitStr::value).unwrap_or_default();
-    let text = name.to_string();
-    let (block, visibility, ignore) = (&function.block, &function.vis, &asked.ignore);
-    let platform = ignore_if_unsupported(function);
-    Ok(quote! {
-        #check
-        #(#attributes)*
-        #platform
-        #[::core::prelude::v1::test]
-        #visibility fn #name() {
-            #signature #block
             // The function's name could be that of a variable below.
             let __body = #name;
-            let test = ::tribunal::service::Test {
-                name: ::core::concat!(::core::module_path!(), "::", #text),
-                package: ::core::env!("CARGO_PKG_NAME"),
-                manifest: ::core::env!("CARGO_MANIFEST_DIR"),
-                target: ::tribunal::service::target(
-                    ::core::env!("CARGO_CRATE_NAME"),
-                    ::core::option_env!("CARGO_BIN_NAME"),
-                    ::core::option_env!("CARGO_TARGET_TMPDIR"),
-                ),
-                seeds: #seeds,
-                calls: #calls,
-                deadline_s: #deadline_s,
-                faults: #faults,
-                features: #features,
-                repros: "tests/repros",
-                violated: #violated,
-                shrink: #shrink,
-            };
-            let options = &mut ::tribunal::service::Options::default();
-            options.ignore = &[#(#ignore),*];
-            #options
-            ::tribunal::service::test_with(&test, options, __body);
+            #run
         }
-    })
+    }
+}
+
+/// Returns the expression for a test's path, which starts with its crate's name.
+fn path_of(function: &ItemFn) -> proc_macro2::TokenStream {
+    let name = function.sig.ident.to_string();
+    quote!(::core::concat!(::core::module_path!(), "::", #name))
+}
+
+/// Defines the variables `test` and `options`. The arguments override the options' `defaults`.
+fn settings(
+    asked: &Arguments,
+    function: &ItemFn,
+    defaults: proc_macro2::TokenStream,
+) -> proc_macro2::TokenStream {
+    let Arguments { seeds, calls, deadline_s, features, violated, shrink, .. } = asked;
+    let Arguments { faults, ignore, options, .. } = asked;
+
+    let faults = faults.as_ref().map(LitStr::value).unwrap_or_default();
+    let name = path_of(function);
+    quote! {
+        let test = ::tribunal::service::Test {
+            name: #name,
+            package: ::core::env!("CARGO_PKG_NAME"),
+            manifest: ::core::env!("CARGO_MANIFEST_DIR"),
+            target: ::tribunal::service::target(
+                ::core::env!("CARGO_CRATE_NAME"),
+                ::core::option_env!("CARGO_BIN_NAME"),
+                ::core::option_env!("CARGO_TARGET_TMPDIR"),
+            ),
+            seeds: #seeds,
+            calls: #calls,
+            deadline_s: #deadline_s,
+            faults: #faults,
+            features: #features,
+            repros: "tests/repros",
+            violated: #violated,
+            shrink: #shrink,
+        };
+        let options = &mut ::tribunal::service::Options::default();
+        #defaults
+        options.ignore = &[#(#ignore),*];
+        #options
+    }
 }

@@ -70,6 +70,7 @@ pub use protocol::Prepared;
 pub use script::Script;
 pub use sequence::sequence;
 pub use subject::Trials;
+pub use tokio::runtime::Builder as RuntimeBuilder;
 pub use trial::{Body, Client, Ending, Failure, Judgement, Machine, Trial};
 pub use workload::Request;
 pub use world::parts::DiskModel;

@@ -246,7 +246,7 @@ impl SharedRun {
         match *self.nothing {}
     }
 
-    pub(crate) async fn run_function(&self, _: impl FnOnce() -> Verdict) -> Verdict {
+    pub(crate) async fn run_function(&self, _: &str, _: impl FnOnce() -> Verdict) -> Verdict {
         match *self.nothing {}
     }
 

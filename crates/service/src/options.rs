@@ -100,6 +100,13 @@ pub struct Options {
     /// Whether reports call the fault `cut` by its other name, `partition`.
     #[doc(hidden)]
     pub says_partition: bool,
+    /// Whether the test is a function without arguments or a command, and so has no machines.
+    #[doc(hidden)]
+    pub is_plain: bool,
+    /// Whether the body's source starts clients or a script. If it ends before that, it has a
+    /// mistake, and is not its own client.
+    #[doc(hidden)]
+    pub expects_clients: bool,
 }
 
 /// The kind of a trial's clients.
@@ -166,6 +173,11 @@ impl ClientKind {
 }
 
 impl Options {
+    /// Returns whether a body that ends without clients is its own client.
+    pub(crate) fn may_be_solo(&self) -> bool {
+        !self.expects_clients && !self.client_kind.is_system()
+    }
+
     /// Returns the user's word for the kind of fault with this name.
     pub(crate) fn fault_word<'a>(&self, name: &'a str) -> &'a str {
         if self.says_partition && name == FaultKind::Cut.name() { "partition" } else { name }

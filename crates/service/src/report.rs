@@ -12,7 +12,7 @@ use explorer::{Counterexample, Report};
 use serde_json::{Value, json};
 use world::parts::DiskModel;
 use world::parts::Tag;
-use world::{EventKind, Faults};
+use world::{EventKind, FaultKind, Faults};
 
 /// The note on a failure whose clients learn only the number of their operations.
 pub(crate) const COUNTED_CALLS: &str = "  note     shrinking and `why` could remove only each \
@@ -53,11 +53,43 @@ impl Campaign<'_> {
         )
     }
 
+    /// Formats the number of cases of a test without machines, and how they have differed.
+    pub(crate) fn tried_alone(&self) -> String {
+        let cases = plural(self.report.cases as usize, "case");
+        if self.report.unknown == self.report.cases {
+            // After a few runs that are cut short, the engine skips the rest.
+            return "  tried    no case to its end".to_owned();
+        }
+
+        let preempted = self.totals.cases(&Fact::Preempted);
+        let mut line = format!("  tried    {cases}, with preemptions in {preempted}");
+        if self.kinds.has(FaultKind::Pause) {
+            line += &format!(", and long ones in {}", self.totals.cases(&Fact::LongPreemption));
+        }
+        if let Some(delay) = self.report.faults.get(FaultKind::Delay.name()) {
+            line += &format!(" · slow sockets in {}", delay.drawn);
+        }
+        line
+    }
+
+    /// Returns report lines that list what a test without machines has not tested.
+    pub(crate) fn untested_alone(&self) -> Vec<String> {
+        let [threads, ..] = NOT_EXERCISED;
+        let mut untested = vec![threads];
+        if !self.kinds.has(FaultKind::Pause) {
+            untested.push("long preemptions, as on a loaded host: the fault `pause` adds them");
+        } else if !self.totals.has(&Fact::LongPreemption) {
+            untested.push("pause: it took effect in no case");
+        }
+        untested.iter().map(|what| format!("  not exercised   {what}")).collect()
+    }
+
     /// Returns the number of cases with each kind of check.
     fn checks(&self) -> Vec<(&'static str, u64)> {
         let totals = self.totals;
         let judged = self.options.requests.map_or("the history", |_| "the replies and the state");
         let mut checks = vec![
+            ("the test's own result", totals.checked_by(|check| *check == Check::End)),
             ("responses", totals.checked_by(|it| *it == Check::Body)),
             (judged, totals.checked_by(|it| *it == Check::History)),
             ("assertions", totals.checked_by(|it| matches!(it, Check::Assertion(_)))),

@@ -202,7 +202,8 @@ impl Machine {
     }
 
     /// Partitions the machine from all other nodes, until [`rejoin`](Self::rejoin). Clients still
-    /// reach it.
+    /// reach it, and so does a body that is [its own client](Trial::client), unless there is no
+    /// other node.
     pub fn isolate(&self) {
         self.shared.act_on_links(self.id, None, LinkAction::Cut);
     }

@@ -4,6 +4,7 @@ use crate::evidence::rules::{Campaign, Reason};
 use crate::evidence::{Count, Entries, Fact, Totals};
 use crate::execution::mask_signature;
 use crate::report;
+use crate::scenario::solo::OWN_KINDS;
 use crate::scenario::sweep::Size;
 use crate::scenario::{SHARED_KINDS, Service};
 use explorer::campaign::Rank;
@@ -51,9 +52,9 @@ impl<'a> Trials<'a> {
 
     fn campaign<'b>(&self, report: &'b Report, totals: &'b Totals) -> Campaign<'b> {
         let Service { options, faults, groups, .. } = self.service;
-        let reach = |name: &String| {
-            (name.clone(), self.service.faults_on(name).and(faults.only(SHARED_KINDS)))
-        };
+        let anywhere = if self.service.has_only_tester() { OWN_KINDS } else { SHARED_KINDS };
+        let reach =
+            |name: &String| (name.clone(), self.service.faults_on(name).and(faults.only(anywhere)));
         let reach = groups.iter().map(|group| reach(&group.name)).collect();
         let patterns = self.service.ledger.patterns().clone();
         Campaign { report, totals, options: *options, kinds: *faults, reach, patterns }
@@ -215,7 +216,8 @@ impl Subject for Trials<'_> {
         {
             lines.push(report::COUNTED_CALLS.to_owned());
         }
-        lines.push(campaign.tried());
+        let is_alone = self.service.has_only_tester();
+        lines.push(if is_alone { campaign.tried_alone() } else { campaign.tried() });
         let has_swept = totals.facts.keys().any(|fact| matches!(fact, Fact::Swept(_)));
         let sweep = self.service.sweep.as_ref().filter(|_| has_swept);
         let sweep = sweep.map(|sweep| sweep.size(self.service));
@@ -239,7 +241,7 @@ impl Subject for Trials<'_> {
         warnings.extend(self.service.sweep_warnings().filter(|_| report.findings.is_empty()));
         lines.extend(warnings.iter().map(|warning| format!("  warning  {warning}")));
         warnings.retain(|_| report.expected == Expected::Holds);
-        if report.findings.is_empty() {
+        if report.findings.is_empty() && !is_alone {
             lines.extend(campaign.untested());
         }
         let is_shown = |reason: &Reason| report.vacuous.contains(&reason.text);
@@ -256,7 +258,7 @@ impl Subject for Trials<'_> {
         Summary {
             gaps: gaps.iter().map(|gap| format!("  unreached  {gap}")).collect(),
             lines,
-            limits: campaign.limits(),
+            limits: if is_alone { campaign.untested_alone() } else { campaign.limits() },
             warnings,
             unmatched: sweep.map(|size| campaign.unmatched_entries(size.cases)).unwrap_or_default(),
             seed: seed.map(SeedToken::from),

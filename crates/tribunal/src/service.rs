@@ -33,6 +33,16 @@
 //! }
 //! ```
 //!
+//! A body that starts no clients is [its own client](Trial::client). A function without arguments
+//! needs no machines either, so the attribute can replace `#[test]` or `#[tokio::test]`:
+//!
+//! ```no_run
+//! #[tribunal::test]
+//! fn a_thread_answers() {
+//!     assert_eq!(std::thread::spawn(|| 1).join().ok(), Some(1));
+//! }
+//! ```
+//!
 //! The compiler checks the names of the faults:
 //!
 //! ```compile_fail
@@ -71,6 +81,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 use worker::test_program::Role;
+use world::Faults;
 
 /// The names that the test of a service or a program usually needs.
 // `crate::prelude` cannot have them: `Client`, `Failure` and `Trial` would be ambiguous in released
@@ -213,14 +224,22 @@ struct ServiceTest<'a> {
 }
 
 impl ServiceTest<'_> {
-    /// Returns the service that the test declares, and the engine for its cases.
-    fn declare(&self, loud: bool) -> Result<(Service, Arc<dyn Engine>), Error> {
+    /// Returns the service that the test declares, and the engine for its cases. The `chosen` kinds
+    /// of faults replace those of the test.
+    fn declare(
+        &self,
+        loud: bool,
+        chosen: Option<Faults>,
+    ) -> Result<(Service, Arc<dyn Engine>), Error> {
         let Self { test, body, .. } = *self;
         let strace = runner::overrides::strace();
         let deadline = Duration::from_secs(test.deadline_s);
         let limits = Limits { deadline, loud, strace, unlisted_faults: None };
         let (mut service, engine) = service::campaign(test.name, body, limits)?;
-        service.faults = service::kinds(test.faults).map_err(Error::NotStarted)?;
+        let listed = service::kinds(test.faults).map_err(Error::NotStarted)?;
+        let listed = (!test.faults.trim().is_empty()).then_some(listed);
+        let refuse = |why| Error::Unsupported(format!("{}: {why}", test.name));
+        service.set_faults(chosen.or(listed)).map_err(refuse)?;
         service.calls = test.calls;
         if test.violated {
             service.expected = Expected::Violated;
@@ -263,8 +282,7 @@ impl runner::Test for ServiceTest<'_> {
                 "the fault {kind} is not available for a service"
             )));
         }
-        let (mut service, engine) = self.declare(loud)?;
-        service.faults = budget.narrow.faults.unwrap_or(service.faults);
+        let (service, engine) = self.declare(loud, budget.narrow.faults)?;
         let narrow = CaseOptions { engine: Some(engine), ..budget.narrow };
         work(&Trials::new(&service, narrow.clone()), Budget { narrow, ..budget });
         Ok(())
@@ -288,7 +306,7 @@ impl runner::Test for ServiceTest<'_> {
             here: std::path::PathBuf,
         }
         let Command { words, here } = serde_json::from_str(command).map_err(|it| it.to_string())?;
-        let (service, engine) = self.declare(false).map_err(|error| error.to_string())?;
+        let (service, engine) = self.declare(false, None).map_err(|error| error.to_string())?;
         let ready = std::env::set_current_dir(here).and_then(|()| worker::child::print_to_stdin());
         ready.map_err(|error| error.to_string())?;
         Ok(cli::run_on(engine, &vec![Box::new(service)], words.into_iter().map(Into::into)))

@@ -35,6 +35,6 @@ pub use snapshot::{Forked, Paused};
 pub use stacks::{call_site, source_lines, thread_dump};
 pub use threads::{
     exited, here, is_stuck_on_static, next_stop, now, offer_snapshot, on_thread_start, sleep_until,
-    start, uninterrupted,
+    start, start_with, uninterrupted,
 };
 pub(crate) use threads::{settle, with_kernel};

@@ -184,7 +184,7 @@ impl Frame {
     fn is_informative(&self) -> bool {
         const PLUMBING: &str = "kernel:: service::execution:: backtrace:: core:: alloc:: \
             std::panic std::sys:: std::thread::lifecycle std::thread::local tokio::runtime:: \
-            tokio::task::coop tokio::loom __ syscall";
+            tokio::task::coop tokio::loom tribunal::plain:: __ syscall";
         const PLUMBING_FILES: [&str; 4] = ["/rustc/", "/tokio-", "service/src/", "kernel/src/"];
         let function = self.function.trim_start_matches('<').trim_start_matches("tribunal_");
         // Line tables omit an inlined function's module path, so check its file instead.
@@ -239,14 +239,15 @@ fn resolve(address: usize) -> Vec<Frame> {
 
 /// Maps each [`Record::number`] of the last simulation to the innermost line of `package` on its
 /// stack, such as `src/lib.rs:73`. This needs [`Config::backtraces`] and debug information.
+/// Only the package's top-level `folders` count.
 ///
 /// [`Record::number`]: crate::Record::number
 /// [`Config::backtraces`]: crate::Config::backtraces
-pub fn source_lines(package: &Path) -> BTreeMap<u64, String> {
+pub fn source_lines(package: &Path, folders: &[&str]) -> BTreeMap<u64, String> {
     let mut cache = BTreeMap::new();
     let mut line_at = |address: &usize| {
         let lines = || resolve(*address).into_iter().filter_map(|frame| frame.source);
-        let own = || lines().find_map(|(file, line)| own_line(package, &file, line));
+        let own = || lines().find_map(|(file, line)| own_line(package, folders, &file, line));
         cache.entry(*address).or_insert_with(own).clone()
     };
     let logged = lock(&LOGGED);
@@ -305,10 +306,12 @@ fn program_file(package: &Path, file: &Path) -> Option<String> {
     (!is_foreign).then(|| in_registry.map_or(&*path, |(_, path)| path).to_owned())
 }
 
-/// Formats a source location, if it is in the package's own code and not in its tests.
-fn own_line(package: &Path, file: &Path, line: u32) -> Option<String> {
+/// Formats a source location, if it is in one of these folders of the package.
+fn own_line(package: &Path, folders: &[&str], file: &Path, line: u32) -> Option<String> {
     let file = file.strip_prefix(package).ok()?;
-    (file.starts_with("src") || file.starts_with("examples"))
+    folders
+        .iter()
+        .any(|folder| file.starts_with(folder))
         .then(|| format!("{}:{line}", file.display()))
 }
 
@@ -326,7 +329,7 @@ mod tests {
 
     #[test]
     fn only_lines_of_the_package_are_its_own() {
-        let own = |file| own_line(Path::new("/home/me/service"), Path::new(file), 73);
+        let own = |file| own_line(Path::new("/home/me/service"), &["src"], Path::new(file), 73);
         assert_eq!(own("/home/me/service/src/lib.rs"), Some("src/lib.rs:73".into()));
         assert_eq!(own("/rustc/1/library/std/src/io/mod.rs"), None);
         assert_eq!(own("/home/me/service/tests/trial.rs"), None);

@@ -462,11 +462,18 @@ pub fn offer_snapshot() {
 ///
 /// # Panics
 /// If the calling thread is not part of a simulation.
-#[expect(clippy::disallowed_methods, reason = "this thread is simulated")]
 pub fn start(machine: Id, main: impl FnOnce() + Send + 'static) {
+    start_with(machine, std::thread::Builder::new(), main);
+}
+
+/// Like [`start`], for a thread with settings such as a name.
+///
+/// # Panics
+/// As [`start`] does.
+pub fn start_with(machine: Id, thread: std::thread::Builder, main: impl FnOnce() + Send + 'static) {
     with_kernel(|kernel| kernel.boot(machine));
     SPAWN_ON.set(Some(machine));
-    drop(std::thread::spawn(main));
+    drop(thread.spawn(main).expect("a failure has ended the simulation"));
 }
 
 /// Waits for a process to exit. Returns its machine, and its status if that is known. Returns

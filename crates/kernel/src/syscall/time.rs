@@ -71,6 +71,7 @@ impl Kernel {
                     | libc::SYS_getrusage
                     | libc::SYS_times
             );
+        self.scheduler.threads[thread].last_call = Some(number);
         self.charge(thread, idle);
         if idle && number != libc::SYS_sched_yield {
             self.hasten_call(thread);
@@ -97,10 +98,13 @@ impl Kernel {
     /// Returns how long each of a thread's reads through the vDSO takes, and how many need no trap.
     /// Mostly the number grows, because long reads would stretch a loop that counts its iterations.
     pub(crate) fn vdso_pace(&mut self, thread: ThreadId) -> (u64, u32) {
+        const MICROSECOND: u64 = 1000;
         const MIN_READS: u64 = 256;
         const LOOP_READ_TIME: u64 = 250;
         let (stride, usual) =
             (self.stride(thread), self.programs.process(self.pid_of(thread)).read_time);
+        // With costly calls, two reads must not show the same microsecond either.
+        let usual = if self.config.call_time.is_some() { usual.max(MICROSECOND) } else { usual };
         let time = (stride / MIN_READS).min(LOOP_READ_TIME).max(usual);
         (time, (stride / time).max(MIN_READS) as u32)
     }

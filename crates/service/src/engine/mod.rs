@@ -61,6 +61,8 @@ const MIN_SCHEDULED_CALLS: u16 = 4;
 /// The most decisions of the scheduler to recover after a case's process has died.
 const MAX_DECISIONS: u32 = 1000;
 
+type OpenStream = fn() -> Stdio;
+
 /// The settings for a case's process.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Limits {
@@ -137,11 +139,11 @@ fn fork_servers(
     test: TestProgram,
     resumes_at: Option<u64>,
     is_solo: bool,
-) -> Result<impl Fn(fn() -> Stdio) -> Pool, String> {
+) -> Result<impl Fn(OpenStream) -> Pool, String> {
     let unstored = |error| format!("the prepared disks' temporary file: {error}");
     let disks = Arc::new(execution::store_disks().map_err(unstored)?);
 
-    Ok(move |stderr: fn() -> Stdio| {
+    Ok(move |stderr: OpenStream| {
         let (test, disks) = (test.clone(), disks.clone());
         Pool::new(move || {
             let mut server = test.start(Role::ForkServer, |command| {

@@ -64,6 +64,8 @@ pub enum Event {
     FileSeen { by: Role, writer: Actor, written: u64 },
     /// A Rust test gets the response to something that started at this time.
     Response { started: u64 },
+    /// A test that is its own client ends without a failure.
+    EndedWell,
     /// An operation is invoked. It has no `kind` if the checker skips it.
     Attempt { by: Role, kind: Option<String> },
     /// An operation succeeds.
@@ -167,6 +169,7 @@ impl<'a> Judge<'a> {
                 self.learn(*by, now, about);
             }
             Event::Response { started } => self.check(Check::Body, *started, now),
+            Event::EndedWell => self.check(Check::End, now, now),
             Event::Attempt { by, kind } => {
                 self.invokers.insert(*by);
                 if let Some(kind) = kind {
@@ -311,6 +314,8 @@ impl<'a> Judge<'a> {
         };
         let later = self.results.iter().filter(|(_, times)| is_later(times));
         let mut checks: Checks = later.map(|(check, _)| *check).collect();
+        // A test that never asks a crashed server ends well too.
+        checks.remove(&Check::End);
         // An earlier assertion that holds does not make up for a history that ends too soon.
         if self.results.contains_key(&Check::History) {
             checks

@@ -75,6 +75,8 @@ pub(crate) enum Check {
     /// The machines were ready again after the heal, in a test that asks nothing else of them. Or
     /// they have answered only a repeat of the final command.
     Recovery,
+    /// A test that is its own client has ended well.
+    End,
 }
 
 pub(crate) type Checks = BTreeSet<Check>;
@@ -189,6 +191,10 @@ pub enum Fact {
     },
     /// The state was read once more, minutes after the heal.
     LateReading,
+    /// A thread of a solo test was preempted.
+    Preempted,
+    /// It was preempted for long, because of the fault `pause`.
+    LongPreemption,
     /// The case's failure matches an entry of `ignore` or `--except`.
     Matched {
         /// The entry's position among all.
@@ -272,6 +278,8 @@ impl Fact {
             | Canceled
             | SlowState
             | LateReading
+            | Preempted
+            | LongPreemption
             | Matched { .. }
             | Swept(_) => None,
         }

@@ -11,6 +11,8 @@
 //! - `findings`: collects evidence, panics and the limitations that a run has hit
 //! - `story`: records the events, and prepares them for a reader
 //! - `driver`: the controls for a trial from a `tribunal.toml`
+//!
+//! `solo` runs a test that is its own client.
 
 mod calls;
 pub(crate) mod driver;
@@ -19,6 +21,7 @@ mod findings;
 mod machines;
 mod run;
 mod scheduler;
+mod solo;
 mod state;
 mod story;
 mod timeline;

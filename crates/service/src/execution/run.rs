@@ -86,11 +86,19 @@ fn first_run(
     };
     let simulation = || {
         let shared = run.get_or_init(|| SharedRun::new(None, options)).clone();
-        let verdict = play(&shared, body, |shared| {
+        if options.may_be_solo() {
+            control::watch_for_deadlock();
+        }
+        let verdict = play(&shared, async { body(shared.clone()).await }, |shared| {
             let state = shared.state();
-            state.clients.workload.is_some() || matches!(state.wrong, Some(Verdict::Unknown(_)))
+            state.clients.workload.is_some()
+                || matches!(state.wrong, Some(Verdict::Unknown(_)))
+                || control::has_deadlocked() && state.script.workload.is_none()
         });
         let mut state = shared.state();
+        if verdict.holds() && state.wrong.is_none() {
+            state.solo.ended_at.get_or_insert(kernel::now());
+        }
         state.catch_up();
         state.add_assumptions();
         // The first case also lists the calls that only clients provoke. But a failure of this run
@@ -104,9 +112,11 @@ fn first_run(
     };
     let declared = kernel::simulate_with_snapshots(config, simulation, &mut |paused| {
         images::serve_request();
-        deadline.into_iter().for_each(|deadline| paused.set_deadline(deadline));
+        if let Some(deadline) = deadline {
+            paused.set_deadline(setup::time_limit(run.get(), deadline));
+        }
     });
-    let (shared, verdict) = declared.map_err(|halt| halt.to_string())?;
+    let (shared, verdict) = declared.map_err(|halt| setup::explain_halt(run.get(), &halt))?;
     let mut state = shared.state();
     let mut failures = std::mem::take(&mut state.driven.failures);
     if let Some(Verdict::Unknown(why)) = state.wrong.clone() {
@@ -118,6 +128,13 @@ fn first_run(
         state.clients.workload = Some(workload.ok_or_else(|| failure.to_string())?);
     }
     failures.extend(state.wrong.iter().chain([&verdict]).filter_map(Verdict::anomaly).cloned());
+    let has_clients = state.clients.workload.is_some() || state.script.workload.is_some();
+    let is_solo = options.may_be_solo() && !has_clients && !matches!(verdict, Verdict::Unknown(_));
+    let solo = is_solo.then(|| state.declare_solo()).transpose()?;
+    if is_solo {
+        // The cases have the last word, because only they run the body on a machine of its own.
+        failures.clear();
+    }
     let facts = state.collector.facts.clone();
     let runs_programs = facts.contains(&Fact::Program);
     let (host_reads, date) = (std::mem::take(&mut state.setups.host_reads), state.setups.date);
@@ -137,15 +154,17 @@ fn first_run(
     let margin = options.client_kind.is_system().then(|| last_call / 4 + Duration::from_millis(5));
     let last_call = last_call + margin.unwrap_or_default();
     let script_length = state.script.workload.as_ref().map(|_| last_call);
+    let script_length = script_length.or(solo.as_ref().map(|solo| solo.length));
     // A script may fail by itself, which every case will show.
     let script = state.script.workload.take().filter(|_| state.clients.operations.started > 0);
-    match (state.clients.workload.take().or(script), verdict) {
+    match (state.clients.workload.take().or(script).or(solo.map(|solo| solo.workload)), verdict) {
         (Some(workload), _) => Ok(Service {
             name: name.to_owned(),
             options,
             groups,
             setup: if workload.clients > 0 { last_call } else { Duration::ZERO },
             workload,
+            is_solo,
             script_length,
             calm_length: state.driven.calm_length,
             idle_limit: state.driven.idle_limit,
@@ -187,9 +206,13 @@ fn run_unmasked(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>)
     let simulation = || {
         let shared = SharedRun::of_order(&order);
         shared.state().export = shown.disk.clone().map(|disk| (disk, None));
+        #[expect(unsafe_code, reason = "a solo body runs on a thread of its own")]
+        // SAFETY: `body` outlives this function, in which the simulation starts and ends.
+        let body = unsafe { shared.run_body(body) };
         let verdict = play(&shared, body, |shared| {
             let state = shared.state();
-            state.wrong.is_some() && state.driven.inspection.is_none()
+            state.binding.needs_late_clients
+                || state.wrong.is_some() && state.driven.inspection.is_none()
         });
         let (calls, inputs) = (control::program_calls(), control::program_inputs());
         calls.iter().for_each(|call| shared.state().trace.hash(call));
@@ -267,6 +290,7 @@ fn run_unmasked(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>)
         scheduled,
         inputs,
         refusal,
+        needs_late_clients: state.binding.needs_late_clients,
         exported,
     }
 }
@@ -285,6 +309,9 @@ fn configure(
         seed: start.and_then(|start| start.seed).unwrap_or(case.seed.0),
         network,
         sync,
+        call_time: Settings::of(&case.nodes)
+            .call_time_ns
+            .map(|time| Duration::from_nanos(time.into())),
         deadline: *deadline,
         backtraces: *detail == Detail::Sources,
         snapshots: snapshots.is_some(),
@@ -307,6 +334,8 @@ fn conclude(state: &mut State, verdict: Verdict, stacks: bool) -> Outcome {
     state.add_stray_writes();
     state.add_assumptions();
     state.trace.preemptions = control::preemptions();
+    state.trace.preempted_calls = control::preempted_calls();
+    state.add_solo_facts();
     state.trace.closings = control::closings(0);
     for machine in &state.machines {
         state.faults.plan.count(control::disk_effects(machine.id));
@@ -352,7 +381,11 @@ fn conclude(state: &mut State, verdict: Verdict, stacks: bool) -> Outcome {
 }
 
 /// Runs the test's body and the adversary until the body ends, or `enough` returns true.
-fn play(shared: &SharedRun, body: Body<'_>, enough: fn(&SharedRun) -> bool) -> Verdict {
+fn play(
+    shared: &SharedRun,
+    body: impl Future<Output = Verdict>,
+    enough: fn(&SharedRun) -> bool,
+) -> Verdict {
     SharedRun::set_current(Some(shared.clone()));
     panics::install();
     probes::install();
@@ -360,17 +393,10 @@ fn play(shared: &SharedRun, body: Body<'_>, enough: fn(&SharedRun) -> bool) -> V
     kernel::start(kernel::Id(0), move || drive(&adversary));
     let supervisor = shared.clone();
     kernel::start(kernel::Id(0), move || supervisor.supervise());
-    let watched = shared.clone();
     let mut runtime = Builder::new_current_thread();
-    runtime.on_thread_unpark(move || {
-        let state = &mut *watched.state();
-        state.overtime = state.overtime.map(|wakeups| wakeups + 1);
-        if state.overtime == Some(MAX_OVERTIME_WAKEUPS) {
-            state.give_up();
-        }
-    });
+    shared.count_overtime(&mut runtime);
     let main = async {
-        let mut body = pin!(async { body(shared.clone()).await });
+        let mut body = pin!(body);
         poll_fn(|cx| {
             if let Poll::Ready(verdict) = body.as_mut().poll(cx) {
                 return Poll::Ready(verdict);
@@ -389,4 +415,18 @@ fn play(shared: &SharedRun, body: Body<'_>, enough: fn(&SharedRun) -> bool) -> V
         return Verdict::Unknown(why.into());
     }
     verdict.unwrap_or_else(|| Verdict::Unknown("the body's runtime failed to shut down".into()))
+}
+
+impl SharedRun {
+    /// Makes the body's runtime end the run if it keeps waking up after the time limit.
+    pub(super) fn count_overtime(&self, runtime: &mut Builder) {
+        let shared = self.clone();
+        runtime.on_thread_unpark(move || {
+            let state = &mut *shared.state();
+            state.overtime = state.overtime.map(|wakeups| wakeups + 1);
+            if state.overtime == Some(MAX_OVERTIME_WAKEUPS) {
+                state.give_up();
+            }
+        });
+    }
 }

@@ -9,6 +9,7 @@ use super::findings::evidence::Collector;
 use super::machines::machine::Machine;
 use super::machines::setup::Setups;
 use super::scheduler::Decisions;
+use super::solo::Solo;
 use super::story::trace::Trace;
 use super::timeline::agenda::Agenda;
 use super::timeline::anchors::Anchored;
@@ -18,7 +19,7 @@ use crate::evidence::Fact;
 use crate::options::Options;
 use crate::scenario::config::Settings;
 use crate::scenario::starts::{self, is_wrong_clock};
-use crate::scenario::timing::{FINISH_TIMEOUT, recovery_time};
+use crate::scenario::timing::recovery_time;
 use crate::scenario::{Group, Name, ServiceCase, names, role};
 use checkers::Verdict;
 use explorer::engine::Disk;
@@ -53,6 +54,7 @@ pub(super) struct State {
     pub(super) machines: Vec<Machine>,
     pub(super) clients: Clients,
     pub(super) script: Script,
+    pub(super) solo: Solo,
     pub(super) agenda: Agenda,
     pub(super) faults: Adversary,
     pub(super) service: ServiceFaults,
@@ -108,6 +110,7 @@ impl SharedRun {
             machines: Vec::new(),
             clients: Clients::new(clients),
             script: Script::new(case),
+            solo: Solo::default(),
             agenda: Agenda::default(),
             faults: Adversary::new(case),
             service: ServiceFaults::default(),
@@ -204,14 +207,13 @@ impl SharedRun {
         if self.state().case.is_none() && self.state().script.workload.is_some() {
             self.state().faults.healed = true;
         } else if self.state().case.is_none() {
-            // The run that collects declarations has no heal. It ends when the clients start, which
-            // a concurrent future may still do.
-            tokio::time::sleep(FINISH_TIMEOUT).await;
-            self.state().found(Verdict::Unknown(HEALS_FIRST.into()));
+            self.heal_without_clients().await;
         }
         self.until(|state| {
             let is_calm = state.faults.healed && !state.service.is_rolling_out();
-            is_calm && state.machines.iter().all(Machine::is_started)
+            // `await_stable` waits for the nodes that have exited.
+            let mut others = state.machines.iter().filter(|machine| machine.stable_time.is_none());
+            is_calm && others.all(Machine::is_started)
         })
         .await;
         let recovered = self.state().case_as_run().map(|case| case.heal_at + recovery_time(&case));
@@ -221,6 +223,7 @@ impl SharedRun {
         while let Some(at) = control::network_backlog() {
             self.recover_until(at.max(kernel::now() + 1)).await;
         }
+        self.await_stable().await;
     }
 
     pub(super) async fn recover_until(&self, at: u64) {
@@ -256,7 +259,7 @@ impl SharedRun {
 impl State {
     /// Returns the machines with this name. In the run that only collects declarations, first
     /// creates as many as `count` allows.
-    fn named(&mut self, name: &str, count: RangeInclusive<u16>) -> Vec<NodeId> {
+    pub(super) fn named(&mut self, name: &str, count: RangeInclusive<u16>) -> Vec<NodeId> {
         let known = self.groups.iter().any(|group| group.name == name);
         if !known {
             assert!(
@@ -271,14 +274,7 @@ impl State {
                 }
             }
             assert!(self.names.len() <= MAX_NODES, "{name}: expected at most {MAX_NODES} machines");
-            self.groups.push(Group {
-                name: name.to_owned(),
-                count,
-                faults: None,
-                has_io_errors: true,
-                has_upgrade: false,
-                first_start: None,
-            });
+            self.groups.push(Group::new(name, count));
         }
         let ids = (0..).map(NodeId).zip(&self.names).filter(|(_, there)| there.0 == name);
         let ids: Vec<NodeId> = ids.map(|(id, _)| id).collect();

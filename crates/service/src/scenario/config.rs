@@ -11,7 +11,6 @@ use super::{Service, ServiceCase};
 use node::{Rng, mix};
 use serde::{Deserialize, Serialize};
 use settings::SavedSettings;
-use std::fmt;
 use world::parts::{DiskModel, IoError, Syscall};
 
 /// The salt that makes this module's random choices independent of other uses of the case's seed.
@@ -49,6 +48,9 @@ pub(crate) struct Choices {
     /// Whether the machine is slow until the heal: its threads are often preempted, and for long.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) slow: bool,
+    /// If set, a few random preemptions last up to 256 ms. They are rarer the larger this is.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) long_preemption_rarity: Option<u32>,
     /// Explicit preemptions. The first machine's list also holds the preemptions of the clients'
     /// threads.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -97,6 +99,9 @@ pub(crate) struct Start {
     pub(crate) seed: Option<u64>,
     /// When the clients start, unless the machines take longer.
     pub(crate) clients_at_us: u32,
+    /// Whether client programs start after that part if they would do more than load in it.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(crate) only_loads: bool,
 }
 
 /// An unsynced write that a power loss discards.
@@ -203,11 +208,19 @@ pub(crate) struct Preemption {
     pub(crate) delay_us: u64,
 }
 
-impl fmt::Display for Preemption {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+impl Preemption {
+    /// Describes it, given the name of its system call. A thread's start has none.
+    pub(crate) fn describe(&self, syscall: Option<&str>) -> String {
         let Self { thread, call, after, delay_us, .. } = self;
+        let time = match delay_us {
+            2000.. if delay_us.is_multiple_of(1000) => format!("{} ms", delay_us / 1000),
+            _ => format!("{delay_us} µs"),
+        };
         let edge = if *after { "after" } else { "before" };
-        write!(f, "preempt thread {thread} for {delay_us} µs {edge} syscall {call}")
+        match syscall {
+            Some(name) => format!("preempt thread {thread} for {time} {edge} {name} (call {call})"),
+            None => format!("preempt thread {thread} for {time} at its start"),
+        }
     }
 }
 
@@ -224,10 +237,11 @@ pub(crate) struct Firing {
 impl Choices {
     pub(crate) fn stop_preempting(&mut self) {
         (self.preempt_one_in, self.slow, self.preempt) = (None, false, Vec::new());
+        self.long_preemption_rarity = None;
     }
 
     pub(crate) fn preempts_at_random(&self) -> bool {
-        self.preempt_one_in.is_some() || self.slow
+        self.preempt_one_in.is_some() || self.slow || self.long_preemption_rarity.is_some()
     }
 
     /// Returns whether the `nth` call of a site fires, in the case with this seed.

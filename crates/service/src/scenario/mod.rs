@@ -8,6 +8,7 @@ mod fit;
 pub(crate) mod places;
 pub(crate) mod programs;
 mod shrink;
+pub(crate) mod solo;
 mod spared;
 pub(crate) mod starts;
 pub mod sweep;
@@ -79,6 +80,19 @@ pub(crate) struct Group {
     pub(crate) first_start: Option<(Duration, u32)>,
 }
 
+impl Group {
+    pub(crate) fn new(name: &str, count: RangeInclusive<u16>) -> Self {
+        Self {
+            name: name.to_owned(),
+            count,
+            faults: None,
+            has_io_errors: true,
+            has_upgrade: false,
+            first_start: None,
+        }
+    }
+}
+
 /// A service, as its test declares it.
 pub struct Service {
     pub(crate) name: String,
@@ -87,7 +101,9 @@ pub struct Service {
     pub(crate) workload: Workload,
     /// How long the body runs before it starts its clients, without faults.
     pub(crate) setup: Duration,
-    /// When its last scripted call ends, without faults. `None` if it has no script.
+    /// Whether it is [its own client](solo).
+    pub(crate) is_solo: bool,
+    /// When its last scripted call ends without faults, or a solo test does. `None` for any other.
     pub(crate) script_length: Option<Duration>,
     /// How long its clients run without faults, if they are programs.
     pub(crate) calm_length: Duration,
@@ -159,7 +175,7 @@ impl Scenario for Service {
             nodes: self.groups.iter().map(|group| *group.count.end()).sum(),
             clients: self.workload.clients.max(1),
             calls: self.calls,
-            faults: self.faults.only(KINDS),
+            faults: if self.has_only_tester() { Faults::NONE } else { self.faults.only(KINDS) },
             reboots: self.faults.has(FaultKind::Reboot),
             trouble: options.fault_period.unwrap_or(timing::FAULT_PERIOD),
             give_up: options.call_timeout.unwrap_or(timing::CALL_TIMEOUT),
@@ -228,6 +244,9 @@ impl Scenario for Service {
         config::draw_choices(&mut case.nodes, case.seed.0);
         config::draw_disks(case, self);
         faults::draw(case, &kinds, self);
+        if self.is_solo {
+            solo::vary(case, self);
+        }
     }
 
     fn planned_seed(&self, index: u64) -> Result<Seed, u64> {

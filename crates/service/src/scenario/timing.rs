@@ -11,7 +11,7 @@ use std::time::Duration;
 use world::{Fault, Kind, Origin, Place};
 
 /// The maximum length of the fault period in a case that is not stretched.
-pub(super) const FAULT_PERIOD: Duration = Duration::from_secs(2);
+pub(crate) const FAULT_PERIOD: Duration = Duration::from_secs(2);
 /// How long a client usually waits for an answer.
 pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long the body may run after the faults and the calls have ended.

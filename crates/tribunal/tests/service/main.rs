@@ -25,6 +25,7 @@ mod duplicates;
 mod edits;
 mod effects;
 mod evidence;
+mod exits;
 mod green;
 mod limits;
 mod long;
@@ -36,6 +37,7 @@ mod raw_calls;
 mod restarts;
 mod schedules;
 mod scripts;
+mod solo;
 mod syscalls;
 #[cfg(target_os = "linux")]
 mod wall;

@@ -165,6 +165,7 @@ impl SharedRun {
                 state.clients.workload.is_none(),
                 "`clients` was called twice: a trial can call it once"
             );
+            state.assert_not_solo();
             assert!(!state.groups.is_empty(), "create a node before starting the clients");
             if state.case.is_none() && state.faults.healed {
                 state.found(Verdict::Unknown(HEALS_FIRST.into()));

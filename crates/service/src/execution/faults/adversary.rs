@@ -117,6 +117,7 @@ pub(in crate::execution) fn drive(shared: &SharedRun) {
             state.branch_off(seed);
         }
         state.inspect_if_due(now);
+        state.check_deadlock();
         if state.script.awaits_output {
             state.catch_up();
         }
@@ -227,6 +228,13 @@ impl State {
             return;
         };
         self.agenda.cancel(|due| matches!(due, Due::End | Due::Act(Act::Heal)));
+        // A plain test cannot wait for a heal, and may sleep for a year unless it sets a limit.
+        if self.options.is_plain {
+            if let Some(limit) = self.options.finish_timeout {
+                self.agenda.add(nanos(limit), Due::End);
+            }
+            return;
+        }
         self.later(nanos(heal_at), Act::Heal);
         self.agenda.add(nanos(end_at), Due::End);
     }
@@ -251,6 +259,10 @@ impl State {
     /// The default limit is set by the harness and not by the test, so exceeding it is a violation
     /// only if the body is stuck. To find out, the machines are paused and the body runs on alone.
     fn reach_end(&mut self) {
+        if self.options.is_plain {
+            let what = "the test is still running at its `finish_timeout`";
+            return self.found(Verdict::violated("progress", "no end", what));
+        }
         let Some(case) = &self.case else { return };
         let limit = self.options.finish_timeout;
         let waiting = if self.clients.open > 0 { nanos(case.clients.give_up) } else { 0 };
@@ -265,7 +277,7 @@ impl State {
             self.agenda.add(due, Due::End);
         } else if self.overtime.is_none() && limit.is_none() {
             self.overtime = Some(0);
-            self.kernel_ids().for_each(|machine| control::pause(machine, true));
+            self.pause_others(true);
             self.agenda.add(kernel::now() + nanos(OVERTIME), Due::End);
         } else {
             self.give_up();

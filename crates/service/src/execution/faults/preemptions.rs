@@ -38,20 +38,23 @@ impl State {
         // A failure's printed story shows every `Fault` event. To keep it short, use `Fault` only
         // if the case lists its preemptions explicitly.
         let listed = case.nodes.iter().all(|node| !node.choices.preempts_at_random());
-        for (index, (_, it)) in self.trace.preempted.iter().zip(&self.trace.preemptions) {
-            let kernel::Preemption { incarnation, thread, call, after, delay } = *it;
+        let details = self.trace.preemptions.iter().zip(&self.trace.preempted_calls);
+        for (index, ((_, preemption), syscall)) in self.trace.preempted.iter().zip(details) {
+            let kernel::Preemption { incarnation, thread, call, after, delay } = *preemption;
             let (incarnation, delay_us) = (incarnation + 1, delay.as_micros() as u64);
             let event = &mut events[*index];
             let client = event.node.0.checked_sub(case.nodes.len() as u16);
             let full = Preemption { client, incarnation, thread, call, after, delay_us };
-            event.text = full.to_string();
+            event.text = full.describe(syscall.as_deref());
             event.data = Some(EventData::Preempt(full));
             event.what = if listed { EventKind::Fault } else { EventKind::Mark };
         }
     }
 
     fn schedule_of(&self, choices: &Choices, client: Option<u16>) -> Schedule {
-        let own = choices.preempt.iter().filter(|it| it.client == client);
+        // Preemptions are often all that goes wrong in a solo test, so `why` must remove them too.
+        let are_cancelled = self.settings().solo && self.faults.has_branched;
+        let own = choices.preempt.iter().filter(|own| own.client == client && !are_cancelled);
         let convert = |it: &Preemption| kernel::Preemption {
             incarnation: it.incarnation.saturating_sub(1),
             thread: it.thread,
@@ -66,6 +69,9 @@ impl State {
         let is_command = client.is_some() && self.options.requests.is_some();
         let one_in = if is_command && self.settings().revision >= 2 { 0 } else { one_in };
 
-        Schedule { one_in, is_slow, preemptions: own.map(convert).collect() }
+        let long_rarity = choices.long_preemption_rarity.filter(|_| !self.faults.are_over());
+        let long_rarity = long_rarity.unwrap_or(0);
+
+        Schedule { one_in, is_slow, long_rarity, preemptions: own.map(convert).collect() }
     }
 }

@@ -211,6 +211,10 @@ impl State {
             }
             _ => true,
         });
+        // Without other machines, a fault hits the test itself, whose own result judges it.
+        if self.solo.tester.is_some() && self.machines.len() == 1 {
+            untimed = Faults::NONE;
+        }
         // Random delays and losses have no time of their own.
         let fault = |kind| (0, Event::Fault { kind, groups: Vec::new(), is_scripted: false });
         events.splice(0..0, untimed.all().map(fault));

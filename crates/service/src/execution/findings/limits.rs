@@ -43,7 +43,9 @@ impl State {
     /// Records each path that a node has changed outside its folder.
     pub(in crate::execution) fn add_stray_writes(&mut self) {
         let is_node = |id: &kernel::Id| self.machines.iter().any(|machine| machine.id == *id);
-        let stray = control::stray_writes().into_iter().filter(|(id, _)| is_node(id));
+        let stray = control::stray_writes()
+            .into_iter()
+            .filter(|(id, _)| is_node(id) && *id != self.body_machine());
         let mut paths: Vec<_> = stray.map(|(_, path)| path).collect();
         paths.sort_by_key(|path| path.starts_with("/tmp"));
         for path in paths.iter().take(MAX_STRAY_PATHS) {

@@ -162,6 +162,8 @@ impl SharedRun {
     fn start_process(&self, id: NodeId) {
         let (machine, code) = {
             let mut state = self.state();
+            let is_taken = state.is_tester(id) && state.machines[id.index()].code.is_some();
+            assert!(!is_taken, "the test runs on `trial.client()`: serve on a `trial.node(…)`");
             let busy = state.is_busy();
             let (events, machine) = (state.trace.events.len(), &mut state.machines[id.index()]);
             let can_start = !machine.up && !machine.scripted.is_stopped;

@@ -70,6 +70,8 @@ pub(in crate::execution) struct Trace {
     pub(in crate::execution) preempted: Vec<usize>,
     /// The kernel's list of those preemptions, once the run has ended.
     pub(in crate::execution) preemptions: Vec<(kernel::Id, kernel::Preemption)>,
+    /// The name of the system call of each.
+    pub(in crate::execution) preempted_calls: Vec<Option<String>>,
     /// The ends of connections, once the run has ended.
     pub(in crate::execution) closings: Vec<kernel::Closing>,
     /// What was sent on each stream, once the run has ended.
@@ -135,7 +137,7 @@ impl State {
 
     fn add_record(&mut self, record: Record) {
         let Record { at, machine, activity, peer, mut text, file, payload, number, .. } = record;
-        if activity == Activity::Send && peer == Some(kernel::Id(0)) {
+        if activity == Activity::Send && peer == Some(self.body_machine()) {
             self.collector.respond(at, at);
         }
         if activity == Activity::Send && peer.is_some() {
@@ -272,7 +274,11 @@ impl State {
         let mut events = std::mem::take(&mut self.trace.events);
         self.describe_preemptions(&mut events);
         self.describe_losses(&mut events, package.is_some());
-        let Some(lines) = package.map(kernel::source_lines) else { return events };
+        let Some(package) = package else { return events };
+        // The lines of a test are only noise, unless it is its own client.
+        let folders: &[_] =
+            if self.settings().solo { &["src", "examples", "tests"] } else { &["src", "examples"] };
+        let lines = kernel::source_lines(package, folders);
         // A reaction may have to connect first, which takes a round trip.
         let slowest = self.case.as_ref().map_or(0, |case| nanos(case.network.slowest));
         let has_programs = self.runs_programs();

@@ -30,7 +30,7 @@ pub(in crate::execution) struct Script {
     /// The history's processes that have no call in progress.
     idle: Vec<u32>,
     pub(in crate::execution) cuts: BTreeSet<(NodeId, NodeId)>,
-    held: BTreeSet<(NodeId, NodeId)>,
+    pub(in crate::execution) held: BTreeSet<(NodeId, NodeId)>,
     /// The marks that the body has waited for. Each becomes `None` when it is reached.
     marks: Vec<Option<(NodeId, String)>>,
     pub(in crate::execution) awaits_output: bool,
@@ -88,6 +88,7 @@ impl Drop for OpenCall<'_> {
 impl SharedRun {
     pub(crate) fn declare_script(&self, workload: Workload) {
         let mut state = self.state();
+        state.assert_not_solo();
         let is_first = state.script.workload.is_none() && state.clients.workload.is_none();
         assert!(is_first, "call `script` once, and run generated calls with its `clients`");
         state.catch_up();
@@ -154,7 +155,10 @@ impl SharedRun {
             state.note_injection(kind, &[], true);
         }
         let all = (0..state.machines.len() as u16).map(NodeId);
-        for other in all.filter(|it| *it != node && peer.is_none_or(|peer| peer == *it)) {
+        // Clients still reach an isolated node. But a lone server has only the test to lose.
+        let spared = state.solo.tester.filter(|_| action == LinkAction::Cut && state.has_peers());
+        let is_meant = |other| peer.map_or(Some(other) != spared, |peer| peer == other);
+        for other in all.filter(|other| *other != node && is_meant(*other)) {
             state.act_on_link((node, other), action);
             if action != LinkAction::CutOneWay {
                 state.act_on_link((other, node), action);
@@ -206,6 +210,7 @@ impl State {
     }
 
     fn act_on_machine(&mut self, node: NodeId, action: MachineAction) {
+        assert!(!self.is_tester(node), "the test runs on `trial.client()`, and cannot stop it");
         let is_up = self.is_up(node);
         self.machines[node.index()].is_wiped |= action == MachineAction::Wipe;
         let (what, text) = match action {

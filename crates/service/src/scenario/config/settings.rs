@@ -39,6 +39,10 @@ pub(crate) struct Settings {
     pub(crate) date: Option<u64>,
     /// How much later than usual they start. Only the other start of serial runs has this.
     pub(crate) date_delay_s: Option<u64>,
+    /// Whether the test is its own client.
+    pub(crate) solo: bool,
+    /// How long a system call takes, unless that is the kernel's default.
+    pub(crate) call_time_ns: Option<u32>,
 }
 
 /// The settings that a file has outside the first machine's choices.
@@ -61,6 +65,10 @@ pub(super) struct SavedSettings {
     date: Option<u64>,
     #[serde(skip_serializing_if = "is_default")]
     date_delay_s: Option<u64>,
+    #[serde(skip_serializing_if = "is_default")]
+    solo: bool,
+    #[serde(skip_serializing_if = "is_default")]
+    call_time_ns: Option<u32>,
 }
 
 impl Settings {
@@ -85,6 +93,8 @@ impl Settings {
             eager: case.eager,
             date: case.date,
             date_delay_s: case.date_delay_s,
+            solo: case.solo,
+            call_time_ns: case.call_time_ns,
         }
     }
 
@@ -116,6 +126,8 @@ impl Settings {
             eager: settings.eager,
             date: settings.date,
             date_delay_s: settings.date_delay_s,
+            solo: settings.solo,
+            call_time_ns: settings.call_time_ns,
         };
     }
 }

@@ -1,0 +1,48 @@
+//! The controls of the scheduler: where threads are preempted, and whether any can run.
+
+use crate::host::with_kernel;
+use crate::id::Id;
+use crate::machine::{Preemption, Schedule};
+use crate::scheduler::DeadlockWatch;
+use crate::syscall;
+
+/// Sets where a machine's threads are preempted.
+pub fn set_schedule(machine: Id, schedule: Schedule) {
+    with_kernel(|kernel| kernel.machines[machine.0].schedule = schedule);
+}
+
+/// Ends a machine's preemptions. Returns whether it had a schedule.
+pub fn clear_schedule(machine: Id) -> bool {
+    with_kernel(|kernel| std::mem::take(&mut kernel.machines[machine.0].schedule))
+        != Schedule::default()
+}
+
+/// Returns the preemptions so far. A [`Schedule`] that lists them gives the same run.
+pub fn preemptions() -> Vec<(Id, Preemption)> {
+    with_kernel(|kernel| kernel.scheduler.preempted.clone())
+}
+
+/// Returns the name of the system call of each of the [`preemptions`]. A thread's start has none.
+pub fn preempted_calls() -> Vec<Option<String>> {
+    with_kernel(|kernel| {
+        kernel.scheduler.preempted_calls.iter().map(|number| number.map(syscall::name)).collect()
+    })
+}
+
+/// Returns whether all of a machine's threads wait for an event, and not just for time to pass.
+pub fn is_idle(machine: Id) -> bool {
+    with_kernel(|kernel| {
+        let waiters = &kernel.scheduler.waiters;
+        kernel.threads_on(machine).all(|thread| waiters.iter().any(|(_, waiter)| *waiter == thread))
+    })
+}
+
+/// Makes the next deadlock an [`interrupt`](super::interrupt), instead of the simulation's end.
+pub fn watch_for_deadlock() {
+    with_kernel(|kernel| kernel.scheduler.deadlock = DeadlockWatch::Watching);
+}
+
+/// Returns whether there has been a deadlock since [`watch_for_deadlock`].
+pub fn has_deadlocked() -> bool {
+    with_kernel(|kernel| kernel.scheduler.deadlock == DeadlockWatch::Seen)
+}

@@ -1,0 +1,83 @@
+//! Draws the cases of a *solo* test, which is its own single client.
+//!
+//! That is a function without arguments, a command, or a body that starts no clients. It runs on a
+//! machine of its own, the [`TESTER`], which no fault stops. Its cases have no calls. They differ
+//! in their random numbers, in the order of threads, and in the faults that the test lists.
+
+use super::config::Settings;
+use super::{Service, ServiceCase};
+use crate::kinds::pick;
+use node::{Rng, mix};
+use std::time::Duration;
+use world::parts::SERVICE_DEFAULT;
+use world::{FaultKind, Faults, Network};
+
+/// The name of the machine on which a solo test runs.
+pub(crate) const TESTER: &str = "tester";
+
+/// Preemptions are at most this long, unless the test lists `pause`.
+pub(crate) const USUAL_PREEMPTION: Duration = Duration::from_millis(1);
+
+/// The kinds of faults that can affect a test without machines.
+pub(crate) const OWN_KINDS: Faults = Faults::of(&[FaultKind::Pause, FaultKind::Delay]);
+
+/// The salt that makes this module's random choices independent of other uses of the case's seed.
+const KEY: u64 = u64::from_be_bytes(*b"solotest");
+
+/// The costs of a system call. Computing takes no virtual time, so they stand for that too: at the
+/// usual 200 ns, a loop that yields until a timer of 50 ms expires makes 250,000 calls.
+const CALL_TIMES_NS: [u32; 3] = [2000, 4000, 8000];
+
+impl Service {
+    /// Returns whether the test is its own client, and has no other machine.
+    pub(crate) fn has_only_tester(&self) -> bool {
+        self.is_solo && self.groups.len() == 1
+    }
+
+    /// Sets the kinds of faults that the test lists. A solo test has none by default, because it
+    /// was usually written without them in mind.
+    ///
+    /// # Errors
+    /// If a kind needs a machine, and the test has none.
+    pub fn set_faults(&mut self, listed: Option<Faults>) -> Result<(), String> {
+        self.faults = listed.unwrap_or(if self.is_solo { Faults::NONE } else { SERVICE_DEFAULT });
+
+        let others = self.faults.without(OWN_KINDS);
+        if self.has_only_tester() && !others.is_empty() {
+            return Err(format!(
+                "a test without machines can have only the faults pause and delay, not {}",
+                others.list(", ")
+            ));
+        }
+        Ok(())
+    }
+}
+
+/// Adapts a drawn case to a solo test.
+pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
+    let rng = &mut Rng::new(mix(case.seed.0, KEY));
+    Settings::update(&mut case.nodes, |settings| {
+        settings.solo = true;
+        settings.call_time_ns = Some(pick(rng, &CALL_TIMES_NS));
+    });
+
+    // The test has its own timeouts, which a slow network would exceed without any fault.
+    let Network { fastest, slowest, .. } = Network::default();
+    case.network = Network { fastest, slowest, ..case.network.clone() };
+
+    // The generator draws no faults for a lone machine. Any rate of delays slows its loopback.
+    if service.has_only_tester() && service.faults.has(FaultKind::Delay) {
+        case.network.delay = pick(rng, &[0, 50, 50, 50]);
+    }
+
+    // Cases without preemptions all have the same order of threads, so few of them are enough.
+    let preempt_one_in = (rng.below(6) > 0).then(|| pick(rng, &[4, 8, 16, 50, 200]));
+    let long_rarity = service.faults.has(FaultKind::Pause).then(|| pick(rng, &[1, 1, 2, 4]));
+    for node in &mut case.nodes {
+        node.choices.preempt_one_in = preempt_one_in;
+        node.choices.long_preemption_rarity = long_rarity.filter(|_| node.name.0 == TESTER);
+
+        // A site that fires injects an error, which a test without faults does not expect.
+        node.choices.buggify_seed.take_if(|_| service.faults.is_empty());
+    }
+}

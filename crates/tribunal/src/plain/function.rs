@@ -1,0 +1,101 @@
+//! Runs an ordinary test function under many seeds.
+
+use super::Returned;
+use crate::service::{Judgement, Options, Target, Test, Trial, tell_with};
+use explorer::Verdict;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::process::ExitCode;
+use worker::test_program::libtest_name;
+
+/// Returns the default options of a function without arguments.
+pub fn options() -> Options {
+    let mut options = Options::default();
+    options.is_plain = true;
+    // As under libtest, only a panic that ends the function fails it.
+    options.allow_caught_panics = true;
+    options
+}
+
+/// Runs a test.
+///
+/// # Panics
+/// If it cannot run, or its verdict is not the expected one.
+#[track_caller]
+pub fn test<T: Judgement>(
+    test: &Test,
+    options: &Options,
+    function: impl FnOnce() -> T + Copy + Send + Sync + 'static,
+) {
+    runner::conclude(report(test, options, function));
+}
+
+/// Like [`test()`], but returns the report as text.
+///
+/// # Errors
+/// The report, if the test fails.
+pub fn report<T: Judgement>(
+    test: &Test,
+    options: &Options,
+    function: impl FnOnce() -> T + Copy + Send + Sync + 'static,
+) -> Result<String, String> {
+    tell_with(test, options, |trial: Trial| async move {
+        trial.run_function(libtest_name(test.name), move || function().verdict()).await
+    })
+}
+
+/// Checks that a function panics, with a message that contains `expected`.
+pub fn should_panic<T>(expected: &str, function: impl FnOnce() -> T) -> Verdict {
+    let Err(payload) = catch_unwind(AssertUnwindSafe(function)) else {
+        return Verdict::violated("test", "no panic", "the test should panic, but it returned");
+    };
+
+    let message = payload.downcast_ref::<String>().map(String::as_str);
+    let message = message.or(payload.downcast_ref::<&str>().copied()).unwrap_or_default();
+    if message.contains(expected) {
+        return Verdict::Holds;
+    }
+    let text = format!("the test should panic with {expected:?}, but its message is {message:?}");
+    Verdict::violated("test", "other panic", text)
+}
+
+/// Runs a test with the settings of an attribute that has no options.
+#[track_caller]
+fn test_by_default<T: Judgement + 'static>(
+    name: &'static str,
+    manifest: &'static str,
+    function: fn() -> T,
+) {
+    let settings = Test {
+        name,
+        package: "",
+        manifest,
+        target: Target::Library,
+        seeds: 200,
+        calls: 1,
+        deadline_s: 20,
+        faults: "",
+        features: "",
+        repros: "tests/repros",
+        violated: false,
+        shrink: true,
+    };
+    test(&settings, &options(), function);
+}
+
+impl<T: Judgement + 'static, E: std::fmt::Debug + 'static> Returned for Result<T, E> {
+    fn test(name: &'static str, manifest: &'static str, function: fn() -> Self) {
+        test_by_default(name, manifest, function);
+    }
+}
+
+impl Returned for Verdict {
+    fn test(name: &'static str, manifest: &'static str, function: fn() -> Self) {
+        test_by_default(name, manifest, function);
+    }
+}
+
+impl Returned for ExitCode {
+    fn test(name: &'static str, manifest: &'static str, function: fn() -> Self) {
+        test_by_default(name, manifest, function);
+    }
+}
