@@ -1,6 +1,7 @@
 //! Simulated machines: their addresses, clocks, schedules and incarnations.
 
 use crate::id::{Id, PidNamespace};
+use crate::load::Load;
 use crate::resources::Resources;
 use node::{Rng, mix};
 use std::collections::BTreeMap;
@@ -53,9 +54,8 @@ pub struct Schedule {
     /// Whether the machine is slow: its random preemptions outlast round trips, and also hit a lone
     /// thread.
     pub is_slow: bool,
-    /// A few random preemptions last up to 256 ms, as on a loaded host. They are rarer the larger
-    /// this is, and zero disables them.
-    pub long_rarity: u32,
+    /// The load on its host, which causes long preemptions.
+    pub load: Option<Load>,
     /// The calls at which threads are always preempted.
     pub preemptions: Vec<Preemption>,
 }

@@ -27,10 +27,6 @@ const SPIN_AFTER: u32 = 5000;
 /// a busy-wait for a deadline needs few calls.
 const SPIN_TIME: u64 = 10_000;
 
-/// The most long preemptions of one run, and the shortest one.
-const MAX_LONG_PREEMPTIONS: usize = 3;
-const LONG_PREEMPTION: Duration = Duration::from_millis(1);
-
 /// Whether the harness wants to hear that no thread can ever run again.
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) enum DeadlockWatch {
@@ -146,8 +142,8 @@ pub(crate) struct Scheduler {
     pub(crate) preempted: Vec<(Id, Preemption)>,
     /// The system call of each of them.
     pub(crate) preempted_calls: Vec<Option<i64>>,
-    /// How many of them were drawn as long ones.
-    long_preemptions: usize,
+    /// The lengths of those that are due to a [`Load`](crate::Load).
+    long_preemptions: Vec<Duration>,
     pub(crate) deadlock: DeadlockWatch,
 }
 
@@ -413,33 +409,20 @@ impl Kernel {
         settled
     }
 
-    /// Draws whether a thread is held up for 1 to 256 ms at its current call.
-    ///
-    /// The length of a test is not known in advance. So the chance falls with the call's number,
-    /// which gives a thread's first ten calls about as many preemptions as its next hundred.
+    /// Draws whether its machine's load holds a thread up at its current call.
     fn draw_long_preemption(&mut self, id: ThreadId, after: bool) -> Option<Preemption> {
-        const FIRST_ONE_IN: u64 = 4;
-        // A process with one thread is often still loading, and would use up the few preemptions.
-        const LONE_RARITY: u64 = 4;
-        const DOUBLINGS: u64 = 8;
-
         let Thread { machine, ordinal: thread, calls: call, .. } = self.scheduler.threads[id];
         let machine = &self.machines[machine.0];
-        let rarity = u64::from(machine.schedule.long_rarity);
-        if rarity == 0 || self.scheduler.long_preemptions >= MAX_LONG_PREEMPTIONS {
-            return None;
-        }
+        let load = machine.schedule.load?;
 
-        let rarity = if machine.threads < 2 { rarity * LONE_RARITY } else { rarity };
         let mut rng = Rng::at(!machine.key(self.config.seed), [thread.into(), call.into()]);
-        let is_chosen = rng.below(rarity.saturating_mul(FIRST_ONE_IN + u64::from(call))) == 0;
-        let is_after = call > 0 && rng.below(2) == 0;
-        if !is_chosen || is_after != after {
+        if after != (call > 0 && rng.below(2) == 0) {
             return None;
         }
 
-        self.scheduler.long_preemptions += 1;
-        let delay = LONG_PREEMPTION * (1 << rng.below(DOUBLINGS + 1));
+        let earlier = &mut self.scheduler.long_preemptions;
+        let delay = load.delay(call, machine.threads < 2, earlier, &mut rng)?;
+        earlier.push(delay);
         Some(Preemption { incarnation: machine.incarnation, thread, call, after, delay })
     }
 

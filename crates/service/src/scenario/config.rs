@@ -51,6 +51,9 @@ pub(crate) struct Choices {
     /// If set, a few random preemptions last up to 256 ms. They are rarer the larger this is.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) long_preemption_rarity: Option<u32>,
+    /// If set instead, each thread has a shorter one after this many calls.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) long_preemption_period: Option<u32>,
     /// Explicit preemptions. The first machine's list also holds the preemptions of the clients'
     /// threads.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -238,10 +241,13 @@ impl Choices {
     pub(crate) fn stop_preempting(&mut self) {
         (self.preempt_one_in, self.slow, self.preempt) = (None, false, Vec::new());
         self.long_preemption_rarity = None;
+        self.long_preemption_period = None;
     }
 
     pub(crate) fn preempts_at_random(&self) -> bool {
-        self.preempt_one_in.is_some() || self.slow || self.long_preemption_rarity.is_some()
+        self.preempt_one_in.is_some()
+            || self.slow
+            || self.long_preemption_rarity.or(self.long_preemption_period).is_some()
     }
 
     /// Returns whether the `nth` call of a site fires, in the case with this seed.

@@ -28,6 +28,9 @@ const KEY: u64 = u64::from_be_bytes(*b"solotest");
 /// usual 200 ns, a loop that yields until a timer of 50 ms expires makes 250,000 calls.
 const CALL_TIMES_NS: [u32; 3] = [2000, 4000, 8000];
 
+/// With `pause`, one in this many cases has regular preemptions in place of a few random ones.
+const STEADY_LOAD_ONE_IN: u64 = 6;
+
 impl Service {
     /// Returns whether the test is its own client, and has no other machine.
     pub(crate) fn has_only_tester(&self) -> bool {
@@ -72,10 +75,15 @@ pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
 
     // Cases without preemptions all have the same order of threads, so few of them are enough.
     let preempt_one_in = (rng.below(6) > 0).then(|| pick(rng, &[4, 8, 16, 50, 200]));
-    let long_rarity = service.faults.has(FaultKind::Pause).then(|| pick(rng, &[1, 1, 2, 4]));
     for node in &mut case.nodes {
         node.choices.preempt_one_in = preempt_one_in;
-        node.choices.long_preemption_rarity = long_rarity.filter(|_| node.name.0 == TESTER);
+        if node.name.0 == TESTER && service.faults.has(FaultKind::Pause) {
+            if rng.below(STEADY_LOAD_ONE_IN) == 0 {
+                node.choices.long_preemption_period = Some(pick(rng, &[4, 12, 16]));
+            } else {
+                node.choices.long_preemption_rarity = Some(pick(rng, &[1, 1, 2, 4]));
+            }
+        }
 
         // A site that fires injects an error, which a test without faults does not expect.
         node.choices.buggify_seed.take_if(|_| service.faults.is_empty());

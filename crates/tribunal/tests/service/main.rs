@@ -336,13 +336,13 @@ fn kinds_that_cannot_be_had_are_refused_by_name() {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
-fn a_body_without_clients_is_refused() {
-    let test = named("service::a_body_without_clients_is_refused");
+fn a_body_that_never_asks_does_not_pass_under_faults() {
+    let test = named("service::a_body_that_never_asks_does_not_pass_under_faults");
     let text = failure(&test, async |trial: Trial| {
         trial.node("counter").serve(count);
         Verdict::Holds
     });
-    assert!(text.contains("expected `trial.clients(…)`"), "{text}");
+    assert!(text.contains("UNKNOWN   crash hit no call"), "{text}");
 }
 
 /// Reads each request to its end, stores it in a file, optionally syncs, and answers.

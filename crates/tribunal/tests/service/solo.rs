@@ -161,6 +161,16 @@ fn pause_outlasts_a_sleep() {
     assert_has(&report, &["preempt thread 1 for", " ms "]);
 }
 
+#[tribunal::test(faults = "pause", expected = "panic / panic", shrink = false)]
+fn pause_outlasts_five_attempts() {
+    let is_quick = |_attempt| {
+        let start = Instant::now();
+        (0..50).for_each(|_| thread::yield_now());
+        start.elapsed() < Duration::from_millis(20)
+    };
+    assert!((0..5).any(is_quick));
+}
+
 #[tribunal::test(seeds = 40, faults = "pause,delay")]
 fn pause_spares_a_test_that_waits() {
     let (sender, receiver) = mpsc::channel();

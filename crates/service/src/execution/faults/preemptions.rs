@@ -4,7 +4,8 @@ use crate::execution::state::State;
 use crate::execution::story::trace::RunEvent;
 use crate::scenario::config::{Choices, Preemption};
 use crate::scenario::event::EventData;
-use kernel::{Schedule, control};
+use crate::scenario::solo::USUAL_PREEMPTION;
+use kernel::{Load, Schedule, control};
 use node::NodeId;
 use std::time::Duration;
 use world::EventKind;
@@ -46,8 +47,9 @@ impl State {
             let client = event.node.0.checked_sub(case.nodes.len() as u16);
             let full = Preemption { client, incarnation, thread, call, after, delay_us };
             event.text = full.describe(syscall.as_deref());
+            let is_long = self.settings().solo && delay > USUAL_PREEMPTION;
             event.data = Some(EventData::Preempt(full));
-            event.what = if listed { EventKind::Fault } else { EventKind::Mark };
+            event.what = if listed || is_long { EventKind::Fault } else { EventKind::Mark };
         }
     }
 
@@ -69,9 +71,10 @@ impl State {
         let is_command = client.is_some() && self.options.requests.is_some();
         let one_in = if is_command && self.settings().revision >= 2 { 0 } else { one_in };
 
-        let long_rarity = choices.long_preemption_rarity.filter(|_| !self.faults.are_over());
-        let long_rarity = long_rarity.unwrap_or(0);
+        let spikes = choices.long_preemption_rarity.map(|rarity| Load::Spikes { rarity });
+        let steady = choices.long_preemption_period.map(|period| Load::Steady { period });
+        let load = spikes.or(steady).filter(|_| !self.faults.are_over());
 
-        Schedule { one_in, is_slow, long_rarity, preemptions: own.map(convert).collect() }
+        Schedule { one_in, is_slow, load, preemptions: own.map(convert).collect() }
     }
 }
