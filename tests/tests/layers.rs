@@ -64,6 +64,7 @@ fn service_is_layered() {
         "kinds",
         "lifecycle",
         "requests",
+        "recording",
         "options",
         "sequence",
         "container",

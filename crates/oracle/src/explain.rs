@@ -89,7 +89,9 @@ impl Oracle<'_> {
         let has_unknown_outcome =
             log.iter().take_while(|entry| !entry.part.is_state()).any(is_open);
         let follows_fault = log.iter().any(|entry| entry.reply.follows_fault);
-        Damage { kind, paths, possible_paths, has_unknown_outcome, follows_fault }
+        let has_only_replies =
+            nearest.differences().all(|result| !result.entry.part.is_state() && is_success(result));
+        Damage { kind, paths, possible_paths, has_unknown_outcome, follows_fault, has_only_replies }
     }
 
     /// Returns the paths of the main difference from a serial run. If the status is wrong, or no
@@ -132,6 +134,7 @@ impl Oracle<'_> {
             {
                 "remove its key from `exact`".into()
             }
+            _ if self.requests.is_journey => self.advice_to_omit().into(),
             Some(request) => format!("write {}", self.request_line(request, "reply = false")),
             None => {
                 "leave it out of `state`, add its key to `mask`, or raise `recovery_time`".into()

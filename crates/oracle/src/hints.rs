@@ -40,7 +40,8 @@ impl Oracle<'_> {
         }
 
         // The other remedies concern a command's output, and do not help if it gets no answer.
-        if entry.reply.outcome == Outcome::Unknown {
+        // A journey has no commands to change.
+        if entry.reply.outcome == Outcome::Unknown || self.requests.is_journey {
             return hints;
         }
 
@@ -100,7 +101,13 @@ impl Oracle<'_> {
                 && !is_pending(self.requests, entry)
         };
         let request = log.iter().find(is_promise)?.part.request()?;
-        let line = self.request_line(request, "pending = true");
+        let line = match self.requests.is_journey {
+            true => format!(
+                "`pending = [{:?}]` in [workload]",
+                self.requests.kind_of(&self.requests.list[request].name)
+            ),
+            false => self.request_line(request, "pending = true"),
+        };
         (comparison.actual.output.canceled > comparison.model.output.canceled)
             .then(|| format!("if its success only means that it was accepted, write {line}"))
     }
@@ -130,7 +137,7 @@ impl Oracle<'_> {
     /// Returns the serial reply to an entry's request where that request does real work.
     fn usual_reply(&self, entry: &Entry) -> Option<Reply> {
         let (request, others) =
-            self.learned.contexts.get(entry.part.request()?)?.order.split_last()?;
+            self.learned.context_of(entry.part.request()?)?.order.split_last()?;
         self.reply_at(&self.reply_after(others, *request)).ok()
     }
 
@@ -192,6 +199,14 @@ impl Oracle<'_> {
             }
         }
         Ok(keys)
+    }
+
+    /// Says how to leave out a part of the state that is no use as a model.
+    pub(crate) fn advice_to_omit(&self) -> &'static str {
+        match self.requests.is_journey {
+            true => "add its key, or the name of the whole read, to `mask` in [workload]",
+            false => "leave what keeps changing out of `state`",
+        }
     }
 
     /// Formats a request's line in `tribunal.toml`, with its current settings and a new one.

@@ -59,6 +59,10 @@ pub(crate) struct Mask {
 }
 
 impl Learned {
+    pub(crate) fn context_of(&self, request: usize) -> Option<&Context> {
+        self.contexts.iter().find(|context| context.order.last() == Some(&request))
+    }
+
     /// Returns whether a word is known to be generated, so that its own variants need not run.
     ///
     /// A word that has differed once can agree only by chance, like the roll of a die. And if each

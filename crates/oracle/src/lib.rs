@@ -12,7 +12,7 @@
 //!
 //! | module | decides |
 //! |---|---|
-//! | `survey`, `visibility` | whether the serial runs can serve as a model at all |
+//! | `survey`, `scenes`, `visibility` | whether the serial runs can serve as a model at all |
 //! | `replies` | which successes are really errors, or truncated |
 //! | `orders` | in which orders the requests of a log may have taken effect |
 //! | `sagas` | which of them may have been canceled instead |
@@ -39,11 +39,13 @@ mod orders;
 mod output;
 mod replies;
 mod sagas;
+mod scenes;
 mod survey;
 mod visibility;
 
 pub use model::{Position, Runs};
 pub use replies::shape_id;
+pub use scenes::changed_by_reading;
 pub use survey::Survey;
 
 use checkers::{Anomaly, Verdict};

@@ -119,7 +119,7 @@ impl Oracle<'_> {
     /// Such a reply does not say what success looks like. GraphQL gives a bid that is too low the
     /// same keys as a lost database, so only that very reply is an ordinary one.
     fn is_other_refusal(&self, position: Position, entry: &Entry) -> Result<bool, Verdict> {
-        let context = entry.part.request().and_then(|request| self.learned.contexts.get(request));
+        let context = entry.part.request().and_then(|request| self.learned.context_of(request));
         let is_write = context
             .is_some_and(|context| context.changes_state && context.order != position.order());
         if !is_write || self.effect_of(position.order())?.differs() {

@@ -46,7 +46,7 @@ pub struct Survey {
     /// The warnings about requests and settings that have had no effect.
     pub warnings: Vec<String>,
     /// The requests with `retry` whose second copy changes the state, each with its report.
-    not_idempotent: BTreeMap<usize, Anomaly>,
+    pub(crate) not_idempotent: BTreeMap<usize, Anomaly>,
     /// The requests that are answered over plain HTTP/1, so that their status is visible.
     http_requests: BTreeSet<usize>,
 }
@@ -207,7 +207,7 @@ impl Oracle<'_> {
 
     /// Checks that `state` succeeds after some request. Once is enough, because the state may be
     /// missing until a request has created it.
-    fn check_state_is_readable(&self, positions: &[Position]) -> Result<(), Verdict> {
+    pub(crate) fn check_state_is_readable(&self, positions: &[Position]) -> Result<(), Verdict> {
         let states = positions.iter().map(|position| self.reply_at(position));
         let states = states.collect::<Result<Vec<Reply>, Verdict>>()?;
 
@@ -224,7 +224,7 @@ impl Oracle<'_> {
 
     /// Checks that the state after each request is the same if the run waits longer. Otherwise a
     /// case's verdict would depend on just when it reads the state.
-    fn check_state_settles(&mut self, states: &[Position]) -> Result<(), Verdict> {
+    pub(crate) fn check_state_settles(&mut self, states: &[Position]) -> Result<(), Verdict> {
         let wait = self.requests.wait;
         let longer = wait + EXTRA_WAIT;
 
@@ -240,7 +240,7 @@ impl Oracle<'_> {
                  in [workload], or {}{}",
                 self.requests.describe(early.order()),
                 longer.as_secs(),
-                mask_hint.as_deref().unwrap_or("leave what keeps changing out of `state`"),
+                mask_hint.as_deref().unwrap_or(self.advice_to_omit()),
                 self.diff(&change).text()
             )));
         }
@@ -265,7 +265,7 @@ impl Oracle<'_> {
     ///
     /// `retry = true` says that callers repeat the request until it succeeds. A caller whose reply
     /// is lost then sends two copies, and must not be charged twice.
-    fn check_idempotent(
+    pub(crate) fn check_idempotent(
         &mut self,
         order: &[usize],
         request: usize,
@@ -276,13 +276,20 @@ impl Oracle<'_> {
         };
 
         let name = &self.requests.list[request].name;
+        let (claim, hint) = match self.requests.is_journey {
+            true => ("an Idempotency-Key", "if the server need not honor it, remove that header"),
+            false => ("`retry = true`", "if callers never repeat it, remove `retry = true`"),
+        };
         let message = format!(
-            "`{name}` has `retry = true`, but a second copy changes the state again\n  \
+            "`{name}` has {claim}, but a second copy changes the state again\n  \
              compared the state after one copy (-) and after two (+), without faults{}\n  \
-             hint     if callers never repeat it, remove `retry = true`",
+             hint     {hint}",
             self.diff(&change).text()
         );
-        Ok(Some(Anomaly { place: name.clone().into(), ..Anomaly::new(CHECKER, "retry", message) }))
+        Ok(Some(Anomaly {
+            place: self.requests.kind_of(name).to_owned().into(),
+            ..Anomaly::new(CHECKER, "retry", message)
+        }))
     }
 
     /// Returns a warning for each key in the setting `exact` that matches nothing.

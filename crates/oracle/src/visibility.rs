@@ -22,7 +22,15 @@ impl Oracle<'_> {
                 prefixes.push(vec![other]);
             }
         }
+        self.find_context_after(prefixes, request)
+    }
 
+    /// Like [`Self::find_context`], but tries the request only after each of these orders.
+    pub(crate) fn find_context_after(
+        &mut self,
+        prefixes: Vec<Vec<usize>>,
+        request: usize,
+    ) -> Result<Context, Verdict> {
         let mut first_canceled = None;
         let mut first_success = None;
         for prefix in prefixes {

@@ -4,7 +4,7 @@ use crate::caller::Caller;
 use crate::failures::Failures;
 use crate::overview::{Reported, Source};
 use crate::saved::{Owner, Replayed, check_unclaimed, repro_dir, saved, warn};
-use crate::watch::{Watch, print};
+use crate::watch::{Outlook, Watch, print};
 use explorer::page::folder::Folder;
 use explorer::printable;
 use explorer::subject::{OnEngine, SavedCase, Subject};
@@ -15,6 +15,7 @@ use explorer::{
 use std::cell::Cell;
 use std::panic::AssertUnwindSafe;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -81,6 +82,7 @@ pub(crate) struct Plan {
     pub(crate) repros: PathBuf,
     /// If set, only this seed runs, once.
     pub(crate) alone: Option<SeedToken>,
+    pub(crate) outlook: Arc<Outlook>,
     pub(crate) caller: Caller,
 }
 
@@ -121,6 +123,7 @@ fn explore_scenario(
         stops_at_saved: false,
         repros,
         alone: alone(call),
+        outlook: Arc::default(),
         caller: Caller::Scenario(call),
     };
     let is_search = plan.alone.is_none();
@@ -166,7 +169,9 @@ pub(crate) fn run(
     let (name, drafts) = (explored.caller.title(&subject.name()), &*explored.files.drafts);
     let effort = &Effort { time: shrink_time.unwrap_or_default(), ..Effort::default() };
     let (progress, live_drafts) = (&Progress::default(), Some(drafts).filter(|_| *expects_pass));
-    let watch = Watch { name: &name, drafts: live_drafts, progress, effort, stop };
+    let shards = plan.shard.map_or(1, Shard::of).into();
+    let outlook = &plan.outlook;
+    let watch = Watch { name: &name, drafts: live_drafts, progress, effort, outlook, shards, stop };
     (explored.report, explored.exhibit) = watch.during(|| {
         let mut report = match plan.shard {
             Some(shard) => {

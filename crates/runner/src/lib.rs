@@ -19,4 +19,4 @@ pub use failures::{Failures, SavedFailure};
 pub use saved::{replay, replay_all, replay_saved};
 #[cfg(feature = "processes")]
 pub use test::{Settings, Test, conclude, run};
-pub use watch::print;
+pub use watch::{Outlook, print};

@@ -8,12 +8,13 @@ use crate::caller::Caller;
 use crate::conclusion::Conclusion;
 use crate::explored::{self, Plan};
 use crate::overrides::UNLIMITED;
-use crate::watch::{TICK, print};
+use crate::watch::{Outlook, TICK, print};
 use explorer::subject::{Error, Export, SavedCase, Subject, ticking};
 use explorer::{Budget, Effort, Verdict, repro};
 use std::io::{self, Write as _};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use worker::child::{Host, on_hangup};
@@ -41,6 +42,16 @@ pub trait Test {
 
     /// Returns the test's own settings, with those of the environment applied.
     fn settings(&self) -> Settings;
+
+    /// Returns whether its search goes on after a failure, even without `--keep-going`.
+    fn keeps_going(&self) -> bool {
+        false
+    }
+
+    /// Returns what its search tells the progress lines.
+    fn outlook(&self) -> Arc<Outlook> {
+        Arc::default()
+    }
 
     /// Builds what the test runs. If that `is_optional`, a missing builder is only a warning.
     ///
@@ -165,7 +176,7 @@ fn respond(test: &dyn Test, request: &Request, host: &Host) -> Result<Response, 
     }
     let mut settings = test.settings();
     if let Request::Search(search) = request {
-        settings.apply(search);
+        settings.apply(search, test.keeps_going());
         if !search.no_build {
             test.build(false)?;
         }
@@ -175,7 +186,7 @@ fn respond(test: &dyn Test, request: &Request, host: &Host) -> Result<Response, 
     let prepared = test.with_subject(settings.budget.clone(), loud, &mut |subject, budget| {
         let cases = subject.cases();
         response = match request {
-            Request::Search(flags) => search(subject, budget, &settings, flags)
+            Request::Search(flags) => search(subject, budget, &settings, flags, test.outlook())
                 .map(|searched| Response::Searched(Box::new(searched))),
             Request::Replay(case, once) => {
                 cases.replay(case, *once).map(|replay| Response::Replayed(Box::new(replay)))
@@ -210,7 +221,7 @@ fn respond(test: &dyn Test, request: &Request, host: &Host) -> Result<Response, 
 
 impl Settings {
     /// Overrides the settings with the flags of `tribunal explore`.
-    fn apply(&mut self, flags: &Search) {
+    fn apply(&mut self, flags: &Search, keeps_going: bool) {
         let budget = &mut self.budget;
         budget.seeds = flags.seeds.or(flags.time.map(|_| UNLIMITED)).unwrap_or(budget.seeds);
         budget.time = flags.time.or(budget.time);
@@ -219,7 +230,7 @@ impl Settings {
         budget.narrow.faults = flags.faults;
         budget.except.extend(flags.except.iter().cloned());
         // In a long search, a common failure must not hide the rarer ones.
-        let keeps_going = flags.keep_going || budget.time.is_some();
+        let keeps_going = keeps_going || flags.keep_going || budget.time.is_some();
         budget.first = flags.first || !self.expects_pass || !keeps_going;
         self.shrinks &= !flags.no_shrink;
         self.seed = flags.seed.clone().or(self.seed.take());
@@ -231,6 +242,7 @@ fn search(
     budget: Budget,
     settings: &Settings,
     flags: &Search,
+    outlook: Arc<Outlook>,
 ) -> Result<Searched, Error> {
     let Settings { expects_pass, shrinks, seed, saved, .. } = settings;
     let alone = seed.as_deref().map(str::parse).transpose();
@@ -265,6 +277,7 @@ fn search(
             && matches!(flags.part, Part::Whole),
         repros: flags.repros.clone().unwrap_or_else(default_repros),
         alone: alone.map_err(|why| Error::Unsupported(format!("TRIBUNAL_SEED: {why}")))?,
+        outlook,
         caller,
     };
     let on_searched = || REPORTING.store(true, Ordering::Relaxed);

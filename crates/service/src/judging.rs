@@ -33,6 +33,12 @@ pub trait Runs {
     /// If the run has a verdict of its own, for example because a server has exited.
     fn log(&self, run: Run<'_>) -> Result<Vec<Entry>, Verdict>;
 
+    /// Returns the name of the write whose scene the case is in, if it is from a journey.
+    fn scene(&self) -> Option<&str>;
+
+    /// Returns the name of the request of each of the case's calls.
+    fn calls(&self) -> &[String];
+
     /// Identifies the start of the serial runs. Cases with the same id have the same serial runs.
     fn start_id(&self) -> u64;
 

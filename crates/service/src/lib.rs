@@ -43,6 +43,7 @@ mod kinds;
 pub mod lifecycle;
 mod options;
 mod protocol;
+pub mod recording;
 mod report;
 pub mod requests;
 pub mod scenario;

@@ -173,6 +173,16 @@ impl ClientKind {
 }
 
 impl Options {
+    /// Gives a journey its requests, once it has been recorded.
+    pub(crate) fn with_recording(self) -> Self {
+        let recorded = crate::recording::current().map(|recording| &recording.requests);
+        Self { requests: recorded.or(self.requests), ..self }
+    }
+
+    pub(crate) fn is_journey(&self) -> bool {
+        self.requests.is_some_and(|requests| requests.is_journey)
+    }
+
     /// Returns whether a body that ends without clients is its own client.
     pub(crate) fn may_be_solo(&self) -> bool {
         !self.expects_clients && !self.client_kind.is_system()
@@ -217,5 +227,5 @@ pub fn configure(options: Options) {
 /// Returns the options of this process's trial. Only the crate's entry points call this, and they
 /// pass the result on.
 pub(crate) fn current() -> Options {
-    CURRENT.get().copied().unwrap_or_default()
+    CURRENT.get().copied().unwrap_or_default().with_recording()
 }

@@ -158,6 +158,13 @@ pub(super) enum Opening {
     /// Cases will follow. The prepared disks with these names, if any, are in this file. The
     /// container images have these ids, and a prepared system resumes at this date.
     Serve(Option<(Vec<String>, PathBuf)>, Vec<(ImageName, String)>, Option<u64>),
+    /// Asks only for the recording of the journey with this name. The rest is as for `Serve`.
+    Record {
+        name: String,
+        disks: Option<(Vec<String>, PathBuf)>,
+        images: Vec<(ImageName, String)>,
+        resumes_at: Option<u64>,
+    },
     /// Asks only for the [`Prepared`] disks of the test with this name.
     Prepare {
         name: String,

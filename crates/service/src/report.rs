@@ -123,8 +123,11 @@ impl Campaign<'_> {
         if !paths.is_empty() {
             lines.retain(|line| line != "masked   nothing");
         }
-        let later =
-            format!("masked   <varies>, as further serial runs showed: {}", paths.join(", "));
+        let what = match self.options.is_journey() {
+            true => "what depends on the seed or on reading, in",
+            false => "<varies>, as further serial runs showed",
+        };
+        let later = format!("masked   {what}: {}", paths.join(", "));
         lines.into_iter().chain((!paths.is_empty()).then_some(later))
     }
 
@@ -316,6 +319,10 @@ impl Campaign<'_> {
                 Fact::FailedRequest { request, quote } => warnings.push(format!(
                     "`{request}` failed without any fault {cases}. To make that a violation, set \
                      `available_during = \"none\"` at the top of the file\n{quote}"
+                )),
+                Fact::RepliesDiffer { requests, quote } => warnings.push(format!(
+                    "only successful replies differ for {requests}, {cases}. To make that a \
+                     violation, set `replies = true` in [workload]\n{quote}"
                 )),
                 Fact::KeepsExiting(name) => warnings.push(format!(
                     "{name} still exited with errors after the faults had ended, {cases}"

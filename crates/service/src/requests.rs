@@ -22,8 +22,17 @@ pub const OTHER_START: u32 = 2;
 /// minutes and the seconds of every time, including those that the setup has stored.
 pub const OTHER_START_DELAY: Duration = Duration::from_secs(71);
 
+/// The marks around the heading of a [`section`].
+pub const SECTION_MARKS: [&str; 2] = ["\n==> ", " <==\n"];
+
+/// Formats one named part of a journey's state.
+pub fn section(name: &str, text: &str) -> String {
+    let [opener, closer] = SECTION_MARKS;
+    [opener, name, closer, text].concat()
+}
+
 /// The requests of a test, and the settings for comparing their results.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Requests {
     /// The requests, in the order of the file. Elsewhere they are known by their indices.
     pub list: Vec<Request>,
@@ -39,17 +48,24 @@ pub struct Requests {
     pub wait: Duration,
     /// The time from the heal to the [late reading](Part::LateState) of the state.
     pub late_wait: Duration,
+    /// Whether they are the writes of a [journey](crate::recording). Its `state` names one read on
+    /// each line, and that state's output has a [`section`] for each.
+    pub is_journey: bool,
+    /// Whether a difference only in successful replies is a warning, and no violation.
+    pub warns_of_replies: bool,
 }
 
 /// The keys that a row must have, each with its value as text.
 pub type Pattern = BTreeMap<String, String>;
 
 /// A command that makes one request.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Request {
     /// Its name.
     pub name: String,
-    /// Its script.
+    /// The name that signatures use instead, if a journey has several writes of its kind.
+    pub kind: Option<String>,
+    /// Its script, or the text of a recorded request.
     pub run: String,
     /// Whether real callers retry the request until it succeeds, as with a webhook. If so, it must
     /// be idempotent, and a failed attempt may leave work half done: the test repeats a refused or
@@ -158,6 +174,8 @@ pub struct Damage {
     pub has_unknown_outcome: bool,
     /// Whether a fault took effect before the wrong result.
     pub follows_fault: bool,
+    /// Whether all wrong results are successful replies, those to repeats included.
+    pub has_only_replies: bool,
 }
 
 /// The kind of result that is wrong.
@@ -193,6 +211,17 @@ impl Damage {
     }
 }
 
+impl Outcome {
+    /// Returns the outcome of a complete HTTP response.
+    pub fn of_status(status: u16) -> Self {
+        match status {
+            500.. => Self::Unknown,
+            400.. => Self::Refused,
+            _ => Self::Acknowledged,
+        }
+    }
+}
+
 impl Part {
     /// Returns whether it is a reading of the state, late or not.
     pub fn is_state(self) -> bool {
@@ -209,6 +238,16 @@ impl Requests {
     /// Returns the name of a command.
     pub fn name(&self, part: Part) -> &str {
         part.request().map_or(STATE, |index| &self.list[index].name)
+    }
+
+    /// Returns the index of the request with this name.
+    pub fn index_of(&self, name: &str) -> Option<usize> {
+        self.list.iter().position(|request| request.name == name)
+    }
+
+    /// Returns what signatures call the request with this name.
+    pub fn kind_of<'a>(&'a self, name: &'a str) -> &'a str {
+        self.index_of(name).and_then(|index| self.list[index].kind.as_deref()).unwrap_or(name)
     }
 
     /// Describes an order of requests.

@@ -5,7 +5,7 @@ use crate::evidence::{Count, Entries, Fact, Totals};
 use crate::execution::mask_signature;
 use crate::report;
 use crate::scenario::solo::OWN_KINDS;
-use crate::scenario::sweep::Size;
+use crate::scenario::sweep::{Account, Size, Tallies};
 use crate::scenario::{SHARED_KINDS, Service};
 use explorer::campaign::Rank;
 use explorer::page::Inside;
@@ -93,7 +93,21 @@ impl<'a> Trials<'a> {
             }
         }
         self.judge(&mut report, |campaign| campaign.reasons());
+
+        let account = self.account(&report, &self.totals());
+        report.vacuous.splice(..0, account.into_iter().flat_map(|account| account.problems));
         report
+    }
+
+    fn account(&self, report: &Report, totals: &Totals) -> Option<Account> {
+        self.service.sweep.as_ref()?.account(self.service, &Tallies::new(report.cases, totals))
+    }
+
+    /// Returns a budget with the number of cases that the sweep wants for it.
+    fn resolve(&self, budget: &Budget) -> Budget {
+        let sweep = self.service.sweep.as_ref();
+        let seeds = sweep.map(|sweep| sweep.campaign_length(self.service, budget.seeds));
+        Budget { seeds: seeds.unwrap_or(budget.seeds), ..budget.clone() }
     }
 
     /// Fits a case to the test's machines. Of several ways, this prefers one that fails.
@@ -140,7 +154,7 @@ impl Subject for Trials<'_> {
             self.service.ledger.clear();
             self.on.search(&Budget { seeds, ..budget.clone() }, progress)
         };
-        let mut report = search(budget.seeds);
+        let mut report = search(self.resolve(budget).seeds);
         while budget.time.is_none() && needs_more_cases(&report) {
             report = search(2 * report.cases);
         }
@@ -155,7 +169,8 @@ impl Subject for Trials<'_> {
     ) -> Result<(Report, String), String> {
         self.service.ledger.set_patterns(budget);
         self.service.ledger.start_shard();
-        let (share, report) = explorer::explore_shard(self.service, budget, shard, progress);
+        let (share, report) =
+            explorer::explore_shard(self.service, &self.resolve(budget), shard, progress);
         let entries = self.service.ledger.take();
         let result =
             serde_json::to_string(&(share, &entries)).map_err(|error| error.to_string())?;
@@ -173,10 +188,11 @@ impl Subject for Trials<'_> {
             entries.extend(own);
         }
         self.service.ledger.restore(entries);
-        let report = explorer::merge(self.service, budget, &shares).map_err(|missing| {
-            let names: Vec<_> = missing.iter().map(Shard::to_string).collect();
-            format!("no complete result of shard {}", names.join(", "))
-        })?;
+        let report =
+            explorer::merge(self.service, &self.resolve(budget), &shares).map_err(|missing| {
+                let names: Vec<_> = missing.iter().map(Shard::to_string).collect();
+                format!("no complete result of shard {}", names.join(", "))
+            })?;
         Ok(self.conclude(report))
     }
 
@@ -218,8 +234,13 @@ impl Subject for Trials<'_> {
         }
         let is_alone = self.service.has_only_tester();
         lines.push(if is_alone { campaign.tried_alone() } else { campaign.tried() });
+        // A single seed says nothing about the other writes.
+        let account = self.account(report, totals);
+        let table = account.iter().filter(|_| report.cases > 1);
+        lines.extend(table.flat_map(|account| account.lines.clone()));
+
         let has_swept = totals.facts.keys().any(|fact| matches!(fact, Fact::Swept(_)));
-        let sweep = self.service.sweep.as_ref().filter(|_| has_swept);
+        let sweep = self.service.sweep.as_ref().filter(|_| has_swept && account.is_none());
         let sweep = sweep.map(|sweep| sweep.size(self.service));
         if report.findings.is_empty() {
             lines.extend(sweep.map(|size| campaign.swept(size)));
@@ -255,6 +276,9 @@ impl Subject for Trials<'_> {
             evidence["sweep"] =
                 serde_json::json!({ "cases": cases, "struck": struck, "seeds": seeds });
         }
+        if let Some(account) = account {
+            evidence["journey"] = account.json;
+        }
         Summary {
             gaps: gaps.iter().map(|gap| format!("  unreached  {gap}")).collect(),
             lines,
@@ -276,6 +300,13 @@ impl Cases for Trials<'_> {
 
     fn check(&self, case: &SavedCase, once: bool, limit: usize) -> Result<Checked, Error> {
         let case = &self.masked(case);
+        if let Some(write) = self.service.missing_write(case) {
+            let mut checked = self.on.check(case, true, 0)?;
+            checked.replay.replayed =
+                Replayed::Drifted(format!("the journey has no `{write}` any more"));
+            return Ok(checked);
+        }
+
         let Some((fitted, has_lost)) = self.fit(case) else {
             return self.on.check(case, once, limit);
         };

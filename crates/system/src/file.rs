@@ -243,6 +243,12 @@ pub(crate) struct Workload {
     pub(crate) run: Option<Script>,
     pub(crate) script: Option<Script>,
     pub(crate) r#final: Option<Script>,
+    pub(crate) journey: Option<Script>,
+    /// Whether a journey fails if only successful replies differ.
+    pub(crate) replies: Option<bool>,
+    /// The writes of a journey whose success may still be canceled.
+    #[serde(default)]
+    pub(crate) pending: Vec<String>,
     pub(crate) state: Option<Spanned<State>>,
     #[serde(default)]
     pub(crate) mask: Vec<String>,
@@ -458,7 +464,12 @@ impl Group {
 impl Workload {
     /// Returns whether there are clients: `run`, or else the entrypoint of its image.
     pub(crate) fn has_clients(&self) -> bool {
-        self.run.is_some() || self.image.is_some() && self.script.is_none() && self.state.is_none()
+        self.run.is_some() || self.image.is_some() && self.script.is_none() && !self.has_requests()
+    }
+
+    /// Returns whether the test has `[requests]`, or a journey in their place.
+    pub(crate) fn has_requests(&self) -> bool {
+        self.state.is_some() || self.journey.is_some()
     }
 
     /// Returns whether it does nothing while faults occur.
@@ -468,7 +479,7 @@ impl Workload {
 
     /// Returns whether clients, a template or requests make the calls of a case.
     pub(crate) fn makes_calls(&self) -> bool {
-        self.has_clients() || self.template.is_some() || self.state.is_some()
+        self.has_clients() || self.template.is_some() || self.has_requests()
     }
 
     pub(crate) fn clients(&self) -> u16 {

@@ -5,6 +5,7 @@
 //!
 //! - `file`, `validate`: the file's format, and its mistakes
 //! - `requests`: the keys of a test without a client
+//! - `journey`: a recorded script, whose writes take the place of those requests
 //! - `compose`: the machines that a Compose file describes
 //! - `containers`: the images of the machines and of the workload
 //! - `shell`: commands and their environment
@@ -30,6 +31,7 @@ mod containers;
 mod exec;
 mod file;
 mod history;
+mod journey;
 mod machines;
 mod maelstrom;
 mod prepared;

@@ -1,4 +1,4 @@
-//! Reads and validates the keys `[requests]` and `state`, which describe a test without a client.
+//! Reads and validates `[requests]`, `journey` and `state`, which describe a test without a client.
 //!
 //! ```toml
 //! [requests]
@@ -116,6 +116,7 @@ impl Request {
     fn resolve(&self, name: &str) -> requests::Request {
         requests::Request {
             name: name.to_owned(),
+            kind: None,
             run: self.script().to_owned(),
             retry: matches!(self, Self::Table { retry: Some(true), .. }),
             pending: matches!(self, Self::Table { pending: Some(true), .. }),
@@ -126,8 +127,8 @@ impl Request {
 
 /// Returns the requests of a file, if it has any.
 pub(crate) fn of(file: &File) -> Option<Requests> {
-    // `apply` has checked that a file has requests exactly if it has a `state`.
-    let workload = file.workload.as_ref().filter(|workload| workload.state.is_some())?;
+    // `apply` has checked that a file has requests exactly if it has a `state` and no journey.
+    let workload = file.workload.as_ref().filter(|workload| workload.has_requests())?;
 
     // The map is sorted by name, but requests are numbered in the order of the file.
     let mut entries = Vec::from_iter(&file.requests);
@@ -135,7 +136,9 @@ pub(crate) fn of(file: &File) -> Option<Requests> {
 
     Some(Requests {
         list: entries.iter().map(|(name, request)| request.resolve(name.get_ref())).collect(),
-        state: workload.state.as_ref()?.get_ref().script().to_owned(),
+        state: workload.state.iter().map(|state| state.get_ref().script()).collect(),
+        is_journey: workload.journey.is_some(),
+        warns_of_replies: workload.journey.is_some() && workload.replies != Some(true),
         canceled: workload.canceled.iter().flat_map(|canceled| canceled.0.clone()).collect(),
         mask: workload.mask.clone(),
         exact: workload.exact.clone(),
@@ -144,9 +147,10 @@ pub(crate) fn of(file: &File) -> Option<Requests> {
     })
 }
 
-/// Returns the scripts of the requests, and that of the state unless it runs on a machine.
+/// Returns the scripts of the requests or the journey, and that of a state that names no machine.
 pub(crate) fn scripts(file: &File) -> Vec<Script> {
-    let mut scripts = Vec::new();
+    let mut scripts =
+        Vec::from_iter(file.workload.as_ref().and_then(|workload| workload.journey.clone()));
     for (name, request) in &file.requests {
         scripts.push(Spanned::new(name.span(), request.script().to_owned()));
     }
@@ -163,17 +167,38 @@ pub(crate) fn scripts(file: &File) -> Vec<Script> {
 /// Checks these keys, and removes those that they replace.
 pub(crate) fn apply(file: &mut File) -> Result<(), Mistake> {
     let Some(workload) = &file.workload else { return check_without_state(file) };
-    let Some(state) = &workload.state else { return check_without_state(file) };
-    if file.requests.is_empty() {
-        return mistake(state, "`state` needs a [requests] table with a request");
+    check_journey(file, workload)?;
+    if !workload.has_requests() {
+        return check_without_state(file);
+    }
+    if let Some(state) = workload.state.as_ref().filter(|_| workload.journey.is_none())
+        && file.requests.is_empty()
+    {
+        return mistake(state, "`state` needs a [requests] table with a request, or a `journey`");
     }
 
     check_conflicts(file, workload)?;
     check_names(file)?;
-    check_state(file, state)?;
+    workload.state.iter().try_for_each(|state| check_state(file, state))?;
 
     remove_repeats(file);
     adapt_commands(file)
+}
+
+/// Checks the keys that only a journey has.
+fn check_journey(file: &File, workload: &Workload) -> Result<(), Mistake> {
+    match &workload.journey {
+        Some(journey) if !file.requests.is_empty() => {
+            mistake(journey, "a `journey` replaces [requests]: move one to another file")
+        }
+        Some(journey) if !workload.pending.is_empty() && workload.canceled.is_none() => {
+            mistake(journey, "`pending` needs `canceled`, which describes a canceled row")
+        }
+        None if workload.replies.is_some() || !workload.pending.is_empty() => {
+            Err(Mistake(None, "`replies` and `pending` in [workload] need a `journey`".into()))
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Applies the rules for [`pasted`] commands to the requests, `state`, `setup` and `final`.
@@ -269,9 +294,10 @@ fn check_conflicts(file: &File, workload: &Workload) -> Result<(), Mistake> {
         ("calls", file.calls.is_some()),
     ];
     if let Some((key, _)) = keys.iter().find(|(_, is_set)| *is_set) {
+        let requests = if workload.journey.is_some() { "a `journey`" } else { "[requests]" };
         return Err(Mistake(
             None,
-            format!("[requests] replaces the clients and their check: remove `{key}`"),
+            format!("{requests} replaces the clients and their check: remove `{key}`"),
         ));
     }
 

@@ -11,13 +11,14 @@ use oracle::{Case, Finding, Oracle, Position, Survey, shape_id};
 use service::driver::Fact;
 use service::judging::{Judge, LaterFailure, Ruling, Run, Runs};
 use service::requests::{Entry, Outcome, Part, Requests, Serial};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// The judge of one test's cases.
 #[derive(Debug)]
 pub(crate) struct SerialJudge {
-    pub(crate) requests: &'static Requests,
+    /// The requests of the test's file. A journey has none there.
+    declared: &'static Requests,
     allow_unchecked: &'static [&'static str],
     /// What is known about each start, by [`Runs::start_id`].
     models: Mutex<BTreeMap<u64, Model>>,
@@ -26,9 +27,16 @@ pub(crate) struct SerialJudge {
 /// What is known about the serial runs from one start.
 #[derive(Debug, Default)]
 struct Model {
-    /// Whether they can serve as a model, once that has been checked.
-    survey: Option<Result<Arc<Survey>, Verdict>>,
+    /// Whether they can serve as a model for each [cast](SerialJudge::cast) that has been checked.
+    studies: BTreeMap<Vec<usize>, Result<Arc<Study>, Verdict>>,
     results: BTreeMap<Key, Entry>,
+}
+
+/// A survey, and the settings under which it holds.
+#[derive(Debug)]
+struct Study {
+    requests: Requests,
+    survey: Survey,
 }
 
 /// Identifies a result by what has led to it, so that runs with a common prefix share theirs.
@@ -51,12 +59,47 @@ impl SerialJudge {
         requests: &'static Requests,
         allow_unchecked: &'static [&'static str],
     ) -> Self {
-        Self { requests, allow_unchecked, models: Mutex::default() }
+        Self { declared: requests, allow_unchecked, models: Mutex::default() }
     }
 
     /// Returns the orders of requests whose last one is worth a sweep.
     pub(crate) fn contexts(&self, runs: &dyn Runs) -> Vec<Vec<usize>> {
-        self.survey(runs).map(|survey| survey.contexts.clone()).unwrap_or_default()
+        self.study(runs, Vec::new()).map(|study| study.survey.contexts.clone()).unwrap_or_default()
+    }
+
+    pub(crate) fn requests(&self) -> &'static Requests {
+        service::recording::current().map_or(self.declared, |recording| &recording.requests)
+    }
+
+    /// Returns the result of a request in a serial run that has no other.
+    pub(crate) fn alone(&self, runs: &dyn Runs, request: usize) -> Result<Entry, Verdict> {
+        let wait = Some(self.requests().wait);
+        let serial = Serial { order: vec![request], wait, late: None, variant: 0 };
+        self.observe(runs, &Position::new(serial, 1, Part::Request(request)))
+    }
+
+    /// Returns whether the state of a scene shows the effect of a write.
+    pub(crate) fn is_visible(&self, runs: &dyn Runs, write: usize) -> Result<bool, Verdict> {
+        let cast = self.cast(runs, std::slice::from_ref(&self.requests().list[write].name))?;
+        Ok(self.study(runs, cast)?.survey.is_visible(write))
+    }
+
+    /// Returns the writes of a journey that a survey must cover: the scene's own, and then these.
+    /// For `[requests]` it is empty, because one survey covers them all.
+    fn cast(&self, runs: &dyn Runs, names: &[String]) -> Result<Vec<usize>, Verdict> {
+        if !self.requests().is_journey {
+            return Ok(Vec::new());
+        }
+
+        let own =
+            runs.scene().ok_or_else(|| Verdict::Unknown("the case is from no journey".into()))?;
+        let others: BTreeSet<&str> =
+            names.iter().map(String::as_str).filter(|name| *name != own).collect();
+        let index_of = |name| {
+            let missing = || Verdict::Unknown(format!("the journey has no write `{name}`"));
+            self.requests().index_of(name).ok_or_else(missing)
+        };
+        [own].into_iter().chain(others).map(index_of).collect()
     }
 
     /// Reads or updates a start's model. No run may happen in `access`, since other threads wait.
@@ -65,16 +108,35 @@ impl SerialJudge {
         access(models.entry(runs.start_id()).or_default())
     }
 
-    /// Checks, once for each start, that the serial runs can serve as a model.
-    fn survey(&self, runs: &dyn Runs) -> Result<Arc<Survey>, Verdict> {
-        if let Some(known) = self.with_model(runs, |model| model.survey.clone()) {
+    /// Checks, once for each start and cast, that the serial runs can serve as a model.
+    fn study(&self, runs: &dyn Runs, cast: Vec<usize>) -> Result<Arc<Study>, Verdict> {
+        if let Some(known) = self.with_model(runs, |model| model.studies.get(&cast).cloned()) {
             return known;
         }
 
+        let study = self.new_study(runs, &cast).map(Arc::new);
+        self.with_model(runs, |model| model.studies.insert(cast, study.clone()));
+        study
+    }
+
+    fn new_study(&self, runs: &dyn Runs, cast: &[usize]) -> Result<Study, Verdict> {
         let observe = |position: &Position| self.observe(runs, position);
-        let survey = Survey::of(self.requests, &observe, self.allow_unchecked).map(Arc::new);
-        self.with_model(runs, |model| model.survey = Some(survey.clone()));
-        survey
+        let mut requests = self.requests().clone();
+        if !requests.is_journey {
+            return Ok(Study {
+                survey: Survey::of(&requests, &observe, self.allow_unchecked)?,
+                requests,
+            });
+        }
+
+        // A later write may spell out an id that these have yet to draw from a sequence.
+        for (index, request) in requests.list.iter_mut().enumerate() {
+            if !cast.contains(&index) {
+                request.run = String::new();
+            }
+        }
+        requests.mask.extend(oracle::changed_by_reading(&requests, &observe)?);
+        Ok(Study { survey: Survey::of_scene(&requests, &observe, cast)?, requests })
     }
 
     /// Returns one result of a serial run, and makes that run if necessary.
@@ -104,7 +166,7 @@ impl SerialJudge {
     fn blame(&self, serial: &Serial, mut verdict: Verdict) -> Verdict {
         if let Verdict::Violated(Anomaly { message, .. }) | Verdict::Unknown(message) = &mut verdict
         {
-            let order = self.requests.describe(&serial.order);
+            let order = self.requests().describe(&serial.order);
             *message +=
                 &format!("\n  note     this happened without faults, in the serial run of {order}");
         }
@@ -114,19 +176,46 @@ impl SerialJudge {
 
 impl Judge for SerialJudge {
     fn judge(&self, runs: &dyn Runs) -> Result<Ruling, Verdict> {
-        let survey = self.survey(runs)?;
+        let study = self.study(runs, self.cast(runs, runs.calls())?)?;
+        let Study { requests, survey } = &*study;
 
         let observe = |position: &Position| self.observe(runs, position);
-        let mut oracle = Oracle::new(self.requests, &observe, &survey);
-        let mut ruling = compare(&mut oracle, &survey, runs).unwrap_or_else(Ruling::from);
+        let mut oracle = Oracle::new(requests, &observe, survey);
+        let mut ruling = compare(&mut oracle, survey, runs).unwrap_or_else(Ruling::from);
 
         // A report must say what was compared, and what was left out.
-        let masked = oracle.learned_since(&survey).map(|path| Fact::Masked(one_line(path)));
+        if requests.is_journey {
+            // Each key recurs in many reads and replies, so their paths would fill pages.
+            let nothing = Survey::default();
+            let by_reading = requests.mask[self.declared.mask.len()..].iter().map(String::as_str);
+            let keys = oracle.learned_since(&nothing).chain(by_reading).filter_map(last_name);
+            ruling.facts.extend(keys.map(|key| Fact::Masked(one_line(key))));
+            return Ok(ruling);
+        }
+
+        let masked = oracle.learned_since(survey).map(|path| Fact::Masked(one_line(path)));
         ruling.facts.extend(masked);
         ruling.facts.extend(survey.warnings.iter().cloned().map(Fact::Warning));
         ruling.facts.push(Fact::Serial(survey.lines.join("\n")));
         Ok(ruling)
     }
+}
+
+/// Returns the last part of a path that is not just a position, such as `#2/5`.
+fn last_name(path: &str) -> Option<&str> {
+    path.rsplit('.').find(|part| !part.starts_with(['#', '*', '<']))
+}
+
+/// Turns a difference only in successful replies into a warning. In a journey, nobody has chosen
+/// the pairs, and many such differences are harmless, as when two deletions both succeed.
+fn warn_of_replies(anomaly: &Anomaly, requests: &Requests, runs: &dyn Runs) -> Fact {
+    let mut kinds = Vec::from_iter(runs.calls().iter().map(|name| requests.kind_of(name)));
+    kinds.sort_unstable();
+
+    // The headline, the line for signatures and the hints are about a violation.
+    let lines = anomaly.message.lines().skip(1).take_while(|line| !line.starts_with("  differs"));
+    let quote = Vec::from_iter(lines.map(|line| format!("  {line}"))).join("\n");
+    Fact::RepliesDiffer { requests: kinds.join(" + "), quote }
 }
 
 /// Runs a case, and compares it with the serial runs.
@@ -156,6 +245,12 @@ fn compare(oracle: &mut Oracle<'_>, survey: &Survey, runs: &dyn Runs) -> Result<
         Finding::Expired(keys) => holds_with(Fact::Unchecked(format!(
             "the case took so long that time alone changes {keys}"
         ))),
+
+        Finding::Differs { anomaly, damage, .. }
+            if damage.has_only_replies && oracle.requests().warns_of_replies =>
+        {
+            holds_with(warn_of_replies(&anomaly, oracle.requests(), runs))
+        }
 
         Finding::Differs { anomaly, damage, ended_at } => {
             let first = Ruling {
@@ -231,6 +326,12 @@ fn reconsider(
                 // Late is not wrong: a worker that backs off after a fault may still do its job.
                 Finding::Matches | Finding::Aging(_) => {
                     Ruling { facts: vec![Fact::SlowState], ..Verdict::Holds.into() }
+                }
+                Finding::Differs { anomaly, damage, .. }
+                    if damage.has_only_replies && oracle.requests().warns_of_replies =>
+                {
+                    let warning = warn_of_replies(&anomaly, oracle.requests(), runs);
+                    Ruling { facts: vec![Fact::SlowState, warning], ..Verdict::Holds.into() }
                 }
                 Finding::Differs { anomaly, damage, ended_at }
                     if results_differ(&first_log, &log) =>

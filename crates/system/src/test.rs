@@ -3,15 +3,16 @@
 use crate::assertions::{self, Assertions};
 use crate::compose::Condition;
 use crate::file::{Expected, File, Workload};
+use crate::journey::Journey;
 use crate::serial::SerialJudge;
-use crate::sweep::SystemSweep;
+use crate::sweep::{JourneySweep, SystemSweep};
 use crate::{
     command, containers, exec, maelstrom, prepared, reach, requests, secrets, shell, validate,
     workload,
 };
 use explorer::subject::{Error, Subject, ticking};
 use explorer::{Budget, CaseOptions, Verdict, signature};
-use runner::Settings;
+use runner::{Outlook, Settings};
 use service::driver::{Driver, Fact, mask_signature, masked, set_project_root};
 use service::{ClientKind, Limits, Options, Trial, Trials};
 use std::collections::BTreeSet;
@@ -53,13 +54,20 @@ pub fn play_role() {
                 code
             }));
         }
-        runner::conclude(runner::run(&Test { name, file }));
+        runner::conclude(runner::run(&Test { name, file, outlook: Arc::default() }));
     }
 }
 
 struct Test {
     name: String,
     file: Result<File, Error>,
+    outlook: Arc<Outlook>,
+}
+
+impl Test {
+    fn is_journey(&self) -> bool {
+        self.file.iter().flat_map(|file| &file.workload).any(|workload| workload.journey.is_some())
+    }
 }
 
 fn options(file: &File) -> Options {
@@ -112,7 +120,7 @@ fn options(file: &File) -> Options {
     options.client_kind =
         file.workload.as_ref().map_or(ClientKind::Maelstrom, |it| ClientKind::Programs {
             operations: it.operations(file),
-            has_history: it.check.is_some() || it.state.is_some(),
+            has_history: it.check.is_some() || it.has_requests(),
             may_pace: it.pace.unwrap_or(true),
             has_script: it.script.is_some(),
             has_final: it.r#final.is_some(),
@@ -184,7 +192,9 @@ impl runner::Test for Test {
 
     fn settings(&self) -> Settings {
         let file = self.file.as_ref().ok();
-        let seeds = file.and_then(|it| it.seeds).map_or(100, u64::from);
+        // With 0, the sweep chooses the number.
+        let usual_seeds = if self.is_journey() { 0 } else { 100 };
+        let seeds = file.and_then(|file| file.seeds).map_or(usual_seeds, u64::from);
         let known = file.iter().flat_map(|it| &it.ignore);
         let except = known.map(|it| signature::pattern(it.signature.get_ref(), &it.message));
         // Failures are masked before they are compared with the patterns.
@@ -205,6 +215,15 @@ impl runner::Test for Test {
             saved: shell::project().join("tests/repros"),
             package: None,
         }
+    }
+
+    /// One bug must not hide the results of a journey's later writes.
+    fn keeps_going(&self) -> bool {
+        self.is_journey()
+    }
+
+    fn outlook(&self) -> Arc<Outlook> {
+        self.outlook.clone()
     }
 
     fn build(&self, is_optional: bool) -> Result<(), Error> {
@@ -261,7 +280,21 @@ impl runner::Test for Test {
         );
         let (mut service, engine) = declared?;
 
-        if has_sweep {
+        if let Some(judge) = judge.clone().filter(|_| self.is_journey()) {
+            // The first run has timed the whole script, but a case makes only a few requests.
+            let steps = Journey::current().map_or(1, |journey| journey.steps.len() as u32);
+            service
+                .set_calm_length(service.calm_length() * u32::from(service.client_count()) / steps);
+
+            let jobs = budget.jobs.or(std::thread::available_parallelism().ok());
+            let jobs = jobs.map_or(1, usize::from);
+            service.sweep = Some(Box::new(JourneySweep::new(
+                engine.clone(),
+                judge,
+                self.outlook.clone(),
+                jobs,
+            )));
+        } else if has_sweep {
             service.sweep = Some(Box::new(SystemSweep::new(engine.clone(), judge)));
         }
         if file.plain_command().is_some() {

@@ -38,7 +38,8 @@ pub(crate) struct Arguments {
     /// The file, or its directory
     #[arg(default_value = systems::FILE)]
     file: PathBuf,
-    /// How many cases to run [default: the file's `seeds`, or 100; 32 for a command]
+    /// How many cases to run [default: the file's `seeds`, or 100; 32 for a command, and the first
+    /// pass for a journey]
     #[arg(long, allow_negative_numbers = true, value_name = "N")]
     seeds: Option<NonZero<u64>>,
     /// How long to search, such as 30s or 1h30m; the search then goes on after a failure

@@ -7,7 +7,9 @@
 use super::document::{self, Node, Style};
 use super::ids::{self, Id};
 use super::words::{self, Form};
-use super::{CANCELED, Field, Kind, LOCATION, Output, Span, Table, Tree, Word, canceled, hash};
+use super::{
+    CANCELED, Field, Kind, LOCATION, Output, Span, Table, Tree, Word, canceled, hash, sections,
+};
 use service::requests::{Outcome, Pattern, Reply, Requests, STATE};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -65,9 +67,16 @@ impl Output {
             let patterns = if name == STATE { &requests.canceled[..] } else { &[] };
             let columns =
                 Vec::from_iter(patterns.iter().flat_map(Pattern::keys).map(String::as_str));
-            documents.extend(document::parse(&reply.text, &columns));
+            if requests.is_journey && name == STATE {
+                let sections = sections::parse(&reply.text, &columns, patterns);
+                output.canceled = sections.canceled;
+                documents.push(sections.node);
+            } else {
+                documents.extend(document::parse(&reply.text, &columns));
+                output.canceled = canceled::remove(&mut documents, patterns).len();
+            }
             if !patterns.is_empty() {
-                output.canceled = canceled::remove(&mut documents, patterns) + extra_canceled;
+                output.canceled += extra_canceled;
                 documents.push(line(CANCELED, output.canceled.to_string()));
             }
         }
@@ -323,12 +332,16 @@ impl Builder<'_> {
         let has_ids = keys.iter().any(|key| ids::is_id(key));
         let name = match (style, values.first()) {
             (Style::Line(_), Some((key, Node::Word(label)))) if key == "#1" && has_ids => label,
-            _ => &outer.key,
+            _ => sections::subject(&outer.key),
         };
 
         // Two arrays of `{"id", "name"}` are different tables, but such lines of JSON are one.
         let document = outer.is_in_list.then_some(self.document_count);
-        Rc::new(Table { id: hash((outer.slot, document, name, &keys)), name: name.clone(), keys })
+        Rc::new(Table {
+            id: hash((outer.slot, document, name, &keys)),
+            name: name.to_owned(),
+            keys,
+        })
     }
 
     /// Returns the field for a key, or `None` if `mask` leaves it out.

@@ -4,18 +4,22 @@
 //! be. But the row must exist, or an accepted order could vanish. So only the count is compared.
 
 use super::document::{Node, Style};
+use super::hash;
 use service::requests::Pattern;
 
-/// Removes the rows that match any of the patterns, and returns their number.
-pub(super) fn remove(documents: &mut Vec<Node>, patterns: &[Pattern]) -> usize {
-    let mut filter = Filter { patterns, count: 0 };
-    documents.retain_mut(|document| filter.keeps(document, false) && !is_empty(document));
-    filter.count
+/// Removes the rows that match any of the patterns. Returns a hash of the id of each, or else of
+/// the whole row.
+pub(super) fn remove(documents: &mut Vec<Node>, patterns: &[Pattern]) -> Vec<u64> {
+    let mut filter = Filter { patterns, removed: Vec::new() };
+    if !patterns.is_empty() {
+        documents.retain_mut(|document| filter.keeps(document, false) && !is_empty(document));
+    }
+    filter.removed
 }
 
 struct Filter<'a> {
     patterns: &'a [Pattern],
-    count: usize,
+    removed: Vec<u64>,
 }
 
 impl Filter<'_> {
@@ -25,7 +29,7 @@ impl Filter<'_> {
             value_of(node, key, is_item).is_some_and(|found| is_equal(wanted, found))
         };
         if self.patterns.iter().any(|pattern| pattern.iter().all(has)) {
-            self.count += 1;
+            self.removed.push(value_of(node, "id", false).map_or_else(|| hash(&*node), hash));
             return false;
         }
 

@@ -26,6 +26,7 @@ const BOX_DRAWING: RangeInclusive<char> = '─'..='╿';
 const JSON_OPENERS: [char; 2] = ['[', '{'];
 
 /// A document, or a part of one.
+#[derive(Hash)]
 pub(super) enum Node {
     /// A JSON string.
     Text(String),
@@ -40,7 +41,7 @@ pub(super) enum Node {
 }
 
 /// The syntax in which a record is shown.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Style {
     /// A JSON object, or a row of a table.
     Object,

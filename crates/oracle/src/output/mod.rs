@@ -8,6 +8,7 @@ mod canceled;
 mod document;
 pub(crate) mod ids;
 mod markup;
+mod sections;
 pub(crate) mod time;
 pub(crate) mod words;
 

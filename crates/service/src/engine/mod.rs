@@ -155,7 +155,8 @@ fn fork_servers(
             })?;
             let stored =
                 disks.as_ref().as_ref().map(|(names, path, _)| (names.clone(), path.clone()));
-            server.send(&Opening::Serve(stored, execution::export_images(), resumes_at), &[])?;
+            let opening = Opening::Serve(stored, execution::export_images(), resumes_at);
+            server.send(&opening, &crate::recording::export())?;
             server.receive::<()>(REPORT_TIME).map(|_| server)
         })
     })
@@ -243,6 +244,9 @@ fn run_here(
     let saved = saved.map_err(|error| error.to_string())?;
     execution::import_disks(names, &disks);
     execution::hide_outputs(outputs());
+    if options::current().is_journey() {
+        prepare::record(name, run.date)?;
+    }
     let options = Options { resumes_at: run.date, ..options::current() };
     let (course, detail) = (Course::Planned, Detail::Outcome);
     let (case, attempt) = (saved.case, Attempt::default());

@@ -17,7 +17,7 @@ use crate::judging::Ruling;
 use crate::protocol::Course;
 use crate::requests::{Damage, DamageKind};
 use crate::scenario::sweep::{self, Rehearsals as _};
-use crate::scenario::{ServiceCase, anchors, config};
+use crate::scenario::{ServiceCase, anchors, config, scenes};
 use checkers::{Anomaly, Verdict};
 use explorer::shrink::edit::drop_call;
 use explorer::{Finding, Scenario as _};
@@ -90,7 +90,12 @@ impl Processes {
     pub(super) fn name_failure(&self, case: ServiceCase, ruling: &mut Ruling) {
         let Some(damage) = ruling.damage.clone() else { return };
         let reduced = self.reduce(Failure { case, damage });
-        let name = self.stand_in(&reduced).map_or_else(|| reduced.name(), |swept| swept.name);
+        let mut name = self.stand_in(&reduced).map_or_else(|| reduced.name(), |swept| swept.name);
+        if let Some(declared) = self.options.requests {
+            name.requests =
+                name.requests.iter().map(|own| declared.kind_of(own).to_owned()).collect();
+            name.requests.sort();
+        }
 
         if let Verdict::Violated(anomaly) = &mut ruling.verdict {
             name.apply(anomaly);
@@ -168,7 +173,8 @@ impl Processes {
 
     /// Finds the stand-in of a reduced case, if that is a random one.
     fn stand_in(&self, random: &Failure) -> Option<StandIn> {
-        if sweep::has(&random.case) {
+        // A journey's plan takes minutes, which the replay of one case should not wait for.
+        if sweep::has(&random.case) || self.options.is_journey() {
             return None;
         }
 
@@ -220,7 +226,7 @@ fn key_of(case: &ServiceCase) -> u64 {
 
 /// Returns the request of each call, sorted by name.
 fn requests_of(case: &ServiceCase) -> Vec<String> {
-    let mut names: Vec<String> = case.calls.iter().filter_map(|call| call.op.to().ok()).collect();
+    let mut names = scenes::calls_of(case);
     names.sort();
     names
 }

@@ -12,14 +12,14 @@
 //! - If only the run from a snapshot differs, the engine says so and stops using snapshots.
 
 use super::Limits;
-use crate::evidence::{Fact, Ledger, suspects};
+use crate::evidence::{CaseResult, Fact, Ledger, suspects};
 use crate::job::{MAX_DEADLINES, REPORT_TIME};
 use crate::judging::Judge;
 use crate::options::Options;
 use crate::protocol::{Attempt, Course, Detail, Ran, Reply, Request, Shown, Snapshots};
 use crate::requests::{Damage, Serial};
 use crate::scenario::config::{Settings, Start};
-use crate::scenario::{ServiceCase, starts, sweep};
+use crate::scenario::{ServiceCase, scenes, starts, sweep};
 use checkers::{Anomaly, Verdict};
 use explorer::Outcome;
 use explorer::output::one_line;
@@ -156,12 +156,21 @@ fn note_faults(case: &ServiceCase, Ran { outcome, evidence, struck, log, .. }: &
     evidence
         .facts
         .extend(sweep::has(case).then_some(Fact::Swept(step.is_none() || !struck.is_empty())));
+    let scene = scenes::scene_of(case);
+    for write in scenes::calls_of(case).into_iter().filter(|_| scene.is_some()) {
+        evidence.facts.insert(Fact::Sent { write, result: CaseResult::Holds });
+    }
+
     let Verdict::Violated(Anomaly { message, .. }) = &mut outcome.verdict else { return };
+    let scene = scene.map(|write| format!("\n  scene    the journey just before {write}"));
     let step =
         step.filter(|_| !struck.is_empty()).map(|name| format!("\n  step     {}", one_line(name)));
     let faults = struck.iter().filter(|_| !log.is_empty()).take(MAX_FAULTS);
-    let lines: String =
-        step.into_iter().chain(faults.map(|it| format!("\n  fault    {it}"))).collect();
+    let lines: String = scene
+        .into_iter()
+        .chain(step)
+        .chain(faults.map(|it| format!("\n  fault    {it}")))
+        .collect();
     // The quoted output of a program belongs to the first line.
     let is_quote = |(at, _): &(usize, &str)| message[*at..].starts_with("\n   ");
     let at = message.match_indices('\n').find(|it| !is_quote(it)).map_or(message.len(), |it| it.0);

@@ -20,7 +20,7 @@ use crate::protocol::{Attempt, Course, Detail, Patience, Ran, Request, Shown};
 use crate::requests::Serial;
 use crate::scenario::config::{Config, Settings};
 use crate::scenario::timing::FINISH_TIMEOUT;
-use crate::scenario::{ServiceCase, starts};
+use crate::scenario::{ServiceCase, scenes, starts};
 use checkers::Verdict;
 use explorer::campaign::Rank;
 use world::parts::AnyKind;
@@ -236,10 +236,12 @@ impl Processes {
 
 /// Returns a case without calls. It is the same for all cases with one start.
 pub(super) fn idle(case: &ServiceCase) -> ServiceCase {
-    match starts::prefix(case) {
+    let mut idle = match starts::prefix(case) {
         Some(shared_start) => ServiceCase { end_at: FINISH_TIMEOUT, ..shared_start },
         None => ServiceCase { calls: Vec::new(), ..case.clone() },
-    }
+    };
+    scenes::set_scene(&mut idle, scenes::scene_of(case));
+    idle
 }
 
 /// Returns the kinds of the faults in a run's evidence.

@@ -11,7 +11,7 @@ use crate::protocol::{Attempt, Course, Detail, Patience, Ran, Request, Snapshots
 use crate::requests::{self, Entry, OTHER_START, OTHER_START_DELAY, Part, Reply, Serial};
 use crate::scenario::config::Settings;
 use crate::scenario::sweep::{self, Insight, Rehearsals};
-use crate::scenario::{Service, ServiceCase};
+use crate::scenario::{Service, ServiceCase, scenes};
 use checkers::{Anomaly, Verdict};
 use explorer::campaign::Rank;
 use explorer::output::one_line;
@@ -37,6 +37,7 @@ struct CaseRuns<'a> {
     idle: ServiceCase,
     idle_request: Request,
     shares_start: bool,
+    calls: Vec<String>,
 }
 
 impl<'a> CaseRuns<'a> {
@@ -66,6 +67,7 @@ impl<'a> CaseRuns<'a> {
             idle,
             idle_request,
             shares_start,
+            calls: scenes::calls_of(case),
         }
     }
 
@@ -177,6 +179,14 @@ impl Runs for CaseRuns<'_> {
             Verdict::Holds => Ok(ran.log.clone()),
             verdict => Err(verdict.clone()),
         }
+    }
+
+    fn scene(&self) -> Option<&str> {
+        scenes::scene_of(&self.idle)
+    }
+
+    fn calls(&self) -> &[String] {
+        &self.calls
     }
 
     fn start_id(&self) -> u64 {
@@ -291,7 +301,10 @@ impl Processes {
             let name = declared.name(*part);
             let is_exempt = part.is_state() || self.options.allow_unchecked.contains(&name);
             if reply.outcome == requests::Outcome::Unknown && !is_exempt {
-                facts.push(Fact::FailedRequest { request: name.to_owned(), quote: quote(reply) });
+                facts.push(Fact::FailedRequest {
+                    request: declared.kind_of(name).to_owned(),
+                    quote: quote(reply),
+                });
             }
         }
         facts

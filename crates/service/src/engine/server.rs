@@ -4,6 +4,7 @@ use crate::execution;
 use crate::job::Server;
 use crate::options::{self, Options};
 use crate::protocol::{Opening, Prepared, Reply, Request};
+use crate::recording;
 use crate::trial::{Body, Trial};
 use std::io;
 use worker::Exit;
@@ -19,10 +20,18 @@ pub fn answer(body: Body<'_>) -> io::Result<()> {
     execution::hide_outputs(outputs());
     match server.host.receive()? {
         None => return Ok(()),
-        Some((Opening::Serve(disks, images, resumes_at), _)) => {
-            server.options.resumes_at = resumes_at;
+        Some((Opening::Serve(disks, images, resumes_at), attachment)) => {
+            recording::import(&attachment)?;
+            server.options = Options { resumes_at, ..options::current() };
             execution::map_disks(disks)?;
             execution::import_images(images).map_err(io::Error::other)?;
+        }
+        Some((Opening::Record { name, disks, images, resumes_at }, _)) => {
+            execution::map_disks(disks)?;
+            execution::import_images(images).map_err(io::Error::other)?;
+            let options = Options { resumes_at, ..server.options };
+            let declared = execution::declare(&name, body, options, None, None);
+            return server.host.send(&declared.map(drop), &recording::export());
         }
         Some((Opening::Prepare { name, images, deadline, strace }, _)) => {
             execution::import_images(images).map_err(io::Error::other)?;

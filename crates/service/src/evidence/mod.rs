@@ -45,6 +45,24 @@ impl Evidence {
         self.faults.iter_mut().for_each(|(_, checks)| checks.clear());
     }
 
+    /// Gives each [`Fact::Sent`] the result of its case.
+    fn note_result(&mut self, case: &Counted<'_>) {
+        let has_warning = self.facts.iter().any(|fact| matches!(fact, Fact::RepliesDiffer { .. }));
+        let result = match case.verdict {
+            Verdict::Violated(_) if case.is_ignored => CaseResult::Ignored,
+            Verdict::Violated(_) => CaseResult::Violated,
+            Verdict::Holds if has_warning => CaseResult::Warning,
+            Verdict::Holds if !self.checks.is_empty() => CaseResult::Holds,
+            _ => CaseResult::Unknown,
+        };
+
+        let update = |fact| match fact {
+            Fact::Sent { write, .. } => Fact::Sent { write, result },
+            other => other,
+        };
+        self.facts = std::mem::take(&mut self.facts).into_iter().map(update).collect();
+    }
+
     /// Says why the pass of a saved case shows nothing. A shrunk case often has no result to check
     /// even in a system that works, so this also looks at its run without faults.
     pub(crate) fn why_vacuous(&self, control: impl FnOnce() -> Self) -> Option<String> {
@@ -195,6 +213,20 @@ pub enum Fact {
     Preempted,
     /// It was preempted for long, because of the fault `pause`.
     LongPreemption,
+    /// The case has sent one of a journey's writes.
+    Sent {
+        /// Its name.
+        write: String,
+        /// How the case has ended. The ledger fills this in.
+        result: CaseResult,
+    },
+    /// Only successful replies have differed from the serial runs, and the test accepts that.
+    RepliesDiffer {
+        /// The case's requests, as a signature would have them.
+        requests: String,
+        /// The lines that show the difference.
+        quote: String,
+    },
     /// The case's failure matches an entry of `ignore` or `--except`.
     Matched {
         /// The entry's position among all.
@@ -202,6 +234,21 @@ pub enum Fact {
         /// Whether that has left the case unchecked.
         hides_checks: bool,
     },
+}
+
+/// How a case has ended, worst first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub enum CaseResult {
+    /// It has failed.
+    Violated,
+    /// It has no verdict, or has checked nothing.
+    Unknown,
+    /// It has a known failure.
+    Ignored,
+    /// It has a [`Fact::RepliesDiffer`].
+    Warning,
+    /// It has passed.
+    Holds,
 }
 
 impl Fact {
@@ -214,7 +261,8 @@ impl Fact {
             (Self::Unchecked(a), Self::Unchecked(b)) | (Self::Assumed(a), Self::Assumed(b)) => {
                 subject(a).eq(subject(b))
             }
-            (Self::FailedRequest { request: a, .. }, Self::FailedRequest { request: b, .. }) => {
+            (Self::FailedRequest { request: a, .. }, Self::FailedRequest { request: b, .. })
+            | (Self::RepliesDiffer { requests: a, .. }, Self::RepliesDiffer { requests: b, .. }) => {
                 a == b
             }
             (
@@ -257,6 +305,7 @@ impl Fact {
             | Masked(text)
             | UnfamiliarReply { example: text, .. }
             | FailedRequest { quote: text, .. }
+            | RepliesDiffer { quote: text, .. }
             | Suspect(text)
             | Warning(text) => Some(text),
             SlowRecovery
@@ -280,6 +329,7 @@ impl Fact {
             | LateReading
             | Preempted
             | LongPreemption
+            | Sent { .. }
             | Matched { .. }
             | Swept(_) => None,
         }
@@ -440,6 +490,8 @@ impl Ledger {
         } else if let Verdict::Unknown(_) = case.verdict {
             evidence.facts.insert(Fact::Undecided);
         }
+        evidence.note_result(&case);
+
         let merging = &mut *self.lock();
         merging.waiting.insert(case.index, (case.seed, evidence, case.is_last));
         while !merging.has_ended

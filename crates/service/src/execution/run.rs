@@ -8,7 +8,7 @@ use super::findings::panics;
 use super::machines::{images, setup};
 use super::state::{SharedRun, State};
 use super::story::logs;
-use super::story::messages::Decoded;
+use super::story::messages::{Decoded, commit_times};
 use super::story::secrets::{SECRETS, Secrets};
 use super::timeline::binding::{Order, SharedOrder};
 use super::timeline::snapshots;
@@ -160,7 +160,7 @@ fn first_run(
     match (state.clients.workload.take().or(script).or(solo.map(|solo| solo.workload)), verdict) {
         (Some(workload), _) => Ok(Service {
             name: name.to_owned(),
-            options,
+            options: options.with_recording(),
             groups,
             setup: if workload.clients > 0 { last_call } else { Duration::ZERO },
             workload,
@@ -253,7 +253,11 @@ fn run_unmasked(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>)
         record.missed = state.faults.plan.missed().cloned().collect();
         record.drawn = std::mem::take(&mut state.trace.drawn);
         drift = state.missed_service_faults();
-        insight = Insight { names, ..state.insight(effects, &outcome.verdict) };
+        insight = Insight {
+            names,
+            commits: commit_times(&exchanges),
+            ..state.insight(effects, &outcome.verdict)
+        };
     }
     if detail == Detail::Data {
         events = state.take_data();

@@ -3,7 +3,7 @@
 
 mod settings;
 
-pub(crate) use settings::{Settings, anchors, inherit, set_anchors};
+pub(crate) use settings::{Settings, anchors, inherit, scene, set_anchors, set_scene_of};
 
 use super::anchors::Anchor;
 use super::faults::ServiceFault;
@@ -31,6 +31,7 @@ pub struct Config {
     // These and the private fields of `choices` store the [`Settings`] of the whole case.
     case: SavedSettings,
     anchors: Vec<Anchor>,
+    scene: Option<String>,
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
@@ -143,6 +144,8 @@ enum Saved {
     Full {
         name: Name,
         #[serde(default, skip_serializing_if = "is_default")]
+        scene: Option<String>,
+        #[serde(default, skip_serializing_if = "is_default")]
         choices: Choices,
         #[serde(default, skip_serializing_if = "is_default")]
         faults: Vec<ServiceFault>,
@@ -157,8 +160,8 @@ impl From<Saved> for Config {
     fn from(saved: Saved) -> Self {
         match saved {
             Saved::Plain(name) => name.into(),
-            Saved::Full { name, choices, faults, case, anchors } => {
-                Self { name, choices, faults, case, anchors }
+            Saved::Full { name, choices, faults, case, anchors, scene } => {
+                Self { name, choices, faults, case, anchors, scene }
             }
         }
     }
@@ -167,19 +170,19 @@ impl From<Saved> for Config {
 impl From<Config> for Saved {
     fn from(config: Config) -> Self {
         let is_plain = config == config.name.clone().into();
-        let Config { name, choices, faults, case, anchors } = config;
+        let Config { name, choices, faults, case, anchors, scene } = config;
         if is_plain {
             Self::Plain(name)
         } else {
-            Self::Full { name, choices, faults, case, anchors }
+            Self::Full { name, choices, faults, case, anchors, scene }
         }
     }
 }
 
 impl From<Name> for Config {
     fn from(name: Name) -> Self {
-        let (choices, faults, case, anchors) = Default::default();
-        Self { name, choices, faults, case, anchors }
+        let (choices, faults, case, anchors, scene) = Default::default();
+        Self { name, choices, faults, case, anchors, scene }
     }
 }
 

@@ -7,6 +7,7 @@ pub(crate) mod faults;
 mod fit;
 pub(crate) mod places;
 pub(crate) mod programs;
+pub mod scenes;
 mod shrink;
 pub(crate) mod solo;
 mod spared;
@@ -247,6 +248,7 @@ impl Scenario for Service {
         if self.is_solo {
             solo::vary(case, self);
         }
+        self.sweep.iter().for_each(|sweep| sweep.adapt(self, case));
     }
 
     fn planned_seed(&self, index: u64) -> Result<Seed, u64> {

@@ -120,6 +120,8 @@ pub(crate) fn prefix(case: &ServiceCase) -> Option<ServiceCase> {
     let start = of(case)?;
     let mut nodes = case.nodes.clone();
     nodes.iter_mut().for_each(Config::remove_faults);
+    // A run asks for its scene, so that all scenes share the start of the machines.
+    super::config::set_scene_of(&mut nodes, None);
     Settings::update(&mut nodes, |it| it.unpaced = false);
     Some(ServiceCase {
         version: case.version,

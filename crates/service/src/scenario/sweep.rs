@@ -11,14 +11,17 @@ pub use super::anchors::{Anchor, Effect, Event, Insight, Invocation, LONGEST_WAI
 pub use super::anchors::{of as anchors_of, with as with_anchors};
 pub use super::programs::OPERATION;
 pub use super::timing::{length as fault_length, setup_time};
+pub use crate::evidence::CaseResult;
 
 use super::config::{Config, Name, Settings};
 use super::faults::{self, FIRST_ID, ServiceFault};
 use super::timing::{CALL_TIMEOUT, FINISH_TIMEOUT};
 use super::{Service, ServiceCase, programs, starts};
+use crate::evidence::{Fact, Totals};
 use crate::judging::Runs;
 use crate::options::Options;
 use explorer::{Data, Engine, Finding};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use world::case::{CASE_VERSION, Clients};
@@ -54,6 +57,55 @@ pub trait Sweep: Send + Sync {
 
     /// Returns the result of [`Rehearsals::swept_finding`].
     fn swept_finding(&self, finding: &Finding) -> Option<Finding>;
+
+    /// Returns the number of cases to run if a budget has `seeds`. With 0, the sweep chooses.
+    fn campaign_length(&self, _: &Service, seeds: u64) -> u64 {
+        seeds
+    }
+
+    /// Changes a random case to suit the plan.
+    fn adapt(&self, _: &Service, _: &mut ServiceCase) {}
+
+    /// Reports on a campaign, if the usual line about the sweep is not enough.
+    fn account(&self, _: &Service, _: &Tallies) -> Option<Account> {
+        None
+    }
+}
+
+/// A sweep's own report on a campaign.
+pub struct Account {
+    /// Its lines.
+    pub lines: Vec<String>,
+    /// The reasons why the campaign does not hold, even if every case does.
+    pub problems: Vec<String>,
+    /// The same for programs.
+    pub json: serde_json::Value,
+}
+
+/// The numbers of a campaign's cases.
+pub struct Tallies {
+    /// All of them.
+    pub cases: u64,
+    /// Those whose step did not occur.
+    pub missed: u64,
+    by_write: BTreeMap<String, BTreeMap<CaseResult, u64>>,
+}
+
+impl Tallies {
+    pub(crate) fn new(cases: u64, totals: &Totals) -> Self {
+        let mut by_write = BTreeMap::<_, BTreeMap<_, _>>::new();
+        for (fact, count) in &totals.facts {
+            if let Fact::Sent { write, result } = fact {
+                by_write.entry(write.clone()).or_default().insert(*result, count.cases);
+            }
+        }
+        Self { cases, missed: totals.cases(&Fact::Swept(false)), by_write }
+    }
+
+    /// Iterates over the results of the cases that have sent a write, with their numbers.
+    pub fn of(&self, write: &str) -> impl Iterator<Item = (CaseResult, u64)> {
+        self.by_write.get(write).cloned().into_iter().flatten()
+    }
 }
 
 /// The size of a sweep.
@@ -128,6 +180,11 @@ impl Service {
         self.calm_length
     }
 
+    /// Replaces that time, if the first run has done more than a case does.
+    pub fn set_calm_length(&mut self, length: Duration) {
+        self.calm_length = length;
+    }
+
     /// Returns whether the test allows a kind of fault on a machine.
     pub fn allows_fault(&self, machine: &Config, kind: impl Into<AnyKind> + Copy) -> bool {
         self.can_hit(&machine.name, kind)
@@ -200,6 +257,11 @@ impl Config {
         let effect = faults::Effect::Break { phase, nth: 1, breakage: Breakage::Reset };
         self.faults.push(ServiceFault { id: FIRST_ID, since_call: None, at, effect });
         Origin::Fault(FIRST_ID)
+    }
+
+    /// Preempts the machine's threads at many of their system calls.
+    pub fn preempt_often(&mut self) {
+        self.choices.preempt_one_in = Some(4);
     }
 
     /// Makes each power loss discard all of the machine's unsynced writes.

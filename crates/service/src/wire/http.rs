@@ -116,8 +116,18 @@ impl Frame {
 
     /// Returns the value of a header.
     pub fn header(&self, name: &str) -> Option<&str> {
-        let mut fields = self.head.lines().skip(1).filter_map(|line| line.split_once(':'));
-        fields.find(|(other, _)| other.eq_ignore_ascii_case(name)).map(|(_, value)| value.trim())
+        self.headers().find(|(other, _)| other.eq_ignore_ascii_case(name)).map(|(_, value)| value)
+    }
+
+    /// Iterates over the names and the values of its headers.
+    pub fn headers(&self) -> impl Iterator<Item = (&str, &str)> {
+        let fields = self.head.lines().skip(1).filter_map(|line| line.split_once(':'));
+        fields.map(|(name, value)| (name, value.trim()))
+    }
+
+    /// Returns its body, without the sizes of its chunks.
+    pub fn body(&self) -> &[u8] {
+        &self.body
     }
 }
 

@@ -16,8 +16,8 @@ use explorer::Scenario as _;
 use node::NodeId;
 use service::Service;
 use service::requests::Requests;
-use service::scenario::ServiceCase;
 use service::scenario::sweep::{Anchor, Event, LONGEST_WAIT, with_anchors};
+use service::scenario::{Config, ServiceCase};
 use std::time::Duration;
 use world::parts::{AnyKind, Phase, ServiceKind};
 use world::{Edge, Fault, FaultKind, Kind, Origin, Place};
@@ -35,10 +35,13 @@ const MARGIN: Duration = Duration::from_secs(1);
 const MILLISECOND: Duration = Duration::from_millis(1);
 
 /// What happens at a step.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum Deviation {
     /// A second copy of the request follows the first. This needs no step.
     Retry,
+    /// The request with this index starts at the same time, and threads are often preempted. This
+    /// needs no step either, and so finds a race within one process.
+    Together(usize),
     /// The step waits while a second copy runs, as after a double click.
     Duplicate,
     /// The step waits while the request with this index runs, or else the clients' next operation.
@@ -72,12 +75,18 @@ pub(super) fn case(
     index: usize,
 ) -> Option<ServiceCase> {
     let requests = service.options().requests;
-    let case = with_calls(target, deviation, requests)?;
+    let mut case = with_calls(target, deviation, requests)?;
 
     // Copies in a row are a serial run, so they can fail only if the request claims idempotence.
     // Copies that overlap are worth trying for any request.
     if deviation == Deviation::Retry {
         return (target.repeatable.is_some() && index == 0).then_some(case);
+    }
+
+    if let Deviation::Together(_) = deviation {
+        case.calls.last_mut()?.at = target.call.at;
+        case.nodes.iter_mut().for_each(Config::preempt_often);
+        return (index == 0).then_some(case);
     }
 
     // A fault after a message must follow all of it: a head without its body acknowledges nothing.
@@ -88,7 +97,7 @@ pub(super) fn case(
     let mut builder = Builder { service, target, step, index, case, anchors: Vec::new() };
     let length = match deviation {
         Deviation::Duplicate if requests.is_none() => builder.duplicate(),
-        Deviation::Retry | Deviation::Duplicate | Deviation::Hold(_) => {
+        Deviation::Retry | Deviation::Together(_) | Deviation::Duplicate | Deviation::Hold(_) => {
             builder.overtake(Duration::ZERO)
         }
         Deviation::Stall => builder.stall(requests?.wait),
@@ -113,6 +122,7 @@ fn with_calls(
 ) -> Option<ServiceCase> {
     let rival = match (deviation, requests) {
         (Deviation::Retry | Deviation::Duplicate | Deviation::Stall, Some(_)) => Some(&target.name),
+        (Deviation::Together(other), _) => Some(&requests?.list[other].name),
         // A request that races with itself is `Duplicate`.
         (Deviation::Hold(Some(other)), Some(Requests { list, .. }))
             if list[other].name != target.name =>

@@ -12,11 +12,15 @@
 //! - `steps`: the steps of one call
 //! - `deviation`: the case for one step
 //! - `plan`: the order of all cases
+//! - `journey`: the plan for a journey's writes
 
 mod deviation;
+mod journey;
 mod plan;
 mod steps;
 mod targets;
+
+pub(crate) use journey::JourneySweep;
 
 use crate::serial::SerialJudge;
 use explorer::{Data, Finding};
@@ -100,25 +104,35 @@ impl Sweep for SystemSweep {
     /// After an edit, a saved case may pass only because its bug has moved to another step.
     fn other_steps(&self, service: &Service, saved: &ServiceCase) -> Vec<ServiceCase> {
         // Only `[requests]` names its calls, so only there can we find the same ones again.
-        let Some(saved_step) = step_of(saved).filter(|_| self.judge.is_some()) else {
+        if self.judge.is_none() {
             return Vec::new();
-        };
+        }
 
-        let outline = Outline::of(saved);
         let planned = (0..).map_while(|position| self.case(service, seed_at(position)));
-        let mut similar: Vec<_> = planned.filter(|case| Outline::of(case) == outline).collect();
-
-        // Only some may be tried, so start with the same machine, and there with the same label.
-        similar.sort_by_key(|case| {
-            let step = step_of(case)?;
-            Some((step.machine != saved_step.machine, step.does != saved_step.does))
-        });
-        similar
+        most_similar(saved, || planned.collect())
     }
 
     fn swept_finding(&self, finding: &Finding) -> Option<Finding> {
         self.engine.swept_finding(finding)
     }
+}
+
+/// Returns the `planned` cases that differ from a swept one only in their step.
+fn most_similar(
+    saved: &ServiceCase,
+    planned: impl FnOnce() -> Vec<ServiceCase>,
+) -> Vec<ServiceCase> {
+    let Some(saved_step) = step_of(saved) else { return Vec::new() };
+    let outline = Outline::of(saved);
+    let mut similar = planned();
+    similar.retain(|case| Outline::of(case) == outline);
+
+    // Only some may be tried, so start with the same machine, and there with the same label.
+    similar.sort_by_key(|case| {
+        let step = step_of(case)?;
+        Some((step.machine != saved_step.machine, step.does != saved_step.does))
+    });
+    similar
 }
 
 /// A swept case apart from its step: its requests, and its fault or hold.

@@ -79,7 +79,11 @@ fn cases_with(service: &Service, targets: &[Target], deviations: &[Deviation]) -
 }
 
 /// Returns the indices of the steps at which a deviation is possible, the most promising first.
-fn ordered_steps(service: &Service, target: &Target, deviation: Deviation) -> Vec<usize> {
+pub(super) fn ordered_steps(
+    service: &Service,
+    target: &Target,
+    deviation: Deviation,
+) -> Vec<usize> {
     // A retry needs no step, so even a call without any has the index 0.
     let indices = 0..target.steps.len().max(1);
     let possible =

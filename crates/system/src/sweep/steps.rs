@@ -39,6 +39,9 @@ pub(super) struct Step {
     pub(super) last_nth: u32,
     /// Whether it causes a sync, as `COMMIT` does, or is the first to follow one, as its reply is.
     pub(super) is_near_sync: bool,
+    /// Whether it is a message that commits a write, or causes a sync. On a machine that is no
+    /// other's store, it is instead a write that a sync follows.
+    pub(super) is_commit: bool,
     /// What it does, in the words of its protocol if that is known.
     pub(super) text: String,
 }
@@ -103,7 +106,40 @@ pub(super) fn find(
         finder.writing.clear();
     }
 
+    for step in &mut finder.steps {
+        let sending = step.effect.at..=step.last_effect.at;
+        step.is_commit |= run.commits.iter().any(|at| sending.contains(at));
+    }
     finder.steps
+}
+
+/// Returns the indices of a call's commits. Without any, its last message to a store stands in, or
+/// else each of its writes to a disk.
+pub(super) fn commits(steps: &[Step]) -> Vec<usize> {
+    let indices = |selects: &dyn Fn(&Step) -> bool| {
+        Vec::from_iter((0..steps.len()).filter(|index| selects(&steps[*index])))
+    };
+
+    // SQLite syncs its journal and then its data. Only the former begins a further transaction.
+    let first_write = steps.iter().find(|step| step.is_commit && step.peer().is_none());
+    let is_like_first =
+        |step: &Step| first_write.is_some_and(|first| first.effect.label == step.effect.label);
+    let commits = indices(&|step| step.is_commit && (step.peer().is_some() || is_like_first(step)));
+    if !commits.is_empty() {
+        return commits;
+    }
+
+    match steps.iter().rposition(|step| step.peer().is_some() && !step.is_reply()) {
+        Some(last_message) => vec![last_message],
+        None => indices(&|step| step.peer().is_none()),
+    }
+}
+
+/// Returns the index of the step that answers a message.
+pub(super) fn reply_to(steps: &[Step], message: usize) -> Option<usize> {
+    let connection = steps[message].connection()?;
+    (message..steps.len())
+        .find(|index| steps[*index].connection() == Some(connection) && steps[*index].is_reply())
 }
 
 /// The steps so far, and what each machine has just done.
@@ -141,6 +177,7 @@ impl Finder {
                 last_effect: effect.clone(),
                 last_nth: nth,
                 is_near_sync,
+                is_commit: false,
                 text,
             });
         }
@@ -153,6 +190,13 @@ impl Finder {
 
         if let Some(cause) = self.steps.iter_mut().rfind(|step| step.peer() == Some(node)) {
             cause.is_near_sync = true;
+        }
+
+        let request =
+            self.steps.iter().rposition(|step| step.peer() == Some(node) && !step.is_reply());
+        let is_own_write = |step: &Step| step.effect.node == node && step.peer().is_none();
+        if let Some(commit) = request.or(self.steps.iter().rposition(is_own_write)) {
+            self.steps[commit].is_commit = true;
         }
     }
 

@@ -12,10 +12,11 @@
 //! Calls are spaced out, so that each step can be attributed to the latest call. Otherwise, a job
 //! that `pay` leaves in a queue could run during the next call and count as one of its steps.
 
-use super::steps::{self, Step};
+use super::steps::{self, Activity, Step};
 use crate::serial::SerialJudge;
 use explorer::Data;
 use node::NodeId;
+use service::requests::Requests;
 use service::scenario::ServiceCase;
 use service::scenario::sweep::{Insight, OPERATION, Rehearsals, setup_time};
 use service::{ClientKind, Service};
@@ -45,6 +46,13 @@ pub(super) struct Target {
     pub(super) repeatable: Option<Range<u64>>,
 }
 
+impl Target {
+    /// Returns whether the call commits to a store, or writes to a disk.
+    pub(super) fn has_commit(&self) -> bool {
+        self.steps.iter().any(|step| step.is_commit || step.peer().is_none())
+    }
+}
+
 /// The calls to sweep.
 #[derive(Default)]
 pub(super) struct Targets {
@@ -69,7 +77,7 @@ pub(super) fn of_requests(
 
     let mut unswept = Vec::new();
     for index in contexts.iter().filter_map(|context| context.last()) {
-        let name = &judge.requests.list[*index].name;
+        let name = &judge.requests().list[*index].name;
         if list.iter().all(|target| target.name != *name) {
             unswept.push(name.clone());
         }
@@ -85,42 +93,77 @@ fn rehearse_all(
     judge: &SerialJudge,
     contexts: &[Vec<usize>],
 ) -> Option<Vec<Target>> {
-    let requests = &judge.requests.list;
     let setup = setup_time(service);
-    let time_per_request = judge.requests.wait + service.calm_length();
-
-    // Watch the idle system for as long as any target runs, to learn its timers and heartbeats.
+    let time_per_request = judge.requests().wait + service.calm_length();
     let longest_context = contexts.iter().map(Vec::len).max()? as u32;
-    let idle_end = setup + LEAD + time_per_request * longest_context;
-    let idle_run = engine.insight(&service.calm_case(Vec::new(), idle_end))?;
-    let idle = steps::idle(&idle_run, nanos(idle_end));
 
-    let first_call = setup.max(Duration::from_nanos(idle_run.setup_end)) + LEAD;
+    let idle_case = service.calm_case(Vec::new(), setup);
+    let rehearsal = Rehearsal::new(engine, idle_case, setup, time_per_request * longest_context)?;
     let rehearse = |context: &Vec<usize>| {
+        rehearsal.target(engine, judge.requests(), context, time_per_request)
+    };
+    Some(contexts.iter().filter_map(rehearse).collect())
+}
+
+/// A system whose requests are run without faults, to learn their steps.
+pub(super) struct Rehearsal {
+    /// Its case without calls.
+    pub(super) idle_case: ServiceCase,
+    /// What it does by itself.
+    idle: BTreeSet<Activity>,
+    first_call: Duration,
+}
+
+impl Rehearsal {
+    /// Watches an idle system from the end of its `setup`, to learn its timers and heartbeats.
+    /// `length` is the time that a target may take. Returns `None` if that run fails.
+    pub(super) fn new(
+        engine: &dyn Rehearsals,
+        idle_case: ServiceCase,
+        setup: Duration,
+        length: Duration,
+    ) -> Option<Self> {
+        let end = setup + LEAD + length;
+        let run = engine.insight(&healing_at(&idle_case, end))?;
+
+        let first_call = setup.max(Duration::from_nanos(run.setup_end)) + LEAD;
+        Some(Self { idle_case, idle: steps::idle(&run, nanos(end)), first_call })
+    }
+
+    /// Returns the last request of a context as a target, unless their run fails.
+    pub(super) fn target(
+        &self,
+        engine: &dyn Rehearsals,
+        requests: &Requests,
+        context: &[usize],
+        time_per_request: Duration,
+    ) -> Option<Target> {
         let mut calls = Vec::new();
-        let mut at = first_call;
+        let mut at = self.first_call;
         for (id, index) in (0..).zip(context) {
-            calls.push(call(id, at, 0, &requests[*index].name));
+            calls.push(call(id, at, 0, &requests.list[*index].name));
             at += time_per_request;
         }
 
-        let request = &requests[*context.last()?];
+        let request = &requests.list[*context.last()?];
         let call = calls.last()?.clone();
-        let case = service.calm_case(calls, at);
+        let case = ServiceCase { calls, ..healing_at(&self.idle_case, at) };
         let run = engine.insight(&case)?;
         let time = run.invoked.get(&call.id)?.at..nanos(case.heal_at);
 
         Some(Target {
             name: request.name.clone(),
-            steps: steps::find(&run, time.clone(), &idle, case.nodes.len()),
+            steps: steps::find(&run, time.clone(), &self.idle, case.nodes.len()),
             case,
             call,
             gets_faults: true,
             repeatable: request.retry.then_some(time),
         })
-    };
+    }
+}
 
-    Some(contexts.iter().filter_map(rehearse).collect())
+fn healing_at(case: &ServiceCase, heal_at: Duration) -> ServiceCase {
+    ServiceCase { heal_at, end_at: case.end_at - case.heal_at + heal_at, ..case.clone() }
 }
 
 /// Returns one operation of the clients for each pair of consecutive functions, such as a `write`

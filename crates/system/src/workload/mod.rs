@@ -19,16 +19,17 @@ mod turns;
 use crate::assertions::Assertions;
 use crate::file::{File, Workload};
 use crate::history::History;
+use crate::journey::Journey;
 use crate::machines::Machines;
 use crate::shell;
 use client::Client;
 use explorer::output::{describe_output, did_not_load, error_line, gist};
 use explorer::{Anomaly, Verdict};
 use futures_util::future::{FutureExt as _, join_all, join4};
-use requests::Requester;
+use requests::{Requester, Scene};
 use service::Trial;
 use service::driver::{Driver, Event, Fact, LIMIT, PLAN, Parts, Role};
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::process::Command;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -52,6 +53,8 @@ struct Run<'a> {
     history: RefCell<History>,
     /// A number that no line of the plan has had.
     fresh_line: Cell<u32>,
+    /// The scene of a journey, once it has been reached.
+    scene: OnceCell<Scene>,
 }
 
 /// Runs the body of the trial.
@@ -84,6 +87,7 @@ pub(crate) async fn run(
         entrypoint,
         history,
         fresh_line,
+        scene: OnceCell::new(),
     };
     if let Some(name) = workload.template.as_ref().filter(|_| !driver.preparation().only_prepares())
     {
@@ -94,8 +98,9 @@ pub(crate) async fn run(
     if let Some(setup) = workload.setup.as_ref().filter(|_| !machines.is_prepared()) {
         run.within_limit("the workload's setup", run.exec(Role::Setup, Some(setup.get_ref()), 0))
             .await;
-    } else if let Some(requester) =
-        run.requester().filter(|_| !driver.preparation().only_prepares())
+    } else if let Some(requester) = run
+        .requester()
+        .filter(|_| !driver.preparation().only_prepares() && workload.journey.is_none())
     {
         requester.warm_up().await;
     }
@@ -107,6 +112,10 @@ pub(crate) async fn run(
         }
         machines.keep().await
     }
+    if let Some((requester, journey)) = run.requester().zip(Journey::current()) {
+        let scene = requester.enter_scene(journey).await;
+        run.scene.get_or_init(|| scene);
+    }
     driver.evidence().report(Event::Start(Parts {
         clients: workload.has_clients() && !file.allow_unchecked.iter().any(|it| it == "clients"),
         checker: workload.check.is_some(),
@@ -115,7 +124,7 @@ pub(crate) async fn run(
     if !workload.makes_calls() {
         driver.clients().hide();
     }
-    let reads_state = workload.r#final.is_some() || has_template || workload.state.is_some();
+    let reads_state = workload.r#final.is_some() || has_template || workload.has_requests();
     let faults = async {
         let clients = async |quotas: &[u16]| run.clients(quotas).await;
         let quotas = driver.clients().run(workload.clients(), clients).await;
@@ -221,6 +230,7 @@ impl Run<'_> {
         let is_served = |client| self.driver.network().has_sent_to(client, began);
         if let Some(why) = self.driver.network().unreachable_listener()
             && self.workload.template.is_none()
+            && self.workload.journey.is_none()
             && (self.driver.evidence().has_failures()
                 || !(0..self.workload.clients()).any(is_served))
         {

@@ -11,6 +11,7 @@
 use super::Driver;
 use crate::container::Container;
 use crate::evidence::judge::Role;
+use crate::execution::block_on;
 use crate::execution::machines::containers::Contained;
 use crate::execution::state::SharedRun;
 use kernel::{Program, control};
@@ -29,6 +30,8 @@ pub struct Recorded {
 
 /// The traffic of one connection, as its client has seen it.
 pub struct Transcript {
+    /// Identifies it, as in [`Sent`](super::Sent).
+    pub stream: u64,
     /// The bytes that the client has sent.
     pub sent: Vec<u8>,
     /// The bytes that the client has read.
@@ -105,6 +108,13 @@ impl CommandsHandle<'_> {
         let _running = Running { shared: self.shared, client };
         let is_quiet = false;
         self.shared.run_job(self.driver.machine(client), &self.program(command), is_quiet).await
+    }
+
+    /// Starts a task on a client's machine, so that the faults of that client's links hit it.
+    pub fn spawn_on(self, client: u16, task: impl Future<Output = ()> + Send + 'static) {
+        kernel::start(self.driver.machine(Some(client)), || {
+            block_on(&mut tokio::runtime::Builder::new_current_thread(), task);
+        });
     }
 
     /// Prepares a command to run in the workload's container, or else in `/tmp`.
@@ -185,7 +195,7 @@ impl CommandsHandle<'_> {
         let mut connections = Vec::new();
         for (stream, sent) in streams.iter().filter(|(stream, _)| *stream % 2 == 1) {
             let read = streams.get(&(stream - 1)).cloned().unwrap_or_default();
-            connections.push(Transcript { sent: sent.clone(), read });
+            connections.push(Transcript { stream: *stream, sent: sent.clone(), read });
         }
         Recorded { output, connections }
     }

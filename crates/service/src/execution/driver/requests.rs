@@ -9,7 +9,7 @@
 
 use super::{Driver, Turn};
 use crate::execution::state::{SharedRun, State};
-use crate::execution::story::secrets::SECRETS;
+use crate::execution::story::secrets::{SECRETS, add_credential};
 use crate::protocol::Patience;
 use crate::requests::{Entry, Reply, Requests, Serial};
 use crate::scenario::sweep;
@@ -64,6 +64,18 @@ impl RequestsHandle<'_> {
     /// Returns the test's requests, if it has any.
     pub fn declared(self) -> Option<&'static Requests> {
         self.shared.options().requests
+    }
+
+    /// Returns the name of the write whose scene a journey's case is in. This first offers a
+    /// snapshot, which serves all scenes.
+    pub fn scene(self) -> Option<String> {
+        self.shared.offer_before_clients();
+        self.shared.state().tell_scene()
+    }
+
+    /// Masks one of a journey's credentials in all that leaves the run, apart from its log.
+    pub fn hide(self, credential: &str) {
+        add_credential(credential);
     }
 
     /// Returns what to run instead of the case, if this is a serial run.

@@ -13,7 +13,7 @@ use super::causes::Transfer;
 use super::secrets::SECRETS;
 use crate::execution::state::State;
 use crate::wire::{self, Decoder, HTTP2_PREFACE, Language, Message, opaque};
-use explorer::engine::{Exchange, Meaning};
+use explorer::engine::{Exchange, Intent, Meaning};
 use std::collections::BTreeMap;
 use std::ops::Range;
 use world::EventKind;
@@ -36,6 +36,32 @@ pub(in crate::execution) struct Decoded {
     pub(in crate::execution) exchanges: Vec<Exchange>,
     /// A short name for the message of each transfer, by the transfer's time.
     pub(in crate::execution) names: BTreeMap<u64, String>,
+}
+
+/// Returns the times of the messages that commit a write: one outside a transaction, or the end of
+/// a transaction that has one.
+pub(in crate::execution) fn commit_times(exchanges: &[Exchange]) -> Vec<u64> {
+    let mut times = Vec::new();
+    for connection in exchanges.chunk_by(|one, next| one.connection == next.connection) {
+        let mut is_in_transaction = false;
+        let mut has_written = false;
+        for exchange in connection {
+            let commits = match exchange.intent {
+                Intent::Write => !is_in_transaction,
+                Intent::End => has_written,
+                _ => false,
+            };
+            times.extend(commits.then_some(exchange.sent_at));
+
+            // Without autocommit, as with MySQL's drivers, a transaction has an end but no begin.
+            has_written |= exchange.intent == Intent::Write;
+            if matches!(exchange.intent, Intent::Begin | Intent::End) {
+                is_in_transaction = exchange.intent == Intent::Begin;
+                has_written = false;
+            }
+        }
+    }
+    times
 }
 
 /// Returns the stream from a connection's client to its server.

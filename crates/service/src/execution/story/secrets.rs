@@ -15,7 +15,7 @@ use escapes::{Decoded, Reading};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::sync::LazyLock;
+use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 use world::EventKind;
 use world::parts::Tag;
 
@@ -26,6 +26,8 @@ const MIN_LEN: usize = 6;
 const UNIQUE_LEN: usize = 12;
 /// The fewest bytes that must remain of a value without its encodings. `%41%42` leaves only `AB`.
 const MIN_DECODED_LEN: usize = 4;
+/// The bits of an index in [`Secrets::starts`].
+const START_BITS: u32 = 18;
 
 /// The secrets of this process's trial.
 pub(in crate::execution) static SECRETS: LazyLock<Secrets> =
@@ -38,6 +40,27 @@ static OLDER: LazyLock<[Secrets; 2]> = LazyLock::new(|| {
     [variables, &[variables, secrets].concat()]
         .map(|values| Secrets::of(values, hosts, &[Reading::Quoted]))
 });
+
+/// The passwords, tokens and cookies of a journey. A run adds those that it generates.
+static CREDENTIALS: Mutex<Option<Secrets>> = Mutex::new(None);
+
+fn credentials() -> MutexGuard<'static, Option<Secrets>> {
+    CREDENTIALS.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+pub(in crate::execution) fn add_credential(value: &str) {
+    let mut credentials = credentials();
+    let known = credentials.get_or_insert_with(|| Secrets::of(&[], options::current().hosts, &[]));
+
+    for reading in [Reading::Quoted, Reading::Encoded] {
+        let bytes = reading.decode(value).bytes;
+        if !known.values.iter().any(|secret| secret.reading == reading && secret.bytes == bytes)
+            && let Some(secret) = Secret::new("CREDENTIAL", value, 0, reading)
+        {
+            known.add(Secret { spares_words: true, ..secret });
+        }
+    }
+}
 
 /// Returns a text without the secrets of this process's trial.
 pub fn masked(text: &str) -> String {
@@ -52,8 +75,10 @@ pub fn mask_signature(options: &Options, signature: &str) -> String {
 
 pub(in crate::execution) struct Secrets {
     values: Vec<Secret>,
-    /// For any two bytes, whether a piece can start with them. That skips most of a long text.
-    pairs: Vec<bool>,
+    /// By the hash of a few bytes, whether a piece can start with them. That skips most of a text.
+    starts: Vec<bool>,
+    /// Whether a value is too short for that.
+    has_tiny_value: bool,
     hosts: &'static [&'static str],
 }
 
@@ -136,8 +161,11 @@ impl Secret {
     }
 }
 
-fn pair_index(first: u8, second: u8) -> usize {
-    u16::from_be_bytes([first, second]).into()
+/// Returns the index in [`Secrets::starts`] for the first four bytes of a text.
+fn start_index(text: &[u8]) -> Option<usize> {
+    const GOLDEN_RATIO: u32 = 0x9e37_79b9;
+    let bytes = u32::from_le_bytes(*text.first_chunk()?);
+    Some((bytes.wrapping_mul(GOLDEN_RATIO) >> (u32::BITS - START_BITS)) as usize)
 }
 
 /// Masks the label of an effect. A send's label has its first two words, and in Redis's inline
@@ -168,26 +196,33 @@ impl Secrets {
         hosts: &'static [&'static str],
         readings: &[Reading],
     ) -> Self {
-        let mut values = Vec::new();
+        let starts = vec![false; 1 << START_BITS];
+        let mut secrets = Self { values: Vec::new(), starts, has_tiny_value: false, hosts };
         for (index, &(name, value)) in all.iter().enumerate() {
             let namesakes = all[..index].iter().filter(|(other, _)| *other == name).count();
             for &reading in readings {
-                values.extend(Secret::new(name, value, namesakes, reading));
+                if let Some(secret) = Secret::new(name, value, namesakes, reading) {
+                    secrets.add(secret);
+                }
             }
         }
+        secrets
+    }
 
-        let mut pairs = vec![false; 1 << 16];
-        for piece in values.iter().flat_map(|secret| secret.pieces.keys()) {
-            let seconds = piece.get(1).map_or(0..=u8::MAX, |second| *second..=*second);
-            seconds.for_each(|second| pairs[pair_index(piece[0], second)] = true);
+    fn add(&mut self, secret: Secret) {
+        for piece in secret.pieces.keys() {
+            match start_index(piece) {
+                Some(index) => self.starts[index] = true,
+                None => self.has_tiny_value = true,
+            }
         }
-        Self { values, pairs, hosts }
+        self.values.push(secret);
     }
 
     /// Returns [`Config::mask`](kernel::Config::mask).
     pub(in crate::execution) fn for_kernel(options: &Options) -> Option<fn(&mut String)> {
         let count = options.variables.len() + options.secrets.len() + options.newer_secrets.len();
-        (count > 0).then_some(|text| SECRETS.mask(text))
+        (count > 0 || options.is_journey()).then_some(|text| SECRETS.mask(text))
     }
 
     /// Returns the mask for the labels of a case with this revision.
@@ -201,7 +236,9 @@ impl Secrets {
 
     /// Replaces each secret in a text by its variable's name.
     pub(in crate::execution) fn mask(&self, text: &mut String) {
-        self.replace(text, |found| found.secret.name.to_owned());
+        for secrets in [self].into_iter().chain(&*credentials()) {
+            secrets.replace(text, |found| found.secret.name.to_owned());
+        }
     }
 
     /// Masks a text that will be compared. `"customer-1"` and `"customer-12"` must still differ,
@@ -212,8 +249,10 @@ impl Secrets {
 
     /// Hides the secrets in a stream, whose bytes may be shown in pieces or in hex.
     pub(super) fn mask_stream(&self, stream: &mut opaque::Stream<'_>) {
-        for reading in [Reading::Quoted, Reading::Encoded] {
-            for found in self.find(&stream.text, reading) {
+        for secrets in [self].into_iter().chain(&*credentials()) {
+            let all = [Reading::Quoted, Reading::Encoded]
+                .map(|reading| secrets.find(&stream.text, reading));
+            for found in all.into_iter().flatten() {
                 stream.hide(found.place, &format!("${}", found.secret.name));
             }
         }
@@ -250,7 +289,8 @@ impl Secrets {
         let mut all = Vec::new();
         let mut start = 0;
         while start < bytes.len() {
-            if bytes.get(start + 1).is_some_and(|next| !self.pairs[pair_index(bytes[start], *next)])
+            if !self.has_tiny_value
+                && start_index(&bytes[start..]).is_none_or(|index| !self.starts[index])
             {
                 start += 1;
                 continue;

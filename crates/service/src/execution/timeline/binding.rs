@@ -16,7 +16,7 @@ use crate::protocol::{Attempt, Course, Patience};
 use crate::requests::Serial;
 use crate::scenario::anchors::{self, Anchor};
 use crate::scenario::timing::recovery_time;
-use crate::scenario::{ServiceCase, faults, starts, sweep};
+use crate::scenario::{ServiceCase, faults, scenes, starts, sweep};
 use kernel::control;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -78,6 +78,8 @@ pub(in crate::execution) struct Binding {
     has_loaded: bool,
     /// The limit and the numbers of operations that client programs have been told.
     quotas: Option<(u16, Vec<u16>)>,
+    /// The scene up to which the body has replayed a journey.
+    scene: Option<String>,
     /// What the body has been told about its [`Attempt`].
     omitted: Option<Faults>,
     patience: Option<Patience>,
@@ -155,6 +157,12 @@ impl State {
         self.binding.quotas.insert((most, quotas)).1.clone()
     }
 
+    /// Returns the name of the write whose scene the case is in.
+    pub(in crate::execution) fn tell_scene(&mut self) -> Option<String> {
+        let scene = scenes::scene_of(&self.binding.order.as_ref()?.lock().job.case)?.to_owned();
+        Some(self.binding.scene.insert(scene).clone())
+    }
+
     fn attempt(&self) -> Attempt {
         self.binding.order.as_ref().map(|it| it.lock().job.attempt.clone()).unwrap_or_default()
     }
@@ -198,7 +206,10 @@ impl State {
     }
 
     fn bind(&mut self) {
-        let Some(order) = self.binding.order.as_ref().map(|it| it.lock().clone()) else { return };
+        let Some(mut order) = self.binding.order.as_ref().map(|order| order.lock().clone()) else {
+            return;
+        };
+        scenes::wait_for_replay(&mut order.job.case, Duration::from_nanos(kernel::now()));
         let case = &order.job.case;
         control::reseed(case.seed.0);
         control::set_conditions(case.network.clone(), case.sync);
@@ -233,6 +244,9 @@ impl State {
             || self.binding.error_shapes.as_ref().is_some_and(|told| told != error_shapes)
             || self.binding.has_late_clients.is_some_and(|told| told != *has_late_clients)
         {
+            return false;
+        }
+        if self.binding.scene.as_deref().is_some_and(|told| scenes::scene_of(new) != Some(told)) {
             return false;
         }
         if self.binding.is_pending {

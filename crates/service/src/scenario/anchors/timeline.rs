@@ -62,6 +62,8 @@ pub struct Insight {
     pub repeatable: Vec<u64>,
     /// Describes each decoded send, by its time.
     pub names: BTreeMap<u64, String>,
+    /// When each decoded message that commits a write was sent.
+    pub commits: Vec<u64>,
 }
 
 /// The times of a run. Calls and faults are known by their ids.

@@ -144,8 +144,19 @@ pub(crate) fn set_anchors(nodes: &mut [Config], anchors: Vec<Anchor>) {
     }
 }
 
-/// Keeps the settings and the anchors of a case whose machines have been rearranged.
+pub(crate) fn scene(nodes: &[Config]) -> Option<&str> {
+    nodes.first()?.scene.as_deref()
+}
+
+pub(crate) fn set_scene_of(nodes: &mut [Config], scene: Option<&str>) {
+    if let Some(first) = nodes.first_mut() {
+        first.scene = scene.map(str::to_owned);
+    }
+}
+
+/// Keeps the settings, the scene and the anchors of a case whose machines have been rearranged.
 pub(crate) fn inherit(nodes: &mut [Config], old: &[Config]) {
     Settings::update(nodes, |settings| *settings = Settings::of(old));
     set_anchors(nodes, anchors(old).to_vec());
+    set_scene_of(nodes, scene(old));
 }

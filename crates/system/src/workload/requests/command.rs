@@ -4,20 +4,20 @@
 //! The outcome follows from the HTTP statuses that the command has read, and from its exit status.
 //! The reply also records whether a fault can have hit it, because the oracle excuses more then.
 
-use super::Requester;
+use super::{Requester, Scene};
 use crate::workload::Run;
 use explorer::output::{describe_output, one_line};
 use oracle::shape_id;
 use service::Failure;
 use service::driver::{Asked, Recorded, Response, Transcript, Turn, masked};
-use service::requests::{Entry, Outcome, Part, Reply};
+use service::requests::{Entry, Outcome, Part, Reply, STATE, section};
 use service::wire::http;
 use std::process::Output;
 use std::time::Duration;
 use tokio::time::sleep;
 
 /// The time after which a command's outcome is unknown.
-const TIMEOUT: Duration = Duration::from_secs(60);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(60);
 /// More characters of a reply than a story shows. Masking the rest would only take time.
 const MAX_SHOWN: usize = 16 << 10;
 /// The most bytes that a command may print.
@@ -47,7 +47,10 @@ impl Requester<'_> {
             driver.story().cite(operation.id());
         }
 
-        let mut reply = self.execute(part, client, crash).await;
+        let mut reply = match self.run.scene.get() {
+            Some(scene) => self.execute_in(scene, part, client, crash).await,
+            None => self.execute(part, client, crash).await,
+        };
         reply.follows_fault = driver.requests().has_had_fault();
         if self.has_error_shape(&function, &reply) {
             reply.outcome = Outcome::Unknown;
@@ -87,6 +90,36 @@ impl Requester<'_> {
         !shapes.is_empty() && shapes.contains(&shape_id(name, &handle.masked(reply.clone())))
     }
 
+    /// Like [`Self::execute`], for a write of a journey, or for its reads and any `state`.
+    async fn execute_in(
+        self,
+        scene: &Scene,
+        part: Part,
+        client: Option<u16>,
+        crash: impl Future<Output = ()>,
+    ) -> Reply {
+        if let Some(write) = part.request() {
+            let reply = tokio::select! {
+                biased;
+                reply = self.write(scene, write, client) => reply,
+                () = crash => unanswered("its client has crashed"),
+            };
+            return Reply { may_be_cut: reply.may_be_cut && self.can_be_cut(part), ..reply };
+        }
+
+        let reads = self.read(scene).await;
+        if self.run.workload.state.is_none() || reads.outcome == Outcome::Unknown {
+            return reads;
+        }
+        let own = self.execute(part, client, crash).await;
+        Reply { text: section(STATE, &own.text) + &reads.text, ..own }
+    }
+
+    /// Only a fault can cut a reply short, and the repeats and the state come after all faults.
+    fn can_be_cut(self, part: Part) -> bool {
+        matches!(part, Part::Request(_)) && self.run.driver.requests().has_had_fault()
+    }
+
     /// Runs a command and classifies its result, without recording an operation.
     pub(super) async fn execute(
         self,
@@ -113,9 +146,8 @@ impl Requester<'_> {
             return unanswered("its machine is down");
         };
 
-        // Only a fault can cut a reply short, and the repeats and the state come after all faults.
         let mut reply = reply_of(&output, &connections);
-        reply.may_be_cut &= matches!(part, Part::Request(_)) && driver.requests().has_had_fault();
+        reply.may_be_cut &= self.can_be_cut(part);
 
         match self.find_mistake(&output, &reply, machine) {
             Some(why) => driver.refuse(format!("`{}` {why}", self.requests.name(part))).await,

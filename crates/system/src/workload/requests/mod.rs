@@ -7,9 +7,15 @@
 //!
 //! This file decides which commands run, and when. After the faults, it repeats a request, in order
 //! to find a lock or a key that a fault has left behind. Minutes later, it reads the state again.
-//! `command` runs one command, and classifies its result.
+//! `command` runs one command, and classifies its result. A journey has `record`, `scene` and
+//! `send` instead.
 
 mod command;
+mod record;
+mod scene;
+mod send;
+
+pub(super) use scene::Scene;
 
 use super::Run;
 use super::turns::Turns;
@@ -59,12 +65,15 @@ impl Requester<'_> {
         }
     }
 
-    /// Makes the calls of the case. The first run makes each request once.
+    /// Makes the calls of the case. The first run makes each request once, or records a journey.
     pub(super) async fn make_calls(self) {
         let driver = self.run.driver;
         driver.calls().note_independent_calls();
         driver.clients().bound().await;
-        if driver.seed().is_none() {
+        if let Some(script) = self.run.workload.journey.as_ref().filter(|_| driver.seed().is_none())
+        {
+            self.record(script.get_ref()).await;
+        } else if driver.seed().is_none() {
             let order = (0..self.requests.list.len()).collect();
             self.run_serially(Serial { order, wait: None, late: None, variant: 0 }).await;
             self.execute(Part::State, None, pending()).await;
@@ -82,8 +91,7 @@ impl Requester<'_> {
             let Some(turn) = turns.ready.take() else { break };
             let name = driver.requests().request_of(&turn).unwrap_or_default();
             // A saved case can name a request that the user has since removed.
-            let Some(index) = self.requests.list.iter().position(|request| request.name == name)
-            else {
+            let Some(index) = self.requests.index_of(&name) else {
                 let why =
                     format!("the case makes the request {name:?}, which [requests] does not have");
                 return driver.refuse(why).await;

@@ -1,0 +1,82 @@
+//! Finds the credentials in a journey's messages, so that reports and saved files can mask them.
+//!
+//! They are each cookie, each `Authorization`, and each header or field whose name suggests a
+//! password or a token. A `key` alone does not: that is usually an idempotency key, which a story
+//! must show.
+
+use super::Exchange;
+use super::message::{Field, Request, Response, json_fields};
+use super::rewrite::Replacements;
+use service::wire::names::is_credential;
+use std::collections::BTreeSet;
+
+/// A shorter value occurs by chance. Stories still hide it where it follows a key for a password.
+const MIN_LEN: usize = 6;
+/// The endings of names that stand for a credential here, besides those of [`is_credential`].
+const TOKEN_NAMES: [&str; 8] =
+    ["auth", "authorization", "csrf", "jwt", "session", "sessionid", "signature", "token"];
+
+/// Returns the distinct credentials of a script.
+pub(crate) fn of_exchanges(exchanges: &[Exchange]) -> Vec<String> {
+    let mut all = Vec::new();
+    for Exchange { request, response, .. } in exchanges {
+        all.extend(of_request(request));
+        all.extend(of_response(response));
+    }
+
+    let mut seen = BTreeSet::new();
+    all.retain(|credential| seen.insert(credential.clone()));
+    all
+}
+
+pub(crate) fn of_request(request: &Request) -> Vec<String> {
+    select(&request.headers.0, request.fields(), request.cookies())
+}
+
+pub(crate) fn of_response(response: &Response) -> Vec<String> {
+    select(&response.headers.0, json_fields(&response.text), response.cookies())
+}
+
+fn select(
+    headers: &[Field],
+    fields: Vec<Field>,
+    cookies: impl Iterator<Item = Field>,
+) -> Vec<String> {
+    let mut values = Vec::from_iter(cookies.map(|cookie| cookie.value));
+    values.extend(fields.into_iter().filter(is_secret).map(|field| field.value));
+
+    for header in headers.iter().filter(|header| is_secret(header)) {
+        // A scheme such as `Bearer` is no secret.
+        values.extend(header.value.rsplit(' ').next().map(str::to_owned));
+
+        // An API key often takes the user's place, with no password.
+        if let Some((user, password)) = header.basic_login().unwrap_or_default().split_once(':') {
+            values.push(if password.is_empty() { user } else { password }.to_owned());
+        }
+    }
+
+    values.retain(|value| value.len() >= MIN_LEN);
+    values
+}
+
+fn is_secret(field: &Field) -> bool {
+    let name = field.name.to_lowercase().replace(['-', '_', ']'], "");
+    // Postman sends a random `Postman-Token` with each request.
+    let is_token = TOKEN_NAMES.iter().any(|end| name.ends_with(end)) && name != "postmantoken";
+    is_token || is_credential(&field.name)
+}
+
+/// Returns the names that stand for credentials in the outputs that the oracle compares.
+///
+/// Each has its own, so that one user's token does not pass for another's. A run's `live` token has
+/// the name of the recorded one, so that runs with different seeds agree.
+pub(crate) fn placeholders(recorded: &[String], live: &Replacements) -> Replacements {
+    let mut names = Replacements::default();
+    for (number, credential) in (1_u32..).zip(recorded) {
+        // Letters, because the oracle may take a word with a number for an id.
+        let digits = number.to_string().into_bytes().into_iter();
+        let letters = String::from_iter(digits.map(|digit| char::from(digit - b'0' + b'a')));
+        names.insert(live.apply(credential), format!("$CREDENTIAL_{letters}"));
+    }
+    names
+}

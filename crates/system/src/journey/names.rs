@@ -1,0 +1,122 @@
+//! Names a journey's writes and reads, as in `POST /orders/*/pay #2`.
+//!
+//! Saved cases and `ignore` refer to these names, so they must survive an edit of the script. A
+//! *title* therefore has only the method and the path, with `*` for what may change or is secret.
+//! A number distinguishes the later requests with one title. No verdict depends on a name.
+//!
+//! Writes with the same title and the same fields are of one *kind*, which has the name of the
+//! first. Signatures use kinds, so that ten deposits with one race make one finding.
+
+use super::message::{Request, json_fields};
+use super::{Journey, Read};
+use explorer::output::one_line;
+use service::driver::masked;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The fields whose values select an operation, as in GraphQL and JSON-RPC.
+const OPERATION_FIELDS: [&str; 5] = ["_method", "action", "method", "operationName", "query"];
+/// The headers with which a server handles a write differently.
+const CONDITIONS: [&str; 3] = ["idempotency-key", "if-match", "if-none-match"];
+
+pub(super) struct WriteName {
+    pub(super) own: String,
+    pub(super) kind: String,
+}
+
+/// Gives each use of a title its number.
+#[derive(Default)]
+struct Numbering(BTreeMap<String, u32>);
+
+impl Numbering {
+    fn next(&mut self, title: &str) -> String {
+        let count = self.0.entry(title.to_owned()).or_default();
+        *count += 1;
+        if *count == 1 { title.to_owned() } else { format!("{title} #{count}") }
+    }
+}
+
+impl Journey {
+    pub(super) fn named_writes(&self) -> Vec<WriteName> {
+        let made = self.made_by_server();
+        let mut numbering = Numbering::default();
+        let mut kinds = BTreeMap::new();
+
+        let mut names = Vec::new();
+        for step in &self.writes {
+            let request = &self.exchange(*step).request;
+            let title = self.title(request, &made);
+            let own = numbering.next(&title);
+            let kind = kinds.entry((title, outline(request))).or_insert_with(|| own.clone());
+            names.push(WriteName { own, kind: kind.clone() });
+        }
+        names
+    }
+
+    /// Groups the reads that ask for the same data as the same visitor.
+    pub(super) fn named_reads(&self) -> Vec<Read> {
+        let made = self.made_by_server();
+        let mut numbering = Numbering::default();
+        let mut known = BTreeMap::new();
+
+        let mut reads = Vec::new();
+        for step in (0..self.steps.len()).filter(|step| self.exchange(*step).is_read()) {
+            let request = &self.exchange(step).request;
+            let key = (request.identity(), self.first_cookies(step));
+            let index = *known.entry(key).or_insert(reads.len());
+            if index == reads.len() {
+                let name = numbering.next(&self.title(request, &made));
+                reads.push(Read { name, steps: Vec::new() });
+            }
+            reads[index].steps.push(step);
+        }
+        reads
+    }
+
+    fn title(&self, request: &Request, made: &BTreeSet<String>) -> String {
+        let is_fixed = |segment: &str| {
+            !has_number(segment) && !made.contains(segment) && masked(segment) == segment
+        };
+        let segments = request.path().split('/');
+        let path = Vec::from_iter(segments.map(|part| if is_fixed(part) { part } else { "*" }));
+
+        // Most journeys have one server, whose name would be noise.
+        let usual = &self.exchange(self.writes[0]).request.to.machine;
+        let machine = if request.to.machine == *usual { "" } else { &request.to.machine };
+        one_line(&format!("{} {machine}{}", request.method, path.join("/")))
+    }
+
+    /// Returns the values that writes have introduced, such as a slug or a code without digits.
+    fn made_by_server(&self) -> BTreeSet<String> {
+        let mut made = BTreeSet::new();
+        for step in self.writes.iter().map(|step| &self.steps[*step]) {
+            let fields = json_fields(&step.exchange.response.text);
+            // A link also introduces fixed words, such as the `orders` of `/orders/xKqP`.
+            let is_made = |value: &&String| {
+                value.contains(char::is_uppercase)
+                    || fields.iter().any(|field| field.value == **value)
+            };
+            made.extend(step.introduces.iter().filter(is_made).cloned());
+        }
+        made
+    }
+}
+
+/// Returns whether a segment of a path has a digit, and is no version such as `v2`.
+fn has_number(segment: &str) -> bool {
+    let is_version = segment.strip_prefix('v').is_some_and(|rest| rest.parse::<u8>().is_ok());
+    !is_version && segment.contains(|c: char| c.is_ascii_digit())
+}
+
+/// Returns what a write says, apart from its data.
+fn outline(request: &Request) -> BTreeSet<String> {
+    let conditions = CONDITIONS.into_iter().filter(|name| request.headers.get(name).is_some());
+    let mut parts: BTreeSet<String> = conditions.map(str::to_owned).collect();
+
+    for field in request.fields() {
+        if OPERATION_FIELDS.contains(&field.name.as_str()) {
+            parts.insert(field.value);
+        }
+        parts.insert(field.name);
+    }
+    parts
+}

@@ -1,0 +1,227 @@
+//! Chooses the cases of a journey's first pass, and of the rest.
+//!
+//! The first pass holds each *commit* of a write while a second copy or a partner runs. The other
+//! write then reads the old data, which shows most lost updates with a tenth of all holds. It also
+//! breaks a write off at each commit, which shows work that is half done. Only a scene's own write
+//! gets faults, because each partner has a scene of its own.
+
+use super::Pass;
+use super::scenes::{Meeting, Probed, Scene};
+use crate::sweep::deviation::{self, Deviation};
+use crate::sweep::plan::ordered_steps;
+use crate::sweep::steps;
+use crate::sweep::targets::Target;
+use Deviation::{
+    Crash, Duplicate, Hold, IdleReset, Outage, PowerLoss, Reset, Retry, Stall, Timeout, Together,
+};
+use service::Service;
+use service::requests::Request;
+use service::scenario::ServiceCase;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// The most pairs of different writes in the first pass. Seventeen writes have fewer.
+const MAX_PAIRS: usize = 150;
+/// The most commits of one write in the first pass. An import may commit each of its rows.
+pub(super) const MAX_COMMITS: usize = 12;
+
+pub(super) const FAULTS: [Deviation; 7] =
+    [Reset, Crash, IdleReset, Stall, Timeout, PowerLoss, Outage];
+
+/// Two writes, by their indices.
+#[derive(Clone, Copy)]
+pub(super) struct Pair {
+    pub(super) earlier: usize,
+    pub(super) later: usize,
+}
+
+/// All pairs of a journey's writes.
+pub(super) struct Pairs {
+    pub(super) first: Vec<Pair>,
+    pub(super) left_out: Vec<Pair>,
+}
+
+impl Pairs {
+    /// Gives the first pass one pair of each two kinds of writes before it gets a second. Within
+    /// that, neighbors come first, because a script usually stays with one item for a while.
+    pub(super) fn new(writes: &[Request]) -> Self {
+        let mut counts = BTreeMap::<_, usize>::new();
+        let mut ranked = Vec::new();
+        for distance in 1..writes.len() {
+            for later in distance..writes.len() {
+                let earlier = later - distance;
+                let kinds = BTreeSet::from([&writes[earlier].kind, &writes[later].kind]);
+                let count = counts.entry(kinds).or_default();
+                *count += 1;
+                ranked.push((*count, Pair { earlier, later }));
+            }
+        }
+        ranked.sort_by_key(|(rank, _)| *rank);
+
+        let mut first = Vec::from_iter(ranked.into_iter().map(|(_, pair)| pair));
+        let left_out = first.split_off(MAX_PAIRS.min(first.len()));
+        Self { first, left_out }
+    }
+}
+
+#[derive(Clone)]
+pub(super) struct PlannedCase {
+    target: Arc<Target>,
+    deviation: Deviation,
+    /// An index into the target's steps.
+    step: usize,
+}
+
+impl PlannedCase {
+    pub(super) fn build(&self, service: &Service) -> Option<ServiceCase> {
+        deviation::case(service, &self.target, self.deviation, self.step)
+    }
+}
+
+pub(super) fn first(
+    service: &Service,
+    scenes: &[&Scene],
+    meetings: &[Meeting],
+) -> Vec<PlannedCase> {
+    let mut cases = Vec::new();
+    for scene in scenes {
+        let Probed { target, index, .. } = &scene.own;
+        cases.extend(at_steps(service, target, &[Retry], &[0]));
+        for target in [target].into_iter().chain(&scene.repeated) {
+            cases.extend(at_steps(service, target, &[Duplicate], &commits(target)));
+        }
+        cases.extend(at_steps(service, target, &[Together(*index)], &[0]));
+
+        for partner in scene.partners(meetings) {
+            cases.extend(races_at_commits(service, &scene.own, partner));
+        }
+        cases.extend(faults_at_commits(service, target));
+    }
+    cases
+}
+
+/// Returns all cases that the first pass lacks: the commits of the `new` pairs, then the holds at
+/// other steps, and then the faults there.
+pub(super) fn rest(
+    service: &Service,
+    scenes: &[&Scene],
+    first: &Pass,
+    new: &[Meeting],
+) -> Vec<PlannedCase> {
+    let mut commits = Vec::new();
+    let mut holds = Vec::new();
+    let mut faults = Vec::new();
+    for scene in scenes {
+        let own = &scene.own;
+        for partner in scene.partners(new) {
+            commits.extend(races_at_commits(service, own, partner));
+        }
+
+        for target in [&own.target].into_iter().chain(&scene.repeated) {
+            holds.extend(at_each_step(service, target, &[Duplicate]));
+        }
+        for partner in scene.partners(&first.meetings).chain(scene.partners(new)) {
+            let races = [Together(partner.index), Hold(Some(partner.index))];
+            holds.extend(at_each_step(service, &own.target, &races));
+            holds.extend(at_each_step(service, &partner.target, &[Hold(Some(own.index))]));
+        }
+        faults.extend(at_each_step(service, &own.target, &FAULTS));
+    }
+
+    let key = |case: &PlannedCase| (Arc::as_ptr(&case.target), case.deviation, case.step);
+    let mut seen: BTreeSet<_> = first.cases.iter().map(key).collect();
+    let mut cases = [commits, holds, faults].concat();
+    cases.retain(|case| seen.insert(key(case)));
+    cases
+}
+
+fn races_at_commits(service: &Service, own: &Probed, partner: &Probed) -> Vec<PlannedCase> {
+    let mut cases = Vec::new();
+    for (held, rival) in [(own, partner), (partner, own)] {
+        cases.extend(at_steps(
+            service,
+            &held.target,
+            &[Hold(Some(rival.index))],
+            &commits(&held.target),
+        ));
+    }
+
+    // A server that keeps its data in memory has no step to hold.
+    if cases.is_empty() {
+        return at_steps(service, &own.target, &[Together(partner.index)], &[0]);
+    }
+    cases
+}
+
+fn faults_at_commits(service: &Service, target: &Arc<Target>) -> Vec<PlannedCase> {
+    let commits = commits(target);
+    let mut cases = at_steps(service, target, &[Reset, Crash], &commits);
+
+    // If the answer to a commit is lost, the server may repeat it, or undo only its other work.
+    let answers = commits.iter().filter_map(|commit| steps::reply_to(&target.steps, *commit));
+    cases.extend(at_steps(service, target, &[Reset], &Vec::from_iter(answers)));
+
+    // A crash just after the reply shows whether the write was durable by then. If the test allows
+    // no crash, and the server has no connection to a store, a reset can only lose that reply.
+    let is_for_client =
+        |step: &steps::Step| step.peer().is_some_and(|to| to.index() >= target.case.nodes.len());
+    let reply = Vec::from_iter(target.steps.iter().rposition(is_for_client));
+    cases.extend(at_steps(service, target, &[PowerLoss], &reply));
+    if cases.is_empty() {
+        cases = at_steps(service, target, &[Reset], &reply);
+        cases.extend(at_steps(service, target, &[Stall], &commits));
+    }
+    cases
+}
+
+/// Returns the first and the last commits of a target.
+fn commits(target: &Target) -> Vec<usize> {
+    let mut commits = steps::commits(&target.steps);
+    if commits.len() > MAX_COMMITS {
+        commits.drain(MAX_COMMITS / 2..commits.len() - MAX_COMMITS / 2);
+    }
+    commits
+}
+
+pub(super) fn at_each_step(
+    service: &Service,
+    target: &Arc<Target>,
+    deviations: &[Deviation],
+) -> Vec<PlannedCase> {
+    let mut cases = Vec::new();
+    for &deviation in deviations {
+        let steps = ordered_steps(service, target, deviation).into_iter();
+        cases.extend(steps.map(|step| PlannedCase { target: target.clone(), deviation, step }));
+    }
+    cases
+}
+
+/// Returns the cases with these deviations at these steps, as far as the test allows them.
+fn at_steps(
+    service: &Service,
+    target: &Arc<Target>,
+    deviations: &[Deviation],
+    steps: &[usize],
+) -> Vec<PlannedCase> {
+    let mut cases = Vec::new();
+    for &deviation in deviations {
+        cases.extend(steps.iter().map(|&step| PlannedCase {
+            target: target.clone(),
+            deviation,
+            step,
+        }));
+    }
+    cases.retain(|case| case.build(service).is_some());
+    cases
+}
+
+#[test]
+fn the_first_pass_is_bounded_but_pairs_distant_kinds() {
+    let kind = |index| if index % 29 == 0 { index } else { 1 };
+    let write =
+        |index: usize| Request { kind: Some(kind(index).to_string()), ..Request::default() };
+    let Pairs { first, left_out } = Pairs::new(&Vec::from_iter((0..30).map(write)));
+
+    assert_eq!([first.len(), left_out.len()], [MAX_PAIRS, 30 * 29 / 2 - MAX_PAIRS]);
+    assert!(first.iter().any(|pair| pair.earlier == 0 && pair.later == 29));
+}

@@ -1,0 +1,210 @@
+//! Runs the script of a [journey](crate::journey), and records its HTTP requests.
+//!
+//! Only the first run does this. The script runs on a client's machine, whose links are tapped, so
+//! any client works without a proxy. The taps give the order of requests across connections.
+//! Whatever keeps the script from making a test ends the run as unknown, with a remedy.
+
+use super::Requester;
+use crate::journey::message::{Destination, MAX_BYTES, Request, Response};
+use crate::journey::{Exchange, Journey, credentials};
+use crate::workload::Run;
+use crate::workload::http::Connection;
+use explorer::output::describe_output;
+use service::driver::{Recorded, Sent, Transcript, masked};
+use service::wire::http::Frame;
+use std::collections::{BTreeMap, BTreeSet};
+use std::process::Output;
+use std::time::Duration;
+use tokio::time::sleep;
+
+/// The most requests of a script. This also ends one that polls forever.
+const MAX_REQUESTS: usize = 1000;
+const CLIENT: u16 = 0;
+
+/// What the script has sent so far.
+#[derive(Default)]
+struct Recorder {
+    connections: BTreeMap<u64, Connection>,
+    /// The destination of each connection without a request, which has some other protocol.
+    foreign: BTreeMap<u64, Destination>,
+    requests: Vec<SentRequest>,
+    byte_count: usize,
+}
+
+struct SentRequest {
+    stream: u64,
+    at: Duration,
+    request: Request,
+}
+
+impl Requester<'_> {
+    /// Records the script, and makes its writes the test's requests.
+    pub(super) async fn record(self, script: &str) {
+        if let Err(why) = self.try_to_record(script).await {
+            self.run.driver.refuse(why).await
+        }
+    }
+
+    async fn try_to_record(self, script: &str) -> Result<(), String> {
+        let mut recorder = Recorder::default();
+        let Recorded { output, connections } = self.run_tapped(script, &mut recorder).await?;
+        recorder.count_bytes(connections.iter().map(|connection| connection.read.len()).sum())?;
+
+        let mut omissions = BTreeSet::new();
+        let exchanges = recorder.finish(&connections, &mut omissions)?;
+        self.hide(&credentials::of_exchanges(&exchanges));
+
+        if !output.status.success() {
+            return Err(self.describe_failure(output));
+        }
+        if exchanges.is_empty() {
+            return Err(format!(
+                "the journey sends no HTTP request to a machine. Many API tests call their \
+                 application in the same process. Write a short script that connects to {}",
+                self.advice_on_hosts()
+            ));
+        }
+        Journey::new(exchanges, omissions)?.keep(self.requests, &self.run.workload.pending)
+    }
+
+    /// Runs the script to its end, and passes on what it sends.
+    async fn run_tapped(self, script: &str, recorder: &mut Recorder) -> Result<Recorded, String> {
+        let Run { driver, machines, file, .. } = self.run;
+        let network = driver.network();
+        machines.members.iter().for_each(|member| network.tap(CLIENT, member.id));
+
+        let began = driver.now();
+        let listen = async {
+            loop {
+                let sent = network.sent_by(CLIENT).await;
+                let port = sent.to.port();
+                let mut nodes = machines.members.iter().map(|member| member.id);
+                let Some(node) = nodes.find(|node| network.address_of(*node, port) == sent.to)
+                else {
+                    continue;
+                };
+
+                let to = Destination { machine: driver.name(node), port };
+                match recorder.add(&sent, to, driver.now() - began) {
+                    Ok(credentials) => self.hide(&credentials),
+                    Err(why) => return why,
+                }
+            }
+        };
+
+        // The caller has the same limit, with a less helpful message.
+        let limit = file.finish_timeout();
+        let command = self.run.command(Some(script));
+        tokio::select! {
+            biased;
+            why = listen => Err(why),
+            recorded = driver.commands().exec_recorded(Some(CLIENT), &command) => Ok(recorded),
+            () = sleep(limit.saturating_sub(Duration::from_millis(2))) => Err(format!(
+                "the journey is still running after {limit:?} of simulated time. It must exit: \
+                 check what it waits for, or raise `finish_timeout`"
+            )),
+        }
+    }
+
+    fn describe_failure(self, mut output: Output) -> String {
+        // Mask before shortening, which could cut a credential in two.
+        for stream in [&mut output.stdout, &mut output.stderr] {
+            *stream = masked(&String::from_utf8_lossy(stream)).into_bytes();
+        }
+
+        let advice = self.run.driver.network().unreachable_listener().unwrap_or_else(|| {
+            format!("it must pass on a new system, and connect to {}", self.advice_on_hosts())
+        });
+        format!("the journey fails with {}\n  hint     {advice}", describe_output(&output))
+    }
+
+    fn advice_on_hosts(self) -> String {
+        let members = self.run.machines.members.iter().filter(|member| !member.group.is_job());
+        let names = Vec::from_iter(members.map(|member| self.run.driver.name(member.id)));
+        format!("the machines by their names ({}), not to localhost", names.join(", "))
+    }
+}
+
+impl Recorder {
+    /// Adds bytes that the script has sent. Returns the credentials in the requests that they end.
+    fn add(&mut self, sent: &Sent, to: Destination, at: Duration) -> Result<Vec<String>, String> {
+        self.count_bytes(sent.bytes.len())?;
+        if !self.connections.contains_key(&sent.stream) {
+            self.foreign.insert(sent.stream, to.clone());
+        }
+
+        let connection = self.connections.entry(sent.stream).or_default();
+        let mut found = Vec::new();
+        for complete in connection.add(&sent.bytes).map_err(|name| unreadable(name, &to))? {
+            let request = Request::new(&complete.frame, to.clone());
+            found.extend(credentials::of_request(&request));
+            self.foreign.remove(&sent.stream);
+            self.requests.push(SentRequest { stream: sent.stream, at, request });
+        }
+
+        if self.requests.len() > MAX_REQUESTS {
+            return Err(format!(
+                "the journey makes more than {MAX_REQUESTS} requests. Select fewer tests, or check \
+                 that its polling ends"
+            ));
+        }
+        Ok(found)
+    }
+
+    fn count_bytes(&mut self, count: usize) -> Result<(), String> {
+        self.byte_count += count;
+        if self.byte_count > MAX_BYTES {
+            return Err(format!(
+                "the journey's requests and replies have more than {} MiB. Use smaller files, or \
+                 upload them in `setup`",
+                MAX_BYTES >> 20
+            ));
+        }
+        Ok(())
+    }
+
+    /// Pairs each request with its response, and notes the traffic that cannot be replayed.
+    fn finish(
+        self,
+        connections: &[Transcript],
+        omissions: &mut BTreeSet<String>,
+    ) -> Result<Vec<Exchange>, String> {
+        for Destination { machine, port } in self.foreign.values() {
+            omissions.insert(format!("its connection to {machine}:{port}, which is not HTTP"));
+        }
+
+        let by_stream = connections.iter().map(|connection| (connection.stream, &*connection.read));
+        let mut unread: BTreeMap<u64, &[u8]> = by_stream.collect();
+        let mut exchanges = Vec::new();
+        for SentRequest { stream, at, request } in self.requests {
+            let rest = unread.entry(stream).or_default();
+            let title = format!("{} to {}", request.method, request.to.machine);
+
+            // A client that wants only the status need not read the body.
+            let frame = Frame::response(rest, &title).or_else(|| Frame::response(rest, "HEAD "));
+            let Some(frame) = frame else {
+                omissions.insert(format!("a {title} whose reply it has not read"));
+                continue;
+            };
+            *rest = &rest[frame.len..];
+
+            let response = Response::new(&frame);
+            let upgrade = response.headers.get("upgrade").filter(|_| response.status == 101);
+            if upgrade == Some("h2c") {
+                return Err(unreadable("HTTP/2", &request.to));
+            } else if upgrade.is_some() || response.headers.has_type("text/event-stream") {
+                omissions.insert(format!("a {title} that opens a stream of events"));
+            } else {
+                exchanges.push(Exchange { at, request, response });
+            }
+        }
+        Ok(exchanges)
+    }
+}
+
+fn unreadable(protocol: &str, Destination { machine, port }: &Destination) -> String {
+    format!(
+        "the journey uses {protocol} with {machine}:{port}, and only plain HTTP/1 can be recorded. \
+         Use an http:// URL and HTTP/1.1, behind any proxy, or list commands in [requests]"
+    )
+}

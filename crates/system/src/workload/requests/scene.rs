@@ -1,0 +1,184 @@
+//! Replays a [journey](crate::journey) up to a case's scene, and there sends its writes and reads.
+//!
+//! The replay is part of the start that a scene's cases share. Its values are then fixed, so each
+//! write is the same request in every run of the scene, as the oracle expects.
+//!
+//! The state is the reads that already succeed in the scene. Any other asks for something that a
+//! write has yet to create, whose id may differ after a fault.
+
+use super::send::{self, Answer};
+use super::{RETRY_DELAY, Requester};
+use crate::journey::message::{Request, Response};
+use crate::journey::rewrite::Replacements;
+use crate::journey::{Journey, credentials};
+use futures_util::future::join_all;
+use service::driver::Role;
+use service::requests::{Outcome, Part, Reply, section};
+use std::time::Duration;
+
+const TOO_MANY_REQUESTS: u16 = 429;
+
+/// A journey that has been replayed up to one of its writes.
+pub(in crate::workload) struct Scene {
+    journey: &'static Journey,
+    /// The index of that write's step.
+    position: usize,
+    /// This run's tokens and ids.
+    values: Replacements,
+    /// The names that stand for its credentials.
+    placeholders: Replacements,
+    reads: Vec<SceneRead>,
+}
+
+struct SceneRead {
+    name: &'static str,
+    request: Request,
+    is_page: bool,
+}
+
+impl Requester<'_> {
+    /// Replays the journey up to the scene of the case.
+    pub(in crate::workload) async fn enter_scene(self, journey: &'static Journey) -> Scene {
+        let driver = self.run.driver;
+        driver.commands().take_role(Role::Setup);
+        self.hide(&journey.credentials);
+
+        let name = driver.requests().scene().unwrap_or_default();
+        let Some(write) = self.requests.index_of(&name) else {
+            return driver.refuse(format!("the journey has no write `{name}`")).await;
+        };
+        let position = journey.writes[write];
+        let values = self.replay(journey, position).await;
+        driver.requests().settle(self.requests.wait).await;
+
+        let reads = self.select_reads(journey, position, &values).await;
+        let placeholders = credentials::placeholders(&journey.credentials, &values);
+        Scene { journey, position, values, placeholders, reads }
+    }
+
+    /// Sends the steps before `position`, no faster than the script did. A step that fails ends
+    /// nothing: the writes that need it then fail in their own scenes, and are reported there.
+    async fn replay(self, journey: &Journey, position: usize) -> Replacements {
+        let driver = self.run.driver;
+        let mut values = Replacements::default();
+        let mut recorded_start = Duration::ZERO;
+        let mut live_start = driver.now();
+
+        for (index, step) in journey.steps.iter().enumerate().take(position + 1) {
+            // With another seed, the work that a poll waits for may take longer.
+            let margin = if step.is_poll { self.requests.wait } else { Duration::ZERO };
+            let due = live_start + (step.exchange.at - recorded_start) + margin;
+            driver.requests().settle(due.saturating_sub(driver.now())).await;
+            recorded_start = step.exchange.at;
+            live_start = driver.now();
+
+            if index < position {
+                let request = journey.rewritten(index, index, &values);
+                if let Ok(response) = self.send(&request, None).await {
+                    journey.learn(index, &response, &mut values);
+                }
+            }
+        }
+
+        let live = journey.credentials.iter().map(|credential| values.apply(credential));
+        self.hide(&Vec::from_iter(live));
+        values
+    }
+
+    async fn select_reads(
+        self,
+        journey: &'static Journey,
+        position: usize,
+        values: &Replacements,
+    ) -> Vec<SceneRead> {
+        let mut reads = Vec::new();
+        for read in journey.reads.iter().filter(|read| !self.requests.mask.contains(&read.name)) {
+            let request = journey.rewritten(read.step_near(position), position, values);
+            if let Ok(Response { status: 200..300, headers, .. }) = self.send(&request, None).await
+            {
+                reads.push(SceneRead {
+                    name: &read.name,
+                    request,
+                    is_page: headers.has_type("html"),
+                });
+            }
+        }
+
+        // Let a second worker load its code, and a pool open a second connection, once for all cases.
+        if let Some(read) = reads.first() {
+            join_all([&read.request; 2].map(|request| self.send(request, None))).await;
+        }
+        reads
+    }
+
+    /// Sends one of the journey's writes from a client's machine.
+    pub(super) async fn write(self, scene: &Scene, write: usize, client: Option<u16>) -> Reply {
+        let Scene { journey, position, values, placeholders, .. } = scene;
+        let request = journey.rewritten(journey.writes[write], *position, values);
+        let response = match self.send(&request, client).await {
+            Ok(response) => response,
+            Err(summary) => return Reply { summary, ..Reply::default() },
+        };
+
+        let location = response.headers.get("location");
+        Reply {
+            outcome: Outcome::of_status(response.status),
+            status: Some(response.status),
+            text: placeholders.apply(&response.text),
+            locations: Vec::from_iter(location.map(|target| placeholders.apply(target))),
+            may_be_cut: response.is_unframed,
+            summary: response.status.to_string(),
+            ..Reply::default()
+        }
+    }
+
+    /// Sends the scene's reads, and returns a section of text for each.
+    pub(super) async fn read(self, scene: &Scene) -> Reply {
+        let mut text = String::new();
+        for SceneRead { name, request, is_page } in &scene.reads {
+            // A page shows the notices of all writes since the last one, which are no state.
+            if *is_page {
+                let _with_notices = self.send(request, None).await;
+            }
+
+            text += &match self.read_patiently(request).await {
+                Ok(Response { status: 200..300, text, .. }) => {
+                    section(name, &scene.placeholders.apply(&text))
+                }
+                Ok(Response { status, .. }) => section(name, &format!("status={status}")),
+                Err(why) => return Reply { summary: format!("{name}: {why}"), ..Reply::default() },
+            };
+        }
+        Reply { outcome: Outcome::Acknowledged, text, ..Reply::default() }
+    }
+
+    /// Repeats a read while a fault or a rate limit may explain its error. An error that remains is
+    /// a part of the state: some servers answer 500 for an item that a write has deleted.
+    async fn read_patiently(self, request: &Request) -> Answer {
+        let driver = self.run.driver;
+        let began = driver.now();
+        let mut attempt = 1;
+        loop {
+            let response = self.send(request, None).await?;
+            let may_pass = response.status == TOO_MANY_REQUESTS
+                || response.status >= 500 && driver.requests().has_had_fault();
+            if !may_pass || attempt >= self.attempts(Part::State, driver.now() - began) {
+                return Ok(response);
+            }
+
+            attempt += 1;
+            driver.requests().settle(RETRY_DELAY).await;
+        }
+    }
+
+    async fn send(self, request: &Request, client: Option<u16>) -> Answer {
+        let response = send::send(self.run.driver, request, client).await?;
+        self.hide(&credentials::of_response(&response));
+        Ok(response)
+    }
+
+    /// Masks credentials in all that leaves the run.
+    pub(super) fn hide(self, credentials: &[String]) {
+        credentials.iter().for_each(|credential| self.run.driver.requests().hide(credential));
+    }
+}
