@@ -40,11 +40,17 @@ impl Oracle<'_> {
         let name = self.requests.name(wrong.part);
         let mut message = headline(wrong, name);
         message += &self.list_replies(&log);
+        let compared = match (self.requests.is_journey, wrong.part.is_state()) {
+            (true, true) => "the reads".to_owned(),
+            (true, false) => format!("the reply to `{name}`"),
+            (false, _) => format!("the output of `{name}`"),
+        };
         message += &format!(
-            "\n  nearest  {}: the output of `{name}` in that serial run (-) and here (+){}",
+            "\n  nearest  {}: {compared} in that serial run (-) and here (+){}",
             self.describe_order(nearest, wrong),
             self.diff(comparison).text()
         );
+        message += &self.other_statuses(nearest, wrong);
         if comparison.breaks_identity {
             message += "\n  note     new ids may differ, but this one repeats another, or names \
                         the wrong row";
@@ -210,6 +216,22 @@ impl Oracle<'_> {
         if names.is_empty() { self.requests.describe(&[]) } else { names.join(", then ") }
     }
 
+    /// Notes each request that gets another status in the serial run. An extra row makes sense only
+    /// to a reader who knows that its request should have been refused.
+    fn other_statuses(&self, nearest: &Candidate<'_>, shown: &Entry) -> String {
+        let mut lines = String::new();
+        for Compared { entry, comparison } in nearest.differences() {
+            let status = &comparison.model.output.head;
+            let has_other_status = *status != comparison.actual.output.head;
+            let is_listed = entry.start < shown.end && !std::ptr::eq(*entry, shown);
+            if has_other_status && is_listed && entry.reply.status.is_some() {
+                let name = self.requests.name(entry.part);
+                lines += &format!("\n  note     in that serial run, one `{name}` gets: {status}");
+            }
+        }
+        lines
+    }
+
     /// Formats the reply to each request, as further lines of a message.
     fn list_replies(&self, log: &[Entry]) -> String {
         let mut lines = String::new();
@@ -254,6 +276,10 @@ fn headline(wrong: &Entry, name: &str) -> String {
             "no serial run leaves this state, which was right at first, but wrong after {} s",
             wrong.start.as_secs()
         ),
+        // An order may leave out a refused request, so the nearest has it only for its effect.
+        Part::Request(_) if wrong.reply.outcome == Outcome::Refused => {
+            format!("`{name}` was refused, but has taken effect")
+        }
         Part::Request(_) => format!("no serial run gives this reply to `{name}`"),
         Part::Repeat(_) => format!("after the faults, `{name}` is not answered as in a serial run"),
     }

@@ -88,7 +88,7 @@ impl Watch<'_> {
         match [&self.effort.runs, cases, violations].map(|count| count.load(Ordering::Relaxed)) {
             [0, cases, violations] if (1..expected).contains(&cases) => {
                 let left = time_left(search_time, cases, expected);
-                format!("{cases} of {expected} cases, {violations} violations, about {left} left")
+                format!("{cases} of {expected} cases, {violations} failed, about {left} left")
             }
             [0, cases, violations] => format!("{cases} cases, {violations} violations so far"),
             [runs, ..] if expected > 0 => {

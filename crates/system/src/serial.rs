@@ -276,6 +276,7 @@ fn correct_outcomes(
 ) -> Result<Vec<Fact>, Verdict> {
     // A pipeline such as `curl | jq` can succeed without a reply. The survey knows which did.
     survey.correct(log);
+    prolong_pending(oracle.requests(), log);
 
     let mut facts = Vec::new();
     for index in 0..log.len() {
@@ -291,6 +292,27 @@ fn correct_outcomes(
         facts.push(Fact::UnfamiliarReply { request, example, ordinal: facts.len() });
     }
     Ok(facts)
+}
+
+/// Lets a request that was only accepted, as with a 202, take effect after the case's later calls. An
+/// order's saga may find the stock that arrived after its reply.
+///
+/// Plain `[requests]` are exempt: their author has chosen them, perhaps to test a queue's order.
+fn prolong_pending(requests: &Requests, log: &mut [Entry]) {
+    const ACCEPTED: u16 = 202;
+    if !requests.is_journey && requests.canceled.is_empty() {
+        return;
+    }
+
+    let call_count = log.iter().take_while(|entry| matches!(entry.part, Part::Request(_))).count();
+    let calls = &mut log[..call_count];
+    let last_end = calls.iter().map(|call| call.end).max().unwrap_or_default();
+    for call in calls.iter_mut().filter(|call| call.reply.outcome == Outcome::Acknowledged) {
+        let is_pending = call.part.request().is_some_and(|index| requests.list[index].pending);
+        if is_pending || call.reply.status == Some(ACCEPTED) {
+            call.end = last_end;
+        }
+    }
 }
 
 /// Returns whether a longer run has a result that the first lacks, or lacks one that it has.
@@ -321,7 +343,11 @@ fn reconsider(
     match runs.log(Run::Patient { error_shapes: &error_shapes }) {
         Ok(mut log) => {
             correct_outcomes(oracle, survey, &mut log)?;
-            let case = Case { log: &log, shares_start: runs.shares_start(), may_expire: false };
+
+            // If a session has expired meanwhile, this run says less than the first.
+            let has_changed = results_differ(&first_log, &log);
+            let case =
+                Case { log: &log, shares_start: runs.shares_start(), may_expire: has_changed };
             Ok(match oracle.judge(case)? {
                 // Late is not wrong: a worker that backs off after a fault may still do its job.
                 Finding::Matches | Finding::Aging(_) => {
@@ -333,9 +359,7 @@ fn reconsider(
                     let warning = warn_of_replies(&anomaly, oracle.requests(), runs);
                     Ruling { facts: vec![Fact::SlowState, warning], ..Verdict::Holds.into() }
                 }
-                Finding::Differs { anomaly, damage, ended_at }
-                    if results_differ(&first_log, &log) =>
-                {
+                Finding::Differs { anomaly, damage, ended_at } if has_changed => {
                     let later = LaterFailure { anomaly, decided_at: ended_at, error_shapes };
                     Ruling { later: Some(later), damage: Some(damage), ..first }
                 }

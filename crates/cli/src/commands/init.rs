@@ -188,7 +188,7 @@ fn from_compose(path: &Path) -> Result<u8, Failure> {
     for (service, why) in &draft.skipped {
         print_line(explorer::printable(&format!("  skipped  {service}: {why}")))?;
     }
-    print_line(format!("  edit     fill in [requests] and `state` in {file}, to check results"))?;
+    print_line(format!("  edit     to check results, name a short script as `journey` in {file}"))?;
     let [test, client] =
         [0, 1].map(|it| draft.files[it].0.file_name().unwrap_or_default().display());
     print_line("  ignore   list target in .gitignore")?;

@@ -87,7 +87,7 @@ fn follow(text: &str) {
                 let text = fs::read_to_string(file).expect("the quoted file");
                 assert!(text.contains(rest), "the file does not have this text:\n{body}");
             }
-            "rust" | "toml" => fs::write(file, body).expect("a file name in the first line"),
+            "rust" | "sh" | "toml" => fs::write(file, body).expect("a file name in the first line"),
             _ => panic!("this block is not checked:\n{body}"),
         }
     }

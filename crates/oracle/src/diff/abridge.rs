@@ -84,8 +84,8 @@ impl Side<'_> {
 
     fn add_leaves<'t>(&self, tree: &'t Tree, keys: &str, leaves: &mut Vec<Leaf<'t>>) {
         match (&tree.kind, &tree.children[..]) {
-            (Kind::Entry, [key, value]) => {
-                let keys = format!("{keys}.{}", self.format(&key.span).trim_matches('"'));
+            (Kind::Entry, [_, value]) => {
+                let keys = format!("{keys}.{}", self.key_of(tree));
                 self.add_leaves(value, keys.trim_start_matches('.'), leaves);
             }
             (Kind::Object, entries @ [_, ..]) => {

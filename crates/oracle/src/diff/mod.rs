@@ -9,7 +9,7 @@ mod abridge;
 use crate::align::{Change, ChangeKind};
 use crate::comparison::Comparison;
 use crate::learning::Learned;
-use crate::output::{Kind, Output, Span, Tree};
+use crate::output::{Kind, Output, Span, Tree, is_read};
 use explorer::output::one_line;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,6 +28,9 @@ pub(crate) struct Side<'a> {
     changed: BTreeSet<usize>,
     /// The wrong words, which keep their own text.
     wrong_words: BTreeSet<usize>,
+    /// The slots of the other side's lists of plain values. If one is empty here, it must still
+    /// appear within its row.
+    plain_lists: BTreeSet<u64>,
 }
 
 struct Row<'a> {
@@ -45,7 +48,13 @@ pub(crate) struct Diff<'a> {
 
 impl<'a> Side<'a> {
     pub(crate) fn new(output: &'a Output, learned: &'a Learned) -> Self {
-        Self { output, learned, changed: BTreeSet::new(), wrong_words: BTreeSet::new() }
+        Self {
+            output,
+            learned,
+            changed: BTreeSet::new(),
+            wrong_words: BTreeSet::new(),
+            plain_lists: BTreeSet::new(),
+        }
     }
 
     /// Formats the whole output, beginning with its status.
@@ -109,6 +118,9 @@ impl<'a> Side<'a> {
     /// `{"count": 1, "orders": [{"total": 5}]}` gives `{"count": 1}` and `orders: {"total": 5}`.
     fn add_rows(&self, tree: &'a Tree, label: &str, rows: &mut Vec<Row<'a>>) {
         let row = |parts| Row { label: label.to_owned(), parts };
+        let has_own_rows =
+            |entry: &Tree| self.has_rows(&entry.children[1]) || is_read(&self.key_of(entry));
+
         match tree.kind {
             Kind::Documents(_) => {
                 for document in &tree.children {
@@ -116,21 +128,37 @@ impl<'a> Side<'a> {
                 }
             }
             Kind::List(_) => rows.extend(tree.children.iter().map(|item| row(vec![item]))),
-            Kind::Object if has_rows(tree) => {
+            Kind::Object if tree.children.iter().any(has_own_rows) => {
                 let (lists, plain): (Vec<_>, Vec<_>) =
-                    tree.children.iter().partition(|entry| has_rows(&entry.children[1]));
+                    tree.children.iter().partition(|entry| has_own_rows(entry));
                 if !plain.is_empty() {
                     rows.push(row(plain));
                 }
 
                 for entry in lists {
-                    let key = self.format(&entry.children[0].span);
-                    let label = format!("{label}{}: ", key.trim_matches('"'));
+                    let label = format!("{label}{}: ", self.key_of(entry));
                     self.add_rows(&entry.children[1], &label, rows);
                 }
             }
             _ => rows.push(row(vec![tree])),
         }
+    }
+
+    /// Returns whether a value is lines, a list of records, or an object that contains those.
+    fn has_rows(&self, tree: &Tree) -> bool {
+        match &tree.kind {
+            Kind::Documents(_) => true,
+            Kind::List(field) if tree.children.is_empty() => {
+                !self.plain_lists.contains(&field.slot)
+            }
+            Kind::List(_) => tree.children.iter().all(is_record),
+            Kind::Object => tree.children.iter().any(|entry| self.has_rows(&entry.children[1])),
+            _ => false,
+        }
+    }
+
+    fn key_of(&self, entry: &Tree) -> String {
+        self.format(&entry.children[0].span).trim_matches('"').to_owned()
     }
 
     fn signed_lines(
@@ -174,6 +202,9 @@ impl<'a> Diff<'a> {
     pub(crate) fn new(comparison: &'a Comparison, learned: &'a Learned) -> Self {
         let mut model = Side::new(&comparison.model.output, learned);
         let mut actual = Side::new(&comparison.actual.output, learned);
+        model.plain_lists = plain_lists(&actual.output.root);
+        actual.plain_lists = plain_lists(&model.output.root);
+
         for change in &comparison.wrong {
             model.mark(change.kind, &change.model);
             actual.mark(change.kind, &change.actual);
@@ -258,12 +289,14 @@ impl<'a> Diff<'a> {
     }
 }
 
-/// Returns whether a value is a list of records, or an object that contains one.
-fn has_rows(tree: &Tree) -> bool {
-    let mut children = tree.children.iter();
-    match tree.kind {
-        Kind::List(_) => children.all(|item| matches!(item.kind, Kind::Object | Kind::Tuple)),
-        Kind::Object => children.any(|entry| has_rows(&entry.children[1])),
-        _ => false,
+fn is_record(tree: &Tree) -> bool {
+    matches!(tree.kind, Kind::Object | Kind::Tuple)
+}
+
+/// Returns the slots of the lists within a value that have an item other than a record.
+fn plain_lists(tree: &Tree) -> BTreeSet<u64> {
+    match &tree.kind {
+        Kind::List(field) if !tree.children.iter().all(is_record) => BTreeSet::from([field.slot]),
+        _ => tree.children.iter().flat_map(plain_lists).collect(),
     }
 }

@@ -13,6 +13,7 @@ pub(crate) mod time;
 pub(crate) mod words;
 
 use ids::Id;
+pub(crate) use sections::is_read;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::ops::Range;

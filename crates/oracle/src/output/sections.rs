@@ -8,6 +8,9 @@ use super::document::{self, Node, Style};
 use service::requests::{Pattern, SECTION_MARKS};
 use std::collections::BTreeMap;
 
+/// How the name of each read begins.
+const READ: &str = "GET ";
+
 pub(super) struct Sections {
     pub(super) node: Node,
     /// The number of canceled rows, which `node` leaves out.
@@ -38,9 +41,14 @@ pub(super) fn parse(text: &str, columns: &[&str], patterns: &[Pattern]) -> Secti
     Sections { node: Node::Record(Style::Object, fields), canceled: canceled.values().sum() }
 }
 
+/// Returns whether a key is the name of a read.
+pub(crate) fn is_read(key: &str) -> bool {
+    key.starts_with(READ)
+}
+
 /// Returns what the values under a key are: `orders` for the read `GET /api/orders/* #2`. Any other
 /// key says that itself.
 pub(super) fn subject(key: &str) -> &str {
-    let path = key.strip_prefix("GET ").and_then(|rest| rest.split(' ').next()).unwrap_or_default();
+    let path = key.strip_prefix(READ).and_then(|rest| rest.split(' ').next()).unwrap_or_default();
     path.rsplit('/').find(|segment| !["", "*"].contains(segment)).unwrap_or(key)
 }

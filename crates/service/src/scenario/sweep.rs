@@ -259,8 +259,10 @@ impl Config {
         Origin::Fault(FIRST_ID)
     }
 
-    /// Preempts the machine's threads at many of their system calls.
-    pub fn preempt_often(&mut self) {
+    /// Preempts the machine's threads at many of their system calls. With `is_slow`, that lasts for
+    /// milliseconds, in which another thread can serve a whole request.
+    pub fn preempt_often(&mut self, is_slow: bool) {
+        self.choices.slow = is_slow;
         self.choices.preempt_one_in = Some(4);
     }
 

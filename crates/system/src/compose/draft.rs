@@ -46,7 +46,7 @@ pub fn draft(path: &Path) -> Result<Draft, Error> {
     let mut text = format!(
         "# `tribunal test` runs these services on a simulated network, disk and clock.\n\
          date = \"{tomorrow:.10}\" # when that clock starts\n\
-         compose = {compose}\nfaults = \"crash,pause,reset\"\nseeds = 20\n"
+         compose = {compose}\nfaults = \"crash,pause,reset\"\n"
     );
     let secrets = config.document["secrets"].as_object().into_iter().flatten();
     let variables = secrets.filter_map(|(_, secret)| secret["environment"].as_str());
@@ -87,11 +87,10 @@ pub fn draft(path: &Path) -> Result<Draft, Error> {
     let server = server.map_or("web:8000".to_owned(), |(_, address)| address);
     text += &format!(
         "\n# So far, this checks only that each service stays up or recovers. To check results,\n\
-         # list requests that touch the same data, and a command that prints it. Under races,\n\
-         # duplicates and faults, the replies and the state must equal those of a serial run.\n\
-         # [requests]\n# add = \"curl {server}/cart -d item=7\"\n\
-         # pay = {{ run = \"curl {server}/pay -d key=a\", retry = true }}\n#\n\
-         # [workload]\n# state = \"curl {server}/orders\"\n\
+         # write a short script that changes some data over HTTP, and reads it back:\n#\n\
+         #   curl -fsS {server}/orders -d item=7\n#   curl -fsS {server}/orders\n#\n\
+         # Under races, duplicates and faults, each write must have the results of a serial run.\n\
+         # [workload]\n# journey = \"sh journey.sh\"\n\
          \n# A data store needs many operations and a model instead: see {CLIENT}.\n"
     );
     let client = include_str!("client.py").replace("web:8000", &server);

@@ -13,8 +13,8 @@ use std::collections::BTreeSet;
 /// A shorter value occurs by chance. Stories still hide it where it follows a key for a password.
 const MIN_LEN: usize = 6;
 /// The endings of names that stand for a credential here, besides those of [`is_credential`].
-const TOKEN_NAMES: [&str; 8] =
-    ["auth", "authorization", "csrf", "jwt", "session", "sessionid", "signature", "token"];
+const TOKEN_NAMES: [&str; 9] =
+    ["auth", "authorization", "csrf", "jwt", "pw", "session", "sessionid", "signature", "token"];
 
 /// Returns the distinct credentials of a script.
 pub(crate) fn of_exchanges(exchanges: &[Exchange]) -> Vec<String> {
@@ -43,7 +43,8 @@ fn select(
     cookies: impl Iterator<Item = Field>,
 ) -> Vec<String> {
     let mut values = Vec::from_iter(cookies.map(|cookie| cookie.value));
-    values.extend(fields.into_iter().filter(is_secret).map(|field| field.value));
+    let inline = Vec::from_iter(fields.iter().flat_map(|field| quoted_arguments(&field.value)));
+    values.extend(fields.into_iter().chain(inline).filter(is_secret).map(|field| field.value));
 
     for header in headers.iter().filter(|header| is_secret(header)) {
         // A scheme such as `Bearer` is no secret.
@@ -57,6 +58,16 @@ fn select(
 
     values.retain(|value| value.len() >= MIN_LEN);
     values
+}
+
+/// Returns each `name: "value"` within a text, as in a GraphQL query.
+fn quoted_arguments(text: &str) -> Vec<Field> {
+    let argument = |pieces: &[&str]| {
+        let before = pieces[0].trim_end().strip_suffix(':')?.trim_end();
+        let name = before.rsplit(|c: char| !c.is_alphanumeric() && c != '_').next()?;
+        Some(Field::new(name, pieces[1]))
+    };
+    Vec::from_iter(text.split('"')).windows(2).filter_map(argument).collect()
 }
 
 fn is_secret(field: &Field) -> bool {
@@ -79,4 +90,11 @@ pub(crate) fn placeholders(recorded: &[String], live: &Replacements) -> Replacem
         names.insert(live.apply(credential), format!("$CREDENTIAL_{letters}"));
     }
     names
+}
+
+#[test]
+fn a_password_within_a_query_is_found() {
+    let query =
+        Field::new("query", r#"mutation { login(name: "ann smith", password: "made up") }"#);
+    assert_eq!(select(&[], vec![query], std::iter::empty()), ["made up"]);
 }

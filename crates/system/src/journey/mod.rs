@@ -173,6 +173,12 @@ impl Journey {
         &self.steps[step].exchange
     }
 
+    /// Returns the steps of a read after `position` from which the script takes a value.
+    pub(crate) fn sources_after(&self, read: &Read, position: usize) -> Vec<usize> {
+        let later = read.steps.iter().copied().filter(|step| *step > position);
+        later.filter(|step| !self.steps[*step].introduces.is_empty()).collect()
+    }
+
     fn requests(&self, pending: &[String]) -> Vec<requests::Request> {
         let mut list = Vec::new();
         for (step, name) in self.writes.iter().zip(self.named_writes()) {

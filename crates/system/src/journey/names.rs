@@ -4,7 +4,7 @@
 //! *title* therefore has only the method and the path, with `*` for what may change or is secret.
 //! A number distinguishes the later requests with one title. No verdict depends on a name.
 //!
-//! Writes with the same title and the same fields are of one *kind*, which has the name of the
+//! Writes with the same title, server and fields are of one *kind*, which has the name of the
 //! first. Signatures use kinds, so that ten deposits with one race make one finding.
 
 use super::message::{Request, json_fields};
@@ -44,9 +44,10 @@ impl Journey {
         let mut names = Vec::new();
         for step in &self.writes {
             let request = &self.exchange(*step).request;
-            let title = self.title(request, &made);
+            let title = title(request, &made);
             let own = numbering.next(&title);
-            let kind = kinds.entry((title, outline(request))).or_insert_with(|| own.clone());
+            let key = (title, &request.to.machine, outline(request));
+            let kind = kinds.entry(key).or_insert_with(|| own.clone());
             names.push(WriteName { own, kind: kind.clone() });
         }
         names
@@ -64,25 +65,12 @@ impl Journey {
             let key = (request.identity(), self.first_cookies(step));
             let index = *known.entry(key).or_insert(reads.len());
             if index == reads.len() {
-                let name = numbering.next(&self.title(request, &made));
+                let name = numbering.next(&title(request, &made));
                 reads.push(Read { name, steps: Vec::new() });
             }
             reads[index].steps.push(step);
         }
         reads
-    }
-
-    fn title(&self, request: &Request, made: &BTreeSet<String>) -> String {
-        let is_fixed = |segment: &str| {
-            !has_number(segment) && !made.contains(segment) && masked(segment) == segment
-        };
-        let segments = request.path().split('/');
-        let path = Vec::from_iter(segments.map(|part| if is_fixed(part) { part } else { "*" }));
-
-        // Most journeys have one server, whose name would be noise.
-        let usual = &self.exchange(self.writes[0]).request.to.machine;
-        let machine = if request.to.machine == *usual { "" } else { &request.to.machine };
-        one_line(&format!("{} {machine}{}", request.method, path.join("/")))
     }
 
     /// Returns the values that writes have introduced, such as a slug or a code without digits.
@@ -99,6 +87,15 @@ impl Journey {
         }
         made
     }
+}
+
+fn title(request: &Request, made: &BTreeSet<String>) -> String {
+    let is_fixed = |segment: &str| {
+        !has_number(segment) && !made.contains(segment) && masked(segment) == segment
+    };
+    let segments = request.path().split('/');
+    let path = Vec::from_iter(segments.map(|part| if is_fixed(part) { part } else { "*" }));
+    one_line(&format!("{} {}", request.method, path.join("/")))
 }
 
 /// Returns whether a segment of a path has a digit, and is no version such as `v2`.

@@ -32,6 +32,12 @@ impl Journey {
         }
     }
 
+    /// Like [`Self::learn`], for a read that is sent before its time. Its lists may lack the item that
+    /// the script has taken a value from, and no other item must stand in for that.
+    pub(crate) fn learn_early(&self, step: usize, live: Response, values: &mut Replacements) {
+        self.learn(step, &Response { text: values::without_lists(&live.text), ..live }, values);
+    }
+
     /// Returns a step's request, as it must be sent once the steps before `position` have run.
     pub(crate) fn rewritten(&self, step: usize, position: usize, values: &Replacements) -> Request {
         let mut request = self.request_before(step, position);

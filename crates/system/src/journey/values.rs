@@ -65,6 +65,21 @@ pub(super) fn find_introduced(steps: &mut [Step]) {
     }
 }
 
+/// Empties the arrays of a JSON text. Any other text stays as it is.
+pub(super) fn without_lists(text: &str) -> String {
+    fn clear(value: &mut Value) {
+        match value {
+            Value::Array(items) => items.clear(),
+            Value::Object(fields) => fields.values_mut().for_each(clear),
+            _ => {}
+        }
+    }
+
+    let Ok(mut value) = json::parse(text) else { return text.to_owned() };
+    clear(&mut value);
+    json::text(&value)
+}
+
 fn words(text: &str) -> impl Iterator<Item = &str> {
     text.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty())
 }

@@ -16,8 +16,8 @@ use explorer::Scenario as _;
 use node::NodeId;
 use service::Service;
 use service::requests::Requests;
+use service::scenario::ServiceCase;
 use service::scenario::sweep::{Anchor, Event, LONGEST_WAIT, with_anchors};
-use service::scenario::{Config, ServiceCase};
 use std::time::Duration;
 use world::parts::{AnyKind, Phase, ServiceKind};
 use world::{Edge, Fault, FaultKind, Kind, Origin, Place};
@@ -32,6 +32,8 @@ const LONGEST_TIMEOUT: Duration = Duration::from_secs(60);
 const DOWN: Duration = Duration::from_millis(200);
 /// The time from the end of a fault to the heal.
 const MARGIN: Duration = Duration::from_secs(1);
+/// The most cases that start the same two requests together. Each may miss a narrow race.
+pub(super) const ATTEMPTS_TOGETHER: usize = 8;
 const MILLISECOND: Duration = Duration::from_millis(1);
 
 /// What happens at a step.
@@ -40,7 +42,8 @@ pub(super) enum Deviation {
     /// A second copy of the request follows the first. This needs no step.
     Retry,
     /// The request with this index starts at the same time, and threads are often preempted. This
-    /// needs no step either, and so finds a race within one process.
+    /// needs no step either, and so finds a race within one process. In place of a step, the index
+    /// numbers the attempts, which differ in their seeds.
     Together(usize),
     /// The step waits while a second copy runs, as after a double click.
     Duplicate,
@@ -85,8 +88,8 @@ pub(super) fn case(
 
     if let Deviation::Together(_) = deviation {
         case.calls.last_mut()?.at = target.call.at;
-        case.nodes.iter_mut().for_each(Config::preempt_often);
-        return (index == 0).then_some(case);
+        case.nodes.iter_mut().for_each(|node| node.preempt_often(index % 2 == 1));
+        return (index < ATTEMPTS_TOGETHER).then_some(case);
     }
 
     // A fault after a message must follow all of it: a head without its body acknowledges nothing.

@@ -290,7 +290,8 @@ fn init_writes_a_test() {
     assert!(out.contains("a test of web") && out.contains("skipped  proxy"), "{out}");
     let text = |name| fs::read_to_string(project.path(name)).expect("a file");
     assert!(text("tribunal_client.py").contains("http://web:3000"));
-    assert!(text("tribunal.toml").contains("# [requests]\n# add = \"curl web:3000/"));
+    assert!(text("tribunal.toml").contains("curl -fsS web:3000/"));
+    assert!(text("tribunal.toml").contains("# [workload]\n# journey = "));
 
     assert!(text("tribunal.toml").contains("\ndate = \"20"));
     with_docker("test --no-build").exits(65).complains(&["it has not been built"]);

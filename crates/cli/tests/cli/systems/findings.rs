@@ -83,6 +83,6 @@ fn a_lost_update_is_listed_before_a_stale_reply() {
     assert_shows(&guide_block("failures.md", "posts/tribunal.toml"), &ran);
 }
 
-fn verdicts_file(name: &str) -> Vec<u8> {
+pub(super) fn verdicts_file(name: &str) -> Vec<u8> {
     fs::read(format!("{}/../../tests/verdicts/{name}", env!("CARGO_MANIFEST_DIR"))).expect("a file")
 }

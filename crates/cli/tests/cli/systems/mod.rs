@@ -19,6 +19,7 @@ mod faults;
 mod findings;
 mod guides;
 mod images;
+mod journeys;
 mod lifecycle;
 mod machines;
 mod maelstrom;

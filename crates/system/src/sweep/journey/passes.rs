@@ -7,7 +7,7 @@
 
 use super::Pass;
 use super::scenes::{Meeting, Probed, Scene};
-use crate::sweep::deviation::{self, Deviation};
+use crate::sweep::deviation::{self, ATTEMPTS_TOGETHER, Deviation};
 use crate::sweep::plan::ordered_steps;
 use crate::sweep::steps;
 use crate::sweep::targets::Target;
@@ -90,7 +90,12 @@ pub(super) fn first(
         for target in [target].into_iter().chain(&scene.repeated) {
             cases.extend(at_steps(service, target, &[Duplicate], &commits(target)));
         }
-        cases.extend(at_steps(service, target, &[Together(*index)], &[0]));
+        cases.extend(at_steps(
+            service,
+            target,
+            &[Together(*index)],
+            &attempts_together(&scene.own),
+        ));
 
         for partner in scene.partners(meetings) {
             cases.extend(races_at_commits(service, &scene.own, partner));
@@ -148,13 +153,23 @@ fn races_at_commits(service: &Service, own: &Probed, partner: &Probed) -> Vec<Pl
 
     // A server that keeps its data in memory has no step to hold.
     if cases.is_empty() {
-        return at_steps(service, &own.target, &[Together(partner.index)], &[0]);
+        return at_steps(service, &own.target, &[Together(partner.index)], &attempts_together(own));
     }
     cases
 }
 
+/// Numbers the attempts to race a write by preemptions. If its data is in the server's own memory or
+/// files, no message lies between its check and its update, so holds may not separate the two.
+fn attempts_together(write: &Probed) -> Vec<usize> {
+    let asks_store =
+        write.target.steps.iter().any(|step| step.peer().is_some() && !step.is_reply());
+    Vec::from_iter(0..if write.is_visible && !asks_store { ATTEMPTS_TOGETHER } else { 1 })
+}
+
 fn faults_at_commits(service: &Service, target: &Arc<Target>) -> Vec<PlannedCase> {
-    let commits = commits(target);
+    // A report shows the first case of each finding, and a later commit leaves more damage behind.
+    let mut commits = commits(target);
+    commits.reverse();
     let mut cases = at_steps(service, target, &[Reset, Crash], &commits);
 
     // If the answer to a commit is lost, the server may repeat it, or undo only its other work.

@@ -189,8 +189,8 @@ fn coverage(
         }
     }
     if scenes.iter().any(|scene| !scene.own.is_visible) {
-        let hint =
-            "  hint     to show a write, add a GET that already works before it, such as a list";
+        let hint = "  hint     to show a write, add a GET that already works before it, such as a \
+                    list, or print it in `state`";
         lines.push(hint.to_owned());
     }
 

@@ -52,7 +52,11 @@ impl Requester<'_> {
             None => self.execute(part, client, crash).await,
         };
         reply.follows_fault = driver.requests().has_had_fault();
-        if self.has_error_shape(&function, &reply) {
+
+        // A journey's reads get new keys whenever a write is half done, and show errors by status.
+        let has_only_reads =
+            part.is_state() && self.requests.is_journey && self.run.workload.state.is_none();
+        if !has_only_reads && self.has_error_shape(&function, &reply) {
             reply.outcome = Outcome::Unknown;
         }
         if reply.outcome == Outcome::Unknown && !reply.follows_fault {

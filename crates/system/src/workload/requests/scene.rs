@@ -48,10 +48,14 @@ impl Requester<'_> {
             return driver.refuse(format!("the journey has no write `{name}`")).await;
         };
         let position = journey.writes[write];
-        let values = self.replay(journey, position).await;
+        let mut values = self.replay(journey, position).await;
         driver.requests().settle(self.requests.wait).await;
 
         let reads = self.select_reads(journey, position, &values).await;
+        self.prepare_later_writes(journey, position, &mut values).await;
+
+        let live = journey.credentials.iter().map(|credential| values.apply(credential));
+        self.hide(&Vec::from_iter(live));
         let placeholders = credentials::placeholders(&journey.credentials, &values);
         Scene { journey, position, values, placeholders, reads }
     }
@@ -79,10 +83,27 @@ impl Requester<'_> {
                 }
             }
         }
-
-        let live = journey.credentials.iter().map(|credential| values.apply(credential));
-        self.hide(&Vec::from_iter(live));
         values
+    }
+
+    /// Gets what later writes take from reads, such as a form's token or an ETag. Without that, they
+    /// would be refused here, and never meet the scene's own write.
+    async fn prepare_later_writes(
+        self,
+        journey: &Journey,
+        position: usize,
+        values: &mut Replacements,
+    ) {
+        for read in journey.reads.iter().filter(|read| !self.requests.mask.contains(&read.name)) {
+            for step in journey.sources_after(read, position) {
+                let request = journey.rewritten(step, position, values);
+                if let Ok(response @ Response { status: 200..300, .. }) =
+                    self.send(&request, None).await
+                {
+                    journey.learn_early(step, response, values);
+                }
+            }
+        }
     }
 
     async fn select_reads(

@@ -1,0 +1,176 @@
+//! Journeys: their saved cases, shards, credentials and limits. `tests/verdicts/journey*` has their
+//! verdicts.
+
+use super::builder::Layer;
+use super::findings::verdicts_file;
+use super::images::{image, saved_case};
+use super::{Project, guide_block, matches};
+use crate::common::{files, json};
+use serde_json::json;
+use std::fs;
+
+const RACE: &str = "serial / wrong state / POST /checkout/* + POST /checkout/* / race";
+
+/// A server that keeps a list in memory. `once` succeeds only after a connection to port 7000.
+const LIST: &str = r#"
+import socket, web
+items, knocks = [], []
+def add(item): return 200, items.append(item)
+def show(): return 200, items
+def large(): return 200, "x" * 2**20
+def once(): return (200 if knocks else 403), {}
+web.spawn(lambda door=socket.create_server(("", 7000)): knocks.append(door.accept()))
+web.serve(add, show, large, once)
+"#;
+const ADD_AND_SHOW: &str = "curl -sX POST web:8000/add/one; curl -s web:8000/show";
+
+fn from_verdicts(directory: &str, test: &str, program: &str) -> Project {
+    let file = |name| verdicts_file(&format!("{directory}/{name}"));
+    Project::empty()
+        .with("tribunal.toml", file(test))
+        .with("journey.sh", file("journey.sh"))
+        .with(program, file(program))
+        .with("web.py", verdicts_file("web.py"))
+}
+
+fn racy_checkout() -> Project {
+    let project = from_verdicts("journey", "refund.toml", "kiosk.py");
+    project.edit("tribunal.toml", r#"BUG = "refund""#, r#"BUG = "checkout""#);
+    project
+}
+
+fn list(script: &str, keys: &str) -> Project {
+    let file = format!(
+        "faults = 'none'\n[machines.web]\nrun = 'python3 -S $TRIBUNAL_PROJECT/list.py'\n\
+         ready = 8000\n[workload]\njourney = '{script}'\n{keys}"
+    );
+    Project::new(&file).with("list.py", LIST).with("web.py", verdicts_file("web.py"))
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_saved_case_works_with_each_command_and_survives_a_new_request() {
+    let project = racy_checkout();
+    let ran = project.run("test").exits(1);
+    let table = guide_block("journeys.md", "#  write");
+    assert!(matches(&format!("…\n{table}…"), &ran.out), "{}", ran.out);
+
+    let saved = saved_case(&project);
+    project.expect(&format!("replay {saved}"), 1, &[RACE, ", as saved"]);
+    project.expect(&format!("why {saved}"), 1, &["needs", "POST /checkout/*"]);
+    project.expect(&format!("view {saved}"), 0, &[".html"]);
+    let orders = project.run(&format!("exec {saved} db -- redis-cli llen orders")).exits(0);
+    assert_eq!(orders.out.trim(), "2");
+
+    project.edit("journey.sh", "set -e\n", "set -e\ncurl -fsS -X POST web:8000/carts\n");
+    project.expect(&format!("replay {saved}"), 1, &[RACE]);
+
+    let ignore = format!("ignore = [{{ signature = '{RACE}' }}]");
+    project.set(&ignore);
+    project.expect("test", 0, &["ignored failures in"]);
+
+    project.edit("tribunal.toml", &ignore, "");
+    project.edit("tribunal.toml", r#"BUG = "checkout""#, r#"BUG = "none""#);
+    project.expect(&format!("mark-fixed {saved}"), 0, &["must do so from now on"]);
+
+    let project = project.with("journey.sh", "curl -fsS -X POST web:8000/carts");
+    project.expect(&format!("replay {saved}"), 2, &["POST /checkout/*"]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn shards_divide_the_first_pass() {
+    let whole = json(&racy_checkout().run("test --json").exits(1)).remove(0);
+
+    let divided = racy_checkout();
+    for shard in [1, 2] {
+        let out = format!("--out target/{shard}.jsonl --repros target/{shard}");
+        let part = json(&divided.run(&format!("test --json --shard {shard}/2 {out}"))).remove(0);
+        assert!(part["cases"].as_u64() < whole["cases"].as_u64(), "{part}");
+    }
+
+    let merged =
+        json(&divided.run("merge target/1.jsonl target/2.jsonl --json").exits(1)).remove(0);
+    for path in ["/cases", "/findings", "/evidence/journey"] {
+        assert!(whole.pointer(path).is_some(), "{whole}");
+        assert_eq!(merged.pointer(path), whole.pointer(path));
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn no_credential_is_in_any_output() {
+    let project = from_verdicts("journey-session", "tribunal.toml", "members.py");
+    project.edit("tribunal.toml", r#"pass_env = ["BUG"]"#, "env.BUG = 'yes'");
+
+    let tested = project.run("test --junit target/junit.xml --out target/out.jsonl").exits(1);
+    let replayed = project.run(&format!("replay {} --trace", saved_case(&project))).exits(1);
+    assert!(replayed.out.contains("password=$CREDENTIAL"), "{}", replayed.out);
+
+    project.edit("journey.sh", "for note", "cat /tmp/jar; exit 1\nfor note");
+    let failed = project.run("test").exits(2);
+
+    let saved = ["tests", "target"].into_iter().flat_map(|name| files(&project.path(name)));
+    let printed = [tested, replayed, failed].map(|ran| ran.out + &ran.err);
+    for text in saved.flat_map(fs::read_to_string).chain(printed) {
+        assert!(!text.contains("private-"), "{text}");
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn the_script_can_run_in_an_image() {
+    let project = list("/start", "image = 'docker-archive:client.tar'");
+    let curl = Layer::new().program("bin/curl", "/usr/bin/curl");
+    image(json!({}), ADD_AND_SHOW).layer(curl).write_archive(project.path("client.tar"));
+
+    project.expect("test", 0, &["POST /add/one", "holds"]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_script_that_makes_no_test_is_unknown() {
+    for (script, words) in [
+        ("curl -sS localhost:8000/show", ["the journey fails", "not to localhost"]),
+        ("sleep 1d", ["still running", "finish_timeout"]),
+        ("true", ["sends no HTTP request", "a short script"]),
+        ("curl https://web:8000", ["uses TLS", "http://"]),
+        ("curl --http2-prior-knowledge web:8000", ["uses HTTP/2", "HTTP/1.1"]),
+        ("curl web:8000/show", ["no write that succeeds", "POST"]),
+        ("curl -X POST web:8000/add/one", ["no read shows any write", "Add a GET"]),
+        ("curl -sX POST web:8000/add/[1-101]", ["101 writes", "at most 100"]),
+        ("for i in $(seq 17); do curl -so /dev/null web:8000/large; done", ["16 MiB", "smaller"]),
+    ] {
+        list(script, "").expect("test", 2, &words);
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_write_that_cannot_be_replayed_is_named() {
+    let knock = r#"bash -c "echo knock >/dev/tcp/web/7000"; sleep 1"#;
+    let project = list(&format!("{ADD_AND_SHOW}; {knock}; curl -fX POST web:8000/once"), "");
+    project.expect(
+        "test",
+        2,
+        &["`POST /once` could not be replayed", "web:7000, which is not HTTP"],
+    );
+
+    project.set("allow_unchecked = ['POST /once']");
+    project.expect("test", 0, &["could not be replayed"]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_state_command_adds_to_the_reads() {
+    let project = list("curl -X POST web:8000/add/one", "state = 'curl web:8000/show'");
+    project.expect("test", 0, &["POST /add/one", "holds"]);
+}
+
+#[test]
+fn keys_that_conflict_with_a_journey_are_refused() {
+    for (keys, name) in [("run = 'true'", "run"), ("[requests]\nadd = 'true'", "[requests]")] {
+        list(ADD_AND_SHOW, keys).expect("test", 65, &["journey", name]);
+    }
+    Project::of_client("true", "replies = true").expect("test", 65, &["replies", "journey"]);
+}
