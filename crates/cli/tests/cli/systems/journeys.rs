@@ -4,7 +4,7 @@
 use super::builder::Layer;
 use super::findings::verdicts_file;
 use super::images::{image, saved_case};
-use super::{Project, guide_block, matches};
+use super::{Project, compose, guide_block, matches};
 use crate::common::{files, json};
 use serde_json::json;
 use std::fs;
@@ -125,6 +125,31 @@ fn the_script_can_run_in_an_image() {
     image(json!({}), ADD_AND_SHOW).layer(curl).write_archive(project.path("client.tar"));
 
     project.expect("test", 0, &["POST /add/one", "holds"]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_service_from_compose_loses_its_count_in_a_crash() {
+    // Without modules, Perl is one file. The numbers select IPv4, TCP and `SO_REUSEADDR`.
+    const COUNTER: &str = r#"exec perl -e '
+        socket(LISTENER, 2, 1, 0); setsockopt(LISTENER, 1, 2, 1);
+        bind(LISTENER, pack("Snx12", 2, 8000)); listen(LISTENER, 8);
+        for ($/ = "\r\n\r\n"; accept(CLIENT, LISTENER); close(CLIENT)) {
+            $count += <CLIENT> =~ /^POST/;
+            print CLIENT "HTTP/1.0 200 OK\r\n\r\n$count";
+        }'"#;
+    let document = json!({"services": {"web": compose::service(COUNTER, json!({}))}});
+    let keys = format!(
+        "faults = 'crash'\n[machines.web]\nready = 8000\n[workload]\njourney = '{ADD_AND_SHOW}'"
+    );
+    let project = compose::project(document, &keys);
+    project.edit("tribunal.toml", "seeds = 2\n", "");
+
+    let base = image(json!({"Entrypoint": ["/start"]}), r#"eval "$1""#);
+    base.layer(Layer::new().program("bin/perl", "/usr/bin/perl"))
+        .write_archive(project.path("app.tar"));
+
+    project.expect("test", 1, &["serial / wrong state / POST /add/one / fault"]);
 }
 
 #[test]
