@@ -4,6 +4,7 @@
 //! - [`Worker`] and [`Pool`] are the host's end of that protocol, and [`child`] is the worker's.
 //! - [`test_program`] drives a user's `#[tribunal::test]` from another process.
 //! - [`command`] passes on the command of `tribunal test -- COMMAND`.
+//! - [`descendants`] waits for the processes that tests leave behind.
 //! - `build`, behind the feature of that name, builds the parts of Tribunal that an ordinary build
 //!   leaves out.
 
@@ -11,6 +12,7 @@
 pub mod build;
 pub mod child;
 pub mod command;
+pub mod descendants;
 mod pool;
 mod process;
 pub mod protocol;

@@ -275,6 +275,8 @@ impl TestProgram {
 
     /// Returns the command that runs the test in a role.
     pub fn command(&self, role: Role) -> Command {
+        crate::descendants::adopt();
+
         let mut command = Command::new(&self.program);
         command.args([libtest_name(&self.name), "--exact", "--include-ignored", "--nocapture"]);
         command.envs(self.variables.iter().cloned());

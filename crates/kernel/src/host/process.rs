@@ -77,6 +77,12 @@ pub fn fork_each(job: impl Fn() -> bool) -> io::Result<ExitStatus> {
     // A coverage build writes its counters in an exit handler, which takes time.
     let has_coverage = std::env::var_os("LLVM_PROFILE_FILE").is_some();
     let exit_ms = if has_coverage { 10_000 } else { 500 };
+
+    // A case's programs can outlive its process by a moment. They must not be left to PID 1, which
+    // in a container may never reap them. Under an emulator that lacks this call, they still are.
+    // SAFETY: this only sets a flag of the process, and takes no pointer.
+    unsafe { libc::prctl(libc::PR_SET_CHILD_SUBREAPER, 1_usize) };
+
     loop {
         let (has_ended, is_alive) = io::pipe()?;
         // SAFETY: the child has only this thread. glibc keeps `malloc` usable in it, and a lock
@@ -106,6 +112,9 @@ pub fn fork_each(job: impl Fn() -> bool) -> io::Result<ExitStatus> {
                 return Err(io::Error::last_os_error());
             }
         }
+        // SAFETY: the status may be null. Only orphans are left, whose ids nothing here keeps.
+        while unsafe { libc::waitpid(-1, std::ptr::null_mut(), libc::WNOHANG) } > 0 {}
+
         if ExitStatus::from_raw(status).code() != Some(MORE) {
             return Ok(ExitStatus::from_raw(status));
         }

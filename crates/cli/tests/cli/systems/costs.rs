@@ -1,7 +1,8 @@
-//! What simulations of real servers cost: snapshots and loops that read a clock.
+//! What simulations of real servers cost: snapshots, loops that read a clock, and processes.
 
 use super::Project;
 use crate::common::run;
+use std::process::Command;
 
 /// Returns a server that counts its requests in each of many shared maps. Its child has made
 /// further maps, which must not overlap those.
@@ -53,4 +54,21 @@ assert reads(lambda: os.sched_yield() or time.time_ns(), 10**7) < 2500
 ";
     let project = Project::of_client("python3 -S loops.py && checked", "operations = 1");
     project.with("loops.py", LOOPS).expect("test --seeds 1", 0, &[]);
+}
+
+#[test]
+fn a_command_leaves_no_orphan() {
+    const SUPERVISOR: &str = "
+import ctypes, os, subprocess, sys
+PR_SET_CHILD_SUBREAPER = 36
+ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
+subprocess.run([sys.argv[1], 'test'], check=True)
+try: sys.exit(f'an orphan: {os.wait()}')
+except ChildProcessError: pass
+";
+    let project = Project::of_client("sleep 1; checked", "");
+    let mut supervisor = Command::new("/usr/bin/python3");
+    supervisor.args(["-c", SUPERVISOR]).arg(project.command("test").get_program());
+
+    run(supervisor.current_dir(project.path(""))).exits(0);
 }
