@@ -26,8 +26,43 @@ pub fn explore<S: Scenario>(scenario: &S, budget: &Budget, progress: &Progress) 
 }
 
 pub(crate) fn run(scenario: &dyn Erased, budget: &Budget, progress: &Progress) -> Report {
-    let Executed { merged, elapsed, interrupted } = execute(scenario, budget, progress, None);
+    let Executed { merged, elapsed, interrupted } =
+        execute(scenario, budget, progress, Part::From(0));
     merged.total.report(scenario, budget, elapsed, interrupted)
+}
+
+/// Like [`explore`], but doubles the number of cases for as long as the report `needs_more`.
+#[doc(hidden)]
+pub fn explore_while<S: Scenario>(
+    scenario: &S,
+    budget: &Budget,
+    progress: &Progress,
+    needs_more: &dyn Fn(&Report) -> bool,
+) -> Report {
+    let mut budget = budget.clone();
+    let mut done = execute(scenario, &budget, progress, Part::From(0));
+    loop {
+        let report =
+            done.merged.total.clone().report(scenario, &budget, done.elapsed, done.interrupted);
+        if budget.only.is_some() || !needs_more(&report) {
+            return report;
+        }
+
+        budget.seeds = 2 * report.cases;
+        let more = execute(scenario, &budget, progress, Part::From(report.cases));
+        done.merged.total.append(more.merged.total);
+        done.elapsed += more.elapsed;
+        done.interrupted = more.interrupted;
+    }
+}
+
+/// The cases of a campaign to run.
+#[derive(Clone, Copy)]
+pub(super) enum Part<'a> {
+    /// Those from this index on.
+    From(u64),
+    /// Those of a shard. The function maps the number of all cases to its range of indices.
+    Shard(&'a dyn Fn(u64) -> (u64, u64)),
 }
 
 /// The merged results of the cases that were run.
@@ -37,15 +72,15 @@ pub(super) struct Executed {
     pub(super) interrupted: bool,
 }
 
-/// Runs a campaign's cases. If given, `shard` maps the total number of cases to the range of
-/// indices that this machine runs.
+/// Runs a part of a campaign's cases.
 #[expect(clippy::disallowed_methods, reason = "the time limit and the elapsed time")]
 pub(super) fn execute(
     scenario: &dyn Erased,
     budget: &Budget,
     progress: &Progress,
-    shard: Option<&dyn Fn(u64) -> (u64, u64)>,
+    part: Part<'_>,
 ) -> Executed {
+    let is_shard = matches!(part, Part::Shard(_));
     let started = Instant::now();
     let seeds = if budget.only.is_some() { 1 } else { budget.seeds };
     let engine = budget.narrow.engine.as_ref();
@@ -60,7 +95,7 @@ pub(super) fn execute(
     let blocks = match engine {
         // Each thread needs its own snapshot of a batch, which a short campaign does not repay.
         Some(_) if runner.has_snapshots() => {
-            let is_short = seeds <= SHORT_CAMPAIGN && shard.is_none();
+            let is_short = seeds <= SHORT_CAMPAIGN && !is_shard;
             Blocks {
                 size: if is_short { BATCH_CASES } else { BATCH_CASES / 2 },
                 large_from: u64::MAX,
@@ -69,9 +104,15 @@ pub(super) fn execute(
         Some(_) => Blocks { size: 1, large_from: u64::MAX },
         None => Blocks { size: BLOCK, large_from: budget.effective_strategy().random_prefix() },
     };
-    let (from, to) = shard.map_or((0, seeds), |range| range(seeds));
-    let (first, end_block) = (blocks.starting_at(from), blocks.starting_at(to));
-    let (from, to) = (blocks.span(first).0.min(seeds), blocks.span(end_block).0.min(seeds));
+    let (from, to) = match part {
+        Part::From(index) => (index, seeds),
+        Part::Shard(range) => {
+            let (from, to) = range(seeds);
+            [from, to].map(|index| blocks.span(blocks.starting_at(index)).0.min(seeds)).into()
+        }
+    };
+    let end_block = blocks.starting_at(to);
+    let first = if from < to { blocks.containing(from) } else { end_block };
     let shared = Workers {
         blocks,
         runner,
@@ -79,11 +120,12 @@ pub(super) fn execute(
         budget,
         progress,
         campaign,
+        start: from,
         end: to,
         next: AtomicU64::new(first),
         last: AtomicU64::new(u64::MAX),
         deadline,
-        merged: Mutex::new(Merged::starting(first, from, shard.is_some())),
+        merged: Mutex::new(Merged::starting(first, from, is_shard)),
     };
     let jobs = budget.jobs.or_else(|| engine?.jobs());
     let jobs = jobs.or_else(|| std::thread::available_parallelism().ok());
@@ -140,6 +182,10 @@ impl Blocks {
         (first, first + POOL_CASES)
     }
 
+    fn containing(self, case: u64) -> u64 {
+        self.starting_at(case + 1) - 1
+    }
+
     /// Returns the first block that starts at or after this case.
     fn starting_at(self, case: u64) -> u64 {
         match case.checked_sub(self.large_from) {
@@ -156,6 +202,8 @@ struct Workers<'a> {
     budget: &'a Budget,
     progress: &'a Progress,
     campaign: u64,
+    /// The index of the first case, which may be within a block.
+    start: u64,
     /// The exclusive end of the case indices.
     end: u64,
     next: AtomicU64,
@@ -179,7 +227,7 @@ impl Workers<'_> {
             let Some(end) = self.reach(end.min(self.end)).filter(|end| first < *end) else {
                 return;
             };
-            let stats = self.block(&mut search, first, end);
+            let stats = self.block(&mut search, first.max(self.start), end);
             let mut merged = self.merged.lock().unwrap_or_else(PoisonError::into_inner);
             merged.add(block, stats);
         }
@@ -231,7 +279,9 @@ impl Workers<'_> {
                 self.progress.violations.fetch_add(1, Ordering::Relaxed);
             }
             let is_new = stats.is_new(&outcome.verdict, known);
-            let mut text = match index < ROUND_TRIP_CASES || is_new {
+            // On the simulated kernel, each operation has had this check when it was drawn.
+            let checks_text = index < ROUND_TRIP_CASES && !self.runner.sees_syscalls();
+            let mut text = match checks_text || is_new {
                 true => round_trip(self.runner.scenario(), &case),
                 false => Ok(String::new()),
             };

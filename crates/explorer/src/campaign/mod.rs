@@ -18,8 +18,8 @@ mod token;
 
 pub use crate::generate::seeds::{campaign_of, seed_of};
 pub use budget::{Budget, Progress};
-pub use execute::explore;
 pub(crate) use execute::run;
+pub use execute::{explore, explore_while};
 #[doc(hidden)]
 pub use rank::Rank;
 pub use report::{Broken, Finding, Report, Tally};

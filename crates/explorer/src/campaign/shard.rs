@@ -4,7 +4,7 @@
 //! The public signatures here take an [`AnyScenario`], which forces an import from a higher layer.
 
 use super::budget::{Budget, Progress};
-use super::execute::{BLOCK, Executed, execute};
+use super::execute::{BLOCK, Executed, Part, execute};
 use super::report::Report;
 use super::stats::Stats;
 use crate::any::AnyScenario;
@@ -108,7 +108,7 @@ pub fn explore_shard(
 ) -> (Share, Report) {
     let scenario = scenario.erased();
     let Executed { merged, elapsed, interrupted } =
-        execute(scenario, budget, progress, Some(&|cases| shard.case_range(cases)));
+        execute(scenario, budget, progress, Part::Shard(&|cases| shard.case_range(cases)));
     let (stats, digests) = (merged.total, merged.digests.unwrap_or_default());
     let mut report = stats.clone().report(scenario, budget, elapsed, interrupted);
     report.vacuous.clear();
@@ -116,7 +116,7 @@ pub fn explore_shard(
     report.swept = None;
     let fingerprint = budget.narrow.engine.is_none().then(|| {
         let few = Budget { seeds: BLOCK, strategy: Strategy::Random, time: None, ..budget.clone() };
-        execute(scenario, &few, &Progress::default(), None).merged.total.digest
+        execute(scenario, &few, &Progress::default(), Part::From(0)).merged.total.digest
     });
     (Share { shard, interrupted, fingerprint, digests, stats }, report)
 }

@@ -20,11 +20,12 @@ pub const RERUN_EVERY: u64 = 20;
 /// Returns whether a campaign runs the case with this index twice. A few more than one in
 /// [`RERUN_EVERY`] do, because a short campaign would otherwise check only one or two.
 ///
-/// With snapshots, a second run starts all machines again. So only the last of each full group of
-/// cases does, which spares a short campaign and a search that soon finds a failure.
+/// With snapshots, a second run starts all machines again. So only cases 20, 80, 320 and so on do.
+/// Nondeterminism usually affects most cases of a system, and each failure is repeated anyway.
 pub(crate) fn runs_twice(runner: Runner<'_>, index: u64) -> bool {
     if runner.has_snapshots() {
-        return index % RERUN_EVERY == RERUN_EVERY - 1;
+        let mut numbers = std::iter::successors(Some(RERUN_EVERY), |number| number.checked_mul(4));
+        return numbers.any(|number| number - 1 == index);
     }
     let first = if runner.sees_syscalls() { 4 } else { RERUN_EVERY };
     index < first || index.is_multiple_of(RERUN_EVERY)

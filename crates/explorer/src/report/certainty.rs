@@ -58,7 +58,9 @@ pub(super) fn bisect(
     };
     let guess = last_fault(events).map(|fault| times.partition_point(|at| *at <= fault.at));
     // The later point comes second, because it can continue from the snapshot of the earlier one.
-    let mut guesses = guess.into_iter().flat_map(|step| [step.saturating_sub(1), step]);
+    // A reset is armed before its own event, so it is certain one step sooner.
+    let mut guesses =
+        guess.into_iter().flat_map(|step| [1, 0, 2].map(|back| step.saturating_sub(back)));
     let (mut open, mut certain) = (0, times.len() - 1);
     while certain - open > 1 {
         let guess = guesses.find(|step| (open + 1..certain).contains(step));

@@ -207,7 +207,8 @@ fn shrink_and_describe(
     let reused = reused.filter(|run| run.outcome.verdict.is_violated());
     let Some(run) = reused.or_else(|| failing(&case)) else { return Ok(None) };
     let first = run.outcome.clone();
-    if !is_thrifty {
+    // With snapshots, the search's own run can serve as the second, which saves a slow start.
+    if !is_thrifty && cold_digest != Some(first.digest) {
         repeat::check(runner, &case, &first).map_err(unrepeatable)?;
     }
     // Shrinking needs a deterministic engine. On any other, a candidate might pass by chance.

@@ -5,6 +5,8 @@ use super::{INT, decode, first_lossless, looks_same, marked, read};
 use crate::run::round_trip::describe_change;
 use codec::value::to_value;
 use serde::de::DeserializeOwned;
+use serde::de::value::{MapAccessDeserializer, SeqAccessDeserializer};
+use serde::de::{Deserializer, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Serialize};
 use std::any::type_name;
 use std::collections::BTreeMap;
@@ -12,7 +14,7 @@ use std::fmt::{self, Debug};
 use toml::Value;
 
 /// An untyped operation, as it appears in a case file, including markers.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize)]
 #[serde(untagged)]
 pub enum Data {
     /// `true`
@@ -27,6 +29,51 @@ pub enum Data {
     Table(BTreeMap<String, Data>),
     /// `0.5`
     Float(Float),
+}
+
+/// The derived code would copy each value, and format an error for each variant that does not fit.
+impl<'de> Deserialize<'de> for Data {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_any(DataVisitor)
+    }
+}
+
+struct DataVisitor;
+
+impl<'de> Visitor<'de> for DataVisitor {
+    type Value = Data;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("an operation")
+    }
+
+    fn visit_bool<E>(self, value: bool) -> Result<Data, E> {
+        Ok(Data::Bool(value))
+    }
+
+    fn visit_i64<E>(self, number: i64) -> Result<Data, E> {
+        Ok(Data::Integer(number))
+    }
+
+    fn visit_u64<E>(self, number: u64) -> Result<Data, E> {
+        Ok(number.try_into().map_or(Data::Float((number as f64).into()), Data::Integer))
+    }
+
+    fn visit_f64<E>(self, number: f64) -> Result<Data, E> {
+        Ok(Data::Float(number.into()))
+    }
+
+    fn visit_str<E>(self, text: &str) -> Result<Data, E> {
+        Ok(Data::Text(text.to_owned()))
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, items: A) -> Result<Data, A::Error> {
+        Vec::deserialize(SeqAccessDeserializer::new(items)).map(Data::List)
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, entries: A) -> Result<Data, A::Error> {
+        BTreeMap::deserialize(MapAccessDeserializer::new(entries)).map(Data::Table)
+    }
 }
 
 /// A float that is compared and hashed by its bits.
