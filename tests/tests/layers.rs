@@ -53,7 +53,7 @@ fn kernel_is_layered() {
     let base = ["errno", "id", "memory", "payload", "os", "credentials", "load"];
     let machines = ["log", "readiness", "eventfd", "resources", "machine", "signal", "trigger"];
     let storage = ["disk", "watch", "progress", "file", "space", "elf"];
-    let model = "clock descriptor epoll fs net pipe program scheduler state timerfd";
+    let model = "clock descriptor epoll fs net pipe program scheduler state timerfd transcript";
     let layers = [&base[..], &machines, &storage, &[model, "syscall", "host", "control"]].concat();
     assert_layered("kernel", &layers, &[]);
 }

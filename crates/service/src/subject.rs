@@ -1,5 +1,6 @@
 //! A service as the subject of a test: its search, with the evidence that a pass needs.
 
+use crate::engine::without_shortcuts;
 use crate::evidence::rules::{Campaign, Reason};
 use crate::evidence::{Count, Entries, Fact, Totals};
 use crate::execution::mask_signature;
@@ -150,14 +151,11 @@ impl Subject for Trials<'_> {
 
     fn search(&self, budget: &Budget, progress: &Progress) -> Report {
         self.service.ledger.set_patterns(budget);
-        let search = |seeds| {
-            self.service.ledger.clear();
-            self.on.search(&Budget { seeds, ..budget.clone() }, progress)
-        };
-        let mut report = search(self.resolve(budget).seeds);
-        while budget.time.is_none() && needs_more_cases(&report) {
-            report = search(2 * report.cases);
-        }
+        self.service.ledger.clear();
+
+        let needs_more = |report: &Report| budget.time.is_none() && needs_more_cases(report);
+        let report =
+            explorer::explore_while(self.service, &self.resolve(budget), progress, &needs_more);
         self.conclude(report)
     }
 
@@ -211,7 +209,7 @@ impl Subject for Trials<'_> {
         effort: Option<&Effort>,
     ) -> Result<Option<Counterexample>, Broken> {
         let swept = self.service.sweep.as_ref().and_then(|sweep| sweep.swept_finding(finding));
-        self.on.explain(report, swept.as_ref().unwrap_or(finding), effort)
+        self.on.explain(report, &without_shortcuts(swept.as_ref().unwrap_or(finding)), effort)
     }
 
     /// A limit on runs gives the same case on a busy machine, so the time is then only a backstop.

@@ -40,6 +40,7 @@ mod requests;
 mod secrets;
 mod serial;
 mod shell;
+mod shortcuts;
 mod sweep;
 mod test;
 mod validate;

@@ -214,7 +214,9 @@ fn check(file: &File) -> Result<(), Mistake> {
             if workload.is_idle() && (file.compose.is_none() || workload.check.is_some()) {
                 return Err(Mistake(
                     None,
-                    "[workload] needs the key `run`, a `journey`, a `script`, or [requests] and `state`".into(),
+                    "[workload] needs the key `run`, a `journey`, a `script`, or [requests] and \
+                     `state`"
+                        .into(),
                 ));
             }
             workload.template.iter().try_for_each(|name| check_template(name, workload))?;

@@ -13,6 +13,7 @@
 //! only saves time, and a passing case causes no run here.
 
 use super::processes::{Processes, hash};
+use super::shortcuts::text_without_shortcuts;
 use crate::judging::Ruling;
 use crate::protocol::Course;
 use crate::requests::{Damage, DamageKind};
@@ -221,7 +222,7 @@ impl Processes {
 }
 
 fn key_of(case: &ServiceCase) -> u64 {
-    hash(&toml::to_string(case).unwrap_or_default())
+    hash(&text_without_shortcuts(case))
 }
 
 /// Returns the request of each call, sorted by name.

@@ -12,6 +12,7 @@
 //! - If only the run from a snapshot differs, the engine says so and stops using snapshots.
 
 use super::Limits;
+use super::haste::Haste;
 use crate::evidence::{CaseResult, Fact, Ledger, suspects};
 use crate::job::{MAX_DEADLINES, REPORT_TIME};
 use crate::judging::Judge;
@@ -129,6 +130,16 @@ pub(super) struct Memory {
     pub(super) controls: BTreeMap<(u64, Option<Serial>), Ran>,
     /// How cases differ from the serial runs, if they do.
     pub(super) damages: BTreeMap<u64, Option<Damage>>,
+    /// The cases that need not try their shortcuts again.
+    pub(super) failed_with_shortcuts: BTreeSet<u64>,
+    pub(super) haste: Haste,
+}
+
+impl Memory {
+    pub(super) fn forget_variants(&mut self) {
+        self.outcomes.clear();
+        self.records.clear();
+    }
 }
 
 pub(super) fn hash(case: &str) -> u64 {
@@ -230,7 +241,17 @@ impl Processes {
     pub(super) fn request(&self, case: &str, course: Course, detail: Detail) -> Request {
         let (case, deadline, shown) = (case.to_owned(), self.limits.deadline, Shown::default());
         let attempt = Attempt::default();
-        Request { case, course, attempt, deadline, detail, snapshots: None, logs: false, shown }
+        Request {
+            case,
+            course,
+            attempt,
+            deadline,
+            detail,
+            snapshots: None,
+            logs: false,
+            shown,
+            is_variant: false,
+        }
     }
 
     /// Runs a case from its beginning.
@@ -256,7 +277,8 @@ impl Processes {
             _ => case.as_ref().map(divergence),
         };
         let snapshots = until.map(Snapshots::Until);
-        let ran = self.run(Request { snapshots, ..self.request(text, course, detail) });
+        let ran =
+            self.run(Request { snapshots, is_variant: true, ..self.request(text, course, detail) });
         if ran.outcome.verdict.is_violated() && course == Course::Planned {
             self.memory().failing = case;
         }
@@ -341,7 +363,8 @@ impl Processes {
 
     fn disable(&self, warning: String) {
         let memory = &mut *self.memory();
-        (memory.mode, memory.outcomes, memory.records) = (Mode::Off, BTreeMap::new(), Vec::new());
+        memory.mode = Mode::Off;
+        memory.forget_variants();
         self.ledger.warn(warning);
     }
 
@@ -385,7 +408,9 @@ impl Processes {
     pub(super) fn run(&self, request: Request) -> Ran {
         let case = self.options.has_sweep.then(|| toml::from_str(&request.case).ok()).flatten();
         let mut ran = match self.judge.as_deref().zip(case.as_ref()) {
-            Some((judge, case)) => self.run_judged(judge, &request, case),
+            Some((judge, case)) => self
+                .pass_with_shortcuts(judge, &request, case)
+                .unwrap_or_else(|| self.run_judged(judge, &request, case)),
             None => self.check_recovery(&request, self.run_once(request.clone())),
         };
         case.iter().for_each(|case| note_faults(case, &mut ran));

@@ -8,7 +8,7 @@ use super::recovery::{case_as_run, idle};
 use crate::evidence::Fact;
 use crate::judging::{Judge, Ruling, Run, Runs};
 use crate::protocol::{Attempt, Course, Detail, Patience, Ran, Request, Snapshots};
-use crate::requests::{self, Entry, OTHER_START, OTHER_START_DELAY, Part, Reply, Serial};
+use crate::requests::{self, Damage, Entry, OTHER_START, OTHER_START_DELAY, Part, Reply, Serial};
 use crate::scenario::config::Settings;
 use crate::scenario::sweep::{self, Insight, Rehearsals};
 use crate::scenario::{Service, ServiceCase, scenes};
@@ -196,6 +196,12 @@ impl Runs for CaseRuns<'_> {
     fn shares_start(&self) -> bool {
         self.shares_start
     }
+
+    fn needs_patience(&self, damage: &Damage) -> bool {
+        let Request { case, attempt, is_variant, .. } = &self.request;
+        let is_assumed = || *is_variant && self.engine.memory().haste.assume_lasting(case, damage);
+        attempt.shortcuts.is_empty() && !is_assumed()
+    }
 }
 
 impl Rehearsals for Processes {
@@ -227,7 +233,7 @@ impl Processes {
     }
 
     /// Returns the request for a run from the snapshot of the case's start, if it can have one.
-    fn warm_request(&self, case: &str, detail: Detail) -> Request {
+    pub(super) fn warm_request(&self, case: &str, detail: Detail) -> Request {
         let snapshots = self.with_start(case).map(|_| Snapshots::Start);
         Request { snapshots, ..self.request(case, Course::Planned, detail) }
     }
@@ -258,9 +264,21 @@ impl Processes {
             }
         };
 
+        // With shortcuts, only a pass counts.
+        let has_shortcuts = !request.attempt.shortcuts.is_empty();
+        if has_shortcuts && !ruling.verdict.holds() {
+            return runs.into_reported(&ruling);
+        }
+
+        let lasting = ruling.damage.as_ref().filter(|_| runs.patient.get().is_some());
+        if let Some(damage) = lasting.filter(|_| request.is_variant) {
+            self.memory().haste.note_lasting(damage);
+        }
+
         // Naming other failures may need this case, and then need not run it again.
-        let is_plain = request.course == Course::Planned && request.attempt == Attempt::default();
-        if is_plain && (sweep::has(case) || ruling.damage.is_some()) {
+        let is_plain = request.course == Course::Planned
+            && (has_shortcuts || request.attempt == Attempt::default());
+        if is_plain && (lasting.is_some() || sweep::has(case) && ruling.damage.is_none()) {
             self.remember_damage(case, &ruling);
         }
         if ruling.damage.is_some() {

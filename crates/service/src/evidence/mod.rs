@@ -261,8 +261,10 @@ impl Fact {
             (Self::Unchecked(a), Self::Unchecked(b)) | (Self::Assumed(a), Self::Assumed(b)) => {
                 subject(a).eq(subject(b))
             }
-            (Self::FailedRequest { request: a, .. }, Self::FailedRequest { request: b, .. })
-            | (Self::RepliesDiffer { requests: a, .. }, Self::RepliesDiffer { requests: b, .. }) => {
+            (Self::FailedRequest { request: a, .. }, Self::FailedRequest { request: b, .. }) => {
+                a == b
+            }
+            (Self::RepliesDiffer { requests: a, .. }, Self::RepliesDiffer { requests: b, .. }) => {
                 a == b
             }
             (

@@ -150,6 +150,7 @@ impl Service {
             (it.revision, it.exact_calls, it.date) = (Settings::REVISION, true, self.options.date);
             it.name_server = self.options.name_server || !self.faults.only(NAME_FAULTS).is_empty();
             it.pins_versions = self.faults.includes(ServiceKind::Upgrade);
+            it.shortcuts = self.options.requests.is_some() && !self.options.is_journey();
         });
     }
 

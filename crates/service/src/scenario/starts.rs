@@ -16,6 +16,9 @@ const KEY: u64 = u64::from_be_bytes(*b"startups");
 
 /// One in this many cases has a start of its own, so that starts stay tested.
 const OWN_START_ONE_IN: u64 = 16;
+/// Of each 16 consecutive cases, this many at the beginning are exempt from that. A short campaign
+/// then boots its machines only once after the first run.
+const SHARING_CASES: u64 = 4;
 /// Of each 16 consecutive cases, these do not wait for plain dependencies. They are not the first
 /// ones, because they run and shrink without snapshots.
 const EAGER_CASES: [u64; 2] = [6, 13];
@@ -59,9 +62,12 @@ pub(super) fn draw(case: &mut ServiceCase, service: &Service) {
         true => keeps_rate,
         false => is_wrong_clock(fault) && !may_jump(&case.nodes, service),
     };
-    let one_in = if service.varies_starts { 2 } else { OWN_START_ONE_IN };
-    if rng.below(one_in) == 0 || Settings::of(&case.nodes).eager || case.faults.iter().any(is_early)
-    {
+    let has_own_start = if service.varies_starts {
+        rng.below(2) == 0
+    } else {
+        rng.below(OWN_START_ONE_IN) == 0 && case.seed.0 % 16 >= SHARING_CASES
+    };
+    if has_own_start || Settings::of(&case.nodes).eager || case.faults.iter().any(is_early) {
         return;
     }
     case.faults.retain(|fault| !is_wrong_rate(fault));
@@ -122,7 +128,10 @@ pub(crate) fn prefix(case: &ServiceCase) -> Option<ServiceCase> {
     nodes.iter_mut().for_each(Config::remove_faults);
     // A run asks for its scene, so that all scenes share the start of the machines.
     super::config::set_scene_of(&mut nodes, None);
-    Settings::update(&mut nodes, |it| it.unpaced = false);
+    Settings::update(&mut nodes, |settings| {
+        settings.unpaced = false;
+        settings.shortcuts = false;
+    });
     Some(ServiceCase {
         version: case.version,
         scenario: String::new(),

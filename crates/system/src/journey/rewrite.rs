@@ -32,8 +32,8 @@ impl Journey {
         }
     }
 
-    /// Like [`Self::learn`], for a read that is sent before its time. Its lists may lack the item that
-    /// the script has taken a value from, and no other item must stand in for that.
+    /// Like [`Self::learn`], for a read that is sent before its time. Its lists may lack the item
+    /// that the script has taken a value from, and no other item must stand in for that.
     pub(crate) fn learn_early(&self, step: usize, live: Response, values: &mut Replacements) {
         self.learn(step, &Response { text: values::without_lists(&live.text), ..live }, values);
     }

@@ -1,6 +1,9 @@
-//! What the runs of `[requests]` do besides the requests: late readings and warnings.
+//! What the runs of `[requests]` do besides the requests: late readings, warnings and shortcuts.
 
+use super::findings::verdicts_file;
+use super::images::saved_case;
 use super::{IDLE, Project};
+use crate::common::run;
 
 /// Returns a project whose commands only share files in /tmp.
 fn project(settings: &str, request: &str, workload: &str) -> Project {
@@ -33,4 +36,46 @@ fn the_advice_for_a_failure_without_faults_makes_it_a_violation() {
 
     project.edit("tribunal.toml", "seeds =", &format!("{advice}\nseeds ="));
     project.expect("test", 1, &["got no answer", "File exists"]);
+}
+
+/// Counts in a file. With `late`, a restart adds a field to the state.
+const COUNTER: &str = r#"
+import os, sys, web
+is_restarted = os.path.exists("log")
+log = open("log", "ab", buffering=0)
+def add(): return 200, log.write(b".")
+def show(*_): return 200, f"{log.tell()}\n" + "restarted\n" * (is_restarted and "late" in sys.argv)
+web.serve(add, show)
+"#;
+
+fn counter(argument: &str, state: &str) -> Project {
+    let file = format!(
+        "faults = 'crash'\nseeds = 12\n[machines.web]\nready = 8000\n\
+         run = 'python3 -S $TRIBUNAL_PROJECT/counter.py {argument}'\n\
+         [requests]\nadd = 'curl -sX POST web:8000/add'\n[workload]\nstate = '{state}'"
+    );
+    Project::new(&file).with("counter.py", COUNTER).with("web.py", verdicts_file("web.py"))
+}
+
+#[test]
+#[ignore = "slow"]
+fn only_a_plain_command_is_replaced_by_its_requests() {
+    let curls = |state: &str| {
+        let project = counter("", state);
+        let ran = run(project.command("test --seed 1").env("TRIBUNAL_STRACE", "client"));
+        ran.exits(0).err.lines().filter(|line| line.contains("execve(\"/usr/bin/curl")).count()
+    };
+
+    let plain = curls("curl -s web:8000/show");
+    assert!(plain < curls("curl -s web:8000/show | tee /tmp/last"), "{plain}");
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_failure_counts_only_with_the_real_commands() {
+    counter("late", "curl -s web:8000/show | grep -v restarted").expect("test", 0, &[]);
+
+    let project = counter("late", "curl -s web:8000/show");
+    project.expect("test", 1, &["+ restarted"]);
+    project.expect(&format!("replay {}", saved_case(&project)), 1, &[", as saved"]);
 }

@@ -43,6 +43,8 @@ pub(crate) struct Settings {
     pub(crate) solo: bool,
     /// How long a system call takes, unless that is the kernel's default.
     pub(crate) call_time_ns: Option<u32>,
+    /// Whether it first runs with [`Shortcuts`](crate::requests::Shortcuts).
+    pub(crate) shortcuts: bool,
 }
 
 /// The settings that a file has outside the first machine's choices.
@@ -69,6 +71,8 @@ pub(super) struct SavedSettings {
     solo: bool,
     #[serde(skip_serializing_if = "is_default")]
     call_time_ns: Option<u32>,
+    #[serde(skip_serializing_if = "is_default")]
+    shortcuts: bool,
 }
 
 impl Settings {
@@ -95,6 +99,7 @@ impl Settings {
             date_delay_s: case.date_delay_s,
             solo: case.solo,
             call_time_ns: case.call_time_ns,
+            shortcuts: case.shortcuts,
         }
     }
 
@@ -128,6 +133,7 @@ impl Settings {
             date_delay_s: settings.date_delay_s,
             solo: settings.solo,
             call_time_ns: settings.call_time_ns,
+            shortcuts: settings.shortcuts,
         };
     }
 }

@@ -158,8 +158,8 @@ fn races_at_commits(service: &Service, own: &Probed, partner: &Probed) -> Vec<Pl
     cases
 }
 
-/// Numbers the attempts to race a write by preemptions. If its data is in the server's own memory or
-/// files, no message lies between its check and its update, so holds may not separate the two.
+/// Numbers the attempts to race a write by preemptions. If its data is in the server's own memory
+/// or files, no message lies between its check and its update, so holds may not separate the two.
 fn attempts_together(write: &Probed) -> Vec<usize> {
     let asks_store =
         write.target.steps.iter().any(|step| step.peer().is_some() && !step.is_reply());

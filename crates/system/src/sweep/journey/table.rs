@@ -105,8 +105,8 @@ fn result(name: &str, scene: &Result<Scene, Obstacle>, tallies: &Tallies) -> Str
 fn describe_obstacle(name: &str, obstacle: &Obstacle) -> String {
     let what = match obstacle {
         Obstacle::NotReplayed(how) => format!(
-            "could not be replayed: {how}\n  hint     it may need a value that the script computes, \
-             or something that it does outside HTTP, which belongs in `setup`"
+            "could not be replayed: {how}\n  hint     it may need a value that the script \
+             computes, or something that it does outside HTTP, which belongs in `setup`"
         ),
         Obstacle::NoModel(why) => format!("could not be tested: {why}"),
     };

@@ -9,9 +9,9 @@ use crate::workload::Run;
 use explorer::output::{describe_output, one_line};
 use oracle::shape_id;
 use service::Failure;
-use service::driver::{Asked, Recorded, Response, Transcript, Turn, masked};
+use service::driver::{Asked, Recorded, Response, Turn, masked};
 use service::requests::{Entry, Outcome, Part, Reply, STATE, section};
-use service::wire::http;
+use service::wire::http::{self, Frame};
 use std::process::Output;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -24,7 +24,7 @@ const MAX_SHOWN: usize = 16 << 10;
 const MAX_OUTPUT: usize = 1 << 20;
 
 /// Returns a reply whose outcome is unknown.
-fn unanswered(summary: impl Into<String>) -> Reply {
+pub(super) fn unanswered(summary: impl Into<String>) -> Reply {
     Reply { summary: summary.into(), ..Reply::default() }
 }
 
@@ -37,6 +37,23 @@ impl Requester<'_> {
         turn: Option<Turn>,
         crash: impl Future<Output = ()>,
     ) -> Entry {
+        let reply = async {
+            match self.run.scene.get() {
+                Some(scene) => self.execute_in(scene, part, client, crash).await,
+                None => self.execute(part, client, crash).await,
+            }
+        };
+        self.as_operation(part, client, turn, reply).await
+    }
+
+    /// Records the wait for a reply as one operation.
+    pub(super) async fn as_operation(
+        self,
+        part: Part,
+        client: Option<u16>,
+        turn: Option<Turn>,
+        reply: impl Future<Output = Reply>,
+    ) -> Entry {
         let driver = self.run.driver;
         let function = self.requests.name(part).to_owned();
         let again = if matches!(part, Part::Repeat(_) | Part::LateState) { " again" } else { "" };
@@ -47,10 +64,7 @@ impl Requester<'_> {
             driver.story().cite(operation.id());
         }
 
-        let mut reply = match self.run.scene.get() {
-            Some(scene) => self.execute_in(scene, part, client, crash).await,
-            None => self.execute(part, client, crash).await,
-        };
+        let mut reply = reply.await;
         reply.follows_fault = driver.requests().has_had_fault();
 
         // A journey's reads get new keys whenever a write is half done, and show errors by status.
@@ -140,20 +154,25 @@ impl Requester<'_> {
             },
         };
 
+        let start = driver.now();
         let ended = tokio::select! {
             biased;
             ended = self.run_script(script, machine, client) => ended,
             () = sleep(TIMEOUT) => return unanswered(format!("it does not end within {TIMEOUT:?}")),
             () = crash => return unanswered("its client has crashed"),
         };
-        let Some(Recorded { output, connections }) = ended else {
+        let Some(recorded) = ended else {
             return unanswered("its machine is down");
         };
 
-        let mut reply = reply_of(&output, &connections);
+        let connections = recorded.connections.iter();
+        let responses =
+            connections.flat_map(|connection| http::responses(&connection.sent, &connection.read));
+        let mut reply = reply_of(&recorded.output, responses.collect());
+        reply.conduct = self.conduct(part, &recorded, driver.now() - start);
         reply.may_be_cut &= self.can_be_cut(part);
 
-        match self.find_mistake(&output, &reply, machine) {
+        match self.find_mistake(&recorded.output, &reply, machine) {
             Some(why) => driver.refuse(format!("`{}` {why}", self.requests.name(part))).await,
             None => reply,
         }
@@ -172,7 +191,7 @@ impl Requester<'_> {
             Some(member) => {
                 let command = machines.command(member, script);
                 let output = driver.commands().exec_quietly(member.id, &command).await?;
-                Some(Recorded { output, connections: Vec::new() })
+                Some(Recorded { output, connections: Vec::new(), has_side_effect: false })
             }
             None => {
                 let command = self.run.command(Some(script));
@@ -218,13 +237,9 @@ impl Requester<'_> {
 ///
 /// The exit status alone would mislead: plain `curl` exits with 0 after a 500, and `curl -f` fails
 /// alike for a 409 and a 500. If there are several replies, the highest status counts.
-fn reply_of(output: &Output, connections: &[Transcript]) -> Reply {
-    // One item for each HTTP request, which is `None` if its response is incomplete.
-    let mut responses: Vec<_> = connections
-        .iter()
-        .flat_map(|connection| http::responses(&connection.sent, &connection.read))
-        .collect();
-
+///
+/// `responses` has an item for each HTTP request, which is `None` if its response is incomplete.
+pub(super) fn reply_of(output: &Output, mut responses: Vec<Option<Frame>>) -> Reply {
     // A challenge for credentials is no answer if another request follows it.
     let last = responses.pop();
     responses.retain(|response| response.as_ref().is_none_or(|response| response.status != 401));

@@ -13,6 +13,7 @@ use explorer::output::describe_output;
 use service::driver::{Recorded, Sent, Transcript, masked};
 use service::wire::http::Frame;
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
 use std::process::Output;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -47,7 +48,7 @@ impl Requester<'_> {
 
     async fn try_to_record(self, script: &str) -> Result<(), String> {
         let mut recorder = Recorder::default();
-        let Recorded { output, connections } = self.run_tapped(script, &mut recorder).await?;
+        let Recorded { output, connections, .. } = self.run_tapped(script, &mut recorder).await?;
         recorder.count_bytes(connections.iter().map(|connection| connection.read.len()).sum())?;
 
         let mut omissions = BTreeSet::new();
@@ -77,14 +78,7 @@ impl Requester<'_> {
         let listen = async {
             loop {
                 let sent = network.sent_by(CLIENT).await;
-                let port = sent.to.port();
-                let mut nodes = machines.members.iter().map(|member| member.id);
-                let Some(node) = nodes.find(|node| network.address_of(*node, port) == sent.to)
-                else {
-                    continue;
-                };
-
-                let to = Destination { machine: driver.name(node), port };
+                let Some(to) = self.destination(sent.to) else { continue };
                 match recorder.add(&sent, to, driver.now() - began) {
                     Ok(credentials) => self.hide(&credentials),
                     Err(why) => return why,
@@ -104,6 +98,15 @@ impl Requester<'_> {
                  check what it waits for, or raise `finish_timeout`"
             )),
         }
+    }
+
+    /// Returns the machine that has an address.
+    pub(super) fn destination(self, address: SocketAddr) -> Option<Destination> {
+        let Run { driver, machines, .. } = self.run;
+        let port = address.port();
+        let mut nodes = machines.members.iter().map(|member| member.id);
+        let node = nodes.find(|node| driver.network().address_of(*node, port) == address)?;
+        Some(Destination { machine: driver.name(node), port })
     }
 
     fn describe_failure(self, mut output: Output) -> String {

@@ -86,8 +86,8 @@ impl Requester<'_> {
         values
     }
 
-    /// Gets what later writes take from reads, such as a form's token or an ETag. Without that, they
-    /// would be refused here, and never meet the scene's own write.
+    /// Gets what later writes take from reads, such as a form's token or an ETag. Without that,
+    /// they would be refused here, and never meet the scene's own write.
     async fn prepare_later_writes(
         self,
         journey: &Journey,
@@ -125,7 +125,8 @@ impl Requester<'_> {
             }
         }
 
-        // Let a second worker load its code, and a pool open a second connection, once for all cases.
+        // Let a second worker load its code, and a pool open a second connection, once for all
+        // cases.
         if let Some(read) = reads.first() {
             join_all([&read.request; 2].map(|request| self.send(request, None))).await;
         }

@@ -1,8 +1,9 @@
 //! Sends a recorded request on a connection of its own, and waits for its response.
 
 use super::command::TIMEOUT;
-use crate::journey::message::{MAX_BYTES, Request, Response};
+use crate::journey::message::{Destination, MAX_BYTES, Request, Response};
 use service::driver::Driver;
+use service::requests::RawRequest;
 use service::wire::http::Frame;
 use std::io;
 use std::net::SocketAddr;
@@ -19,10 +20,20 @@ pub(super) type Answer = Result<Response, String>;
 
 /// Sends a request from a client's machine, or else from the body's, which no fault affects.
 pub(super) async fn send(driver: &Driver, request: &Request, client: Option<u16>) -> Answer {
-    let machine = &request.to.machine;
-    let node = driver.machines().find(machine).ok_or_else(|| format!("{machine} is missing"))?;
-    let address = driver.network().address_of(node, request.to.port);
-    let exchange = exchange(address, request.to_bytes(), format!("{} ", request.method));
+    let Destination { machine, port } = request.to.clone();
+    let raw = RawRequest { machine, port, bytes: request.to_bytes() };
+    send_raw(driver, raw, client).await.map(|frame| Response::new(&frame))
+}
+
+/// Like [`send`], without any encoding or decoding.
+pub(super) async fn send_raw(
+    driver: &Driver,
+    request: RawRequest,
+    client: Option<u16>,
+) -> Result<Frame, String> {
+    let RawRequest { machine, port, bytes } = request;
+    let node = driver.machines().find(&machine).ok_or_else(|| format!("{machine} is missing"))?;
+    let exchange = exchange(driver.network().address_of(node, port), bytes);
 
     let answer = async {
         let Some(client) = client else { return exchange.await };
@@ -40,13 +51,15 @@ pub(super) async fn send(driver: &Driver, request: &Request, client: Option<u16>
     };
 
     match timeout(TIMEOUT, answer).await {
-        Ok(Ok(frame)) => Ok(Response::new(&frame)),
-        Ok(Err(error)) => Err(error.to_string()),
+        Ok(result) => result.map_err(|error| error.to_string()),
         Err(_) => Err(format!("no reply within {TIMEOUT:?}")),
     }
 }
 
-async fn exchange(address: SocketAddr, request: Vec<u8>, title: String) -> io::Result<Frame> {
+async fn exchange(address: SocketAddr, request: Vec<u8>) -> io::Result<Frame> {
+    // Only this method changes where a response ends.
+    let title = if request.starts_with(b"HEAD ") { "HEAD " } else { "" };
+
     let mut stream = TcpStream::connect(address).await?;
     stream.set_nodelay(true)?;
     // A server may refuse a request, and hang up, before it has read all of it.
@@ -56,7 +69,7 @@ async fn exchange(address: SocketAddr, request: Vec<u8>, title: String) -> io::R
     while bytes.len() <= MAX_BYTES {
         bytes.reserve(BUFFER);
         let is_closed = stream.read_buf(&mut bytes).await? == 0;
-        match Frame::response(&bytes, &title) {
+        match Frame::response(&bytes, title) {
             Some(frame) if is_closed || !frame.is_unframed => return Ok(frame),
             None if is_closed => return Err(io::Error::other("no complete reply")),
             _ => {}
