@@ -1,12 +1,17 @@
 //! Learns which commands of `[requests]` the harness may replace by their recorded requests.
 //!
 //! That depends only on what they do in serial runs, and never on their text. A command must make
-//! the same requests under two seeds and at two times, which rules out a random or a dated key.
+//! the same requests under another seed, and again a minute later. That rules out a key that is
+//! random, or has the time of day.
 
 use checkers::Verdict;
 use oracle::Position;
 use service::requests::{Conduct, Entry, Part, Requests, Serial, Shortcuts};
 use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// The least time between the two copies of each request.
+const INTERVAL: Duration = Duration::from_secs(61);
 
 /// Returns the shortcuts of a test.
 ///
@@ -17,15 +22,20 @@ pub(crate) fn learn(
     observe: &dyn Fn(&Position) -> Result<Entry, Verdict>,
 ) -> Result<Shortcuts, Verdict> {
     let order = Vec::from_iter(0..requests.list.len());
-    let mut conducts = BTreeMap::<&str, Conduct>::new();
+    let slow = requests.wait.max(INTERVAL / order.len().max(1) as u32);
+    let twice = Serial { order: order.repeat(2), wait: Some(slow), late: None, variant: 1 };
+    let usual = Serial { order, wait: Some(requests.wait), late: None, variant: 0 };
 
-    for variant in [0, 1] {
-        let serial =
-            Serial { order: order.clone(), wait: Some(requests.wait), late: None, variant };
-        for &index in &order {
+    let mut conducts = BTreeMap::<&str, Conduct>::new();
+    for serial in [usual, twice] {
+        // Without a candidate, the slow run would be wasted.
+        if !conducts.is_empty() && conducts.values().all(|known| *known == Conduct::Other) {
+            break;
+        }
+
+        for (count, &index) in (1..).zip(&serial.order) {
             for part in [Part::Request(index), Part::State] {
-                let conduct =
-                    observe(&Position::new(serial.clone(), index + 1, part))?.reply.conduct;
+                let conduct = observe(&Position::new(serial.clone(), count, part))?.reply.conduct;
                 // Any other command may read what this one has left behind.
                 if conduct == Conduct::SideEffect {
                     return Ok(Shortcuts::new());
@@ -52,7 +62,6 @@ pub(crate) fn learn(
 mod tests {
     use super::*;
     use service::requests::{RawRequest, Reply, Request};
-    use std::time::Duration;
 
     fn sends(byte: u8) -> Conduct {
         Conduct::Plain(vec![RawRequest { machine: "web".into(), port: 80, bytes: vec![byte] }])

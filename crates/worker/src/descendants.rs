@@ -13,10 +13,13 @@ static WILL_WAIT: AtomicBool = AtomicBool::new(false);
 /// no child that it means to wait for later.
 pub fn waiting_for_them<T>(work: impl FnOnce() -> T) -> T {
     WILL_WAIT.store(true, Ordering::Relaxed);
+    #[cfg(target_os = "linux")]
+    let inherited = linux::children().unwrap_or_default();
+
     let result = work();
 
     #[cfg(target_os = "linux")]
-    linux::reap();
+    linux::reap(&inherited);
     result
 }
 
@@ -32,6 +35,7 @@ pub(crate) fn adopt() {
 #[cfg(target_os = "linux")]
 mod linux {
     use rustix::process::{WaitOptions, child_subreaper, getpid, set_child_subreaper, wait};
+    use std::collections::BTreeSet;
     use std::time::Duration;
 
     const POLL_INTERVAL: Duration = Duration::from_millis(2);
@@ -42,7 +46,15 @@ mod linux {
         let _unsupported = set_child_subreaper(Some(getpid()));
     }
 
-    pub(super) fn reap() {
+    /// Returns the ids of the main thread's children, which include all orphans.
+    pub(super) fn children() -> Option<BTreeSet<String>> {
+        let list =
+            std::fs::read_to_string(format!("/proc/self/task/{}/children", std::process::id()));
+        Some(list.ok()?.split_whitespace().map(str::to_owned).collect())
+    }
+
+    /// Waits for all children but the `inherited` ones, such as the `tee` of `> >(tee log)`.
+    pub(super) fn reap(inherited: &BTreeSet<String>) {
         if !matches!(child_subreaper(), Ok(Some(_))) {
             return;
         }
@@ -51,6 +63,12 @@ mod linux {
         while idle_polls < MAX_IDLE_POLLS {
             match wait(WaitOptions::NOHANG) {
                 Ok(Some(_)) => idle_polls = 0,
+                Ok(None)
+                    if children()
+                        .is_some_and(|left| !left.is_empty() && left.is_subset(inherited)) =>
+                {
+                    return;
+                }
                 Ok(None) => {
                     idle_polls += 1;
                     std::thread::sleep(POLL_INTERVAL);

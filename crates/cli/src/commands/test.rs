@@ -29,9 +29,7 @@ use world::{Faults, Seed};
 /// Test the Compose services or the programs of a tribunal.toml, or any command
 #[derive(Args)]
 #[command(
-    after_help = "Examples:\n  tribunal init --programs my-system && tribunal test my-system\n  \
-    tribunal test --faults crash,partition --budget 10m\n  \
-    tribunal test --seeds 10 -- pytest tests/test_queue.py\n  \
+    after_help = "Examples:\n  tribunal test --faults crash,partition --budget 10m\n  \
     CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_RUNNER='tribunal test --' cargo test"
 )]
 pub(crate) struct Arguments {

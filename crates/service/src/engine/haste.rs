@@ -26,6 +26,10 @@ pub(super) struct Haste {
 }
 
 impl Haste {
+    pub(super) fn forget_damages(&mut self) {
+        self.lasting.clear();
+    }
+
     pub(super) fn note_lasting(&mut self, damage: &Damage) {
         if !self.is_off && !self.lasting.contains(damage) {
             self.lasting.push(damage.clone());
@@ -52,7 +56,7 @@ impl Processes {
 
         let signature = |outcome: Outcome| outcome.verdict.anomaly().map(Anomaly::signature);
         let assumed = self.known_outcome(case).and_then(signature);
-        self.memory().haste.lasting.clear();
+        self.memory().haste.forget_damages();
         if assumed == signature(self.run_variant(case, Course::Planned, Detail::Outcome).outcome) {
             return false;
         }

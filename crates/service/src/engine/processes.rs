@@ -261,6 +261,9 @@ impl Processes {
 
     /// Runs a case that a campaign has drawn.
     pub(super) fn run_drawn(&self, case: &str, course: Course) -> Ran {
+        // The variants of a saved case say nothing about a new failure.
+        self.memory().haste.forget_damages();
+
         let snapshots = self.with_start(case).map(|_| Snapshots::Start);
         self.run(Request { snapshots, ..self.request(case, course, Detail::Outcome) })
     }
@@ -445,7 +448,8 @@ impl Processes {
             }
             ran
         });
-        if is_planned || ran.outcome.verdict.holds() {
+        // A scheduled run, or one with shortcuts, is repeated in the usual way unless it passes.
+        if is_planned && request.attempt.shortcuts.is_empty() || ran.outcome.verdict.holds() {
             self.count(&ran, request.snapshots.is_some());
         }
         ran

@@ -265,8 +265,7 @@ impl Processes {
         };
 
         // With shortcuts, only a pass counts.
-        let has_shortcuts = !request.attempt.shortcuts.is_empty();
-        if has_shortcuts && !ruling.verdict.holds() {
+        if !request.attempt.shortcuts.is_empty() && !ruling.verdict.holds() {
             return runs.into_reported(&ruling);
         }
 
@@ -276,8 +275,7 @@ impl Processes {
         }
 
         // Naming other failures may need this case, and then need not run it again.
-        let is_plain = request.course == Course::Planned
-            && (has_shortcuts || request.attempt == Attempt::default());
+        let is_plain = request.course == Course::Planned && request.attempt == Attempt::default();
         if is_plain && (lasting.is_some() || sweep::has(case) && ruling.damage.is_none()) {
             self.remember_damage(case, &ruling);
         }
