@@ -216,20 +216,21 @@ check_benchmarks() {
 # Prints the CPU seconds of a test, and leaves its output in the file `output`.
 seconds() {
   local TIMEFORMAT='%U %S'
-  { time cargo test --test "$1" what_is_acknowledged -- --nocapture > output 2>&1; } 2> usage ||
+  { time cargo test --profile nightly --test "$1" what_is_acknowledged -- --nocapture > output 2>&1; } 2> usage ||
     { cat output >&2 && return 1; }
   awk '{ print $1 + $2 }' usage
 }
 
 # Usage: ci/check turmoil [CASES]
 # Compares the service template's trial with the same service on turmoil, in CPU time. Both run in
-# the template's profile with their simulator optimised, and with as many cases and calls.
+# the template's nightly profile, with as many cases and calls. A failure must then shrink to a
+# case with the same digest in that profile and in the default one.
 check_turmoil() {
   export CASES=${1:-2000}
   enter_copy examples/own-service
   cp "$root/tests/turmoil/turmoil.rs" tests
   cargo add --quiet --dev turmoil@0.7.2 --features unstable-fs
-  sed -i '/^kernel = /a turmoil = { opt-level = 2 }' Cargo.toml
+  sed -i '/^kernel = { debug-assertions/a turmoil = { debug-assertions = false }' Cargo.toml
   # A file handle of turmoil does not follow a rename, so the port opens the log again.
   sed -e 's/use std::fs::/use turmoil::fs::shim::std::fs::/' -e 's/use tokio::net::/use turmoil::net::/' \
     -e 's/path.try_exists()?/fs::exists(\&path)/' -e 's/File::open(folder)?.sync_all()/fs::sync_dir(folder)/' \
@@ -237,7 +238,7 @@ check_turmoil() {
     -e '/^\/\/!/d' src/lib.rs > ported.rs
   # The port has none of these three faults.
   sed -i "s/seeds = 200/seeds = $CASES/; s/,reset,dns,early_crash//" tests/trial.rs
-  cargo test --no-run --test trial --test turmoil
+  cargo test --profile nightly --no-run --test trial --test turmoil
 
   ours=$(seconds trial)
   CALLS=$(($(grep -Po 'of \K\d+(?= operations)' output) / CASES))
@@ -246,6 +247,12 @@ check_turmoil() {
   awk -v ours="$ours" -v theirs="$theirs" -v cases="$CASES" -v calls="$CALLS" 'BEGIN {
     printf "cases of %d calls per CPU second: Tribunal %.0f, turmoil %.0f, ratio %.2f\n",
       calls, cases / ours, cases / theirs, theirs / ours }'
+
+  local profile
+  for profile in nightly dev; do
+    CI=true cargo test --profile $profile --test trial an_early -- --nocapture | grep digest > $profile.txt
+  done
+  diff nightly.txt dev.txt
 }
 
 # Searches one small protocol for one bug with both tools, and prints their CPU times.

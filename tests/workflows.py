@@ -123,6 +123,10 @@ class Scripts(unittest.TestCase):
         for call in rounds:
             self.assertRegex(call, r"^test --no-fail-fast --config \S+ \w+_BUDGET=\d+s .*STRATEGY=portfolio$")
 
+    def test_a_nightly_profile_is_used(self) -> None:
+        self.write("Cargo.toml", "[profile.nightly]\n")
+        self.assertEqual(self.search("1", 0)[0], "test --no-run --profile nightly")
+
     def test_a_failure_does_not_end_the_search(self) -> None:
         self.write("fuzz/Cargo.toml", "")
         self.write("broken", "")

@@ -18,6 +18,7 @@ export CI=true CARGO_TARGET_DIR=$PWD/target
 status=0
 # Optimized dependencies take longer to build, but run many more cases in a night.
 optimized=(--config 'profile.dev.package."*".opt-level=3')
+if grep -qs '^\[profile\.nightly\]' Cargo.toml; then optimized=(--profile nightly); fi
 fuzz_flags=(-O --sanitizer none --no-trace-compares)
 seconds=$((minutes * 60))
 [ ! -f fuzz/Cargo.toml ] || seconds=$((seconds / 2))
