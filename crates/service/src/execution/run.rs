@@ -275,7 +275,9 @@ fn run_unmasked(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>)
         }
     }
     let payloads = (0..).zip(&mut events).filter_map(|(index, it)| Some((index, it.data.take()?)));
-    let (payloads, exported) = (payloads.collect(), state.export_disk());
+    let payloads = payloads.collect();
+    // An abandoned run must leave the directory to its repeat.
+    let exported = if state.binding.needs_late_clients { None } else { state.export_disk() };
     record.events = events.into_iter().map(|event| event.trace).collect();
     let inputs = inputs.into_iter().filter(|_| is_cold && (sources || !outcome.verdict.holds()));
     let inputs = inputs.map(|(path, host)| (path, host.to_string_lossy().into_owned())).collect();

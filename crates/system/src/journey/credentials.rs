@@ -13,8 +13,18 @@ use std::collections::BTreeSet;
 /// A shorter value occurs by chance. Stories still hide it where it follows a key for a password.
 const MIN_LEN: usize = 6;
 /// The endings of names that stand for a credential here, besides those of [`is_credential`].
-const TOKEN_NAMES: [&str; 9] =
-    ["auth", "authorization", "csrf", "jwt", "pw", "session", "sessionid", "signature", "token"];
+const TOKEN_NAMES: [&str; 10] = [
+    "auth",
+    "authorization",
+    "csrf",
+    "jwt",
+    "nonce",
+    "pw",
+    "session",
+    "sessionid",
+    "signature",
+    "token",
+];
 
 /// Returns the distinct credentials of a script.
 pub(crate) fn of_exchanges(exchanges: &[Exchange]) -> Vec<String> {
