@@ -84,7 +84,7 @@ fn validate(block: &str) -> Result<(), String> {
     }
     fs::write(dir.path().join("tribunal.toml"), file).expect("a file");
     let words = block.split([' ', '"', '/']);
-    for name in words.filter(|word| word.ends_with(".py") || word.ends_with(".rb")) {
+    for name in words.filter(|word| [".py", ".rb", ".sh"].iter().any(|end| word.ends_with(end))) {
         let path = dir.path().join(name);
         OpenOptions::new().create(true).append(true).mode(0o755).open(path).expect("a program");
     }

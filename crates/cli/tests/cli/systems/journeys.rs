@@ -36,7 +36,7 @@ fn from_verdicts(directory: &str, test: &str, program: &str) -> Project {
 fn racy_checkout() -> Project {
     let project = from_verdicts("journey", "refund.toml", "kiosk.py");
     project.edit("tribunal.toml", r#"BUG = "refund""#, r#"BUG = "checkout""#);
-    project
+    project.with("journey.sh", guide_block("journeys.md", "set -e"))
 }
 
 fn list(script: &str, keys: &str) -> Project {
