@@ -118,7 +118,7 @@ check_linux() {
 check_seccomp() {
   [ "$(uname -m)" = x86_64 ] || skip 'needs x86-64'
   local programs=(processes:: container:: containers:: ::observed:: after_a_program with_loopback
-    wait_for_output)
+    wait_for_output a_program_that_keeps_exiting)
   python3 ci/without.py dispatch cargo test --no-fail-fast \
     --test={simulation,conformance,service,store,readme} -- "${programs[@]/#/--skip=}"
 
