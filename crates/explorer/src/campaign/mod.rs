@@ -4,7 +4,7 @@
 //! not depend on the number of threads. A time limit or an interrupt stops each thread where it is.
 //! Some cases may then be skipped, but every failure that was found is reported. To detect
 //! nondeterminism, these cases run twice: the first 20, every 20th after that, and each one that
-//! fails in a new way.
+//! fails in a new way. An engine with snapshots repeats fewer, because its start is slow.
 
 mod budget;
 mod execute;

@@ -180,7 +180,7 @@ fn note_faults(case: &ServiceCase, Ran { outcome, evidence, struck, log, .. }: &
     let lines: String = scene
         .into_iter()
         .chain(step)
-        .chain(faults.map(|it| format!("\n  fault    {it}")))
+        .chain(faults.map(|fault| format!("\n  fault    {fault}")))
         .collect();
     // The quoted output of a program belongs to the first line.
     let is_quote = |(at, _): &(usize, &str)| message[*at..].starts_with("\n   ");
