@@ -8,7 +8,7 @@ use crate::any::{AnyScenario, Counterexample, Replay, Rerun};
 use crate::campaign::{Broken, Budget, Finding, Progress, Report, SeedToken, Shard};
 use crate::case::repro::{ReproError, parse_any};
 use crate::case::runner::Runner;
-use crate::case::text::to_toml;
+use crate::case::text::for_engine;
 use crate::generate::CaseOptions;
 use crate::page::Inside;
 use crate::report::drafts::Drafts;
@@ -288,7 +288,7 @@ impl Cases for OnEngine<'_> {
         let node = node.ok_or_else(expected)?;
         export.check_empty()?;
         let disk = Disk { node: NodeId(node as u16), crash: export.crash, to: export.to.clone() };
-        engine.export(&to_toml(&case).map_err(refuse)?, &disk).map_err(refuse)?;
+        engine.export(&for_engine(scenario, &case).map_err(refuse)?, &disk).map_err(refuse)?;
         let when = export.crash.map_or("at the end".into(), |nth| format!("after crash {nth}"));
         Ok(format!("wrote the files of {} {when} to {}", names[node], export.to.display()))
     }

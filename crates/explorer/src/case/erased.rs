@@ -13,7 +13,7 @@
 use super::value::{self, Lossy};
 #[cfg(all(feature = "real", unix, not(madsim)))]
 use crate::real::Deployable;
-use crate::run::engine::Traced;
+use crate::run::engine::{Brief, Traced};
 use crate::run::focus::Focus;
 use crate::run::judge::judge_with;
 use crate::run::outcome::{Outcome, Record};
@@ -289,6 +289,10 @@ pub trait Erased: Send + Sync {
     fn script_names(&self) -> &'static [&'static str];
     /// [`Scenario::has_counted_calls`]
     fn has_counted_calls(&self) -> bool;
+    /// [`Scenario::suits_scheduler`]
+    fn suits_scheduler(&self, case: &AnyCase, brief: Brief) -> bool;
+    /// [`Scenario::text_for_engine`]
+    fn text_for_engine(&self, case: &AnyCase) -> Option<String>;
     /// [`Scenario::has_sequence`]
     fn has_sequence(&self) -> bool;
     /// [`Scenario::op_text`]
@@ -481,6 +485,14 @@ impl<S: Scenario> Erased for S {
 
     fn has_counted_calls(&self) -> bool {
         Scenario::has_counted_calls(self)
+    }
+
+    fn suits_scheduler(&self, case: &AnyCase, brief: Brief) -> bool {
+        Scenario::suits_scheduler(self, &typed::<S>(case), brief)
+    }
+
+    fn text_for_engine(&self, case: &AnyCase) -> Option<String> {
+        Scenario::text_for_engine(self, &typed::<S>(case))
     }
 
     fn has_sequence(&self) -> bool {

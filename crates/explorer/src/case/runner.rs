@@ -207,7 +207,9 @@ impl<'a> Runner<'a> {
 
     /// Returns what a repro records about a run of its case.
     pub(crate) fn context(&self, case: &AnyCase, run: &Traced) -> Context {
-        let inputs = |engine: &Arc<dyn Engine>| Some(engine.inputs(&text::to_toml(case).ok()?));
+        let inputs = |engine: &Arc<dyn Engine>| {
+            Some(engine.inputs(&text::for_engine(self.scenario, case).ok()?))
+        };
         let inputs = self.engine.and_then(inputs).unwrap_or_default();
         Context { witnesses: run.witnesses.clone(), inputs }
     }
@@ -246,7 +248,7 @@ impl<'a> Runner<'a> {
     /// Returns the result of [`Engine::blame_snapshots`].
     pub(crate) fn blame_snapshots(&self, case: &AnyCase) -> bool {
         let blame = |engine: &Arc<dyn Engine>| {
-            text::to_toml(case).is_ok_and(|it| engine.blame_snapshots(&it))
+            text::for_engine(self.scenario, case).is_ok_and(|text| engine.blame_snapshots(&text))
         };
         self.engine.is_some_and(blame)
     }
@@ -267,7 +269,7 @@ impl<'a> Runner<'a> {
         if let Some(Mutant::Own(id)) = &case.mutant {
             return Err(format!("{} has no mutant {id:?}: use the heap engine", engine.name()));
         }
-        text::to_toml(case).map_err(|error| format!("the case {error}"))
+        text::for_engine(self.scenario, case).map_err(|error| format!("the case {error}"))
     }
 
     /// Returns the numbers of a case's calls and of its faults, with the scenario's own.

@@ -53,6 +53,14 @@ pub(crate) fn to_toml(case: &AnyCase) -> Result<String, String> {
     toml::to_string(&CaseFile::new(case)?).map_err(write_error)
 }
 
+/// Serializes a case for an engine. An engine recognizes a case by this text.
+///
+/// # Errors
+/// As for [`to_toml`].
+pub(crate) fn for_engine(scenario: &dyn Erased, case: &AnyCase) -> Result<String, String> {
+    scenario.text_for_engine(case).map_or_else(|| to_toml(case), Ok)
+}
+
 fn write_error(error: toml::ser::Error) -> String {
     format!("cannot be written: {error}")
 }

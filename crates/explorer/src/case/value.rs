@@ -117,8 +117,8 @@ pub(crate) fn encode<T>(value: &T) -> Result<Value, Lossy>
 where
     T: Serialize + DeserializeOwned + PartialEq + Debug,
 {
-    let check = |written| match decode::<T>(written) {
-        Ok(back) if same(value, &back) => Ok(()),
+    let check = |written: Value| match decode::<T>(written.clone()) {
+        Ok(back) if same(value, &back) => Ok(written),
         back => Err(describe_change(type_name::<T>(), value, back.as_ref().map(|it| it as _))),
     };
     first_lossless(type_name::<T>(), &|sort| to_value(value, sort), &check)
@@ -148,24 +148,28 @@ enum Style {
     Ordered,
 }
 
-fn first_lossless(
+/// Writes a value in each style, and returns the first result that `check` accepts.
+fn first_lossless<Checked>(
     name: &str,
     serialize: &dyn Fn(Sort) -> Result<Tree, Error>,
-    check: &dyn Fn(Value) -> Result<(), String>,
-) -> Result<Value, Lossy> {
-    let mut lossy = Lossy { reason: String::new(), partial: None };
-    for style in [Style::Plain, Style::Explicit, Style::Ordered] {
+    check: &dyn Fn(Value) -> Result<Checked, String>,
+) -> Result<Checked, Lossy> {
+    let write = |style: Style| {
         let sort = if style == Style::Ordered { Sort::Hashed } else { Sort::HashedAndUnknown };
-        let written = style.write(serialize(sort).map_err(|error| Lossy {
+        serialize(sort).map(|tree| style.write(tree)).map_err(|error| Lossy {
             reason: format!("`{name}` cannot be serialized: {error}"),
             partial: None,
-        })?);
-        match check(written.clone()) {
-            Ok(()) => return Ok(written),
-            Err(reason) => lossy = Lossy { reason, partial: lossy.partial.or(Some(written)) },
+        })
+    };
+
+    let mut reason = String::new();
+    for style in [Style::Plain, Style::Explicit, Style::Ordered] {
+        match check(write(style)?) {
+            Ok(checked) => return Ok(checked),
+            Err(change) => reason = change,
         }
     }
-    Err(lossy)
+    Err(Lossy { reason, partial: Some(write(Style::Plain)?) })
 }
 
 fn marked(marker: &str, content: impl Into<Value>) -> Value {

@@ -9,7 +9,7 @@ use super::story::{operation, time};
 use super::why::{Futures, Turning, Why, Without};
 use crate::case::erased::AnyCase;
 use crate::case::runner::Runner;
-use crate::case::text::to_toml;
+use crate::case::text::for_engine;
 use checkers::Anomaly;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -30,7 +30,7 @@ pub(super) fn bisect(
     anomaly: &Anomaly,
     events: &[TraceEvent],
 ) -> (Vec<Futures>, Option<Turning>) {
-    let (Some(engine), Ok(text)) = (runner.engine(), to_toml(case)) else {
+    let (Some(engine), Ok(text)) = (runner.engine(), for_engine(runner.scenario(), case)) else {
         return (Vec::new(), None);
     };
     // A run can branch only between two different times.

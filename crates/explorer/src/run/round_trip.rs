@@ -110,7 +110,7 @@ pub(crate) fn is_permutation(a: &str, b: &str) -> bool {
         words.sort_dyn_by(Ord::cmp);
         words
     }
-    words(a) == words(b)
+    a == b || words(a) == words(b)
 }
 
 /// Describes how a value of the type `name` changed in a round trip.

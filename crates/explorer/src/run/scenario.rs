@@ -2,7 +2,7 @@
 
 pub use super::shape::{Expected, Shape};
 
-use super::engine::Traced;
+use super::engine::{Brief, Traced};
 use super::focus::Focus;
 use super::measure::Sample;
 use super::monitor::Pending;
@@ -221,6 +221,19 @@ pub trait Scenario: Send + Sync + 'static {
     #[doc(hidden)]
     fn has_counted_calls(&self) -> bool {
         false
+    }
+
+    /// Returns whether the engine should choose this case's times and faults, within these limits.
+    #[doc(hidden)]
+    fn suits_scheduler(&self, _case: &CaseFor<Self>, _brief: Brief) -> bool {
+        true
+    }
+
+    /// Writes a case as TOML for the scenario's own engine, which knows its types. That is much
+    /// quicker than writing a case file, each of whose values must be read back.
+    #[doc(hidden)]
+    fn text_for_engine(&self, _case: &CaseFor<Self>) -> Option<String> {
+        None
     }
 
     /// Returns whether an operation depends on how many the strategy has generated before it. The

@@ -5,7 +5,7 @@ use super::space::Space;
 use super::workload::Pool;
 use crate::case::erased::AnyCase;
 use crate::case::runner::Runner;
-use crate::case::text::to_toml;
+use crate::case::text::for_engine;
 use crate::generate::{CaseOptions, SeededChoices, from_seed};
 use crate::run::engine::{Brief, Judged, Scheduled};
 use world::{Call, Seed};
@@ -28,7 +28,11 @@ pub(super) fn run(
     case.calls = (0..).zip(ops.iter().cloned()).map(call).collect();
 
     let brief = Brief { kinds: space.allowed, calls, first_read };
-    let (scheduled, outcome) = engine.schedule(&to_toml(&case).ok()?, brief)?;
+    if !space.scenario.suits_scheduler(&case, brief) {
+        return None;
+    }
+
+    let (scheduled, outcome) = engine.schedule(&for_engine(space.scenario, &case).ok()?, brief)?;
     let Scheduled { heal_at, end_at, network, calls, faults } = scheduled;
     let call = |Call { id, at, client, to, op }: Call<usize>| {
         Some(Call { id, at, client, to, op: ops.get(op)?.clone() })

@@ -20,16 +20,13 @@ use crate::evidence::Evidence;
 use crate::execution;
 use crate::job::{CUT_SHORT, Job, REPORT_TIME};
 use crate::judging::Judge;
-use crate::kinds::{AIMED_KINDS, ALL_KINDS, NAME};
+use crate::kinds::{ALL_KINDS, NAME};
 use crate::options::{self, Options};
 use crate::protocol::{Attempt, Course, Detail, Opening, Prepared, Ran, Request, Shown};
 use crate::scenario::anchors;
-use crate::scenario::config::Settings;
 use crate::scenario::event::RunData;
-use crate::scenario::faults::are_alone;
 use crate::scenario::sweep::Rehearsals;
-use crate::scenario::timing::races_idle_timers;
-use crate::scenario::{AnyService, FirstRun, ServiceCase};
+use crate::scenario::{AnyService, FirstRun};
 use crate::trial::{Body, Trial};
 use checkers::Verdict;
 use explorer::engine::{Brief, Counted, Disk, Judged, Purpose, Scheduled, Traced};
@@ -59,8 +56,6 @@ const NEIGHBORS: &str = "target/tribunal/nearby";
 /// The dynamic linker's index, which changes whenever any library is installed.
 const LINKER_CACHE: &str = "/etc/ld.so.cache";
 
-/// The scheduler needs this many calls for one round of faults.
-const MIN_SCHEDULED_CALLS: u16 = 4;
 /// The most decisions of the scheduler to recover after a case's process has died.
 const MAX_DECISIONS: u32 = 1000;
 
@@ -310,15 +305,6 @@ impl Engine for Processes {
     }
 
     fn schedule(&self, case: &str, bounds: Brief) -> Option<(Scheduled, Judged)> {
-        let parsed: ServiceCase = toml::from_str(case).ok()?;
-        let is_program = self.options.client_kind.is_program();
-        let has_aim =
-            !bounds.kinds.only(AIMED_KINDS).is_empty() || is_program && races_idle_timers(&parsed);
-        // Unpaced clients would not wait for the scheduler's calls.
-        let is_unpaced = is_program && Settings::of(&parsed.nodes).unpaced;
-        if bounds.calls < MIN_SCHEDULED_CALLS || !has_aim || is_unpaced || are_alone(&parsed) {
-            return None;
-        }
         let (idle, unlisted) = (self.idle_limit, self.limits.unlisted_faults);
         let run = |steps| self.run_drawn(case, Course::Scheduled(bounds, steps, idle, unlisted));
         let mut whole = if self.limits.loud && self.shares_starts {

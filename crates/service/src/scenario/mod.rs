@@ -19,14 +19,14 @@ pub use config::{Config, Name};
 pub use spared::{SHARED_KINDS, machine_kinds};
 
 use crate::evidence::{Fact, Ledger};
-use crate::kinds::{KINDS, NAME_FAULTS};
+use crate::kinds::{AIMED_KINDS, KINDS, NAME_FAULTS};
 use crate::options::Options;
 use crate::sequence;
 use crate::workload::Workload;
 use checkers::{Anomaly, Verdict};
 use config::Settings;
 use explorer::Data;
-use explorer::engine::Traced;
+use explorer::engine::{Brief, Traced};
 use explorer::scenario::{Candidates, Pass};
 use explorer::{Expected, Run, Scenario, Shape};
 use node::{Cx, Node, NodeId, RequestId};
@@ -40,6 +40,8 @@ use world::{Case, FaultKind, Faults, Kind, Seed};
 
 /// The most runs with which a test that has programs shrinks a failure, unless it says otherwise.
 const SHRINK_RUNS: u64 = 150;
+/// The scheduler needs this many calls for one round of faults.
+const MIN_SCHEDULED_CALLS: u16 = 4;
 
 /// A placeholder [`Node`] that only supplies the type parameters of a service's cases. It never
 /// runs.
@@ -279,6 +281,20 @@ impl Scenario for Service {
 
     fn has_counted_calls(&self) -> bool {
         self.options.client_kind.is_program() && !self.reads_plan
+    }
+
+    fn suits_scheduler(&self, case: &ServiceCase, brief: Brief) -> bool {
+        let is_program = self.options.client_kind.is_program();
+        let has_aim = !brief.kinds.only(AIMED_KINDS).is_empty()
+            || is_program && timing::races_idle_timers(case);
+        // Unpaced clients would not wait for the scheduler's calls.
+        let is_unpaced = is_program && Settings::of(&case.nodes).unpaced;
+
+        brief.calls >= MIN_SCHEDULED_CALLS && has_aim && !is_unpaced && !faults::are_alone(case)
+    }
+
+    fn text_for_engine(&self, case: &ServiceCase) -> Option<String> {
+        toml::to_string(case).ok()
     }
 
     fn has_sequence(&self) -> bool {

@@ -1,9 +1,9 @@
 //! An untyped representation of the operations in a service test. Their concrete type is known only
 //! to the user's test code.
 
-use super::{INT, decode, first_lossless, looks_same, marked, read};
+use super::{Error, INT, decode, first_lossless, looks_same, marked, to_tree};
 use crate::run::round_trip::describe_change;
-use codec::value::to_value;
+use codec::value::{Value as Tree, from_value, to_value};
 use serde::de::DeserializeOwned;
 use serde::de::value::{MapAccessDeserializer, SeqAccessDeserializer};
 use serde::de::{Deserializer, MapAccess, SeqAccess, Visitor};
@@ -108,12 +108,15 @@ impl Data {
     /// # Errors
     /// If it would not be read back unchanged. The message names the type.
     pub fn of<T: Serialize + DeserializeOwned + Debug>(value: &T) -> Result<Self, String> {
-        let check = |written| match read::<Self>(written).and_then(|it| decode(it.value())) {
-            Ok(back) if looks_same(value, &back) => Ok(()),
-            back => Err(describe_change(type_name::<T>(), value, back.as_ref().map(|it| it as _))),
+        let name = type_name::<T>();
+        let check = |written| {
+            let data = Self::from_toml(written);
+            match data.tree().and_then(from_value::<T>) {
+                Ok(back) if looks_same(value, &back) => Ok(data),
+                back => Err(describe_change(name, value, back.as_ref().map(|back| back as _))),
+            }
         };
-        let written = first_lossless(type_name::<T>(), &|sort| to_value(value, sort), &check);
-        read(written.map_err(|lossy| lossy.reason)?).map_err(|error| error.message)
+        first_lossless(name, &|sort| to_value(value, sort), &check).map_err(|lossy| lossy.reason)
     }
 
     /// Deserializes the operation.
@@ -121,7 +124,47 @@ impl Data {
     /// # Errors
     /// If it does not match `T`.
     pub fn to<T: DeserializeOwned>(&self) -> Result<T, String> {
-        decode(self.value()).or_else(|error| decode(upgrade(self.value())).or(Err(error.message)))
+        let current = self.tree().and_then(from_value);
+        current.or_else(|error| decode(upgrade(self.value())).or(Err(error.message)))
+    }
+
+    fn from_toml(value: Value) -> Self {
+        match value {
+            Value::Boolean(is) => Self::Bool(is),
+            Value::Integer(number) => Self::Integer(number),
+            Value::Float(number) => Self::Float(number.into()),
+            Value::String(text) => Self::Text(text),
+            Value::Datetime(date) => Self::Text(date.to_string()),
+            Value::Array(items) => Self::List(items.into_iter().map(Self::from_toml).collect()),
+            Value::Table(table) => {
+                let mut entries = BTreeMap::new();
+                for (key, value) in table {
+                    entries.insert(key, Self::from_toml(value));
+                }
+                Self::Table(entries)
+            }
+        }
+    }
+
+    /// Interprets the markers. Each call of a case needs this several times, and TOML's tables are
+    /// slow to build, so only a table that may be a marker becomes one.
+    fn tree(&self) -> Result<Tree, Error> {
+        match self {
+            Self::List(items) => {
+                items.iter().map(Self::tree).collect::<Result<_, _>>().map(Tree::Seq)
+            }
+            Self::Table(table) => {
+                let mut entries = Vec::with_capacity(table.len());
+                for (key, value) in table {
+                    if key.starts_with('$') {
+                        return to_tree(self.value(), true);
+                    }
+                    entries.push((Tree::Text(key.clone().into()), value.tree()?));
+                }
+                Ok(Tree::Map(entries))
+            }
+            scalar => to_tree(scalar.value(), true),
+        }
     }
 
     pub(crate) fn value(&self) -> Value {
