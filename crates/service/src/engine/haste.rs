@@ -7,13 +7,18 @@
 //! That can be wrong: a smaller case may only delay the job that the first has lost. But a case
 //! that is reported always gets its patient run. If it then passes, shrinking starts over without
 //! haste.
+//!
+//! Naming, shrinking and the story all judge the same case, and share its one patient run.
 
 use super::processes::{Processes, hash};
-use crate::protocol::{Course, Detail};
+use crate::protocol::{Course, Detail, Ran, Request};
 use crate::requests::Damage;
 use checkers::Anomaly;
 use explorer::Outcome;
 use std::collections::BTreeSet;
+
+/// The most patient runs to remember.
+const MAX_PATIENT_RUNS: usize = 8;
 
 /// What the engine has assumed about variants.
 #[derive(Debug, Default)]
@@ -47,6 +52,23 @@ impl Haste {
 }
 
 impl Processes {
+    /// Makes a patient run, unless it was one of the last few.
+    pub(super) fn patient_run(&self, request: Request) -> Ran {
+        let key = Request { snapshots: None, ..request.clone() };
+        if let Some((_, ran)) = self.memory().patient_runs.iter().find(|(known, _)| *known == key) {
+            return ran.clone();
+        }
+
+        let ran = self.run_once(request);
+        // A run that has not reached its end may have met a busy host.
+        if ran.outcome.verdict.holds() {
+            let recent = &mut self.memory().patient_runs;
+            recent.insert(0, (key, ran.clone()));
+            recent.truncate(MAX_PATIENT_RUNS);
+        }
+        ran
+    }
+
     /// Gives a variant the patient run that it has gone without. If that changes its signature,
     /// assumes nothing from now on, and returns `true`.
     pub(super) fn blame_haste(&self, case: &str) -> bool {

@@ -15,7 +15,7 @@
 use super::processes::{Processes, hash};
 use super::shortcuts::text_without_shortcuts;
 use crate::judging::Ruling;
-use crate::protocol::Course;
+use crate::protocol::{Course, Detail};
 use crate::requests::{Damage, DamageKind};
 use crate::scenario::sweep::{self, Rehearsals as _};
 use crate::scenario::{ServiceCase, anchors, config, scenes};
@@ -110,8 +110,12 @@ impl Processes {
     pub(super) fn with_stand_in(&self, finding: &Finding) -> Option<Finding> {
         let case = toml::from_str(&finding.case).ok().filter(|case| !sweep::has(case))?;
         let case = self.stand_in(&self.reduce(self.failure_of(case)?))?.case;
-        let text = toml::to_string(&case).ok()?;
-        let outcome = self.run_drawn(&text, Course::Planned).outcome;
+        let text = text_without_shortcuts(&case);
+
+        // Shrinking begins with this very run. It must assume nothing from an earlier finding.
+        self.memory().haste.forget_damages();
+        let run = || self.run_variant(&text, Course::Planned, Detail::Data);
+        let outcome = self.recorded(&text, Detail::Data, run).outcome;
 
         // An entry of `ignore` with a message may cover the stand-in, but not the finding.
         let anomaly = outcome.verdict.anomaly()?.clone();

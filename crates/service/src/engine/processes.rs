@@ -133,12 +133,15 @@ pub(super) struct Memory {
     /// The cases that need not try their shortcuts again.
     pub(super) failed_with_shortcuts: BTreeSet<u64>,
     pub(super) haste: Haste,
+    /// The latest runs that had more time to settle.
+    pub(super) patient_runs: Vec<(Request, Ran)>,
 }
 
 impl Memory {
     pub(super) fn forget_variants(&mut self) {
         self.outcomes.clear();
         self.records.clear();
+        self.patient_runs.clear();
     }
 }
 

@@ -5,6 +5,7 @@
 
 use super::processes::{Processes, hash};
 use super::recovery::{case_as_run, idle};
+use super::shortcuts::text_without_shortcuts;
 use crate::evidence::Fact;
 use crate::judging::{Judge, Ruling, Run, Runs};
 use crate::protocol::{Attempt, Course, Detail, Patience, Ran, Request, Snapshots};
@@ -33,6 +34,7 @@ struct CaseRuns<'a> {
     ran: OnceCell<Ran>,
     /// Its run with more time, without events.
     patient: OnceCell<Ran>,
+    text_without_shortcuts: String,
     /// The case without calls and faults, from which serial runs derive, and the request for it.
     idle: ServiceCase,
     idle_request: Request,
@@ -64,6 +66,7 @@ impl<'a> CaseRuns<'a> {
             request,
             ran: OnceCell::new(),
             patient: OnceCell::new(),
+            text_without_shortcuts: text_without_shortcuts(case),
             idle,
             idle_request,
             shares_start,
@@ -130,9 +133,9 @@ impl<'a> CaseRuns<'a> {
     /// state. Few such runs are shown, so it records no events, and may use a snapshot.
     fn run_patiently(&self, error_shapes: &[u64]) -> Ran {
         let original = &self.request;
-        let warm = self.engine.warm_request(&original.case, Detail::Outcome);
+        let warm = self.engine.warm_request(&self.text_without_shortcuts, Detail::Outcome);
 
-        self.engine.run_once(Request {
+        self.engine.patient_run(Request {
             attempt: self.patient_attempt(error_shapes),
             course: original.course,
             snapshots: original.snapshots.or(warm.snapshots),
