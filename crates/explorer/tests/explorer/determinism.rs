@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 static RUNS: AtomicU64 = AtomicU64::new(0);
 
 /// Replies with a value that changes once, between the two runs of the campaign's third case.
-struct Leaky;
+pub(crate) struct Leaky;
 
 impl Node for Leaky {
     type Config = ();

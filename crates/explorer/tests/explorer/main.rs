@@ -2,6 +2,7 @@
 
 mod determinism;
 mod invocation;
+mod repeats;
 mod round_trip;
 mod story;
 mod text;
