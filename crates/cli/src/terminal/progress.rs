@@ -36,7 +36,7 @@ pub(crate) fn stop_on_interrupt() -> Result<Arc<AtomicBool>, Failure> {
     ctrlc::set_handler(move || {
         seen.store(true, Ordering::Relaxed);
         if first.get_or_insert_with(Instant::now).elapsed() > SIGNAL_DEBOUNCE {
-            std::process::exit(130);
+            worker::descendants::kill_and_exit(130);
         }
     })
     .map_err(|error| Failure::internal(format!("cannot handle Ctrl-C: {error}")))?;

@@ -1,6 +1,6 @@
 //! What simulations of real servers cost: snapshots, loops that read a clock, and processes.
 
-use super::Project;
+use super::{IDLE, Project};
 use crate::common::run;
 use std::process::Command;
 
@@ -56,19 +56,54 @@ assert reads(lambda: os.sched_yield() or time.time_ns(), 10**7) < 2500
     project.with("loops.py", LOOPS).expect("test --seeds 1", 0, &[]);
 }
 
-#[test]
-fn a_command_leaves_no_orphan() {
-    const SUPERVISOR: &str = "
-import ctypes, os, subprocess, sys
+/// Runs `tribunal test`, while a Python script deals with that `command`. Asserts that it leaves no
+/// process behind.
+#[track_caller]
+fn assert_no_orphan(project: &Project, script: &str) {
+    let program = format!(
+        "
+import ctypes, os, signal, subprocess, sys, time
 PR_SET_CHILD_SUBREAPER = 36
 ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
-subprocess.run([sys.argv[1], 'test'], check=True)
-try: sys.exit(f'an orphan: {os.wait()}')
+command = subprocess.Popen([sys.argv[1], 'test'], stderr=subprocess.PIPE)
+{script}
+try: sys.exit(f'an orphan: {{os.wait()}}')
 except ChildProcessError: pass
-";
-    let project = Project::of_client("sleep 1; checked", "");
+"
+    );
     let mut supervisor = Command::new("/usr/bin/python3");
-    supervisor.args(["-c", SUPERVISOR]).arg(project.command("test").get_program());
+    supervisor.args(["-c", &program]).arg(project.command("test").get_program());
 
     run(supervisor.current_dir(project.path(""))).exits(0);
+}
+
+#[test]
+fn a_command_leaves_no_orphan() {
+    assert_no_orphan(&Project::of_client("sleep 1; checked", ""), "assert command.wait() == 0");
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_second_interrupt_ends_the_test_with_its_command() {
+    const INTERRUPT: &str = "
+command.stderr.readline()
+while command.poll() is None:
+    command.send_signal(signal.SIGINT)
+    time.sleep(0.1)
+assert command.returncode == 130, command.returncode
+";
+    // The command prints a line before this setup, which never ends.
+    let machine = format!("{IDLE}setup = 'while true; do true; done'");
+    assert_no_orphan(&Project::of_machines(&machine, "checked", ""), INTERRUPT);
+}
+
+#[test]
+fn a_command_ends_before_a_child_that_it_has_inherited() {
+    // `cat` is a child of the command, and ends only once that has closed its output.
+    let project = Project::of_client("checked", "");
+    let mut shell = Command::new("bash");
+    shell.args(["-c", r#"exec "$0" test > >(cat)"#]).arg(project.command("test").get_program());
+
+    let ran = run(shell.current_dir(project.path(""))).exits(0);
+    assert!(ran.out.contains("HOLDS"), "{}", ran.out);
 }
