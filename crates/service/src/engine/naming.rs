@@ -10,15 +10,15 @@
 //!    that does the same damage with no other requests. The report shows that simpler case.
 //!
 //! A name depends only on the case and the test, so shards and replays agree. The cache of runs
-//! only saves time, and a passing case causes no run here.
+//! only saves time, and a passing case causes no run here. The exception is a variant that is
+//! judged in [haste](super::haste): it is named in haste too, and never reported under that name.
 
 use super::processes::{Processes, hash};
 use super::shortcuts::text_without_shortcuts;
 use crate::judging::Ruling;
 use crate::protocol::{Course, Detail};
 use crate::requests::{Damage, DamageKind};
-use crate::scenario::sweep::{self, Rehearsals as _};
-use crate::scenario::{ServiceCase, anchors, config, scenes};
+use crate::scenario::{ServiceCase, anchors, config, scenes, sweep};
 use checkers::{Anomaly, Verdict};
 use explorer::shrink::edit::drop_call;
 use explorer::{Finding, Scenario as _};
@@ -35,6 +35,8 @@ const MAX_COPIES: usize = 2;
 struct Failure {
     case: ServiceCase,
     damage: Damage,
+    /// Whether its smaller cases may go without their patient runs.
+    is_hasty: bool,
 }
 
 /// The parts of a signature.
@@ -88,9 +90,9 @@ impl Name {
 
 impl Processes {
     /// Gives a ruling's anomalies their signature, if the case differs from the serial runs.
-    pub(super) fn name_failure(&self, case: ServiceCase, ruling: &mut Ruling) {
+    pub(super) fn name_failure(&self, case: ServiceCase, ruling: &mut Ruling, is_hasty: bool) {
         let Some(damage) = ruling.damage.clone() else { return };
-        let reduced = self.reduce(Failure { case, damage });
+        let reduced = self.reduce(Failure { case, damage, is_hasty });
         let mut name = self.stand_in(&reduced).map_or_else(|| reduced.name(), |swept| swept.name);
         if let Some(declared) = self.options.requests {
             name.requests =
@@ -134,16 +136,16 @@ impl Processes {
         }
     }
 
-    /// Judges a case without naming it. Returns `None` unless it differs from the serial runs.
+    /// Returns a case with its damage, if it differs from the serial runs.
     fn failure_of(&self, case: ServiceCase) -> Option<Failure> {
-        let key = key_of(&case);
-        if let Some(known) = self.memory().damages.get(&key) {
-            return Some(Failure { case, damage: known.clone()? });
-        }
+        let is_hasty = false;
+        Some(Failure { damage: self.damage_of(&case, is_hasty)?, case, is_hasty })
+    }
 
-        let ruling = self.judge.as_ref()?.judge(&*self.runs(&case)).ok()?;
-        self.remember_damage(&case, &ruling);
-        Some(Failure { case, damage: ruling.damage? })
+    fn damage_of(&self, case: &ServiceCase, is_hasty: bool) -> Option<Damage> {
+        let key = key_of(case);
+        let known = self.memory().damages.get(&key).cloned();
+        known.unwrap_or_else(|| self.find_damage(case, is_hasty))
     }
 
     /// Removes the faults and the calls that a failure does not need.
@@ -169,10 +171,10 @@ impl Processes {
 
     /// Replaces a failure with a smaller case, if that does similar damage.
     fn try_smaller(&self, case: ServiceCase, failure: &mut Failure) {
-        if let Some(smaller) = self.failure_of(case)
-            && smaller.damage.overlaps(&failure.damage)
+        if let Some(damage) = self.damage_of(&case, failure.is_hasty)
+            && damage.overlaps(&failure.damage)
         {
-            *failure = smaller;
+            *failure = Failure { case, damage, ..*failure };
         }
     }
 

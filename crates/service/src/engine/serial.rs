@@ -247,6 +247,19 @@ impl Processes {
         Some(CaseRuns::new(self, request, &toml::from_str(case).ok()?).idle_request)
     }
 
+    /// Judges a case without naming it, and remembers its damage unless that is only assumed.
+    pub(super) fn find_damage(&self, case: &ServiceCase, is_variant: bool) -> Option<Damage> {
+        let text = toml::to_string(case).ok()?;
+        let request = Request { is_variant, ..self.warm_request(&text, Detail::Outcome) };
+        let runs = CaseRuns::new(self, request, case);
+        let ruling = self.judge.as_ref()?.judge(&runs).ok()?;
+
+        if ruling.damage.is_none() || runs.patient.get().is_some() {
+            self.remember_damage(case, &ruling);
+        }
+        ruling.damage
+    }
+
     /// Runs a case, and gives it the judge's verdict.
     pub(super) fn run_judged(
         &self,
@@ -284,7 +297,8 @@ impl Processes {
         }
         if ruling.damage.is_some() {
             let as_run = runs.ran.get().and_then(|ran| case_as_run(request, ran));
-            self.name_failure(as_run.unwrap_or_else(|| case.clone()), &mut ruling);
+            let is_hasty = request.is_variant && lasting.is_none();
+            self.name_failure(as_run.unwrap_or_else(|| case.clone()), &mut ruling, is_hasty);
         }
 
         // An older saved case has the digest and the signature of its first run.
