@@ -269,7 +269,7 @@ pub(crate) fn main_difference<'a, 'log>(nearest: &'a Candidate<'log>) -> &'a Com
 fn headline(wrong: &Entry, name: &str) -> String {
     match wrong.part {
         Part::State | Part::LateState if wrong.reply.outcome == Outcome::Unknown => {
-            format!("it cannot be read after the faults: {}", one_line(&wrong.reply.summary))
+            format!("the state cannot be read after the faults: {}", one_line(&wrong.reply.summary))
         }
         Part::State => "no serial run leaves this state".to_owned(),
         Part::LateState => format!(
