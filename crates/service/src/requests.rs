@@ -123,7 +123,7 @@ pub struct Reply {
 pub enum Conduct {
     /// It has promptly made these requests, printed just the bodies of their replies, and
     /// succeeded.
-    Plain(Vec<RawRequest>),
+    Plain(Vec<PlainExchange>),
     /// It has changed a file, such as a cookie jar, or reported an assertion.
     SideEffect,
     /// Anything else.
@@ -142,9 +142,18 @@ pub struct RawRequest {
     pub bytes: Vec<u8>,
 }
 
+/// A request that the harness may send in place of a command.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct PlainExchange {
+    /// The request.
+    pub request: RawRequest,
+    /// A hash of the headers of its response. Nothing shows what the command does with others.
+    pub headers_hash: u64,
+}
+
 /// For the names of some commands, the requests that the harness may send in their place after the
 /// faults. Starting `sh` and `curl` costs far more than serving them.
-pub type Shortcuts = BTreeMap<String, Vec<RawRequest>>;
+pub type Shortcuts = BTreeMap<String, Vec<PlainExchange>>;
 
 /// The role of a command in a run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]

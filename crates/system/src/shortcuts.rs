@@ -2,7 +2,8 @@
 //!
 //! That depends only on what they do in serial runs, and never on their text. A command must make
 //! the same requests under another seed, and again a minute later. That rules out a key that is
-//! random, or has the time of day.
+//! random, or has the time of day. Its responses must always have the same headers, because it may
+//! check one of those, such as a checksum.
 
 use checkers::Verdict;
 use oracle::Position;
@@ -61,10 +62,11 @@ pub(crate) fn learn(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use service::requests::{RawRequest, Reply, Request};
+    use service::requests::{PlainExchange, RawRequest, Reply, Request};
 
     fn sends(byte: u8) -> Conduct {
-        Conduct::Plain(vec![RawRequest { machine: "web".into(), port: 80, bytes: vec![byte] }])
+        let request = RawRequest { machine: "web".into(), port: 80, bytes: vec![byte] };
+        Conduct::Plain(vec![PlainExchange { request, headers_hash: 0 }])
     }
 
     /// Returns the commands with a shortcut, if `buy` behaves like this in each variant.

@@ -79,3 +79,50 @@ fn a_failure_counts_only_with_the_real_commands() {
     project.expect("test", 1, &["+ restarted"]);
     project.expect(&format!("replay {}", saved_case(&project)), 1, &[", as saved"]);
 }
+
+#[test]
+#[ignore = "slow"]
+fn a_shortcut_hides_neither_a_timeout_nor_a_header_that_the_command_reads() {
+    for (damage, flags) in [
+        ("time.sleep(0.2)", "--max-time 0.1"),
+        (r#"head = head[:-2] + b"Warning: stale\r\n\r\n""#, "--write-out %header{warning}"),
+    ] {
+        let sender = format!(
+            "import time
+def send(connection, reply, _):
+    head, body = web.encode(reply)
+    if is_restarted: {damage}
+    connection.sendall(head + body)
+web.send = send
+web.serve"
+        );
+        let project = counter("", &format!("curl -s {flags} web:8000/show"));
+        project.edit("counter.py", "web.serve", &sender);
+
+        project.expect("test --seeds 2 --no-shrink", 1, &["VIOLATED"]);
+    }
+}
+
+/// Replays its log four minutes after its first restart, and never after a later one.
+const SLOW_COUNTER: &str = r#"
+import time, web
+log = open("log", "ab", buffering=0)
+starts = open("starts", "ab", buffering=0)
+starts.write(b".")
+counts = []
+def add(): return 200, counts.append(log.write(b"."))
+def show(): return 200, {"count": sum(counts)}
+def replay(count):
+    time.sleep(240)
+    counts.append(count if starts.tell() <= 2 else 0)
+web.spawn(replay, log.tell())
+web.serve(add, show)
+"#;
+
+#[test]
+#[ignore = "slow"]
+fn shrinking_does_not_end_at_a_case_that_is_only_slow() {
+    let project = counter("", "curl -s web:8000/show").with("counter.py", SLOW_COUNTER);
+    project.expect("test", 1, &["shrunk to 1 node, 1 op, 2 faults"]);
+    project.expect(&format!("replay --once {}", saved_case(&project)), 1, &[", as saved"]);
+}

@@ -4,15 +4,17 @@
 use super::command::{reply_of, unanswered};
 use super::{Requester, send};
 use service::driver::{Recorded, Transcript};
-use service::requests::{Conduct, Part, RawRequest, Reply};
+use service::requests::{Conduct, Outcome, Part, PlainExchange, RawRequest, Reply};
 use service::wire::http::{self, Frame};
+use std::hash::Hash as _;
 use std::process::{ExitStatus, Output};
 use std::time::Duration;
 use tokio::time::timeout;
+use world::Digest;
 
 /// The longest time of a command with a shortcut, and of that shortcut. A slower command may sleep,
-/// and a slower reply may exceed a timeout of the real command.
-const MAX_TIME: Duration = Duration::from_millis(500);
+/// and a slower reply may exceed a timeout of the real command, which is rarely below 100 ms.
+const MAX_TIME: Duration = Duration::from_millis(90);
 /// The most bytes of a shortcut's requests, which travel with each case.
 const MAX_BYTES: usize = 16 << 10;
 
@@ -43,16 +45,18 @@ impl Requester<'_> {
         self,
         connections: &[Transcript],
         mut printed: &[u8],
-    ) -> Option<Vec<RawRequest>> {
+    ) -> Option<Vec<PlainExchange>> {
         let mut requests = Vec::new();
         for Transcript { to, sent, read, .. } in connections {
             let to = self.destination((*to)?)?;
             let mut rest = &sent[..];
             for response in http::responses(sent, read) {
-                printed = printed.strip_prefix(response?.body())?;
+                let response = response?;
+                printed = printed.strip_prefix(response.body())?;
 
                 let bytes = rest.split_off(..Frame::request(rest)?.len)?.to_vec();
-                requests.push(RawRequest { machine: to.machine.clone(), port: to.port, bytes });
+                let request = RawRequest { machine: to.machine.clone(), port: to.port, bytes };
+                requests.push(PlainExchange { request, headers_hash: hash_headers(&response) });
             }
             if !rest.is_empty() {
                 return None;
@@ -64,14 +68,16 @@ impl Requester<'_> {
     /// Sends a command's requests, and returns the reply that the command would have had.
     pub(super) async fn take_shortcut(
         self,
-        requests: Vec<RawRequest>,
+        exchanges: Vec<PlainExchange>,
         client: Option<u16>,
     ) -> Reply {
+        let mut has_other_headers = false;
         let send_all = async {
             let mut stdout = Vec::new();
             let mut responses = Vec::new();
-            for request in requests {
+            for PlainExchange { request, headers_hash } in exchanges {
                 let response = send::send_raw(self.run.driver, request, client).await?;
+                has_other_headers |= hash_headers(&response) != headers_hash;
                 stdout.extend(response.body());
                 responses.push(Some(response));
             }
@@ -80,10 +86,23 @@ impl Requester<'_> {
             Ok::<_, String>(Reply { may_be_cut: false, ..reply_of(&output, responses) })
         };
 
-        match timeout(MAX_TIME, send_all).await {
-            Ok(reply) => reply.unwrap_or_else(unanswered),
+        let reply = timeout(MAX_TIME, send_all).await.map(|sent| sent.unwrap_or_else(unanswered));
+        match reply {
+            // After an unknown outcome, the real command makes the next attempt.
+            Ok(reply) if !has_other_headers || reply.outcome == Outcome::Unknown => reply,
             // The engine then repeats the case with the real commands.
-            Err(_) => self.run.driver.refuse("a shortcut is too slow".to_owned()).await,
+            _ => self.run.driver.refuse("a shortcut has got an unusual response".to_owned()).await,
         }
     }
+}
+
+/// Hashes a response's headers, except for the two that differ on every server.
+fn hash_headers(response: &Frame) -> u64 {
+    let mut digest = Digest::default();
+    for (name, value) in response.headers() {
+        if !name.eq_ignore_ascii_case("date") && !name.eq_ignore_ascii_case("content-length") {
+            (name, value).hash(&mut digest);
+        }
+    }
+    digest.value()
 }
