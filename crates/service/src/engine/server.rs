@@ -8,6 +8,7 @@ use crate::recording;
 use crate::trial::{Body, Trial};
 use std::io;
 use worker::Exit;
+use worker::child::on_hangup;
 use worker::test_program::{Role, outputs};
 
 /// Reads cases from the parent process until it hangs up, and runs each in a forked process.
@@ -18,7 +19,14 @@ pub fn answer(body: Body<'_>) -> io::Result<()> {
     let body: execution::Body<'_> = &|shared| body(Trial::on(shared));
     let mut server = Server { host: Role::ForkServer.connect()?, options: options::current() };
     execution::hide_outputs(outputs());
-    match server.host.receive()? {
+
+    let opening = server.host.receive()?;
+    // These run in this process, and may take minutes. `fork_each` watches the host for cases.
+    if matches!(opening, Some((Opening::Record { .. } | Opening::Prepare { .. }, _))) {
+        on_hangup(|| execution::exit(1));
+    }
+
+    match opening {
         None => return Ok(()),
         Some((Opening::Serve(disks, images, resumes_at), attachment)) => {
             recording::import(&attachment)?;
