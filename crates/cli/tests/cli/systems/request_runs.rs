@@ -62,7 +62,8 @@ fn counter(argument: &str, state: &str) -> Project {
 fn only_a_plain_command_is_replaced_by_its_requests() {
     let curls = |state: &str| {
         let project = counter("", state);
-        let ran = run(project.command("test --seed 1").env("TRIBUNAL_STRACE", "client"));
+        // This case has a network that is fast enough for shortcuts.
+        let ran = run(project.command("test --seed 3").env("TRIBUNAL_STRACE", "client"));
         ran.exits(0).err.lines().filter(|line| line.contains("execve(\"/usr/bin/curl")).count()
     };
 
