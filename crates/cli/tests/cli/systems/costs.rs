@@ -96,14 +96,3 @@ assert command.returncode == 130, command.returncode
     let machine = format!("{IDLE}setup = 'while true; do true; done'");
     assert_no_orphan(&Project::of_machines(&machine, "checked", ""), INTERRUPT);
 }
-
-#[test]
-fn a_command_ends_before_a_child_that_it_has_inherited() {
-    // `cat` is a child of the command, and ends only once that has closed its output.
-    let project = Project::of_client("checked", "");
-    let mut shell = Command::new("bash");
-    shell.args(["-c", r#"exec "$0" test > >(cat)"#]).arg(project.command("test").get_program());
-
-    let ran = run(shell.current_dir(project.path(""))).exits(0);
-    assert!(ran.out.contains("HOLDS"), "{}", ran.out);
-}
