@@ -156,7 +156,10 @@ impl Finder {
     fn visit(&mut self, run: &Insight, effect: &Effect, nth: u32) {
         let node = effect.node;
         let is_step = match effect.label.split(' ').next() {
-            Some("write" | "rename" | "remove") => self.writing.insert(node),
+            Some("write" | "remove") => self.writing.insert(node),
+            // A rename publishes the writes before it. A restart would find that state, so the
+            // next write is a new step.
+            Some("rename") => !self.writing.remove(&node),
             Some("sync") => {
                 self.note_sync(node);
                 false
