@@ -57,7 +57,7 @@ assert reads(lambda: os.sched_yield() or time.time_ns(), 10**7) < 2500
 }
 
 /// Runs `tribunal test`, while a Python script deals with that `command`. Asserts that it leaves no
-/// process behind.
+/// process behind, and spares a child that it has inherited from its shell.
 #[track_caller]
 fn assert_no_orphan(project: &Project, script: &str) {
     let program = format!(
@@ -65,8 +65,12 @@ fn assert_no_orphan(project: &Project, script: &str) {
 import ctypes, os, signal, subprocess, sys, time
 PR_SET_CHILD_SUBREAPER = 36
 ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
-command = subprocess.Popen([sys.argv[1], 'test'], stderr=subprocess.PIPE)
+shell = 'sleep 600 >/dev/null & echo $! >&2; exec \"$0\" test'
+command = subprocess.Popen(['sh', '-c', shell, sys.argv[1]], stderr=subprocess.PIPE)
+inherited = int(command.stderr.readline())
 {script}
+os.kill(inherited, signal.SIGTERM)
+assert os.waitpid(inherited, 0)[1] == signal.SIGTERM
 try: sys.exit(f'an orphan: {{os.wait()}}')
 except ChildProcessError: pass
 "
