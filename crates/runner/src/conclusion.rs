@@ -182,6 +182,12 @@ impl Conclusion<'_> {
         if let (Verdict::Unknown(_), Some(seed)) = (verdict, self.summary.seed) {
             lines.push(caller.rerun_line(seed));
         }
+        if verdict.is_violated() && report.interrupted {
+            let cases = plural(report.cases as usize, "case");
+            lines.push(format!(
+                "  note     interrupted after {cases}, so there may be more to find"
+            ));
+        }
         lines.extend(self.ignored_lines());
         lines.extend(self.unmatched_entries().map(|entry| unmatched_warning(entry)));
         if report.cases > 0 {

@@ -5,6 +5,7 @@ use crate::failures::Failures;
 use crate::overview::{Reported, Source};
 use crate::saved::{Owner, Replayed, check_unclaimed, repro_dir, saved, warn};
 use crate::watch::{Outlook, Watch, print};
+use explorer::abandon::unless_abandoned;
 use explorer::page::folder::Folder;
 use explorer::printable;
 use explorer::subject::{OnEngine, SavedCase, Subject};
@@ -128,7 +129,7 @@ fn explore_scenario(
     };
     let is_search = plan.alone.is_none();
     let explored =
-        run(&subject, plan, &AtomicBool::new(false), || {}).unwrap_or_else(|why| panic!("{why}"));
+        run(&subject, plan, &AtomicBool::new(false)).unwrap_or_else(|why| panic!("{why}"));
 
     let missed = explored.report.not_exercised(expected_faults);
     if is_search && explored.verdict().holds() && !missed.is_empty() {
@@ -145,16 +146,21 @@ pub(crate) fn run(
     subject: &dyn Subject,
     plan: Plan,
     stop: &AtomicBool,
-    on_searched: fn(),
 ) -> Result<Explored, String> {
     if let Err(why) = explorer::logs::filter() {
         eprintln!("{why}");
     }
     let mut explored = replay_saved(subject, &plan);
+    if explored.report.interrupted {
+        return Ok(explored);
+    }
     let Plan { budget, expects_pass, shrink_time, .. } = &plan;
     let is_command = matches!(plan.caller, Caller::Command { .. });
     if let Some(seed) = plan.alone {
-        let rerun = subject.rerun(seed, budget)?;
+        let Some(rerun) = unless_abandoned(|| subject.rerun(seed, budget)).transpose()? else {
+            explored.report.interrupted = true;
+            return Ok(explored);
+        };
         if rerun.exhibit.is_none() {
             println!("{}", printable(&rerun.story.join("\n")));
         }
@@ -173,21 +179,13 @@ pub(crate) fn run(
     let outlook = &plan.outlook;
     let watch = Watch { name: &name, drafts: live_drafts, progress, effort, outlook, shards, stop };
     (explored.report, explored.exhibit) = watch.during(|| {
-        let mut report = match plan.shard {
-            Some(shard) => {
-                let (report, result) = subject.search_shard(budget, shard, progress)?;
-                explored.shard = Some(result);
-                report
-            }
-            None if plan.merged.is_empty() => subject.search(budget, progress),
-            None => subject.merge(budget, &plan.merged)?,
-        };
-        on_searched();
+        let mut report = search(subject, &plan, progress, &mut explored.shard)?;
         let Some(first) = report.findings.first().filter(|_| report.broken.is_none()) else {
             return Ok((report, None));
         };
         let failures = Failures { subject, budget, report: &report };
-        let exhibit = failures.explain(first, shrink_time.map(|_| effort));
+        let explain = || failures.explain(first, shrink_time.map(|_| effort));
+        let exhibit = unless_abandoned(explain).unwrap_or(Ok(None));
         let mut broken = exhibit.as_ref().err().cloned();
         if is_command && matches!(exhibit, Ok(Some(_))) {
             match explain_later(&failures, stop) {
@@ -219,9 +217,30 @@ pub(crate) fn run(
     let is_quick = |it: &&Counterexample| is_scenario || it.runs > 0 && !it.cut_short;
     if let Some(exhibit) = explored.exhibit.as_ref().filter(is_quick).filter(|_| *expects_pass) {
         let case = SavedCase { path: "case".into(), text: exhibit.repro.clone() };
-        explored.inside = subject.cases().inside(&case);
+        explored.inside = unless_abandoned(|| subject.cases().inside(&case)).unwrap_or_default();
     }
     Ok(explored)
+}
+
+/// Runs the plan's search or its shard, or merges the results of all shards.
+fn search(
+    subject: &dyn Subject,
+    plan: &Plan,
+    progress: &Progress,
+    shard_result: &mut Option<String>,
+) -> Result<Report, String> {
+    let searched = unless_abandoned(|| match plan.shard {
+        Some(shard) => {
+            let (report, result) = subject.search_shard(&plan.budget, shard, progress)?;
+            *shard_result = Some(result);
+            Ok(report)
+        }
+        None if plan.merged.is_empty() => Ok(subject.search(&plan.budget, progress)),
+        None => subject.merge(&plan.budget, &plan.merged),
+    });
+
+    // A search survives the loss of its running cases, so this one was still planning its first.
+    searched.unwrap_or_else(|| Ok(Report { interrupted: true, ..Report::empty(&subject.name()) }))
 }
 
 /// Runs the findings after the first again, for their stories and their anchors. Shrinking each
@@ -251,8 +270,9 @@ fn other_drafts(drafts: &Drafts, kept: &[Finding]) -> Vec<(String, PathBuf)> {
 /// Other threads have found them, from snapshots.
 fn discard_unconfirmed(subject: &dyn Subject, drafts: &Drafts, kept: &[Finding]) {
     for (signature, path) in other_drafts(drafts, kept) {
-        let replay = SavedCase::read(&path).map(|case| subject.cases().replay(&case, true));
-        if matches!(replay, Ok(Ok(replay)) if !replay.outcome.verdict.is_violated()) {
+        let Ok(case) = SavedCase::read(&path) else { continue };
+        let replay = unless_abandoned(|| subject.cases().replay(&case, true));
+        if matches!(replay, Some(Ok(replay)) if !replay.outcome.verdict.is_violated()) {
             drafts.discard(&signature);
         }
     }
@@ -262,6 +282,7 @@ fn discard_unconfirmed(subject: &dyn Subject, drafts: &Drafts, kept: &[Finding])
 fn replay_saved(subject: &dyn Subject, plan: &Plan) -> Explored {
     let (name, caller) = (subject.name(), plan.caller.clone());
     let (mut replayed, mut unclaimed) = (Vec::new(), Vec::new());
+    let mut report = Report::empty(&name);
     // A planted bug would change the verdicts of the saved cases.
     if plan.alone.is_none() && plan.budget.narrow.mutant.is_none() {
         let paths: Vec<_> = plan.saved.iter().flat_map(|root| saved(&name, root)).collect();
@@ -272,7 +293,11 @@ fn replay_saved(subject: &dyn Subject, plan: &Plan) -> Explored {
                 print(&format!("{}: replaying {}", caller.title(&name), caller.shown(path)));
             }
             let share = spare.div_ceil(paths.len() - index);
-            let mut case = Replayed::new(subject.cases(), path, &caller, share);
+            let replay = || Replayed::new(subject.cases(), path, &caller, share);
+            let Some(mut case) = unless_abandoned(replay) else {
+                report.interrupted = true;
+                break;
+            };
             case.save_neighbor(&repro::folder(&plan.repros, &name, None), |it| caller.shown(it));
             spare -= case.tried;
             replayed.push(case);
@@ -286,7 +311,8 @@ fn replay_saved(subject: &dyn Subject, plan: &Plan) -> Explored {
             Caller::Test { .. } => Owner::Test(&name),
             Caller::Command { .. } => Owner::System(&name),
         };
-        unclaimed = check_unclaimed(owner, &plan.saved[0], subject.cases());
+        let check = || check_unclaimed(owner, &plan.saved[0], subject.cases());
+        unclaimed = unless_abandoned(check).unwrap_or_default();
     }
     // A single seed's case is not shrunk. In the source tree, it would keep a smaller one from
     // being saved.
@@ -302,7 +328,6 @@ fn replay_saved(subject: &dyn Subject, plan: &Plan) -> Explored {
     let files = Files { drafts, announced: Vec::new(), are_kept: (!caller.is_scenario()).into() };
     let problems = replayed.iter().filter_map(Replayed::problem_with_story);
     let contradicted = problems.chain(unclaimed.iter().cloned()).collect();
-    let (report, inside) = (Report::empty(&name), page::Inside::default());
     Explored {
         report,
         exhibit: None,
@@ -313,7 +338,7 @@ fn replay_saved(subject: &dyn Subject, plan: &Plan) -> Explored {
         unclaimed,
         files,
         caller,
-        inside,
+        inside: page::Inside::default(),
     }
 }
 

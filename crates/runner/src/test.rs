@@ -9,6 +9,7 @@ use crate::conclusion::Conclusion;
 use crate::explored::{self, Plan};
 use crate::overrides::UNLIMITED;
 use crate::watch::{Outlook, TICK, print};
+use explorer::abandon::{GRACE_PERIOD, abandon_runs, unless_abandoned};
 use explorer::subject::{Error, Export, SavedCase, Subject, ticking};
 use explorer::{Budget, Effort, Verdict, repro};
 use std::io::{self, Write as _};
@@ -22,9 +23,7 @@ use worker::test_program::{
     ARGUMENT, Part, Request, Response, Role, Search, Searched, TestProgram, Typed, libtest_name,
 };
 
-/// How long an interrupted search waits for its running cases. Its failures are saved already.
-const CASE_TIME: Duration = Duration::from_secs(5);
-/// How long it may then take to explain and save a failure.
+/// How long a process may take to save and report its results, after its host has hung up.
 const STOP_TIME: Duration = Duration::from_secs(120);
 
 /// The time between two progress lines of `why`.
@@ -32,7 +31,7 @@ const EXPLAIN_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Set when the process that sent the request has hung up, as it does on Ctrl-C.
 static STOP: AtomicBool = AtomicBool::new(false);
-/// Set once only a report remains to be finished after a hangup.
+/// Set once there may be results to report after a hangup. A system that is starting has none.
 static REPORTING: AtomicBool = AtomicBool::new(false);
 
 /// A test of a service, a store or a system.
@@ -152,7 +151,8 @@ fn serve_request(test: &dyn Test) -> io::Result<()> {
     on_hangup(move || {
         STOP.store(true, Ordering::Relaxed);
         if is_search {
-            std::thread::sleep(CASE_TIME);
+            std::thread::sleep(GRACE_PERIOD);
+            abandon_runs();
         }
         if REPORTING.load(Ordering::Relaxed) {
             std::thread::sleep(STOP_TIME);
@@ -280,15 +280,17 @@ fn search(
         outlook,
         caller,
     };
-    let on_searched = || REPORTING.store(true, Ordering::Relaxed);
-    let explored = explored::run(subject, plan, &STOP, on_searched).map_err(Error::Unsupported)?;
+
+    REPORTING.store(true, Ordering::Relaxed);
+    let explored = explored::run(subject, plan, &STOP).map_err(Error::Unsupported)?;
     let summary = subject.summary(&explored.report, explored.exhibit.as_ref());
     let mut searched =
         Conclusion { explored: &explored, settings, budget: &budget, summary }.report()?;
     if let Some((exhibit, to)) = explored.exhibit.zip(std::env::var_os("TRIBUNAL_EXPORT")) {
         let case = SavedCase { path: "the failure".into(), text: exhibit.repro };
-        let exported =
-            subject.cases().export(&case, &Export { machine: None, crash: None, to: to.into() });
+        let export = Export { machine: None, crash: None, to: to.into() };
+        let exported = unless_abandoned(|| subject.cases().export(&case, &export));
+        let exported = exported.unwrap_or(Err(Error::Interrupted));
         let exported = exported.unwrap_or_else(|it| format!("failed: {it}"));
         searched.text += &format!("\n  export   {exported}");
     }

@@ -8,6 +8,7 @@ use crate::report;
 use crate::scenario::solo::OWN_KINDS;
 use crate::scenario::sweep::{Account, Size, Tallies};
 use crate::scenario::{SHARED_KINDS, Service};
+use explorer::abandon::unless_abandoned;
 use explorer::campaign::Rank;
 use explorer::page::Inside;
 use explorer::subject::{
@@ -208,7 +209,8 @@ impl Subject for Trials<'_> {
         finding: &Finding,
         effort: Option<&Effort>,
     ) -> Result<Option<Counterexample>, Broken> {
-        let swept = self.service.sweep.as_ref().and_then(|sweep| sweep.swept_finding(finding));
+        let find_swept = || self.service.sweep.as_ref()?.swept_finding(finding);
+        let swept = unless_abandoned(find_swept).flatten();
         self.on.explain(report, &without_shortcuts(swept.as_ref().unwrap_or(finding)), effort)
     }
 

@@ -1,6 +1,7 @@
 //! A pool of workers, which has one for each concurrent request, and threads to keep it busy.
 
 use crate::process::{Exit, Worker};
+use explorer::abandon::unwind_if_abandoned;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::fmt;
@@ -8,6 +9,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread::{ThreadId, current};
 use std::time::Duration;
+
+/// How often a waiting thread checks whether its run is [abandoned](explorer::abandon).
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Workers of one kind. A worker that fails to answer is killed, and the next request gets a new
 /// one.
@@ -32,6 +36,7 @@ impl Pool {
     }
 
     /// Sends a request and its attachment to an idle worker. Returns the answer and its attachment.
+    /// If the run is [abandoned](explorer::abandon), this kills the worker and unwinds.
     ///
     /// # Errors
     /// If no worker starts, or no valid answer arrives in time.
@@ -41,6 +46,8 @@ impl Pool {
         attachment: &[u8],
         timeout: Duration,
     ) -> Result<(T, Vec<u8>), Exit> {
+        unwind_if_abandoned();
+
         let idle = {
             // A worker may have kept something for its thread's next request.
             let mut idle = self.idle();
@@ -49,7 +56,7 @@ impl Pool {
         };
         let mut worker = idle.map_or_else(&self.start, Ok)?;
         worker.send(request, attachment)?;
-        let answer = worker.receive(timeout)?;
+        let answer = await_answer(&mut worker, timeout)?;
         self.idle().push((worker, current().id()));
         Ok(answer)
     }
@@ -57,6 +64,21 @@ impl Pool {
     fn idle(&self) -> MutexGuard<'_, Vec<(Worker, ThreadId)>> {
         self.idle.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+fn await_answer<T: DeserializeOwned>(
+    worker: &mut Worker,
+    timeout: Duration,
+) -> Result<(T, Vec<u8>), Exit> {
+    let mut left = timeout;
+    while !left.is_zero() {
+        match worker.receive(left.min(POLL_INTERVAL)) {
+            Err(Exit::Timeout(waited)) => left -= waited,
+            answer => return answer,
+        }
+        unwind_if_abandoned();
+    }
+    Err(Exit::Timeout(timeout))
 }
 
 impl fmt::Debug for Pool {

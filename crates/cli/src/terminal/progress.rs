@@ -3,13 +3,14 @@
 
 use crate::exit::Failure;
 use crate::terminal::print::note;
+use explorer::abandon::GRACE_PERIOD;
 use explorer::story::size;
 use explorer::subject::{save_findings, ticking};
 use explorer::{Drafts, Effort, Progress};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use std::io::IsTerminal as _;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 /// How often progress is polled.
@@ -26,16 +27,18 @@ const LINE_INTERVAL: u64 = 200;
 /// then its whole group.
 const SIGNAL_DEBOUNCE: Duration = Duration::from_millis(500);
 
+/// The time of the first Ctrl-C or SIGTERM.
+static INTERRUPTED_AT: OnceLock<Instant> = OnceLock::new();
+
 /// Returns a flag that the first Ctrl-C sets, so that the work can stop and report its results. A
 /// second Ctrl-C exits the process.
 #[expect(clippy::disallowed_methods, reason = "signals arrive in real time")]
 pub(crate) fn stop_on_interrupt() -> Result<Arc<AtomicBool>, Failure> {
     let stop = Arc::new(AtomicBool::new(false));
     let seen = Arc::clone(&stop);
-    let mut first = None;
     ctrlc::set_handler(move || {
         seen.store(true, Ordering::Relaxed);
-        if first.get_or_insert_with(Instant::now).elapsed() > SIGNAL_DEBOUNCE {
+        if INTERRUPTED_AT.get_or_init(Instant::now).elapsed() > SIGNAL_DEBOUNCE {
             worker::descendants::kill_and_exit(130);
         }
     })
@@ -86,8 +89,8 @@ pub(crate) fn track_campaign<T>(
     done
 }
 
-/// Shows the progress of shrinking. Ctrl-C stops the shrinking, unless the campaign was already
-/// interrupted by an earlier Ctrl-C.
+/// Shows the progress of shrinking. Ctrl-C stops it. After an interrupted campaign, it gets the
+/// rest of the grace period, which is enough for most failures.
 pub(crate) fn track_shrinking<T>(
     name: &str,
     stop: &AtomicBool,
@@ -96,8 +99,9 @@ pub(crate) fn track_shrinking<T>(
 ) -> T {
     let bar = bar(None, "{prefix:<40} {spinner} shrinking: {msg}", name);
     let interrupted = stop.load(Ordering::Relaxed);
+    let is_overdue = || INTERRUPTED_AT.get().is_some_and(|at| at.elapsed() > GRACE_PERIOD);
     let on_tick = |ticks: u64| {
-        if !interrupted && stop.load(Ordering::Relaxed) {
+        if !interrupted && stop.load(Ordering::Relaxed) || is_overdue() {
             effort.stop.store(true, Ordering::Relaxed);
         }
         let runs = effort.runs.load(Ordering::Relaxed);

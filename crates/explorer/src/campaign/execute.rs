@@ -7,6 +7,7 @@ use crate::case::erased::{AnyCase, Erased};
 use crate::case::runner::{RERUN_EVERY, Runner, runs_twice};
 use crate::case::{repeat, text};
 use crate::generate::seeds::{BATCH_CASES, POOL_CASES};
+use crate::run::abandon::unless_abandoned;
 use crate::run::engine::{Counted, Judged};
 use crate::run::outcome::Outcome;
 use crate::run::scenario::Scenario;
@@ -269,7 +270,12 @@ impl Workers<'_> {
         let is_large = first >= self.blocks.large_from || self.runner.has_snapshots();
         for index in first..end {
             let is_random = self.budget.effective_strategy().is_random(index);
-            let (case, Judged { mut outcome, evidence }, replay) = self.run_case(search, index);
+            let Some((case, judged, replay)) = unless_abandoned(|| self.run_case(search, index))
+            else {
+                self.progress.stop.store(true, Ordering::Relaxed);
+                break;
+            };
+            let Judged { mut outcome, evidence } = judged;
             stats.end = index + 1;
             self.progress.cases.fetch_add(1, Ordering::Relaxed);
             self.progress.steps.fetch_add(outcome.steps, Ordering::Relaxed);
@@ -292,10 +298,11 @@ impl Workers<'_> {
                 && matches!(replay, Replay::Unconfirmed)
                 && (is_new || runs_twice(self.runner, index))
             {
-                match self.check_determinism(&case, &outcome) {
-                    Ok(Some(again)) if is_sampled => outcome.samples = again.samples,
-                    Ok(_) => {}
-                    Err(broken) => text = Err(broken),
+                // The case has finished, so it counts even if its second run is abandoned.
+                match unless_abandoned(|| self.check_determinism(&case, &outcome)) {
+                    Some(Ok(Some(again))) if is_sampled => outcome.samples = again.samples,
+                    Some(Ok(_)) | None => {}
+                    Some(Err(broken)) => text = Err(broken),
                 }
             }
             let stops = outcome.verdict.anomaly().is_some_and(|found| self.budget.stops_at(found));
@@ -316,7 +323,7 @@ impl Workers<'_> {
                 break;
             }
             // Keep the partial block, so that the findings of later blocks are still merged.
-            if is_large && self.is_over() {
+            if self.is_over() {
                 break;
             }
         }

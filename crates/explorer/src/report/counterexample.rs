@@ -7,6 +7,7 @@ use crate::case::repro::{self, Repro};
 use crate::case::runner::Runner;
 use crate::case::{repeat, text};
 use crate::generate::CaseOptions;
+use crate::run::abandon::unless_abandoned;
 use crate::run::engine::Traced;
 use crate::search::case_of;
 use crate::shrink::{Deadline, Depth, Effort, Shrunk, shrink_case};
@@ -134,6 +135,10 @@ pub struct Rerun {
 /// The maximum number of attempts to make a case fail on a nondeterministic engine.
 const TRIES: u32 = 10;
 
+/// The line that takes the place of a story.
+const NO_STORY: &str =
+    "  note     the search was stopped before it could record this case; a replay shows its story";
+
 /// Runs the case that a token identifies, once. Generating that case may take additional runs.
 pub(crate) fn rerun(
     scenario: &dyn Erased,
@@ -162,11 +167,15 @@ pub(crate) fn exhibit_finding(
     let case = kept.unwrap_or_else(|_| case_of(scenario, finding.seed, narrow));
     let runner = Runner::new(scenario, narrow.engine.as_ref());
     let cold_digest = runner.has_snapshots().then_some(finding.digest);
-    shrink_and_describe(runner, case, effort, cold_digest, Depth::Quick)?.ok_or_else(|| {
-        Broken::Nondeterminism {
-            seed: finding.seed,
-            event: format!("it failed ({}), but not on a second run", finding.anomaly),
-        }
+
+    let describe = || shrink_and_describe(runner, case.clone(), effort, cold_digest, Depth::Quick);
+    let described = match unless_abandoned(describe) {
+        Some(described) => described?,
+        None => without_story(runner, unshrunk(runner, case), &finding.anomaly, finding.digest),
+    };
+    described.ok_or_else(|| Broken::Nondeterminism {
+        seed: finding.seed,
+        event: format!("it failed ({}), but not on a second run", finding.anomaly),
     })
 }
 
@@ -218,7 +227,15 @@ fn shrink_and_describe(
     };
     let (signature, deadline) = (anomaly.signature(), Deadline::new(effort));
     let shrunk = shrink_case(runner, case.clone(), &signature, deadline, depth);
-    let run = runner.with_logs().trace(&shrunk.case);
+    let digest = cold_digest.unwrap_or(first.digest);
+    let of_original = |exhibit| Counterexample { seed, digest, ..exhibit };
+
+    let Some(run) = unless_abandoned(|| runner.with_logs().trace(&shrunk.case)) else {
+        // This needs no run, because the engine remembers the shrinker's outcomes.
+        let outcome = runner.for_shrinking().judge(&shrunk.case);
+        let describe = |anomaly| without_story(runner, shrunk, anomaly, outcome.digest);
+        return Ok(outcome.verdict.anomaly().and_then(describe).map(of_original));
+    };
     let outcome = &run.outcome;
     let is_confirmed =
         is_thrifty && repeat::agree(outcome, &runner.for_shrinking().judge(&shrunk.case));
@@ -231,9 +248,7 @@ fn shrink_and_describe(
     if !is_confirmed {
         repeat::check(runner, &shrunk.case, outcome).map_err(unrepeatable)?;
     }
-    let digest = cold_digest.unwrap_or(first.digest);
-    let exhibit = describe(runner, shrunk, run);
-    Ok(exhibit.map(|exhibit| Counterexample { seed, digest, ..exhibit }))
+    Ok(describe(runner, shrunk, run).map(of_original))
 }
 
 fn unshrunk(runner: Runner<'_>, case: AnyCase) -> Shrunk<AnyCase> {
@@ -242,33 +257,54 @@ fn unshrunk(runner: Runner<'_>, case: AnyCase) -> Shrunk<AnyCase> {
 }
 
 /// Describes a recorded run of a case. Returns `None` if it did not fail.
-fn describe(
+fn describe(runner: Runner<'_>, shrunk: Shrunk<AnyCase>, run: Traced) -> Option<Counterexample> {
+    let story = story::tell_run(runner, &run, &shrunk.case);
+    let repro = repro_of(runner, &shrunk.case, &run)?;
+    let Traced { outcome, record, .. } = run;
+
+    let bare = bare(runner, shrunk, outcome.verdict.anomaly()?, outcome.digest);
+    Some(Counterexample { story, events: record.events, repro, ..bare })
+}
+
+/// Describes a failing case whose recorded run was abandoned. Returns `None` if it cannot be saved.
+fn without_story(
+    runner: Runner<'_>,
+    shrunk: Shrunk<AnyCase>,
+    anomaly: &Anomaly,
+    digest: u64,
+) -> Option<Counterexample> {
+    let written = text::CaseFile::new(&shrunk.case).ok()?;
+    let repro = Repro::open(anomaly, digest, written).on(runner.engine_name()).to_text().ok()?;
+
+    let story = vec![NO_STORY.to_owned()];
+    Some(Counterexample { story, repro, cut_short: true, ..bare(runner, shrunk, anomaly, digest) })
+}
+
+/// Returns a counterexample without a story, events or a repro.
+fn bare(
     runner: Runner<'_>,
     Shrunk { case, runs, before, after, cut_short, .. }: Shrunk<AnyCase>,
-    run: Traced,
-) -> Option<Counterexample> {
-    let (scenario, story) = (runner.scenario(), story::tell_run(runner, &run, &case));
-    let (repro, names) = (repro_of(runner, &case, &run)?, scenario.machine_names(&case));
-    let Traced { outcome, record, .. } = run;
-    let anomaly = outcome.verdict.anomaly()?.clone();
-    Some(Counterexample {
-        scenario: scenario.name(),
+    anomaly: &Anomaly,
+    digest: u64,
+) -> Counterexample {
+    Counterexample {
+        scenario: runner.scenario().name(),
         mutant: case.mutant.as_ref().map(ToString::to_string),
         seed: case.seed,
-        digest: outcome.digest,
+        digest,
+        anomaly: anomaly.clone(),
         nodes: case.nodes.len(),
         before,
         after,
         runs,
         cut_short,
         small_seed: case.seed,
-        small_digest: outcome.digest,
-        story,
-        events: record.events,
-        names,
-        repro,
-        anomaly,
-    })
+        small_digest: digest,
+        story: Vec::new(),
+        events: Vec::new(),
+        names: runner.scenario().machine_names(&case),
+        repro: String::new(),
+    }
 }
 
 /// Returns the text of an open repro for a run. Returns `None` if it did not fail.

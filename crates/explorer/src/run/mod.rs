@@ -1,6 +1,7 @@
 //! One run of one case: the [`Scenario`](scenario::Scenario) that users write, and how its case is
 //! run and checked. This layer is generic over the node type.
 
+pub mod abandon;
 mod differs;
 pub mod engine;
 pub(crate) mod focus;

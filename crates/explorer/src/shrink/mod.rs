@@ -36,6 +36,7 @@ pub(crate) use simpler::simpler;
 
 use crate::case::erased::{AnyCase, erase, typed};
 use crate::case::runner::Runner;
+use crate::run::abandon::unless_abandoned;
 use crate::run::engine::Traced;
 use crate::run::outcome::{Outcome, Record};
 use crate::run::scenario::{Candidates, CaseFor, Pass, Scenario};
@@ -136,27 +137,9 @@ pub(crate) fn shrink_case(
         pool: OnceCell::new(),
         recorded: (case.clone(), first.clone()),
     };
-    let is_done = shrinker.run_quickly() && depth == Depth::Quick;
-    let quick = shrinker.best.clone();
-    if !is_done {
-        shrinker.own_pass(Pass::Unanchor);
-        shrinker.run();
-    }
-    if !shrinker.best_fails(runner) {
-        // The result fails only under the reduced step limit, so start over without that limit.
-        (shrinker.runner, shrinker.best) = (runner, case);
-        shrinker.run();
-    }
-    let cut_short = shrinker.is_exhausted();
-    if cut_short
-        && runner.scenario().has_slow_runs()
-        && runner.size(&quick) == runner.size(&shrinker.best)
-    {
-        shrinker.best = quick;
-    } else if !is_done {
-        (shrinker.max_runs, shrinker.deadline) = (shrinker.runs + ANCHOR_RUNS, deadline.lifted());
-        shrinker.own_pass(Pass::Anchor);
-    }
+    // Every case that the shrinker has accepted fails, so an abandoned run loses no progress.
+    let cut_short = unless_abandoned(|| shrinker.run_passes(runner, case, depth)).unwrap_or(true);
+
     let Shrinker { best: case, runs, steps, .. } = shrinker;
     let after = runner.size(&case);
     Shrunk { case, runs, steps, before, after, cut_short }
@@ -182,7 +165,37 @@ struct Shrinker<'a> {
     recorded: (AnyCase, Rc<Traced>),
 }
 
-impl Shrinker<'_> {
+impl<'a> Shrinker<'a> {
+    /// Shrinks the `original` case. Returns whether a limit has cut that short.
+    fn run_passes(&mut self, unbounded: Runner<'a>, original: AnyCase, depth: Depth) -> bool {
+        let is_done = self.run_quickly() && depth == Depth::Quick;
+        let quick = self.best.clone();
+        if !is_done {
+            self.own_pass(Pass::Unanchor);
+            self.run();
+        }
+
+        if !self.best_fails(unbounded) {
+            // The result fails only under the reduced step limit, so start over without that limit.
+            self.runner = unbounded;
+            self.best = original;
+            self.run();
+        }
+
+        let cut_short = self.is_exhausted();
+        if cut_short
+            && unbounded.scenario().has_slow_runs()
+            && unbounded.size(&quick) == unbounded.size(&self.best)
+        {
+            self.best = quick;
+        } else if !is_done {
+            self.max_runs = self.runs + ANCHOR_RUNS;
+            self.deadline = self.deadline.lifted();
+            self.own_pass(Pass::Anchor);
+        }
+        cut_short
+    }
+
     /// Runs the scenario's quick pass, if it has one. Returns whether the result is small.
     fn run_quickly(&mut self) -> bool {
         if !self.runner.scenario().has_slow_runs() {

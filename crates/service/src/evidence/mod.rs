@@ -527,6 +527,16 @@ impl Ledger {
     }
 
     pub(crate) fn totals(&self) -> Totals {
-        self.lock().totals.clone()
+        let merging = self.lock();
+        let mut totals = merging.totals.clone();
+
+        // A stopped campaign has skipped some cases, but those after the gap count too.
+        for (seed, evidence, is_last) in merging.waiting.values().filter(|_| !merging.has_ended) {
+            totals.add(*seed, evidence.clone());
+            if *is_last {
+                break;
+            }
+        }
+        totals
     }
 }

@@ -25,6 +25,7 @@ pub use kernel::exit;
 use crate::Sweep;
 use crate::run::case::{Case, VERSION};
 use crate::run::protocol::Want;
+use explorer::abandon::unless_abandoned;
 use explorer::subject::{Cases, SavedCase, Subject, Summary};
 use explorer::{
     Broken, Budget, Counterexample, Drafts, Effort, Progress, Report, Repro, Rerun, SeedToken,
@@ -34,6 +35,7 @@ use pool::Pool;
 use replay::{Finding, Start, Stop};
 use search::Search;
 use std::path::Path;
+use std::sync::atomic::Ordering;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use story::{LANES, Story};
@@ -181,10 +183,13 @@ impl Subject for Store<'_> {
                 posix: false,
                 processes: workload::generate(sweep, seed),
             };
-            search.workload(&workload);
-            if (nth + 1).is_multiple_of(sweep.workloads.into()) && !is_done(&search) {
-                search.grow(&workload);
-            }
+            let swept = unless_abandoned(|| {
+                search.workload(&workload);
+                if (nth + 1).is_multiple_of(sweep.workloads.into()) && !is_done(&search) {
+                    search.grow(&workload);
+                }
+            });
+            progress.stop.fetch_or(swept.is_none(), Ordering::Relaxed);
         }
         let (report, lines) = self.report(&search, budget, progress);
         *self.coverage.lock().unwrap_or_else(PoisonError::into_inner) = lines;

@@ -133,7 +133,7 @@ impl<'a> Campaigns<'a> {
         self.flags.hide_outputs(&mut test, &self.results, search);
 
         let searched = test.search(search.clone(), &self.stop)?;
-        if self.shows_output && searched.passes && search.seed.is_none() {
+        if self.shows_output && searched.passes && search.seed.is_none() && !self.is_stopped() {
             let once = Search { seed: Some(SHOWN_SEED.to_owned()), ..search.clone() };
             let shown = test.search(once, &self.stop)?;
             if shown.verdict.is_violated() {
