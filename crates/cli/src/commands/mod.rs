@@ -36,7 +36,7 @@ use std::ffi::OsString;
     name = "tribunal",
     version,
     help_template = help_template(),
-    about = "Finds bugs in services, programs, storage engines and protocols by simulating faults",
+    about = "Finds bugs in protocols, services, storage engines and programs by simulating faults",
     after_help = "Without a command, `tribunal` runs `explore`, which searches every scenario that \
          `tribunal list` shows.\n\n\
          Exit codes: 0 holds · 1 violated · 2 unknown or interrupted · 64 wrong command \
@@ -75,13 +75,13 @@ pub(crate) enum Command {
     Keys(keys::Arguments),
 }
 
-/// The headings of `--help`, with their commands.
+/// The headings of `--help`, with their commands. Most users need only the first group.
 const GROUPS: [(&str, &[&str]); 5] = [
-    ("Getting started", &["init", "list", "doctor"]),
-    ("Search", &["test", "explore", "merge", "power", "cache"]),
-    ("A saved case", &["replay", "shrink", "mark-fixed", "view", "why", "exec", "debug", "export"]),
-    ("Without simulation", &["check", "observe"]),
-    ("Deployment", &["serve", "ask", "keys"]),
+    ("Start here", &["init", "explore", "test", "replay"]),
+    ("Work on a failure", &["why", "view", "shrink", "debug", "exec", "export", "mark-fixed"]),
+    ("Set up and scale a search", &["list", "doctor", "merge", "power", "cache"]),
+    ("Check without simulation", &["check", "observe"]),
+    ("Run a protocol as real servers", &["serve", "ask", "keys"]),
 ];
 
 /// Returns the layout of `--help`. Clap itself can only list all commands under one heading.
