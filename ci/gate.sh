@@ -78,24 +78,26 @@ check_template() {
 
 # Other projects' histories are not in this repository. Without them their tests are ignored.
 check_test() {
-  cargo test # the README's command, word for word
+  # The README's commands, word for word.
+  cargo test
+  cargo test --workspace
 
   # The ignored tests are slow, or need what `.ci/run` installs. It cannot grant the right to mount.
-  local skipped=('[unavailable]')
+  local skipped=('[unavailable')
   if ! unshare -mpf --mount-proc true 2>/dev/null; then
     skipped+=(processes::containers::)
     skip_part 'the comparisons with a real container need root, and the right to mount'
   fi
-  cargo test --tests -- --ignored "${skipped[@]/#/--skip=}"
+  cargo test --workspace --tests -- --ignored "${skipped[@]/#/--skip=}"
 
   local listed
-  listed=$(cargo test --test expected -- --list --ignored --format terse)
+  listed=$(cargo test --workspace --test expected -- --list --ignored --format terse)
   [[ $listed != *': test'* ]] || skip_part 'no third-party histories in ../shared or TRIBUNAL_SHARED'
 }
 
-# Selecting the packages of `cargo test` too keeps its features, so cargo reuses its build.
+# Selecting the whole workspace keeps the features of `test`, so cargo reuses that build.
 check_surface() {
-  local surface=(cargo test --workspace --exclude benches --exclude typecheck --test surface)
+  local surface=(cargo test --workspace --test surface)
   # This test's server has a real bug: `fs::write` truncates its counter's file, and a crash before
   # the write resets the counter. So the right verdict is a violation, which the second run requires.
   local tickets=services::no_ticket_is_given_twice report
@@ -111,7 +113,7 @@ check_surface() {
 # The tests on the real kernel depend on the host and its load, so they run at night.
 check_linux() {
   [ "$(uname -m)" = x86_64 ] || skip 'needs x86-64'
-  cargo test --workspace --exclude benches --exclude typecheck --test linux -- --skip ::real
+  cargo test --workspace --test linux -- --skip ::real
 }
 
 # Runs the tests of services and stores with the trap that arm64 uses. Programs need dispatch.
@@ -119,11 +121,12 @@ check_seccomp() {
   [ "$(uname -m)" = x86_64 ] || skip 'needs x86-64'
   local programs=(processes:: container:: containers:: ::observed:: after_a_program with_loopback
     wait_for_output a_program_that_keeps_exiting)
-  python3 ci/without.py dispatch cargo test --no-fail-fast \
-    --test={simulation,conformance,service,store,readme} -- "${programs[@]/#/--skip=}"
+  python3 ci/without.py dispatch cargo test --workspace --no-fail-fast \
+    --test={simulation,conformance,service,store,store_template,readme} -- "${programs[@]/#/--skip=}"
 
   # Without any trap, a test has no verdict unless it opts in.
-  local untrapped=(python3 ci/without.py 'dispatch,seccomp' cargo test --test={readme,store}) name
+  local untrapped=(python3 ci/without.py 'dispatch,seccomp' cargo test --workspace) name
+  untrapped+=(--test={readme,store_template})
   for name in tickets_count_up{,_without_crashes} example::synced_records_survive; do
     ! "${untrapped[@]}" -- --exact "$name" &>"$work/report" || fail "$name passes without a trap"
     grep TRIBUNAL_ALLOW_UNTRAPPED "$work/report"
@@ -150,7 +153,7 @@ check_madsim() {
 check_postgres() {
   [ "$(uname -m)" = x86_64 ] || skip 'needs x86-64'
   need /usr/lib/postgresql
-  cargo test --workspace --exclude benches --exclude typecheck --features programs/stack \
+  cargo test --workspace --features programs/stack \
     --test stack -- commits_survive --nocapture
 }
 
@@ -219,11 +222,11 @@ check_samples() {
     fail 'the tour does not share its build of these with the tests'
   fi
   step cargo run --bin tour
-  # `cargo install` selects only `cli`, and may compile only two small crates differently.
+  # `cargo install` selects only `cli`, and may compile only one small crate differently.
   features() { cargo tree "$@" --edges no-dev --prefix none --no-dedupe --format '{p} {f}' | sort -u; }
-  features >"$work/workspace"
+  features --workspace >"$work/workspace"
   features --package cli >"$work/installed"
-  if comm -13 "$work/workspace" "$work/installed" | grep -vE '^(engine-madsim|futures-core) '; then
+  if comm -13 "$work/workspace" "$work/installed" | grep -v '^engine-madsim '; then
     fail "the workspace enables more features of these: add them to cli's feature shared-build"
   fi
   local tribunal=$target/debug/tribunal

@@ -85,7 +85,7 @@ check_like_linux() {
     # These wait for a race on the real kernel.
     finds_trust_in_thread_order::real finds_check_then_act::real finds_trust_in_task_order::real
   )
-  cargo test --workspace --exclude benches --exclude typecheck --test linux
+  cargo test --workspace --test linux
   enter_copy tests/like-linux/crates
   CARGO_PROFILE_DEV_DEBUG=false cargo test -- --include-ignored "${aside[@]/#/--skip=}"
 }

@@ -76,9 +76,9 @@ check_documents() {
   DIFFERENTIAL_HISTORIES=10000 step cargo test --release -p checkers --features long-tests --test differential
   finds cargo run -p check -- crates/check/tests/histories/overwritten.edn --model cas-register
   step cargo run -p observe --features trial --example own_server -- --time 10s || [ $? = 1 ]
-  step cargo test -p cli -- --include-ignored systems::faults
+  step cargo test --workspace --test systems -- --include-ignored faults::
   step cargo test -p clocks -- --include-ignored
-  step cargo test --test simulation -- --include-ignored observed
+  step cargo test --workspace --test simulation -- --include-ignored observed
   step cargo test -p placement --test placement -- --include-ignored trial::
   step cargo test --test scenarios cost
   step cargo test -p protocols

@@ -9,10 +9,10 @@ check_engines() {
 
   # Selecting the same packages and features each time lets these share one build.
   local all=tests/engines,shell/tls
-  cargo test --features real,$all --no-fail-fast --test madsim --test repros --test real \
+  cargo test --workspace --features real,$all --no-fail-fast --test madsim --test repros --test real \
     --test members --test engines --test documents --test explorer --test tls \
-    -- --include-ignored --skip '[unavailable]'
-  cargo test --features real,$all --lib real::
+    -- --include-ignored --skip '[unavailable'
+  cargo test --workspace --features real,$all --lib real::
 
   # Installs the madsim worker as docs/reference/engines.md says.
   CARGO_TARGET_DIR=$PWD/target/madsim

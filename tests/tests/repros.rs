@@ -12,8 +12,11 @@ fn main() -> ExitCode {
         let name = path.strip_prefix(&root).unwrap_or(&path).with_extension("");
         let name = name.to_string_lossy().replace('\\', "/");
         let shown = format!("tests/repros/{name}.toml");
-        let elsewhere = tests::engine_of(&path).is_some() && cfg!(not(feature = "engines"))
-            || name.starts_with("mutants/") && !registry::COPIES;
+        let missing = if tests::engine_of(&path).is_some() && cfg!(not(feature = "engines")) {
+            Some("engines")
+        } else {
+            (name.starts_with("mutants/") && !registry::COPIES).then_some("copies")
+        };
         let trial = Trial::test(name, move || {
             let note = tests::stands(&registry::all(), &path).map_err(Failed::from)?;
             if let Some(note) = note {
@@ -21,7 +24,10 @@ fn main() -> ExitCode {
             }
             Ok(())
         });
-        if elsewhere { trial.with_kind("unavailable").with_ignored_flag(true) } else { trial }
+        let Some(feature) = missing else { return trial };
+        trial
+            .with_kind(format!("unavailable without the feature {feature}"))
+            .with_ignored_flag(true)
     });
     libtest_mimic::run(&Arguments::from_args(), trials.collect()).exit_code()
 }

@@ -63,7 +63,8 @@ fn main() -> ExitCode {
             Ok(())
         };
         let trial = Trial::test(format!("{name}_get_their_expected_verdicts"), run);
-        if missing { trial.with_kind("unavailable").with_ignored_flag(true) } else { trial }
+        let kind = if missing { "unavailable without its data set" } else { "" };
+        trial.with_kind(kind).with_ignored_flag(missing)
     });
     libtest_mimic::run(&Arguments::from_args(), trials.into()).exit_code()
 }

@@ -20,14 +20,17 @@ fn main() {
     for file in entries(&directory("outages")).filter(|path| is_toml(path)) {
         trials.extend(trials_of(&stem(&file), &file));
     }
-    trials.push(Trial::test("sockets-on-linux", sockets_on_linux).with_ignored_flag(true));
+    trials.push(ignored(Trial::test("sockets-on-linux", sockets_on_linux), "depends on the host"));
     if cfg!(not(systems)) {
-        // libtest-mimic prints no reason for an ignored test, but it prints the kind.
-        let ignore = |it: Trial| it.with_kind("needs x86-64 Linux").with_ignored_flag(true);
-        trials = trials.into_iter().map(ignore).collect();
+        trials = trials.into_iter().map(|trial| ignored(trial, "needs x86-64 Linux")).collect();
     }
     trials.sort_by(|a, b| a.name().cmp(b.name()));
     libtest_mimic::run(&Arguments::from_args(), trials).exit()
+}
+
+/// Ignores a test. libtest-mimic prints no reason for that, but it prints a test's kind.
+fn ignored(trial: Trial, reason: &str) -> Trial {
+    trial.with_kind(reason).with_ignored_flag(true)
 }
 
 fn directory(name: &str) -> PathBuf {
@@ -60,7 +63,8 @@ fn trials_of(name: &str, file: &Path) -> Vec<Trial> {
     let is_quick = values(&text, "tier").any(|tier| tier == "default");
     let trial = |(name, comments): (String, String)| {
         let file = file.to_owned();
-        Trial::test(name, move || run(&file, &comments)).with_ignored_flag(!is_quick)
+        let trial = Trial::test(name, move || run(&file, &comments));
+        if is_quick { trial } else { ignored(trial, "slow") }
     };
     fixed.chain([(name.to_owned(), text.clone())]).map(trial).collect()
 }

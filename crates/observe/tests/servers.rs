@@ -16,7 +16,11 @@ fn main() -> ExitCode {
     let tests = TRIALS.iter().map(|trial| {
         let missing = !trial.server.is_installed();
         Trial::test(trial.name, move || ends_as_its_manual_says(trial))
-            .with_kind(if missing { "unavailable" } else { trial.server.feature() })
+            .with_kind(if missing {
+                "unavailable without its server"
+            } else {
+                trial.server.feature()
+            })
             .with_ignored_flag(missing)
     });
     libtest_mimic::run(&arguments, tests.collect()).exit_code()

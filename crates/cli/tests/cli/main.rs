@@ -3,7 +3,7 @@
 mod catalog;
 mod check;
 #[path = "../common/mod.rs"]
-#[cfg_attr(not(systems), expect(dead_code, reason = "other test programs use the rest"))]
+#[expect(dead_code, reason = "other test programs use the rest")]
 mod common;
 mod focus;
 #[cfg(unix)]
@@ -15,9 +15,9 @@ mod pasted;
 mod power;
 mod results;
 mod strategies;
-#[cfg(systems)]
-mod systems;
 mod view;
+#[cfg(systems)]
+mod ways;
 
 use common::{Ran, command, files, json, ran, run, scratch_dir, shown, tribunal};
 use explorer::repro;
@@ -93,10 +93,15 @@ fn every_command_has_two_examples_in_its_help() {
 fn help_lists_each_command_once_in_a_group() {
     let help = ran(&["--help"]).exits(0).out;
     let first = help.lines().next().expect("a line");
-    assert!(first.contains("services") && first.contains("programs"), "{first}");
+    assert!(first.contains("protocols") && first.contains("services"), "{first}");
     let headings: Vec<_> = help.lines().filter_map(|line| line.strip_suffix(':')).collect();
-    let groups = ["Getting started", "Search", "A saved case", "Without simulation", "Deployment"];
-    assert_eq!(headings, [&groups[..], &["Options"]].concat());
+    assert_eq!(headings.first(), Some(&"Start here"));
+
+    let main = help.split("\n\n").find(|group| group.starts_with("Start here")).expect("a group");
+    let main: Vec<_> = main.lines().filter_map(|line| line.strip_prefix("  ")).collect();
+    let main =
+        main.iter().filter_map(|line| line.split(' ').next().filter(|verb| !verb.is_empty()));
+    assert_eq!(Vec::from_iter(main), ["init", "explore", "test", "replay"]);
     for verb in COMMANDS {
         assert_eq!(help.matches(&format!("\n  {verb} ")).count(), 1, "{verb} in:\n{help}");
     }

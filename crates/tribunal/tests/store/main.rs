@@ -4,9 +4,6 @@
 
 extern crate self as own_store;
 
-// The template of `init --store` is tested here too.
-#[path = "../../../../examples/own-store/tests/crashes.rs"]
-mod example;
 #[path = "../../../../examples/own-store/src/lib.rs"]
 mod wal;
 pub use wal::*;

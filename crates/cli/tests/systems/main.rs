@@ -1,14 +1,19 @@
 //! `tribunal test`, in directories outside the checkout and with an empty `PATH`. The programs need
 //! `/usr/bin/python3`.
 
-#[path = "../../common/blocks.rs"]
+#![cfg(systems)]
+
+#[path = "../common/blocks.rs"]
 mod blocks;
-#[path = "../../../../image/tests/common/mod.rs"]
+#[path = "../../../image/tests/common/mod.rs"]
 mod builder;
 mod builds;
 mod checks;
 mod ci;
 mod commands;
+#[path = "../common/mod.rs"]
+#[expect(dead_code, reason = "other test programs use the rest")]
+mod common;
 mod compose;
 mod costs;
 mod determinism;
@@ -35,6 +40,7 @@ mod requests;
 mod saved;
 mod secrets;
 mod snapshots;
+mod stops;
 mod sweep;
 
 use crate::common::{Ran, copy, files, json, run, tribunal};

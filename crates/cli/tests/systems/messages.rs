@@ -6,7 +6,7 @@ use crate::common::{files, run};
 use std::fs;
 use std::process::Command;
 
-const POSTGRES: &str = include_str!("../../../../../examples/deposits/postgres.sh");
+const POSTGRES: &str = include_str!("../../../../examples/deposits/postgres.sh");
 
 #[test]
 #[ignore = "needs PostgreSQL"]

@@ -1,0 +1,1 @@
+//! Selects the tests of the simulated Linux in `cli` and `tribunal`. The manifest explains how.
