@@ -1,4 +1,8 @@
 # Searches new cases every night, and opens one issue for each signature that it finds.
+#
+# Cost: 20 minutes a night are 600 of GitHub's minutes a month, and each minute of the build adds 30.
+# A private repository gets 2,000 a month on the free plan, and a public one has no limit.
+# To search longer, raise the number in `MINUTES`, up to 300.
 name: nightly
 
 on:
@@ -8,7 +12,7 @@ on:
     inputs:
       minutes:
         description: How long to search, in whole minutes (at most 300)
-        default: "60"
+        default: "20"
 
 permissions: {}
 
@@ -30,7 +34,7 @@ jobs:
         # Shorter than the job's limit, so that the steps below run after a timeout too.
         timeout-minutes: 345
         env:
-          MINUTES: ${{ inputs.minutes || '60' }}
+          MINUTES: ${{ inputs.minutes || '20' }}
         run: bash .github/scripts/search.sh "$MINUTES"
       - name: Upload the failing cases
         if: always()

@@ -44,7 +44,7 @@ trials() {
 }
 
 # libFuzzer's timeout for one input includes the minute that shrinking a find may take.
-# A target learns from its runs in memory, so only a failure ends its round. The next round starts
+# A round gets all the time that is left, so there is another only after a failure. It starts
 # without libFuzzer's corpus, whose inputs would only repeat their cases.
 fuzz() {
   rm -rf target/fuzz-corpus

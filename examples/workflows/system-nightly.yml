@@ -1,4 +1,9 @@
 # Searches new cases every night, and opens one issue for each signature that it finds.
+#
+# Cost: 20 minutes a night are 600 of GitHub's minutes a month, and each minute of the setup adds 30.
+# A private repository gets 2,000 a month on the free plan, and a public one has no limit.
+# To search longer, raise the number in `MINUTES`, up to 300. To search on more machines, add numbers
+# to `part`. Each costs as much as the first.
 name: nightly
 
 on:
@@ -8,7 +13,7 @@ on:
     inputs:
       minutes:
         description: How long to search, in whole minutes (at most 300)
-        default: "60"
+        default: "20"
 
 permissions: {}
 
@@ -23,7 +28,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [1, 2, 3, 4]
+        part: [1]
     permissions:
       contents: read
     steps:
@@ -40,7 +45,7 @@ jobs:
         # Shorter than the job's limit, so that the steps below run after a timeout too.
         timeout-minutes: 345
         env:
-          MINUTES: ${{ inputs.minutes || '60' }}
+          MINUTES: ${{ inputs.minutes || '20' }}
           # Each night, each part draws other cases.
           CAMPAIGN: ${{ github.run_id }}${{ matrix.part }}
         run: tribunal test --budget "${MINUTES}m" --campaign "$CAMPAIGN" --junit target/tribunal/junit.xml
