@@ -160,7 +160,28 @@ check_wheel() {
   grep '^tribunal = { version = ' service/Cargo.toml
 }
 
-# Usage: ci/check semver [COMMIT], by default the last tag before HEAD
+# Prints the last release before HEAD. Each heading of CHANGELOG.md starts with a release's commit or
+# tag, newest first. The tag of the current version is passed over while it is missing or names HEAD.
+last_release() {
+  local name commit raised
+  while read -r name; do
+    commit=$(git rev-parse --quiet --verify "$name^{commit}") || commit=''
+    if [ "$name" = "v$(workspace_version)" ]; then
+      [[ -n $commit && $commit != "$(git rev-parse HEAD)" ]] || continue
+    fi
+    [ -n "$commit" ] || fail "the release $name of CHANGELOG.md is not in this clone: fetch all history"
+
+    # Each release raises the version once, so a second raise means that one has no heading.
+    raised=$(git log --oneline -G '^version = ' "$commit..HEAD" -- Cargo.toml | wc -l)
+    [ "$raised" -le 1 ] ||
+      fail "the version has changed $raised times since $name: name the later release in CHANGELOG.md"
+    echo "$name"
+    return
+  done < <(awk '$1 == "##" && $2 != "Unreleased" { print $2 }' CHANGELOG.md)
+  fail 'CHANGELOG.md names no release'
+}
+
+# Usage: ci/check semver [COMMIT], by default the last release in CHANGELOG.md
 # cargo-semver-checks does not follow re-exports, so each crate that `tribunal` exposes whole is
 # compared too. tests/surface covers the items that it takes from the others.
 check_semver() {
@@ -169,8 +190,8 @@ check_semver() {
   local crates=(tribunal observe probe checkers clocks explorer history node placement world)
   local json=(-Zunstable-options --output-format=json --cap-lints=allow --document-{private,hidden}-items)
   local last side crate broken=()
-  # The releases up to this commit have no tags.
-  last=${1:-$(git describe --tags --abbrev=0 --match 'v*' HEAD^ 2>/dev/null || echo 660d72b8)}
+  last=${1:-$(last_release)}
+  echo "comparing with $last"
   for side in "old:$last" new:HEAD; do
     mkdir "$work/${side%%:*}"
     git archive "${side#*:}" | tar -x --touch -C "$work/${side%%:*}"
