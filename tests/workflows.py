@@ -1,20 +1,24 @@
 """Tests `ci/check`, the workflows, and their scripts against mocks of `gh` and `cargo`."""
 
+import base64
 import json
 import os
 import re
 import shutil
 import subprocess
 import sys
+import tarfile
 import tempfile
 import unittest
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 SCRIPTS = ROOT / "examples/workflows"
+WORKFLOWS = ROOT / ".github/workflows"
 OPTIMIZED = '--config profile.dev.package."*".opt-level=3'
 
-# Keeps issues as JSON lines, and refuses a title with "refused" in it.
+# Keeps issues as JSON lines, and refuses a title with "refused" in it. The run's jobs are in
+# the file `jobs.json`.
 GH = """
 import json, pathlib, sys
 store = pathlib.Path("issues.jsonl")
@@ -25,6 +29,8 @@ match sys.argv[1:]:
     case ["issue", "create", title, "--body-file=-"] if "refused" not in title:
         issue = {"title": title.removeprefix("--title="), "body": sys.stdin.read()}
         store.write_text(store.read_text() + json.dumps(issue) + "\\n")
+    case ["run", "view", "7", "--json=jobs"]:
+        print(pathlib.Path("jobs.json").read_text())
     case _:
         sys.exit(1)
 """
@@ -41,7 +47,9 @@ sys.exit(os.path.exists("broken") and ("--no-fail-fast" in words or "run" in wor
 """
 
 
-class Scripts(unittest.TestCase):
+class WithMocks(unittest.TestCase):
+    """A temporary directory, and commands that run there with the mocks."""
+
     def setUp(self) -> None:
         self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
         for name, source in {"gh": GH, "cargo": CARGO}.items():
@@ -57,8 +65,9 @@ class Scripts(unittest.TestCase):
         path = self.directory / name
         return path.read_text().splitlines() if path.exists() else []
 
-    def execute(self, *command: str | Path) -> int:
+    def execute(self, *command: str | Path, **variables: str) -> int:
         env = {"PATH": f"{self.directory / 'bin'}{os.pathsep}{os.defpath}", "PYTHONUTF8": "1"}
+        env |= variables
         return subprocess.run(command, cwd=self.directory, env=env, capture_output=True).returncode
 
     def repro(self, name: str, signature: str, scenario: str = "bank", rest: str = "") -> str:
@@ -67,6 +76,8 @@ class Scripts(unittest.TestCase):
         self.write(f"repros/{name}.toml", text)
         return text
 
+
+class Scripts(WithMocks):
     def file_issues(self, status: int = 0) -> list[dict[str, str]]:
         self.assertEqual(self.execute(sys.executable, SCRIPTS / "file_issues.py", "repros"), status)
         return [json.loads(line) for line in self.lines("issues.jsonl")]
@@ -121,7 +132,9 @@ class Scripts(unittest.TestCase):
         build, *rounds = self.search("3", 0)
         self.assertEqual((build, len(set(rounds))), (f"test --no-run {OPTIMIZED}", 3))
         for call in rounds:
-            self.assertRegex(call, r"^test --no-fail-fast --config \S+ \w+_BUDGET=\d+s .*STRATEGY=portfolio$")
+            self.assertRegex(
+                call, r"^test --no-fail-fast --config \S+ \w+_BUDGET=\d+s .*STRATEGY=portfolio$"
+            )
 
     def test_a_nightly_profile_is_used(self) -> None:
         self.write("Cargo.toml", "[profile.nightly]\n")
@@ -138,6 +151,177 @@ class Scripts(unittest.TestCase):
     def test_a_bad_time_is_refused(self) -> None:
         for minutes in ["", "0", "301", "1h", "1; true"]:
             self.assertEqual(self.search(minutes, 64), [])
+
+
+class Report(WithMocks):
+    """The issues of this repository's scheduled workflows."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.write("report.md", "# Nightly search\n")
+        self.jobs(search="failure", canary="success")
+
+    def jobs(self, **conclusions: str) -> None:
+        jobs = [
+            {"name": name, "conclusion": conclusion, "url": f"https://example.org/{name}"}
+            for name, conclusion in conclusions.items()
+        ]
+        self.write("jobs.json", json.dumps({"jobs": jobs}))
+
+    def crash(self, target: str, name: str, log: str, data: bytes = b"input") -> None:
+        self.write(f"fuzz/{target}/{name}", "").write_bytes(data)
+        self.write(f"fuzz/{target}.log", log)
+
+    def report(self, status: int = 0) -> dict[str, str]:
+        """Returns the body of each open issue, by its title."""
+        command = [sys.executable, "-B", str(ROOT / ".github/scripts/report.py"), "."]
+        variables = {"PYTHONPATH": str(SCRIPTS), "GITHUB_RUN_ID": "7", "GITHUB_WORKFLOW": "fuzz"}
+        self.assertEqual(self.execute(*command, **variables), status)
+
+        issues = [json.loads(line) for line in self.lines("issues.jsonl")]
+        bodies = {issue["title"]: issue["body"] for issue in issues}
+        self.assertEqual(len(bodies), len(issues), "an issue was opened twice")
+        return bodies
+
+    def test_a_parser_gets_one_issue_for_each_place_where_it_panics(self) -> None:
+        panic = "thread '<unnamed>' (41) panicked at src/{}:5:\nbad byte {}\nnote: run with".format
+        data = bytes(range(256))
+        self.crash("wire", "crash-1a", panic("caught.rs:1", 0) + panic("http.rs:30", 1), data)
+        issues = self.report()
+        self.assertEqual(list(issues), ["fuzz target wire: panic at src/http.rs:30"])
+
+        (body,) = issues.values()
+        self.assertIn("bad byte 1", body)
+        self.assertEqual(base64.b64decode(body.split("END\n")[1]), data)
+
+        self.crash("wire", "crash-2b", panic("http.rs:30", 2))
+        self.assertEqual(self.report(), issues)
+        self.crash("wire", "crash-3c", panic("redis.rs:8", 1))
+        self.assertEqual(len(self.report()), 2)
+
+    def test_a_failure_without_a_panic_is_named_by_its_kind(self) -> None:
+        self.crash("elf", "oom-1a", "ERROR: libFuzzer: out-of-memory", b"x" * 100_000)
+        self.crash("codec", "timeout-1a", "x" * 100_000)
+        self.crash("http", "slow-unit-1a", "Done 5 runs")
+        issues = self.report()
+        self.assertCountEqual(issues, ["fuzz target elf: oom", "fuzz target codec: timeout"])
+        for body in issues.values():
+            self.assertLess(len(body), 65_536)
+
+    def test_a_finding_with_a_saved_case_gets_only_that_issue(self) -> None:
+        self.repro("a", "lost")
+        self.crash("crashes", "crash-1a", "VIOLATED\n  saved    repros/a.toml\n")
+        self.assertEqual(list(self.report()), ["bank: lost"])
+
+    def test_each_failed_job_gets_one_issue(self) -> None:
+        self.jobs(search="failure", canary="cancelled", engines="success", open="")
+        issues = self.report()
+        self.assertEqual(list(issues), ["fuzz: search fails", "fuzz: canary fails"])
+        self.assertIn("https://example.org/canary", issues["fuzz: canary fails"])
+        self.assertEqual(self.report(), issues)
+
+    def test_a_finding_does_not_hide_a_broken_search(self) -> None:
+        self.repro("a", "lost")
+        for heading in ["## Tool errors", "## Inconclusive", None]:
+            self.write("issues.jsonl", "")
+            report = self.write("report.md", f"# Nightly search\n{heading}\n")
+            if heading is None:
+                report.unlink()
+            self.assertEqual(list(self.report()), ["bank: lost", "fuzz: search fails"])
+
+    def test_findings_are_filed_although_the_jobs_cannot_be_listed(self) -> None:
+        self.repro("a", "lost")
+        (self.directory / "jobs.json").unlink()
+        self.assertEqual(list(self.report(1)), ["bank: lost"])
+
+
+class Cache(WithMocks):
+    def pack(self, *limit: str) -> set[str]:
+        self.write("crates/node/Cargo.toml", '[package]\nname = "node"\n')
+        self.assertEqual(self.execute("sh", "-c", "git init && git add crates"), 0)
+        self.assertEqual(self.execute(sys.executable, ROOT / "ci/cache.py", "out.tgz", *limit), 0)
+        with tarfile.open(self.directory / "out.tgz") as tar:
+            return {member.name for member in tar if member.isfile()}
+
+    def build(self, profile: str, package: str, digest: str) -> set[str]:
+        """Writes what cargo leaves of one package: 300 kB that cannot be compressed."""
+        names = {
+            f"target/{profile}/.fingerprint/{package}-{digest}/lib",
+            f"target/{profile}/deps/lib{package.replace('-', '_')}-{digest}.rlib",
+            f"target/{profile}/build/{package}-{digest}/out/table.rs",
+        }
+        for name in names:
+            self.write(name, "").write_bytes(os.urandom(100_000))
+        return names
+
+    def test_only_the_dependencies_are_packed(self) -> None:
+        kept = self.build("debug", "serde-core", "1a") | self.build("madsim/debug", "libc", "2b")
+        self.build("debug", "node", "3c")
+        self.build("release", "tribunal-node", "4d")
+        self.build("tmp/package/debug", "libc", "5e")
+        self.write("target/CACHEDIR.TAG", "")
+        self.assertEqual(self.pack(), kept | {"target/CACHEDIR.TAG"})
+
+    def test_a_full_archive_ends_after_a_whole_package(self) -> None:
+        first = self.build("debug", "anstyle", "1a")
+        self.build("debug", "libc", "2b")
+        self.assertEqual(self.pack("0.05"), first)
+
+
+class LastRelease(WithMocks):
+    def setUp(self) -> None:
+        super().setUp()
+        self.git("init")
+        self.first = self.commit("0.1.0")
+        self.second = self.commit("0.1.1")
+
+    def git(self, *arguments: str) -> str:
+        command = ["git", "-c", "user.name=test", "-c", "user.email=test@localhost", *arguments]
+        env = {"PATH": os.environ["PATH"]}
+        done = subprocess.run(command, cwd=self.directory, env=env, capture_output=True, check=True)
+        return done.stdout.decode().strip()
+
+    def commit(self, version: str) -> str:
+        self.write("Cargo.toml", f'version = "{version}"\n')
+        self.git("add", "Cargo.toml")
+        self.git("commit", "--allow-empty", "--message", version)
+        return self.git("rev-parse", "--short", "HEAD")
+
+    def last_release(self, *headings: str) -> str:
+        """Returns the release that `semver` compares with, or why there is none."""
+        self.write("CHANGELOG.md", "".join(f"## {name}\n\n### Added\n" for name in headings))
+        script = 'set -euo pipefail; fail() { echo "error: $1"; exit 1; }; . "$0"; last_release'
+        command = ["bash", "-c", script, str(ROOT / "ci/release.sh")]
+        done = subprocess.run(command, cwd=self.directory, capture_output=True, text=True)
+        return (done.stdout + done.stderr).strip()
+
+    def test_the_newest_heading_names_it(self) -> None:
+        self.commit("0.1.2")
+        headings = ["Unreleased", f"{self.second} (2026-12-29)", self.first]
+        self.assertEqual(self.last_release(*headings), self.second)
+
+    def test_a_release_is_not_compared_with_itself(self) -> None:
+        self.commit("0.2.0")
+        self.assertEqual(self.last_release("v0.2.0", self.second), self.second)
+        self.git("tag", "--annotate", "--message=release", "v0.2.0")
+        self.assertEqual(self.last_release("v0.2.0", self.second), self.second)
+        self.commit("0.2.0")
+        self.assertEqual(self.last_release("v0.2.0", self.second), "v0.2.0")
+
+    def test_a_release_without_a_heading_is_noticed(self) -> None:
+        self.commit("0.1.2")
+        self.assertRegex(self.last_release("Unreleased", self.first), "^error: .* 2 times since")
+
+    def test_an_unknown_release_is_not_replaced_by_an_older_one(self) -> None:
+        self.assertRegex(self.last_release("0123abcd", self.second), "^error: .* 0123abcd ")
+        self.assertRegex(self.last_release("Unreleased"), "^error: .* no release")
+
+    def test_each_heading_of_the_changelog_names_a_release(self) -> None:
+        headings = re.findall(r"^## (\S+)", (ROOT / "CHANGELOG.md").read_text(), re.M)
+        releases = headings[1:] if headings[0] == "Unreleased" else headings
+        self.assertIn("ecf73153", releases)
+        for name in releases:
+            self.assertRegex(name, r"^([0-9a-f]{7,40}|v\d+\.\d+\.\d+\S*)$")
 
 
 def check(*arguments: str, root: Path = ROOT) -> subprocess.CompletedProcess[str]:
@@ -177,8 +361,27 @@ class Check(unittest.TestCase):
         self.assertEqual(results["surface"], "passed")
         self.assertEqual(self.gate("lint", **bodies)[0], 77)
 
+    def test_strict_fails_on_every_skip_that_is_not_listed(self) -> None:
+        allowed = "skip_part no third-party histories in ../shared or TRIBUNAL_SHARED"
+        self.assertEqual(self.gate("--strict", "gate", test=allowed)[0], 0)
+
+        bodies = {"lint": "need no-such-tool", "test": f"{allowed}; skip_part no root"}
+        code, results = self.gate("--strict", "--install", "gate", saved=allowed, **bodies)
+        failed = [name for name, result in results.items() if result.startswith("FAILED")]
+        self.assertEqual((code, failed), (1, ["lint", "test", "saved"]))
+        self.assertIn("needs no-such-tool", results["lint"])
+        self.assertEqual(self.gate("--install", "--strict", "test", **bodies)[0], 1)
+
+    def test_each_allowed_skip_is_one_that_a_check_reports(self) -> None:
+        scripts = "".join(file.read_text() for file in ROOT.glob("ci/*.sh"))
+        reasons = re.findall(r"^  '[\w-]+: (.*)'$", (ROOT / "ci/check").read_text(), re.M)
+        self.assertTrue(reasons)
+        for reason in reasons:
+            self.assertTrue(f"skip_part '{reason}'" in scripts, reason)
+
     def test_a_bad_command_line_is_refused(self) -> None:
-        for arguments in [[], [""], ["no-such-check"], ["gate", "lint"], ["--install"]]:
+        options = [["--install"], ["--strict"]]
+        for arguments in [[], [""], ["no-such-check"], ["gate", "lint"], ["weekly", "1"], *options]:
             self.assertEqual(self.gate(*arguments), (64, {}))
 
     def test_every_check_is_listed(self) -> None:
@@ -220,18 +423,85 @@ class Floors(unittest.TestCase):
             self.assertRegex(self.error(call, "a old 1 2.0 0.1"), "^0 of 0 ")
 
 
-class Workflows(unittest.TestCase):
-    def test_the_nightly_workflow_runs_its_whole_tier(self) -> None:
-        text = (ROOT / ".github/workflows/nightly.yml").read_text()
-        matrix = re.findall(r"[\w-]+", text.partition("check: [")[2].partition("]")[0])
-        self.assertCountEqual([*matrix, "seeds"], checks("nightly"))
+def workflow(name: str) -> str:
+    return (WORKFLOWS / f"{name}.yml").read_text()
+
+
+class Workflows(WithMocks):
+    def matrix(self, name: str) -> list[str]:
+        """Runs the step of tier.yml that lists the checks for the workflow with this name."""
+        (tier,) = re.findall(r"^ +tier: (\w+)$", workflow(name), re.M)
+        step = workflow("tier").partition("run: |\n")[2].partition("\n\n")[0]
+        output = self.write("output", "")
+        env = os.environ | {"TIER": tier, "GITHUB_OUTPUT": str(output)}
+        subprocess.run(["bash", "-ec", step], cwd=ROOT, env=env, check=True)
+        return list(json.loads(output.read_text().removeprefix("checks=")))
+
+    def test_each_scheduled_check_runs_in_one_workflow(self) -> None:
+        fuzz = re.findall(r"command: ci/check --install --strict ([\w-]+)", workflow("fuzz"))
+        self.assertEqual(fuzz, checks("fuzz"))
+        self.assertIn("engines", self.matrix("nightly"))
+        self.assertLessEqual({"benchmarks", "power-cut", "turmoil"}, set(self.matrix("weekly")))
+
+        scheduled = [*fuzz, *self.matrix("nightly"), *self.matrix("weekly")]
+        self.assertCountEqual([*scheduled, *checks("gate"), *checks("tool")], checks())
+
+    def test_the_checks_with_special_needs_exist(self) -> None:
+        text = workflow("tier")
+        names = re.findall(r"matrix\.check == '(.*?)'", text)
+        for listed in re.findall(r"fromJSON\('(.*?)'\)", text):
+            names += json.loads(listed)
+        self.assertLessEqual(set(names), {*checks("nightly"), *checks("weekly")})
+
+    def test_no_workflow_lets_a_check_skip(self) -> None:
+        self.assertIn("command: .ci/run --strict\n", workflow("ci"))
+        self.assertIn('exec ci/check "$@" gate', (ROOT / ".ci/run").read_text())
+        for file in WORKFLOWS.glob("*.yml"):
+            for call in re.findall(r"(?<!`)ci/check (?!list|stage|publish).*", file.read_text()):
+                self.assertIn("--strict", call, file.name)
+
+    def test_every_scheduled_job_can_open_an_issue(self) -> None:
+        scheduled = [file for file in WORKFLOWS.glob("*.yml") if "cron:" in file.read_text()]
+        self.assertCountEqual([file.stem for file in scheduled], ["fuzz", "nightly", "weekly"])
+        for file in scheduled:
+            jobs, _, issues = file.read_text().partition("\njobs:\n")[2].partition("\n  issues:\n")
+            needs = re.findall(r"[\w-]+", issues.partition("needs:")[2].partition("\n")[0])
+            self.assertEqual(needs, re.findall(r"^  ([\w-]+):$", jobs, re.M))
+            self.assertIn("uses: ./.github/workflows/issues.yml", issues)
+
+    def test_the_caches_fit_into_ten_gigabytes(self) -> None:
+        (limit,) = re.findall(r"^MEGABYTES = (\d+)$", (ROOT / "ci/cache.py").read_text(), re.M)
+        jobs_of_ci = 3
+        caches = jobs_of_ci + len(checks("fuzz")) + len(checks("nightly"))
+        # The rest is for the corpora and the installed tools.
+        self.assertLessEqual(caches * int(limit), 9_000)
+
+    def test_each_action_is_pinned_to_one_commit(self) -> None:
+        commits: dict[str, str] = {}
+        for file in [*ROOT.glob(".github/**/*.yml"), *SCRIPTS.glob("*.yml")]:
+            for action, commit in re.findall(r"uses: (\w+/[\w-]+)[\w/]*@?(\S*)", file.read_text()):
+                self.assertRegex(commit, "^[0-9a-f]{40}$", file.name)
+                self.assertEqual(commits.setdefault(action, commit), commit, file.name)
+        self.assertIn("actions/cache", commits)
+
+    def test_the_release_is_built_with_the_compiler_of_the_gate(self) -> None:
+        texts = workflow("release") + (ROOT / ".github/actions/run/action.yml").read_text()
+        of_release, of_gate = re.findall(r"^ +TOOLCHAIN: (\S+)$", texts, re.M)
+        self.assertEqual(of_release, of_gate)
+
+    def test_a_nightly_template_runs_one_job_and_states_its_cost(self) -> None:
+        for name in ["nightly.yml", "system-nightly.yml"]:
+            text = (SCRIPTS / name).read_text()
+            by_hand, scheduled = re.findall(r"(?:default: \"|minutes \|\| ')(\d+)", text)
+            self.assertEqual((by_hand, scheduled), ("20", "20"))
+            self.assertNotRegex(text, r"part: \[.*,")
+            self.assertIn(f" {30 * int(scheduled)} of GitHub's minutes a month", text)
 
     def test_the_release_is_built_in_a_container_with_an_old_glibc(self) -> None:
-        workflow = (ROOT / ".github/workflows/release.yml").read_text()
-        job = workflow.partition("\n  build:\n")[2].partition("\n  publish:\n")[0]
+        job = workflow("release").partition("\n  build:\n")[2].partition("\n  publish:\n")[0]
         start = job.partition("docker run ")[2].partition("\n\n")[0]
         self.assertIn(" ubuntu:22.04 ", start)
-        self.assertIn("docker exec build ci/check wheel", job)
+        self.assertIn("docker exec build ci/check --strict wheel", job)
 
         # Without one of these variables, the checks would pass with other manifests.
         script = (ROOT / "ci/release.sh").read_text()
@@ -239,7 +509,7 @@ class Workflows(unittest.TestCase):
             self.assertIn(f"--env {variable} ", start)
 
     def test_no_two_jobs_share_a_name(self) -> None:
-        files = [*SCRIPTS.glob("*.yml"), *(ROOT / ".github/workflows").glob("*.yml")]
+        files = [*SCRIPTS.glob("*.yml"), *WORKFLOWS.glob("*.yml")]
         self.assertGreater(len(files), 2)
         for file in files:
             jobs = re.findall(r"^  ([\w-]+):$", file.read_text().partition("\njobs:\n")[2], re.M)

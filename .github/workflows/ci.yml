@@ -12,11 +12,6 @@ concurrency:
   group: ci-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
-env:
-  CARGO_TERM_COLOR: always
-  # Pinned, so that a new lint cannot fail an old commit.
-  TOOLCHAIN: 1.95.0
-
 jobs:
   gate:
     name: gate
@@ -28,14 +23,15 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      # The saved cases need Debian 12's Python and servers. Docker's filter forbids turning off ASLR.
       - name: Run the gate
-        run: |
-          docker run --rm --init --security-opt seccomp=unconfined --env CI --env CARGO_TERM_COLOR \
-            --volume "$PWD:/checkout" --workdir /checkout "rust:$TOOLCHAIN-bookworm" sh -c \
-            'git config --global safe.directory /checkout && .ci/run'
+        uses: ./.github/actions/run # zizmor: ignore[self-repository]
+        with:
+          command: .ci/run --strict
+          cache: gate
+          debian: true # the saved cases need its Python and servers
+          micromamba: true # for Compose
 
-  # What cannot run on a platform is listed as ignored, so a plain `cargo test` must pass.
+  # What cannot run on a platform is listed as ignored, so all other tests must pass.
   test:
     name: test on ${{ matrix.runner }}
     strategy:
@@ -50,9 +46,8 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - name: Install the toolchain
-        run: |
-          rustup toolchain install "$TOOLCHAIN" --profile minimal
-          rustup default "$TOOLCHAIN"
       - name: Run the tests
-        run: cargo test --locked --no-fail-fast
+        uses: ./.github/actions/run # zizmor: ignore[self-repository]
+        with:
+          command: cargo test --workspace --locked --no-fail-fast
+          cache: test-${{ matrix.runner }}

@@ -35,6 +35,11 @@ jobs:
         run: |
           grep --fixed-strings --line-regexp "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml ||
             { echo "Set the version in Cargo.toml to that of $GITHUB_REF_NAME." && exit 1; }
+      # The next release's `semver` finds this one by its heading.
+      - name: Find the tag in the changelog
+        run: |
+          cut -d ' ' -f 1,2 CHANGELOG.md | grep --fixed-strings --line-regexp "## $GITHUB_REF_NAME" ||
+            { echo "Give CHANGELOG.md the heading $GITHUB_REF_NAME." && exit 1; }
       - name: Install the toolchain
         run: |
           rustup toolchain install "$TOOLCHAIN" --profile minimal
@@ -56,12 +61,12 @@ jobs:
           # git refuses to read or clone a repository that another user owns.
           docker exec build cp -R /checkout/. .
       - name: Compare the public API with the last release
-        run: docker exec build ci/check --install semver
+        run: docker exec build ci/check --install --strict semver
       - name: Install from git and from a registry
-        run: docker exec build ci/check installs
+        run: docker exec build ci/check --strict installs
       - name: Build and test the wheel
         run: |
-          docker exec build ci/check wheel dist
+          docker exec build ci/check --strict wheel dist
           docker cp build:/build/dist dist
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:

@@ -16,9 +16,9 @@ import tomllib
 from dataclasses import dataclass
 from pathlib import Path
 
-# GitHub's limits, in characters.
+# GitHub's limits, in characters. A body's is 65,536, but its marker needs room too.
 MAX_TITLE = 256
-MAX_BODY = 65_536
+MAX_BODY = 65_000
 # The length at which a name or a message is cut.
 MAX_FIELD = 2_000
 
@@ -33,11 +33,25 @@ class Repro:
     message: str
     text: str
 
+
+@dataclass(frozen=True)
+class Issue:
+    """A failure to report. Two with the same subject and signature count as one."""
+
+    subject: str
+    signature: str
+    body: str
+
     @property
     def marker(self) -> str:
         """The issue's first line. It identifies the signature, even if the title is edited."""
-        key = json.dumps([self.scenario, self.signature]).encode()
+        key = json.dumps([self.subject, self.signature]).encode()
         return f"<!-- tribunal {hashlib.sha256(key).hexdigest()} -->"
+
+    @property
+    def title(self) -> str:
+        text = f"{self.subject}: {self.signature}"
+        return truncate("".join(c if c.isprintable() else " " for c in text), MAX_TITLE)
 
 
 def read(root: Path, path: Path) -> Repro:
@@ -63,11 +77,6 @@ def code_block(text: str, language: str = "text") -> str:
     return f"{fence}{language}\n{text.rstrip()}\n{fence}"
 
 
-def title(repro: Repro) -> str:
-    text = f"{repro.scenario}: {repro.signature}"
-    return truncate("".join(c if c.isprintable() else " " for c in text), MAX_TITLE)
-
-
 def origin() -> str:
     """Names the workflow run and its commit."""
     try:
@@ -81,7 +90,6 @@ def body(repro: Repro) -> str:
     fields = {"scenario": repro.scenario, "signature": repro.signature, "message": repro.message}
     summary = "\n".join(f"{name:10} {truncate(text, MAX_FIELD)}" for name, text in fields.items())
     head = [
-        repro.marker,
         origin(),
         code_block(summary),
         "To reproduce it, save the repro at this path and pass it to Tribunal's `replay` command:",
@@ -104,37 +112,53 @@ def open_markers() -> set[str]:
     return {issue["body"].partition("\n")[0].strip() for issue in issues}
 
 
-def main(root: Path) -> int:
-    status = 0
+def repro_issues(root: Path) -> tuple[list[Issue], bool]:
+    """Returns an issue for each repro below `root`, and whether all of them could be read."""
+    all_read = True
     repros: list[Repro] = []
     for path in sorted(root.rglob("*.toml")):
         try:
             repros.append(read(root, path))
         except (OSError, ValueError) as error:
             print(f"{path}: {error}", file=sys.stderr)
-            status = 1
-    if not repros:
-        print(f"no repros in {root}")
-        return status
+            all_read = False
+
+    # The first issue of each signature is the one that gets filed, so start with the shortest.
+    repros.sort(key=lambda repro: len(repro.text))
+    return [Issue(repro.scenario, repro.signature, body(repro)) for repro in repros], all_read
+
+
+def file_new(issues: list[Issue]) -> bool:
+    """Files the issues that are not open yet. Returns whether that succeeded for all of them."""
+    if not issues:
+        print("nothing to report")
+        return True
     try:
         seen = open_markers()
     except (OSError, subprocess.CalledProcessError) as error:
         print(f"cannot list the open issues: {error}", file=sys.stderr)
-        return 1
-    # The shortest repro of each signature is the one that gets filed.
-    for repro in sorted(repros, key=lambda repro: len(repro.text)):
-        if repro.marker in seen:
-            print(f"{repro.path}: already reported")
+        return False
+
+    all_filed = True
+    for issue in issues:
+        if issue.marker in seen:
+            print(f"already reported: {issue.title}")
             continue
-        seen.add(repro.marker)
+        seen.add(issue.marker)
         try:
-            options = [f"--title={title(repro)}", "--body-file=-"]
-            url = gh("issue", "create", *options, stdin=body(repro))
-            print(f"{repro.path}: {url.strip()}")
+            options = [f"--title={issue.title}", "--body-file=-"]
+            url = gh("issue", "create", *options, stdin=f"{issue.marker}\n\n{issue.body}")
+            print(f"{url.strip()}: {issue.title}")
         except subprocess.CalledProcessError as error:
-            print(f"{repro.path}: gh exited with {error.returncode}", file=sys.stderr)
-            status = 1
-    return status
+            print(f"gh exited with {error.returncode}: {issue.title}", file=sys.stderr)
+            all_filed = False
+    return all_filed
+
+
+def main(root: Path) -> int:
+    issues, all_read = repro_issues(root)
+    all_filed = file_new(issues)
+    return 0 if all_read and all_filed else 1
 
 
 if __name__ == "__main__":
