@@ -20,8 +20,8 @@ check_lint() {
     examples/{workflows,deposits,python-workers,recipes,sagas,findings,job-queues/kit}/*.sh tests/{arm64,like-docker}/*.sh
   shellcheck --severity error --shell bash tests/verdicts/*/*.sh tests/outages/*.sh
   # The older directories cannot be reformatted, because their saved cases depend on their text.
-  local saved=(tests/saved-systems/{no-recovery,requests,reset,statement})
-  shellcheck --shell bash tests/saved-systems/{.,compose,dotenv,image,no-recovery,reset}/*.sh
+  local saved=(tests/saved-systems/{journeys,no-recovery,requests,reset,statement})
+  shellcheck --shell bash tests/saved-systems/{.,compose,dotenv,image,journeys,no-recovery,reset}/*.sh
 
   # The Python programs, against the types of their packages.
   local programs=(examples/{own-programs,deposits,python-workers,maelstrom} tests/{antithesis,etcd,requests,syscalls} ci/*.py)
@@ -172,6 +172,7 @@ find_compose() {
 check_saved() {
   [ "$(uname -m)" = x86_64 ] || skip 'needs x86-64'
   need /usr/lib/postgresql /usr/bin/{curl,node,python3} busybox
+  cargo test --workspace --test saved_plain
   cargo build --bin tribunal
   find_compose
   export TRIBUNAL_CACHE=$work/cache
@@ -180,7 +181,7 @@ check_saved() {
   ./image.sh busybox.tar
 
   local tribunal=$target/debug/tribunal case system
-  for case in {*,requests/*}/tests/repros/*/*.toml; do
+  for case in {*,requests/*,journeys/*}/tests/repros/*/*.toml; do
     system=${case%/tests/repros/*}
     if [ -e "$system/compose.yaml" ] && ! has_compose; then
       skip_part "$system needs Docker Compose 2 or micromamba"
@@ -191,9 +192,23 @@ check_saved() {
   done
 
   # A released signature in `ignore` must still match. The second search shows that it was needed.
-  step "$tribunal" test requests/ignore
-  sed -i '/^ignore = /d' requests/ignore/tribunal.toml
-  finds "$tribunal" test --no-shrink requests/ignore
+  for system in {requests,journeys}/ignore; do
+    step "$tribunal" test "$system"
+    sed -i '/^ignore = /d' "$system/tribunal.toml"
+    finds "$tribunal" test --first --no-shrink "$system"
+  done
+
+  # The cases of cargo's runner replay in a fresh checkout, and the runner finds them by name.
+  cd runner
+  export CARGO_TARGET_DIR=$PWD/target
+  local cases=(tests/repros/cargo-test/*/*/*.toml)
+  for case in "${cases[@]}"; do finds "$tribunal" replay --once "$case"; done
+
+  CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_RUNNER="$tribunal test --" \
+    cargo test &>"$work/report" || true
+  for case in "${cases[@]}"; do
+    grep -F "$case" "$work/report" || fail "the runner does not run $case: $(<"$work/report")"
+  done
 }
 
 # Usage: ci/check like-docker [PROJECT]...

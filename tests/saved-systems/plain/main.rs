@@ -1,0 +1,49 @@
+//! A `#[tribunal::test]` without a `Trial`, and a test that replays its saved case.
+
+#![cfg(all(target_os = "linux", target_env = "gnu", target_arch = "x86_64"))]
+
+use std::path::Path;
+use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
+use std::thread;
+use std::time::Duration;
+use tribunal::explorer::subject::{Cases as _, SavedCase};
+use tribunal::explorer::{Replayed, repro};
+use worker::test_program::TestProgram;
+
+/// Bug: a concurrent deposit between the load and the store is lost.
+fn deposit(balance: &AtomicU32, amount: u32) {
+    let before = balance.load(SeqCst);
+    thread::yield_now();
+    balance.store(before + amount, SeqCst);
+}
+
+// The search finds this bug, and passes only while the released signature still matches.
+#[tribunal::test(
+    seeds = 100,
+    ignore(signature = "panic / panic / main.rs: assertion `left == right` failed: lost deposit")
+)]
+fn deposits_add_up() {
+    let balance = AtomicU32::new(0);
+
+    thread::scope(|scope| {
+        scope.spawn(|| deposit(&balance, 30));
+        // Bug: the sleep only makes an overlap rare.
+        thread::sleep(Duration::from_micros(50));
+        deposit(&balance, 30);
+    });
+
+    assert_eq!(balance.into_inner(), 60, "lost deposit");
+}
+
+/// Sends the request of `tribunal replay --once`. That command would first build the package again.
+#[test]
+fn the_saved_case_still_fails_with_its_signature() {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/saved-systems/plain");
+    let [path] = &repro::below(&folder)[..] else { panic!("expected one saved case") };
+    let case = SavedCase::read(path).expect("a saved case");
+
+    let test = TestProgram::own(concat!(module_path!(), "::deposits_add_up"));
+    let replay = test.replay(&case, true).expect("the case runs");
+
+    assert_eq!(replay.replayed, Replayed::Reproduces, "{}", replay.story.join("\n"));
+}
