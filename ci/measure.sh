@@ -279,13 +279,12 @@ pair() {
     awk -v name="$name" '{ printf "%-28s %8.1f %8.1f %7.2f\n", name, $1, $2, $2 / $1 }'
 }
 
-# Builds the README's service test in a new package, with the README's manifest.
+# Builds this clone's README test in a new package, whose dependencies are in $work/manifest.
 readme_test() {
   local package=../readme-${PWD##*/}
-  block() { sed -n "/^$1/,/^\`\`\`\$/{/^\`\`\`\$/q;/^\`/!p}" README.md; }
   cargo new --lib --vcs none "$package" && mkdir "$package/tests" && cp Cargo.lock "$package"
-  block '\[dev-dependencies' | sed "s|\.\./tribunal/|$PWD/|" >>"$package/Cargo.toml"
-  block '...rust$' >"$package/tests/readme.rs"
+  sed "s|\.\./tribunal/|$PWD/|" ../manifest >>"$package/Cargo.toml"
+  sed -n '/^...rust$/,/^```$/{/^```$/q;/^`/!p}' README.md >"$package/tests/readme.rs"
   (cd "$package" && cargo test --no-run)
 }
 
@@ -320,7 +319,12 @@ compare_release() {
   done | awk '{ print; sum += log($4) } END { printf "%-46s %7.2f\n", "geometric mean", exp(sum / NR) }'
 }
 
-compare_service() { pair "the README's service test" readme_test; }
+compare_service() {
+  # shellcheck source=/dev/null
+  source ci/users.sh
+  guide_block 'install.md' '[dev-dependencies' >"$work/manifest"
+  pair "the README's service test" readme_test
+}
 
 # Usage: ci/check compare COMMIT [first-run | service | release]...
 # Compares HEAD with an earlier commit, in CPU seconds of one paired run. By default it runs all parts:

@@ -49,6 +49,21 @@ fn the_readme_quotes_its_test_exactly() {
 }
 
 #[test]
+fn the_readme_shows_a_real_failure() {
+    const PROMPT: &str = "$ cargo run -- ";
+    let block = blocks::blocks(README).find_map(|(_, block)| block.strip_prefix(PROMPT));
+    let (arguments, shown) = block.and_then(|block| block.split_once('\n')).expect("a failure");
+
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let mut command = Command::new(env!("CARGO_BIN_EXE_tribunal"));
+    command.args(arguments.split(' ')).current_dir(&directory).env_remove("CI");
+    let output = command.output().expect("the binary runs");
+
+    let printed = String::from_utf8_lossy(&output.stdout);
+    assert!(blocks::matches(shown, &printed), "the README shows\n{shown}but it prints\n{printed}");
+}
+
+#[test]
 fn the_guide_quotes_its_scripted_partition_exactly() {
     let guide = include_str!("../../../docs/guides/existing-tests.md");
     let block = guide.split_once("```rust\n").and_then(|(_, rest)| rest.split_once("```"));

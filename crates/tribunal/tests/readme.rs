@@ -20,9 +20,8 @@ async fn request(client: Client, _: FetchAndAddOp) -> Result<Fetched, Failure> {
     Ok(Fetched(TcpStream::connect(client.server).await?.read_i64().await?))
 }
 
-// Runs up to 200 cases of three clients, under crashes, partitions (`cut`) and pauses.
 // Remove `expected` to fail on the bug and save its smallest case.
-#[tribunal::test(faults = "crash,cut,pause", expected = "violated")]
+#[tribunal::test(faults = "crash,partition,pause", expected = "violated")]
 async fn tickets_count_up(trial: Trial) -> Verdict {
     trial.node("server").serve(serve);
     let history = trial.clients(3, || Just(FetchAndAddOp::FetchAndAdd(1)), request).await;

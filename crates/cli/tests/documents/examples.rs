@@ -8,7 +8,7 @@
 use crate::blocks::{blocks, guide_block};
 use crate::commands::scripts;
 use crate::names::walk;
-use crate::{README, documents, root};
+use crate::{documents, root};
 use std::fs::{self, OpenOptions};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::process::Command;
@@ -112,9 +112,8 @@ fn a_check_covers_every_block_of_the_guides() {
     let mut pages = documents();
     pages.retain(|(path, _)| GUIDES.iter().any(|it| path.starts_with(root().join(it))));
     let guides = pages.iter().flat_map(|(path, text)| blocks(text).map(|it| (path.clone(), it)));
-    let readme = blocks(README).filter(|(_, block)| block.contains("[machines."));
     let (read, mut wrong) = (blocks_read_by_checks(), Vec::new());
-    for (path, (language, block)) in guides.chain(readme.map(|it| ("README.md".into(), it))) {
+    for (path, (language, block)) in guides {
         let result = match language {
             "console" if block.starts_with("$ ") => Ok(()),
             _ if read.iter().any(|it| it == block) || is_quote(language, block) => Ok(()),
