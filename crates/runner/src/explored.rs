@@ -568,7 +568,9 @@ impl Explored {
             Err(error) => lines.extend([format!("  unsaved  {error}"), exhibit.repro.clone()]),
         }
         let pages = &self.caller.pages();
-        if !self.caller.is_scenario() {
+        if exhibit.events.is_empty() {
+            // The search was stopped before it could record the case.
+        } else if !self.caller.is_scenario() {
             let folder = Folder::of_failure(exhibit, inside, &again, pages);
             lines.extend(self.caller.folder_lines(folder));
         } else if let Ok(path) = page::save(exhibit, inside, &again, pages) {

@@ -1,7 +1,8 @@
-//! A search that is stopped reports what its finished cases have shown, however long the others run.
+//! A stopped search reports what its finished cases have shown, however long the others run.
 
 use super::Project;
-use crate::common::{Ran, files, json, run};
+use super::images::saved_case;
+use crate::common::{Ran, json, run};
 use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::process::{Command, Stdio};
@@ -50,9 +51,8 @@ fn a_finding_is_reported_without_another_run() {
         assert_eq!(lines[0]["verdict"], "violated");
         assert_eq!(lines[0]["interrupted"], true);
 
-        let [saved] = &files(&project.path("tests/repros"))[..] else { panic!("one case") };
-        let saved = saved.strip_prefix(&project.0).expect("its own").display().to_string();
-        assert_eq!(lines[1]["saved"], saved);
+        let saved = saved_case(&project);
+        assert_eq!(lines[0]["findings"][0]["saved"], saved);
         project.expect(&format!("replay {saved}"), 1, &["nonzero exit"]);
     }
 }
@@ -67,5 +67,5 @@ fn finished_cases_without_a_finding_prove_nothing() {
     let report = &json(&ran)[0];
     assert_eq!(report["interrupted"], true);
     assert!(report["cases"].as_u64() > Some(0), "{report}");
-    assert_eq!(report["unknown"], 0, "an abandoned run is no case: {report}");
+    assert_eq!(report["undecided"], 0, "an abandoned run is no case: {report}");
 }
