@@ -25,6 +25,7 @@ check_lint() {
 
   # The Python programs, against the types of their packages.
   local programs=(examples/{own-programs,deposits,python-workers,maelstrom} tests/{antithesis,etcd,requests,syscalls} ci/*.py)
+  programs+=(.github/scripts tests/workflows.py examples/workflows/file_issues.py)
   # The adapters' types need their libraries, so the check `libraries` covers those.
   local tools=$target/python others=(examples/{recipes,job-queues,locks,findings,orders}) directory
   others+=(tests/{images,like-docker} crates/system/src/compose "${saved[@]}")

@@ -105,7 +105,8 @@ check_platforms() {
     flags=()
     # The workspace's tests and the engine `real` need Unix.
     [[ $triple == *windows* ]] ||
-      flags=(--all-targets --features cli/real --config "target.$triple.$ring.rustc-link-lib=[]")
+      flags=(--workspace --exclude={benches,like-linux,surface,typecheck} --all-targets --features cli/real
+        --config "target.$triple.$ring.rustc-link-lib=[]")
     cargo check --locked --target "$triple" "${flags[@]}"
     for template in own-protocol own-service own-store; do
       cargo check --target "$triple" --all-targets --manifest-path "examples/$template/Cargo.toml"

@@ -1,1 +1,1 @@
-//! Selects the tests of the simulated Linux in `cli` and `tribunal`. The manifest explains how.
+//! Selects the test targets that only `cargo test --workspace` runs. The manifest explains how.
