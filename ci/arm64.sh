@@ -30,7 +30,8 @@ check_arm64() {
 
   CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER=aarch64-linux-gnu-gcc cargo test --locked --no-run \
     --target $triple --package kernel --package tribunal --no-default-features \
-    --features service-tests,stores,workspace-tests/selected --test={simulation,conformance,service,store} \
+    --features service-tests,stores,workspace-tests/selected \
+    --test={simulation,conformance,service,store_template} \
     --message-format json-render-diagnostics |
     jq -r 'select(.executable) | "\(.target.name) \(.executable)"' |
     while read -r name path; do install -D "$path" "$work/guest/tests/$name"; done

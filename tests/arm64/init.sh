@@ -22,10 +22,11 @@ cd "$CHECKOUT/crates/kernel"
 # Both templates and a service on rustix hold without their bugs.
 cd ../tribunal
 /tests/service --include-ignored --test-threads 1 what_is_acknowledged a_synced_counter || status=1
-/tests/store --include-ignored synced_records_survive || status=1
+/tests/store_template --include-ignored synced_records_survive || status=1
 
 # With their bugs they fail, and the failing seed repeats its digest.
-for test in service:an_early_answer service:a_missing_sync_is_found store:a_torn_tail_hides; do
+for test in service:an_early_answer service:a_missing_sync_is_found \
+  store_template:a_torn_tail_hides; do
   set -- "/tests/${test%:*}" --include-ignored --nocapture "${test#*:}"
   "$@" >/tmp/report 2>&1 || status=1
   cat /tmp/report
