@@ -1,8 +1,12 @@
 # Checks that search cases which nobody has tried.
 
-# Tracing comparisons helps the parsers' targets, but only slows `case`. So that has its own build.
-case_flags=(-O --sanitizer none --no-trace-compares --no-default-features --features protocols
-  --target-dir target/fuzz-case)
+# Tracing comparisons helps the parsers' targets, but only slows those of protocols. So there are two
+# builds. The protocols' flags are those of the README, and of the command that a finding prints.
+protocol_flags=(-O --sanitizer none --no-trace-compares)
+parser_flags=(--sanitizer none --no-default-features --features 'parsers,catalog,systems'
+  --target-dir target/fuzz-parsers)
+mapfile -t protocol_targets < <(basename --suffix .rs fuzz/fuzz_targets/*.rs)
+mapfile -t parser_targets < <(basename --suffix .rs fuzz/parsers/*.rs)
 
 # Prints a campaign's unexpected violations from its JSON lines: as table rows, or with `saved` as the
 # paths of their repros. Truncated lines are skipped.
@@ -97,15 +101,18 @@ campaigns() {
   done
 }
 
+# Prints the command that a protocol's target has given for its finding, if this log has one.
+replay_command() { sed -n '/^  replay   /{s///p;q}' "$1"; }
+
 # Runs one fuzz target. AddressSanitizer is off: the targets run almost no unsafe code of ours, and it
 # makes them three times as slow and needs a nightly compiler. libFuzzer's exit code is the same for a
 # finding and a failed start, so its artifacts are used to tell them apart.
 fuzz() {
-  local target=$1 seconds=$2 log=$out/fuzz/$1.log code input repro finds flags=(--sanitizer none) options=()
+  local target=$1 seconds=$2 log=$out/fuzz/$1.log code input rerun finds flags=("${parser_flags[@]}") options=()
   local corpora=("target/fuzz-corpus/$target") # new inputs go to the first, not into the tree
   [ ! -d "fuzz/corpus/$target" ] || corpora+=("fuzz/corpus/$target")
-  if [ "$target" = case ]; then # earlier inputs would only repeat their cases
-    flags=("${case_flags[@]}") options=(-len_control=0 -entropic=0) corpora=("$work/corpus")
+  if [ -f "fuzz/fuzz_targets/$target.rs" ]; then # earlier inputs would only repeat their cases
+    flags=("${protocol_flags[@]}") options=(-len_control=0 -entropic=0) corpora=("$work/corpus/$target")
   fi
   printf '== fuzz %s, %s s\n' "$target" "$seconds"
   mkdir -p "$out/fuzz/$target" "${corpora[0]}"
@@ -119,9 +126,9 @@ fuzz() {
   for input in "$out/fuzz/$target"/*; do
     [ -f "$input" ] || continue
     finds=$((finds + 1))
-    # A find of `case` can depend on earlier inputs, so prefer its repro.
-    repro=$(sed -n 's/^  saved    //p' "$log" | head -1)
-    found+=("| fuzz target \`$target\` | | | $(basename "$input") | \`cargo fuzz run ${flags[*]} $target ${repro:-$input}\` |")
+    # A protocol's repro is shrunk, and survives changes to its scenario, so prefer it to the input.
+    rerun=$(replay_command "$log")
+    found+=("| fuzz target \`$target\` | | | $(basename "$input") | \`${rerun:-cargo fuzz run ${flags[*]} $target $input}\` |")
   done
   [ $finds -gt 0 ] || broken+=("fuzz target \`$target\` exited with code $code and left no input: see \`fuzz/$target.log\`")
 }
@@ -139,8 +146,8 @@ fuzz_ready() {
   if ! cargo fuzz --version >/dev/null 2>&1 &&
     ! build fuzz/install.log cargo install cargo-fuzz --locked; then
     broken+=("cargo-fuzz could not be installed: see \`fuzz/install.log\`") && return 1
-  elif ! build fuzz/build.log cargo fuzz build --sanitizer none ||
-    ! build fuzz/build.log cargo fuzz build "${case_flags[@]}" case; then
+  elif ! build fuzz/build.log cargo fuzz build "${parser_flags[@]}" ||
+    ! build fuzz/build.log cargo fuzz build "${protocol_flags[@]}"; then
     broken+=("the fuzz targets do not build: see \`fuzz/build.log\`") && return 1
   fi
 }
@@ -205,18 +212,18 @@ check_seeds() {
   found=() searched=() fuzzed=() vacuous=() broken=()
   began=$(date -u +%Y-%m-%dT%H:%M:%SZ)
   if build build.log cargo build --profile campaign --bin tribunal --features cli/real --locked; then
-    search=$((minutes * 60)) each=0
-    mapfile -t targets < <(basename --suffix .rs fuzz/fuzz_targets/*.rs)
+    search=$((minutes * 60))
+    local per_protocol=0 per_parser=0 name
     if fuzz_ready; then
-      # `case` gets a third of the night, and the other targets share a sixth.
-      third=$((search / 3)) each=$((search / (6 * (${#targets[@]} - 1))))
+      # The protocols' targets share a third of the night, and the parsers' a sixth.
+      per_protocol=$((search / (3 * ${#protocol_targets[@]})))
+      per_parser=$((search / (6 * ${#parser_targets[@]})))
       search=$((search / 2))
     fi
     campaigns
-    if [ $each -gt 0 ]; then
-      fuzz case "$third"
-      for target in "${targets[@]}"; do [ "$target" = case ] || fuzz "$target" "$each"; done
-    fi
+    # To libFuzzer, 0 seconds means no limit.
+    for name in "${protocol_targets[@]}"; do [ $per_protocol = 0 ] || fuzz "$name" $per_protocol; done
+    for name in "${parser_targets[@]}"; do [ $per_parser = 0 ] || fuzz "$name" $per_parser; done
   else
     broken+=("the build failed: see \`build.log\`")
   fi
@@ -230,27 +237,45 @@ check_seeds() {
   if [ ${#vacuous[@]} -gt 0 ]; then exit 2; fi
 }
 
+# A protocol's target must find its canary within this time, and shrink and save the case. The command
+# that it prints must replay that, and so must the command line. Usage: catch_canary TARGET SECONDS
+catch_canary() {
+  local name=$1 seconds=$2 dir=$work/$1 began=$SECONDS repro replay
+  mkdir -p "$dir/corpus"
+  printf '\n== the canary of %s\n' "$name"
+  if FUZZ_CANARY=1 FUZZ_REPROS=$dir/repros cargo fuzz run "${protocol_flags[@]}" "$name" "$dir/corpus" \
+    -- -max_total_time="$seconds" -artifact_prefix="$dir/" >"$dir/log" 2>&1; then
+    tail -5 "$dir/log"
+    fail "$name did not find its canary in $seconds s"
+  fi
+  echo "the fuzzer took $((SECONDS - began)) s"
+
+  repro=$(sed -n 's/^  saved    //p' "$dir/log")
+  [ -f "$repro" ] || { tail -20 "$dir/log" && fail "$name ended without a saved case"; }
+  grep -m1 '^signature' "$repro"
+  grep -m1 ' shrunk to ' "$dir/log" || fail "$name did not shrink its case"
+
+  # cargo-fuzz exits with 1 after any error, so look for the verdict too.
+  replay=$(replay_command "$dir/log")
+  if bash -c "$replay" >"$dir/replay.log" 2>&1 || ! grep -m1 VIOLATED "$dir/replay.log"; then
+    tail -20 "$dir/replay.log"
+    fail "this does not replay the case: $replay"
+  fi
+  finds cargo run --locked --quiet -- replay "$repro" || fail "the repro of $name does not replay"
+}
+
 # Usage: ci/check fuzz-canary [SECONDS]
-# With a bug planted in every protocol, the fuzz target `case` must find one in this time (default:
-# 60), and its repro must replay.
+# Each target in fuzz/fuzz_targets must find its canary in this time (default: 60).
 check_fuzz_canary() {
-  local seconds=${1:-60} began repro
+  local seconds=${1:-60} name
   [[ $seconds =~ ^[1-9][0-9]{0,3}$ ]] || fail "SECONDS takes a number from 1 to 9999, not $seconds" 64
   cargo fuzz --version >/dev/null 2>&1 || provision cargo install cargo-fuzz --locked
   need cargo-fuzz
-  mkdir "$work/corpus"
 
-  cargo fuzz build "${case_flags[@]/#protocols/broken}" case || exit 70
-  began=$SECONDS
-  export FUZZ_REPROS=$work/repros
-  if cargo fuzz run "${case_flags[@]/#protocols/broken}" case "$work/corpus" -- \
-    -len_control=0 -entropic=0 -max_total_time="$seconds" -artifact_prefix="$work/" >"$work/log" 2>&1; then
-    tail -5 "$work/log"
-    fail "the planted bug was not found in $seconds s"
-  fi
-  echo "the fuzzer took $((SECONDS - began)) s"
-  repro=$(find "$work" -name '*.toml' -print -quit)
-  [ -n "$repro" ] || { tail -20 "$work/log" && fail 'the run ended without a finding'; }
-  grep -m1 '^signature' "$repro"
-  finds cargo run --locked --quiet -- replay "$repro" || fail 'the repro does not replay'
+  cargo fuzz build "${protocol_flags[@]}" || exit 70
+  for name in "${protocol_targets[@]}"; do catch_canary "$name" "$seconds"; done
+
+  # The README's command, word for word. Without its canary, the target finds nothing.
+  mkdir "$work/corpus"
+  step cargo fuzz run -O --sanitizer none --no-trace-compares crashes "$work/corpus" -- -runs=100
 }

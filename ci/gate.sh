@@ -49,7 +49,7 @@ check_lint() {
 
   # The fuzz targets are a workspace of their own, with their own lock file.
   cargo metadata --manifest-path fuzz/Cargo.toml --locked --format-version 1 >/dev/null
-  for file in fuzz/fuzz_targets/*.rs; do
+  for file in fuzz/{fuzz_targets,parsers}/*.rs; do
     grep -qF "../../$file" tests/typecheck/Cargo.toml || fail "add $file to tests/typecheck"
   done
 

@@ -1,33 +1,30 @@
-//! Fuzzes every scenario of the catalog that is expected to hold. The first byte selects one.
+//! Fuzzes the catalog's correct protocols under all kinds of faults together. This finds bugs that
+//! need faults of several families, or delays, pauses, disk errors or wrong clocks.
 //!
 //! ```console
-//! $ cargo fuzz run -O --sanitizer none --no-trace-compares case -- -len_control=0 -entropic=0
+//! $ cargo fuzz run -O --sanitizer none --no-trace-compares case
 //! ```
-//!
-//! A find is shrunk and saved as a repro; see `tribunal::fuzz`. `FUZZ_REPROS` names another
-//! directory for it.
-//!
-//! With the feature `broken`, every protocol runs with a planted bug, which `ci/check fuzz-canary`
-//! expects to be found within a minute.
 
 #![no_main]
 
-use explorer::{AnyScenario, Expected};
-use node::MutationKind;
+#[path = "../common/mod.rs"]
+pub mod common;
+
+use common::Scenarios;
+use common::families::correct_protocols;
 use std::sync::LazyLock;
-use tribunal::FuzzOptions;
+use tribunal::prelude::{Faults, MutationKind};
 
-static SCENARIOS: LazyLock<Vec<&dyn AnyScenario>> = LazyLock::new(|| {
-    let all = registry::all().leak().iter().map(|scenario| &**scenario);
-    all.filter(|scenario| scenario.shape().expected == Expected::Holds).collect()
+static SCENARIOS: LazyLock<Scenarios> =
+    LazyLock::new(|| common::leak(correct_protocols(Faults::ALL)));
+
+libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
+    let mut options = common::options();
+    // This target's canary is a bug in every protocol: no write is synced.
+    if common::wants_canary() {
+        options.narrow.mutant = Some(MutationKind::PersistInsteadOfForce.into());
+    }
+
+    // The first byte selects a scenario. A failing case is shrunk and saved, and then this panics.
+    tribunal::fuzz_with(&SCENARIOS, bytes, &options);
 });
-
-static OPTIONS: LazyLock<FuzzOptions> = LazyLock::new(|| {
-    let mut options = FuzzOptions::default();
-    options.narrow.mutant =
-        cfg!(feature = "broken").then(|| MutationKind::PersistInsteadOfForce.into());
-    options.repros = std::env::var_os("FUZZ_REPROS").map(Into::into);
-    options
-});
-
-libfuzzer_sys::fuzz_target!(|bytes: &[u8]| tribunal::fuzz_with(&SCENARIOS, bytes, &OPTIONS));

@@ -43,6 +43,12 @@ impl<N: Node, S: Clone> BuiltIn<N, S> {
             ..BuiltIn::new(self.name, self.about, self.shape.clone(), self.setup.clone())
         }
     }
+
+    /// Returns the same scenario with at most this many calls in a case. Unlike
+    /// `CaseOptions::max_calls`, this keeps the scheduled cases.
+    pub fn with_max_calls(self, calls: u16) -> Self {
+        Self { shape: Shape { calls, ..self.shape }, ..self }
+    }
 }
 
 /// Implements the methods of `Scenario` that are the same for every [`BuiltIn`]. `legend` names a

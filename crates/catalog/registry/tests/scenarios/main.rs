@@ -33,6 +33,7 @@ mod coordination;
 mod data_sync;
 mod fault_kinds;
 mod focus;
+mod fuzz_targets;
 mod generator;
 mod lease_lock;
 mod login;

@@ -1,7 +1,7 @@
 //! Fuzzes the shell's untrusted input: a connection's frames, and a log's bytes.
 //!
 //! ```console
-//! $ cargo fuzz run -s none codec -- -max_total_time=60
+//! $ cargo fuzz run -s none --no-default-features --features catalog codec
 //! ```
 //!
 //! The first byte selects the target. A fuzzer cannot guess a checksum, so half of the inputs get a

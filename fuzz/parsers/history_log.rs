@@ -2,7 +2,7 @@
 //! lines must not change the operations.
 //!
 //! ```console
-//! $ cargo fuzz run -s none --no-default-features history_log -- -max_total_time=60
+//! $ cargo fuzz run -s none --no-default-features --features parsers history_log
 //! ```
 
 #![no_main]

@@ -1,7 +1,7 @@
 //! Fuzzes the reader of container images: archives, layers, configurations and the merge.
 //!
 //! ```console
-//! $ cargo fuzz run -s none --no-default-features image_archive -- -max_total_time=60
+//! $ cargo fuzz run -s none --no-default-features --features parsers image_archive
 //! ```
 //!
 //! The first byte selects the target. A fuzzer cannot guess a digest or a tar checksum, so most

@@ -2,7 +2,7 @@
 //! panic, both must find the same events, and a history must survive writing and reading again.
 //!
 //! ```console
-//! $ cargo fuzz run -s none --no-default-features history_jsonl -- -max_total_time=60
+//! $ cargo fuzz run -s none --no-default-features --features parsers history_jsonl
 //! ```
 
 #![no_main]

@@ -2,7 +2,7 @@
 //! fuzzed histories. Each order that a checker returns is validated.
 //!
 //! ```console
-//! $ cargo fuzz run -s none --no-default-features checker_vs_brute_force -- -max_total_time=60
+//! $ cargo fuzz run -s none --no-default-features checker_vs_brute_force
 //! ```
 
 #![no_main]

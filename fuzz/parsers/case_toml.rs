@@ -2,7 +2,7 @@
 //! refused with a reason, and never panic.
 //!
 //! ```console
-//! $ cargo fuzz run -s none case_toml -- -max_total_time=60
+//! $ cargo fuzz run -s none --no-default-features --features catalog case_toml
 //! ```
 //!
 //! A find is a repro file already: `tribunal replay fuzz/artifacts/case_toml/crash-…` runs it.

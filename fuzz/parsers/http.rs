@@ -1,7 +1,7 @@
 //! Fuzzes the splitter that finds the HTTP requests which `duplicate` repeats.
 //!
 //! ```console
-//! $ cargo fuzz run -s none --no-default-features --features systems http -- -max_total_time=60
+//! $ cargo fuzz run -s none --no-default-features --features systems http
 //! ```
 //!
 //! The first byte is the size of the pieces in which the rest arrives. Nothing may panic, the

@@ -1,7 +1,7 @@
 //! Fuzzes the loader of executables, which reads any file that a simulated program runs.
 //!
 //! ```console
-//! $ cargo fuzz run -s none --no-default-features --features systems elf -- -max_total_time=60
+//! $ cargo fuzz run -s none --no-default-features --features systems elf
 //! ```
 //!
 //! Nothing may panic. An accepted file must map only its own bytes, stay clear of the addresses

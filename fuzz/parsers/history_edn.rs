@@ -3,7 +3,7 @@
 //! of the file. The lines of the input are also read as the times and cells of a table.
 //!
 //! ```console
-//! $ cargo fuzz run -s none --no-default-features history_edn -- -max_total_time=60
+//! $ cargo fuzz run -s none --no-default-features --features parsers history_edn
 //! ```
 
 #![no_main]
