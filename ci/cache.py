@@ -16,6 +16,8 @@ from pathlib import Path
 
 # The caches of all jobs must fit into the 10 GB that GitHub gives a repository.
 MEGABYTES = 250
+# The fuzz targets are a workspace of their own.
+BUILDS = [Path("target"), Path("fuzz/target")]
 
 
 def own_packages() -> set[str]:
@@ -30,8 +32,8 @@ def own_packages() -> set[str]:
 
 
 def find(pattern: str) -> list[Path]:
-    """Finds paths at any depth of `target`, except among the tests' temporary files."""
-    paths = Path("target").glob(f"**/{pattern}")
+    """Finds paths at any depth of the builds, except among the tests' temporary files."""
+    paths = (path for build in BUILDS for path in build.glob(f"**/{pattern}"))
     return sorted(path for path in paths if "tmp" not in path.parts)
 
 

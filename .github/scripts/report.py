@@ -52,7 +52,7 @@ def crash_issue(target: str, kind: str, data: bytes, log: str) -> Issue:
 
     commands = (
         f"base64 --decode >input <<END\n{base64.encodebytes(data).decode()}END\n"
-        f"cargo fuzz run --sanitizer none {target} input"
+        f"cargo fuzz run --sanitizer none --all-features {target} input"
     )
     if len(commands) < MAX_BODY - 3 * MAX_FIELD:
         rerun = f"To reproduce it:\n\n{code_block(commands, 'sh')}"
@@ -72,7 +72,7 @@ def crash_issues(night: Path) -> list[Issue]:
         log_path = path.parent.with_suffix(".log")
         log = log_path.read_text(encoding="utf-8", errors="replace") if log_path.exists() else ""
         # A protocol's target saves its failure as a case, which gets the issue instead.
-        if not re.search(r"^  saved    ", log, re.MULTILINE):
+        if not re.search(r"^  (saved|known)    ", log, re.MULTILINE):
             issues.append(crash_issue(path.parent.name, failing[1], path.read_bytes(), log))
     return issues
 
