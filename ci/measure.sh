@@ -284,7 +284,7 @@ readme_test() {
   local package=../readme-${PWD##*/}
   cargo new --lib --vcs none "$package" && mkdir "$package/tests" && cp Cargo.lock "$package"
   sed "s|\.\./tribunal/|$PWD/|" ../manifest >>"$package/Cargo.toml"
-  sed -n '/^...rust$/,/^```$/{/^```$/q;/^`/!p}' README.md >"$package/tests/readme.rs"
+  sed -n '/^...rust$/,/^...$/{/^...$/q;/^...rust$/!p}' README.md >"$package/tests/readme.rs"
   (cd "$package" && cargo test --no-run)
 }
 

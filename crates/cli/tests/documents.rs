@@ -102,6 +102,7 @@ fn documents() -> Vec<(PathBuf, String)> {
         "crates/observe/README.md",
         "examples/README.md",
         "examples/crates/bugs.md",
+        "fuzz/README.md",
     ];
     let pages = pages.map(|name| root.join(name));
     let mut docs = Vec::new();
