@@ -50,7 +50,7 @@ fn upward_imports(layers: &[&str], file: &str, text: &str) -> Vec<String> {
 
 #[test]
 fn kernel_is_layered() {
-    let base = ["errno", "id", "memory", "payload", "os", "credentials", "load"];
+    let base = ["errno", "id", "memory", "payload", "os", "credentials", "load", "sources"];
     let machines = ["log", "readiness", "eventfd", "resources", "machine", "signal", "trigger"];
     let storage = ["disk", "watch", "progress", "file", "space", "elf"];
     let model = "clock descriptor epoll fs net pipe program scheduler state timerfd transcript";

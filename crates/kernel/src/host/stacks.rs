@@ -5,6 +5,7 @@
 use super::threads::{InKernel, RUNNING, SIMULATION};
 use crate::os::raw;
 use crate::scheduler::{Channel, Status};
+use crate::sources::is_harness_source;
 use crate::state::Kernel;
 use crate::syscall;
 use libc::{c_int, c_void, siginfo_t};
@@ -295,14 +296,13 @@ fn select_frames(mut frames: Vec<(String, bool)>, depth: usize) -> Vec<String> {
 
 /// Returns a source file's path from its package root, or `None` for std and the harness.
 fn program_file(package: &Path, file: &Path) -> Option<String> {
-    const FOREIGN: [&str; 5] =
-        ["/rustc/", "/library/", "/rustix-", "crates/kernel/src/", "crates/store/src/"];
+    const FOREIGN: [&str; 3] = ["/rustc/", "/library/", "/rustix-"];
     let path = file.to_string_lossy();
     if let Ok(own) = file.strip_prefix(package) {
         return Some(own.display().to_string());
     }
     let in_registry = path.split_once("/registry/src/").and_then(|(_, it)| it.split_once('/'));
-    let is_foreign = FOREIGN.iter().any(|part| path.contains(part)) || path.contains("/tribunal-");
+    let is_foreign = FOREIGN.iter().any(|part| path.contains(part)) || is_harness_source(&path);
     (!is_foreign).then(|| in_registry.map_or(&*path, |(_, path)| path).to_owned())
 }
 

@@ -18,12 +18,14 @@ pub enum Source {
 
 /// Returns the prefix of our package names: `tribunal-` in a registry, and nothing in a checkout.
 fn prefix() -> &'static str {
-    env!("CARGO_PKG_NAME").trim_end_matches("worker")
+    if env!("CARGO_PKG_NAME").starts_with("tribunal-") { "tribunal-" } else { "" }
 }
 
 /// Returns the workspace that this program was built from or, if it is gone, where it was.
 pub(super) fn checkout() -> Result<PathBuf, PathBuf> {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).unwrap_or(Path::new(""));
+    let package = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let crates = package.ancestors().find(|directory| directory.ends_with("crates"));
+    let root = crates.and_then(Path::parent).unwrap_or(package);
     if root.join("Cargo.lock").is_file() { Ok(root.to_owned()) } else { Err(root.to_owned()) }
 }
 

@@ -164,20 +164,10 @@ pub(in crate::execution) fn take_verdict(options: &Options) -> Option<Verdict> {
 }
 
 impl Panic {
-    /// Returns whether the harness raised the panic, or a limit of the host caused it.
+    /// Returns whether the harness raised the panic.
     fn is_internal(&self, options: &Options) -> bool {
-        const NO_THREAD: [&str; 2] = ["failed to spawn thread", "OS can't spawn worker thread"];
-        const CRATES: [&str; 7] =
-            ["check", "checkers", "explorer", "history", "kernel", "service", "world"];
-        // The crate's directory is `service` in a checkout, and `tribunal-service-0.1.0` otherwise.
-        let own = file!()
-            .strip_suffix("execution/findings/panics.rs")
-            .and_then(|path| path.rsplit_once("service"));
-        let is_in = |name| own.is_some_and(|(a, b)| self.file.starts_with(&[a, name, b].concat()));
         // A system has no Rust code of the user's.
-        options.client_kind.is_system()
-            || CRATES.into_iter().any(is_in)
-            || NO_THREAD.iter().any(|start| self.message.starts_with(start))
+        options.client_kind.is_system() || kernel::is_harness_source(&self.file)
     }
 
     fn location(&self) -> String {

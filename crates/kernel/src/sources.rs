@@ -1,0 +1,73 @@
+//! Tells Tribunal's source files from those of the code under test.
+//!
+//! Both are compiled into one program, so only its path shows whose a panic or a stack frame is.
+//! The rule names no crate, and so survives any new crate or move. It needs only the place that
+//! all of Tribunal's crates share, which it takes from the path of this crate:
+//!
+//! | Tribunal comes from | this crate is in | its files start with |
+//! |---|---|---|
+//! | a clone or a git URL | `…/crates/…/kernel` | `…/crates/` |
+//! | a registry | `…/tribunal-kernel-1.2.3` | `…/tribunal-` |
+
+/// Returns whether a source file is part of one of Tribunal's libraries.
+pub fn is_harness_source(file: &str) -> bool {
+    // Panics have the paths that cargo passed, which are relative within Tribunal's own workspace.
+    // Debug information always has absolute ones.
+    [file!(), env!("CARGO_MANIFEST_DIR")].into_iter().any(|own| is_beside(own, file))
+}
+
+/// Returns whether `file` is in a library of the same release as the path `own`.
+fn is_beside(own: &str, file: &str) -> bool {
+    let Some(rest) = shared_prefix(own).and_then(|prefix| file.strip_prefix(prefix)) else {
+        return false;
+    };
+
+    // Tribunal's own tests stand for users' code, as do the examples that they include.
+    let mut directories = rest.split('/');
+    directories.find(|name| ["src", "tests"].contains(name)) == Some("src")
+}
+
+fn shared_prefix(own: &str) -> Option<&str> {
+    // The last match, because a user's directory may have either name too.
+    let end_of = |marker: &str| own.rfind(marker).map(|start| start + marker.len());
+    let end = end_of("crates/").max(end_of("/tribunal-"))?;
+    Some(&own[..end])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_crate_of_a_clone_counts_wherever_it_is() {
+        for root in ["", "/home/me/crates/tribunal-fork/"] {
+            let own = format!("{root}crates/linux/kernel/src/sources.rs");
+            let counts = |file| is_beside(&own, &format!("{root}{file}"));
+
+            assert!(counts("crates/probe/src/lib.rs"));
+            assert!(counts("crates/some/new/group/name/src/deep/file.rs"));
+            assert!(!counts("crates/tribunal/tests/service/../../../../examples/shop/src/lib.rs"));
+            assert!(!counts("examples/shop/src/lib.rs"));
+        }
+    }
+
+    #[test]
+    fn a_users_own_directory_of_crates_does_not_count() {
+        let own = "/home/me/tribunal/crates/linux/kernel";
+        assert!(!is_beside(own, "crates/service/src/lib.rs"));
+        assert!(!is_beside(own, "/home/me/shop/crates/service/src/lib.rs"));
+    }
+
+    #[test]
+    fn in_a_registry_only_our_packages_count() {
+        let own = "/home/me/crates/registry/tribunal-kernel-0.1.3";
+        assert!(is_beside(own, "/home/me/crates/registry/tribunal-node-0.1.3/src/lib.rs"));
+        assert!(!is_beside(own, "/home/me/crates/registry/tokio-1.47.0/src/lib.rs"));
+    }
+
+    #[test]
+    fn this_build_knows_its_own_files() {
+        assert!(is_harness_source(file!()));
+        assert!(is_harness_source(concat!(env!("CARGO_MANIFEST_DIR"), "/src/lib.rs")));
+    }
+}
