@@ -5,7 +5,7 @@
 //! needs through [`Runs`]. The judge is in the crate `system`, and a Rust test does not compile it.
 
 use crate::evidence::Fact;
-use crate::requests::{Damage, Entry, Serial, Shortcuts};
+use crate::requests::{Damage, Entry, Serial};
 use checkers::{Anomaly, Verdict};
 use std::fmt::Debug;
 use std::time::Duration;
@@ -45,10 +45,6 @@ pub trait Runs {
     /// Returns whether the case has the start of the standard serial runs, and thus the same values
     /// from its setup.
     fn shares_start(&self) -> bool;
-
-    /// Returns whether a case with this damage needs a [`Run::Patient`]. It does not if the engine
-    /// will confirm its failure in another way.
-    fn needs_patience(&self, damage: &Damage) -> bool;
 }
 
 /// Decides whether the log of a case is correct.
@@ -60,9 +56,6 @@ pub trait Judge: Debug + Send + Sync {
     /// without faults) give no reliable expected results. For example, a request succeeds with one
     /// seed and is refused with another, so a mismatch would not prove a bug.
     fn judge(&self, runs: &dyn Runs) -> Result<Ruling, Verdict>;
-
-    /// Returns the shortcuts for the cases that share the start of these serial runs.
-    fn shortcuts(&self, runs: &dyn Runs) -> Shortcuts;
 }
 
 /// A judge's decision on one case.

@@ -2,7 +2,7 @@
 
 use crate::evidence::Evidence;
 use crate::evidence::recovery::{Controls, Observed};
-use crate::requests::{Entry, Serial, Shortcuts};
+use crate::requests::{Entry, Serial};
 use crate::scenario::FirstRun;
 use crate::scenario::anchors::Insight;
 use crate::scenario::event::Payloads;
@@ -62,8 +62,6 @@ pub(crate) struct Attempt {
     pub(crate) serial: Option<Serial>,
     /// See [`Run::Patient`](crate::judging::Run::Patient).
     pub(crate) error_shapes: Vec<u64>,
-    /// See `engine::shortcuts`.
-    pub(crate) shortcuts: Shortcuts,
     /// Whether the clients start after the shared start. See `engine::late_clients`.
     pub(crate) has_late_clients: bool,
     /// Whether the run ends as soon as it knows whether it needs that. Such a run is cold.
@@ -206,9 +204,6 @@ pub(super) struct Request {
     /// Whether to capture the service's `tracing` events.
     pub(super) logs: bool,
     pub(super) shown: Shown,
-    /// Whether it is a variant of a failing case. Only the engine needs to know.
-    #[serde(skip)]
-    pub(super) is_variant: bool,
 }
 
 /// A fork server's answer to a [`Request`].

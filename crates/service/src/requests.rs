@@ -114,46 +114,7 @@ pub struct Reply {
     pub may_be_cut: bool,
     /// How it has ended, such as `502` or `no answer within 60s`.
     pub summary: String,
-    /// What else the command has done.
-    pub conduct: Conduct,
 }
-
-/// What a command has done, as far as that decides whether it can have a [shortcut](Shortcuts).
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-pub enum Conduct {
-    /// It has promptly made these requests, printed just the bodies of their replies, and
-    /// succeeded.
-    Plain(Vec<PlainExchange>),
-    /// It has changed a file, such as a cookie jar, or reported an assertion.
-    SideEffect,
-    /// Anything else.
-    #[default]
-    Other,
-}
-
-/// An HTTP request as a command has sent it. It may have secrets, so it is never shown or saved.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct RawRequest {
-    /// The name of its server.
-    pub machine: String,
-    /// That server's port.
-    pub port: u16,
-    /// Its head and its body.
-    pub bytes: Vec<u8>,
-}
-
-/// A request that the harness may send in place of a command.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct PlainExchange {
-    /// The request.
-    pub request: RawRequest,
-    /// A hash of the headers of its response. Nothing shows what the command does with others.
-    pub headers_hash: u64,
-}
-
-/// For the names of some commands, the requests that the harness may send in their place after the
-/// faults. Starting `sh` and `curl` costs far more than serving them.
-pub type Shortcuts = BTreeMap<String, Vec<PlainExchange>>;
 
 /// The role of a command in a run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]

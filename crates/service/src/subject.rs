@@ -1,6 +1,5 @@
 //! A service as the subject of a test: its search, with the evidence that a pass needs.
 
-use crate::engine::without_shortcuts;
 use crate::evidence::rules::{Campaign, Reason};
 use crate::evidence::{Count, Entries, Fact, Totals};
 use crate::execution::mask_signature;
@@ -211,7 +210,7 @@ impl Subject for Trials<'_> {
     ) -> Result<Option<Counterexample>, Broken> {
         let find_swept = || self.service.sweep.as_ref()?.swept_finding(finding);
         let swept = unless_abandoned(find_swept).flatten();
-        self.on.explain(report, &without_shortcuts(swept.as_ref().unwrap_or(finding)), effort)
+        self.on.explain(report, swept.as_ref().unwrap_or(finding), effort)
     }
 
     /// A limit on runs gives the same case on a busy machine, so the time is then only a backstop.

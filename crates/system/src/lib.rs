@@ -40,7 +40,6 @@ mod requests;
 mod secrets;
 mod serial;
 mod shell;
-mod shortcuts;
 mod sweep;
 mod test;
 mod validate;

@@ -10,7 +10,7 @@ use explorer::output::one_line;
 use oracle::{Case, Finding, Oracle, Position, Survey, shape_id};
 use service::driver::Fact;
 use service::judging::{Judge, LaterFailure, Ruling, Run, Runs};
-use service::requests::{Entry, Outcome, Part, Requests, Serial, Shortcuts};
+use service::requests::{Entry, Outcome, Part, Requests, Serial};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -30,7 +30,6 @@ struct Model {
     /// Whether they can serve as a model for each [cast](SerialJudge::cast) that has been checked.
     studies: BTreeMap<Vec<usize>, Result<Arc<Study>, Verdict>>,
     results: BTreeMap<Key, Entry>,
-    shortcuts: Option<Shortcuts>,
 }
 
 /// A survey, and the settings under which it holds.
@@ -200,18 +199,6 @@ impl Judge for SerialJudge {
         ruling.facts.push(Fact::Serial(survey.lines.join("\n")));
         Ok(ruling)
     }
-
-    fn shortcuts(&self, runs: &dyn Runs) -> Shortcuts {
-        if let Some(known) = self.with_model(runs, |model| model.shortcuts.clone()) {
-            return known;
-        }
-
-        let observe = |position: &Position| self.observe(runs, position);
-        let learned = self
-            .study(runs, Vec::new())
-            .and_then(|_| crate::shortcuts::learn(self.declared, &observe));
-        self.with_model(runs, |model| model.shortcuts.insert(learned.unwrap_or_default()).clone())
-    }
 }
 
 /// Returns the last part of a path that is not just a position, such as `#2/5`.
@@ -266,13 +253,12 @@ fn compare(oracle: &mut Oracle<'_>, survey: &Survey, runs: &dyn Runs) -> Result<
         }
 
         Finding::Differs { anomaly, damage, ended_at } => {
-            let needs_patience = runs.needs_patience(&damage);
             let first = Ruling {
                 decided_at: Some(ended_at),
                 damage: Some(damage),
                 ..Verdict::Violated(anomaly).into()
             };
-            if needs_patience { reconsider(first, oracle, survey, runs)? } else { first }
+            reconsider(first, oracle, survey, runs)?
         }
     };
 

@@ -1,9 +1,8 @@
-//! What the runs of `[requests]` do besides the requests: late readings, warnings and shortcuts.
+//! What the runs of `[requests]` do besides the requests: late readings, warnings and patience.
 
 use super::findings::verdicts_file;
 use super::images::saved_case;
 use super::{IDLE, Project};
-use crate::common::run;
 
 /// Returns a project whose commands only share files in /tmp.
 fn project(settings: &str, request: &str, workload: &str) -> Project {
@@ -59,21 +58,7 @@ fn counter(argument: &str, state: &str) -> Project {
 
 #[test]
 #[ignore = "slow"]
-fn only_a_plain_command_is_replaced_by_its_requests() {
-    let curls = |state: &str| {
-        let project = counter("", state);
-        // This case has a network that is fast enough for shortcuts.
-        let ran = run(project.command("test --seed 3").env("TRIBUNAL_STRACE", "client"));
-        ran.exits(0).err.lines().filter(|line| line.contains("execve(\"/usr/bin/curl")).count()
-    };
-
-    let plain = curls("curl -s web:8000/show");
-    assert!(plain < curls("curl -s web:8000/show | tee /tmp/last"), "{plain}");
-}
-
-#[test]
-#[ignore = "slow"]
-fn a_failure_counts_only_with_the_real_commands() {
+fn only_what_the_command_prints_is_compared() {
     counter("late", "curl -s web:8000/show | grep -v restarted").expect("test", 0, &[]);
 
     let project = counter("late", "curl -s web:8000/show");
@@ -83,7 +68,7 @@ fn a_failure_counts_only_with_the_real_commands() {
 
 #[test]
 #[ignore = "slow"]
-fn a_shortcut_hides_neither_a_timeout_nor_a_header_that_the_command_reads() {
+fn a_timeout_of_the_command_and_a_header_that_it_prints_count() {
     for (damage, flags) in [
         ("time.sleep(0.2)", "--max-time 0.1"),
         (r#"head = head[:-2] + b"Warning: stale\r\n\r\n""#, "--write-out %header{warning}"),

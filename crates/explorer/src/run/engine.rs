@@ -315,8 +315,8 @@ pub trait Engine: Debug + Send + Sync {
     #[doc(hidden)]
     fn keep_passed_neighbors(&self, _key: &str, _count: usize) {}
 
-    /// Finds out whether snapshots, or another way to save time, are why a case has had two
-    /// different outcomes. If so, the engine stops using that, and returns `true`.
+    /// Finds out whether snapshots are why a case has had two different outcomes. If so, the engine
+    /// stops using them, and returns `true`.
     #[doc(hidden)]
     fn blame_snapshots(&self, _case: &str) -> bool {
         false

@@ -249,7 +249,6 @@ impl Kernel {
 
     /// Applies a change that has passed its checks, and logs it on its disk.
     pub(super) fn change_names(&mut self, here: Id, mut change: Change) {
-        self.note_side_effect(here);
         change.paths = change.edits.iter().map(|(slot, _)| self.fs.describe_slot(slot)).collect();
         let (now, directory) = (self.timestamp(here), change.edits[0].0.directory);
         let (fs, mut displaced) = (&mut self.fs, Vec::new());

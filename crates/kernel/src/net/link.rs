@@ -198,7 +198,7 @@ impl Kernel {
         if let Some(other) = peer.filter(|peer| *peer != machine) {
             let packet = self.net.packets.get(&(machine, other)).map_or(1, |count| count + 1);
             if let Some((all, (stream, _))) = self.net.transcripts.get_mut(&machine).zip(position) {
-                all.streams.entry(stream).or_default().extend(bytes);
+                all.entry(stream).or_default().extend(bytes);
             }
             if let Some(position) = position.filter(|_| activity == Activity::Send) {
                 self.capture(position, bytes);

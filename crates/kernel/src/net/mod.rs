@@ -45,8 +45,8 @@ pub(crate) struct Net {
     rotations: Map<(Id, String), usize>,
     pub(crate) name_faults: Vec<dns::NameFault>,
     pub(crate) closings: Vec<Closing>,
-    /// For some machines, what their current command has done.
-    pub(crate) transcripts: Map<Id, crate::transcript::Transcript>,
+    /// For some machines, what they have sent and read on each stream.
+    pub(crate) transcripts: Map<Id, Map<u64, Vec<u8>>>,
     /// What was sent on each stream of a run with programs, and the number of those bytes.
     pub(crate) captured: (Map<u64, Vec<u8>>, usize),
     /// The connections with lower numbers get no packets before this time.

@@ -85,12 +85,8 @@ impl Kernel {
         });
     }
 
-    /// Notes where a client's TCP stream goes, and reports its bytes if the link is tapped.
+    /// Reports bytes that are sent on a TCP connection, if its link is tapped.
     pub(crate) fn tap(&mut self, link: (Id, Id), connection: (u64, SocketAddr), bytes: &[u8]) {
-        if let Some(transcript) = self.net.transcripts.get_mut(&link.0) {
-            transcript.destinations.extend([connection]);
-        }
-
         if self.programs.reports.taps.contains(&link) {
             let (bytes, connection) = (bytes.to_vec(), Some(connection));
             self.add_report(Report { machine: link.0, bytes, connection, file: TAP, writer: None });
@@ -106,7 +102,6 @@ impl Kernel {
     }
 
     fn add_report(&mut self, report: Report) {
-        self.note_side_effect(report.machine);
         self.programs.reports.unread.push(report);
         self.programs.has_news = true;
         self.interrupt_harness();

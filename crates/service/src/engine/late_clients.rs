@@ -65,7 +65,6 @@ pub(super) fn are_needed(name: &str, job: &Job) -> Result<bool, String> {
         snapshots: None,
         logs: false,
         shown: Shown::default(),
-        is_variant: false,
     };
     let is_solo = false;
     let servers = super::fork_servers(TestProgram::own(name), job.options.resumes_at, is_solo)?;

@@ -2,7 +2,6 @@
 //! a new process, forked from a fork server that runs the same test binary.
 
 mod contrast;
-mod haste;
 mod late_clients;
 mod naming;
 mod prepare;
@@ -10,11 +9,9 @@ mod processes;
 mod recovery;
 mod serial;
 mod server;
-mod shortcuts;
 
 pub use prepare::prepare;
 pub use server::answer;
-pub(crate) use shortcuts::without_shortcuts;
 
 use crate::evidence::Evidence;
 use crate::execution;
@@ -358,7 +355,7 @@ impl Engine for Processes {
     }
 
     fn blame_snapshots(&self, case: &str) -> bool {
-        self.blame_haste(case) || self.audit(case)
+        self.audit(case)
     }
 
     fn passed_neighbors(&self, key: &str) -> usize {

@@ -10,11 +10,9 @@
 //!    that does the same damage with no other requests. The report shows that simpler case.
 //!
 //! A name depends only on the case and the test, so shards and replays agree. The cache of runs
-//! only saves time, and a passing case causes no run here. The exception is a variant that is
-//! judged in [haste](super::haste): it is named in haste too, and never reported under that name.
+//! only saves time, and a passing case causes no run here.
 
 use super::processes::{Processes, hash};
-use super::shortcuts::text_without_shortcuts;
 use crate::judging::Ruling;
 use crate::protocol::{Course, Detail};
 use crate::requests::{Damage, DamageKind};
@@ -35,8 +33,6 @@ const MAX_COPIES: usize = 2;
 struct Failure {
     case: ServiceCase,
     damage: Damage,
-    /// Whether its smaller cases may go without their patient runs.
-    is_hasty: bool,
 }
 
 /// The parts of a signature.
@@ -90,9 +86,9 @@ impl Name {
 
 impl Processes {
     /// Gives a ruling's anomalies their signature, if the case differs from the serial runs.
-    pub(super) fn name_failure(&self, case: ServiceCase, ruling: &mut Ruling, is_hasty: bool) {
+    pub(super) fn name_failure(&self, case: ServiceCase, ruling: &mut Ruling) {
         let Some(damage) = ruling.damage.clone() else { return };
-        let reduced = self.reduce(Failure { case, damage, is_hasty });
+        let reduced = self.reduce(Failure { case, damage });
         let mut name = self.stand_in(&reduced).map_or_else(|| reduced.name(), |swept| swept.name);
         if let Some(declared) = self.options.requests {
             name.requests =
@@ -112,10 +108,9 @@ impl Processes {
     pub(super) fn with_stand_in(&self, finding: &Finding) -> Option<Finding> {
         let case = toml::from_str(&finding.case).ok().filter(|case| !sweep::has(case))?;
         let case = self.stand_in(&self.reduce(self.failure_of(case)?))?.case;
-        let text = text_without_shortcuts(&case);
+        let text = toml::to_string(&case).ok()?;
 
-        // Shrinking begins with this very run. It must assume nothing from an earlier finding.
-        self.memory().haste.forget_damages();
+        // Shrinking begins with this very run.
         let run = || self.run_variant(&text, Course::Planned, Detail::Data);
         let outcome = self.recorded(&text, Detail::Data, run).outcome;
 
@@ -138,14 +133,13 @@ impl Processes {
 
     /// Returns a case with its damage, if it differs from the serial runs.
     fn failure_of(&self, case: ServiceCase) -> Option<Failure> {
-        let is_hasty = false;
-        Some(Failure { damage: self.damage_of(&case, is_hasty)?, case, is_hasty })
+        Some(Failure { damage: self.damage_of(&case)?, case })
     }
 
-    fn damage_of(&self, case: &ServiceCase, is_hasty: bool) -> Option<Damage> {
+    fn damage_of(&self, case: &ServiceCase) -> Option<Damage> {
         let key = key_of(case);
         let known = self.memory().damages.get(&key).cloned();
-        known.unwrap_or_else(|| self.find_damage(case, is_hasty))
+        known.unwrap_or_else(|| self.find_damage(case))
     }
 
     /// Removes the faults and the calls that a failure does not need.
@@ -171,10 +165,10 @@ impl Processes {
 
     /// Replaces a failure with a smaller case, if that does similar damage.
     fn try_smaller(&self, case: ServiceCase, failure: &mut Failure) {
-        if let Some(damage) = self.damage_of(&case, failure.is_hasty)
+        if let Some(damage) = self.damage_of(&case)
             && damage.overlaps(&failure.damage)
         {
-            *failure = Failure { case, damage, ..*failure };
+            *failure = Failure { case, damage };
         }
     }
 
@@ -228,7 +222,7 @@ impl Processes {
 }
 
 fn key_of(case: &ServiceCase) -> u64 {
-    hash(&text_without_shortcuts(case))
+    hash(&toml::to_string(case).unwrap_or_default())
 }
 
 /// Returns the request of each call, sorted by name.

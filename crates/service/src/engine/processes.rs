@@ -12,7 +12,6 @@
 //! - If only the run from a snapshot differs, the engine says so and stops using snapshots.
 
 use super::Limits;
-use super::haste::Haste;
 use crate::evidence::{CaseResult, Fact, Ledger, suspects};
 use crate::job::{MAX_DEADLINES, REPORT_TIME};
 use crate::judging::Judge;
@@ -130,15 +129,12 @@ pub(super) struct Memory {
     pub(super) controls: BTreeMap<(u64, Option<Serial>), Ran>,
     /// How cases differ from the serial runs, if they do.
     pub(super) damages: BTreeMap<u64, Option<Damage>>,
-    /// The cases that need not try their shortcuts again.
-    pub(super) failed_with_shortcuts: BTreeSet<u64>,
-    pub(super) haste: Haste,
     /// The latest runs that had more time to settle.
     pub(super) patient_runs: Vec<(Request, Ran)>,
 }
 
 impl Memory {
-    pub(super) fn forget_variants(&mut self) {
+    fn forget_variants(&mut self) {
         self.outcomes.clear();
         self.records.clear();
         self.patient_runs.clear();
@@ -244,17 +240,7 @@ impl Processes {
     pub(super) fn request(&self, case: &str, course: Course, detail: Detail) -> Request {
         let (case, deadline, shown) = (case.to_owned(), self.limits.deadline, Shown::default());
         let attempt = Attempt::default();
-        Request {
-            case,
-            course,
-            attempt,
-            deadline,
-            detail,
-            snapshots: None,
-            logs: false,
-            shown,
-            is_variant: false,
-        }
+        Request { case, course, attempt, deadline, detail, snapshots: None, logs: false, shown }
     }
 
     /// Runs a case from its beginning.
@@ -264,9 +250,6 @@ impl Processes {
 
     /// Runs a case that a campaign has drawn.
     pub(super) fn run_drawn(&self, case: &str, course: Course) -> Ran {
-        // The variants of a saved case say nothing about a new failure.
-        self.memory().haste.forget_damages();
-
         let snapshots = self.with_start(case).map(|_| Snapshots::Start);
         self.run(Request { snapshots, ..self.request(case, course, Detail::Outcome) })
     }
@@ -283,8 +266,7 @@ impl Processes {
             _ => case.as_ref().map(divergence),
         };
         let snapshots = until.map(Snapshots::Until);
-        let ran =
-            self.run(Request { snapshots, is_variant: true, ..self.request(text, course, detail) });
+        let ran = self.run(Request { snapshots, ..self.request(text, course, detail) });
         if ran.outcome.verdict.is_violated() && course == Course::Planned {
             self.memory().failing = case;
         }
@@ -414,9 +396,7 @@ impl Processes {
     pub(super) fn run(&self, request: Request) -> Ran {
         let case = self.options.has_sweep.then(|| toml::from_str(&request.case).ok()).flatten();
         let mut ran = match self.judge.as_deref().zip(case.as_ref()) {
-            Some((judge, case)) => self
-                .pass_with_shortcuts(judge, &request, case)
-                .unwrap_or_else(|| self.run_judged(judge, &request, case)),
+            Some((judge, case)) => self.run_judged(judge, &request, case),
             None => self.check_recovery(&request, self.run_once(request.clone())),
         };
         case.iter().for_each(|case| note_faults(case, &mut ran));
@@ -451,8 +431,8 @@ impl Processes {
             }
             ran
         });
-        // A scheduled run, or one with shortcuts, is repeated in the usual way unless it passes.
-        if is_planned && request.attempt.shortcuts.is_empty() || ran.outcome.verdict.holds() {
+        // A scheduled run is repeated in the usual way unless it passes.
+        if is_planned || ran.outcome.verdict.holds() {
             self.count(&ran, request.snapshots.is_some());
         }
         ran

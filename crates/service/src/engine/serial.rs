@@ -5,7 +5,6 @@
 
 use super::processes::{Processes, hash};
 use super::recovery::{case_as_run, idle};
-use super::shortcuts::text_without_shortcuts;
 use crate::evidence::Fact;
 use crate::judging::{Judge, Ruling, Run, Runs};
 use crate::protocol::{Attempt, Course, Detail, Patience, Ran, Request, Snapshots};
@@ -25,6 +24,8 @@ use world::parts::nanos;
 
 /// The first revision whose cases report the failure of their patient run.
 const REPORTS_LATER: u32 = 2;
+/// The most patient runs to remember.
+const MAX_PATIENT_RUNS: usize = 8;
 
 /// The runs of one case.
 struct CaseRuns<'a> {
@@ -34,7 +35,8 @@ struct CaseRuns<'a> {
     ran: OnceCell<Ran>,
     /// Its run with more time, without events.
     patient: OnceCell<Ran>,
-    text_without_shortcuts: String,
+    /// The case in its canonical form, under which the engine remembers that run.
+    text: String,
     /// The case without calls and faults, from which serial runs derive, and the request for it.
     idle: ServiceCase,
     idle_request: Request,
@@ -58,15 +60,15 @@ impl<'a> CaseRuns<'a> {
         let shares_start = settings.start.is_some() && settings == Settings::of(&shared.nodes);
 
         let idle = idle(&shared);
-        let text = toml::to_string(&idle).unwrap_or_default();
-        let idle_request = engine.warm_request(&text, Detail::Outcome);
+        let idle_text = toml::to_string(&idle).unwrap_or_default();
+        let idle_request = engine.warm_request(&idle_text, Detail::Outcome);
 
         Self {
             engine,
             request,
             ran: OnceCell::new(),
             patient: OnceCell::new(),
-            text_without_shortcuts: text_without_shortcuts(case),
+            text: toml::to_string(case).unwrap_or_default(),
             idle,
             idle_request,
             shares_start,
@@ -133,7 +135,7 @@ impl<'a> CaseRuns<'a> {
     /// state. Few such runs are shown, so it records no events, and may use a snapshot.
     fn run_patiently(&self, error_shapes: &[u64]) -> Ran {
         let original = &self.request;
-        let warm = self.engine.warm_request(&self.text_without_shortcuts, Detail::Outcome);
+        let warm = self.engine.warm_request(&self.text, Detail::Outcome);
 
         self.engine.patient_run(Request {
             attempt: self.patient_attempt(error_shapes),
@@ -199,12 +201,6 @@ impl Runs for CaseRuns<'_> {
     fn shares_start(&self) -> bool {
         self.shares_start
     }
-
-    fn needs_patience(&self, damage: &Damage) -> bool {
-        let Request { case, attempt, is_variant, .. } = &self.request;
-        let is_assumed = || *is_variant && self.engine.memory().haste.assume_lasting(case, damage);
-        attempt.shortcuts.is_empty() && !is_assumed()
-    }
 }
 
 impl Rehearsals for Processes {
@@ -247,16 +243,31 @@ impl Processes {
         Some(CaseRuns::new(self, request, &toml::from_str(case).ok()?).idle_request)
     }
 
-    /// Judges a case without naming it, and remembers its damage unless that is only assumed.
-    pub(super) fn find_damage(&self, case: &ServiceCase, is_variant: bool) -> Option<Damage> {
+    /// Makes a patient run, unless it was one of the last few. Naming, shrinking and the story all
+    /// judge the same case.
+    fn patient_run(&self, request: Request) -> Ran {
+        let key = Request { snapshots: None, ..request.clone() };
+        if let Some((_, ran)) = self.memory().patient_runs.iter().find(|(known, _)| *known == key) {
+            return ran.clone();
+        }
+
+        let ran = self.run_once(request);
+        // A run that has not reached its end may have met a busy host.
+        if ran.outcome.verdict.holds() {
+            let recent = &mut self.memory().patient_runs;
+            recent.insert(0, (key, ran.clone()));
+            recent.truncate(MAX_PATIENT_RUNS);
+        }
+        ran
+    }
+
+    /// Judges a case without naming it, and remembers its damage.
+    pub(super) fn find_damage(&self, case: &ServiceCase) -> Option<Damage> {
         let text = toml::to_string(case).ok()?;
-        let request = Request { is_variant, ..self.warm_request(&text, Detail::Outcome) };
-        let runs = CaseRuns::new(self, request, case);
+        let runs = CaseRuns::new(self, self.warm_request(&text, Detail::Outcome), case);
         let ruling = self.judge.as_ref()?.judge(&runs).ok()?;
 
-        if ruling.damage.is_none() || runs.patient.get().is_some() {
-            self.remember_damage(case, &ruling);
-        }
+        self.remember_damage(case, &ruling);
         ruling.damage
     }
 
@@ -280,25 +291,14 @@ impl Processes {
             }
         };
 
-        // With shortcuts, only a pass counts.
-        if !request.attempt.shortcuts.is_empty() && !ruling.verdict.holds() {
-            return runs.into_reported(&ruling);
-        }
-
-        let lasting = ruling.damage.as_ref().filter(|_| runs.patient.get().is_some());
-        if let Some(damage) = lasting.filter(|_| request.is_variant) {
-            self.memory().haste.note_lasting(damage);
-        }
-
         // Naming other failures may need this case, and then need not run it again.
         let is_plain = request.course == Course::Planned && request.attempt == Attempt::default();
-        if is_plain && (lasting.is_some() || sweep::has(case) && ruling.damage.is_none()) {
+        if is_plain && (ruling.damage.is_some() || sweep::has(case)) {
             self.remember_damage(case, &ruling);
         }
         if ruling.damage.is_some() {
             let as_run = runs.ran.get().and_then(|ran| case_as_run(request, ran));
-            let is_hasty = request.is_variant && lasting.is_none();
-            self.name_failure(as_run.unwrap_or_else(|| case.clone()), &mut ruling, is_hasty);
+            self.name_failure(as_run.unwrap_or_else(|| case.clone()), &mut ruling);
         }
 
         // An older saved case has the digest and the signature of its first run.

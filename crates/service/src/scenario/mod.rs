@@ -42,8 +42,6 @@ use world::{Case, FaultKind, Faults, Kind, Seed};
 const SHRINK_RUNS: u64 = 150;
 /// The scheduler needs this many calls for one round of faults.
 const MIN_SCHEDULED_CALLS: u16 = 4;
-/// On a slower network, shortcuts often exceed their time limit, and the case runs twice.
-const MAX_SHORTCUT_LATENCY: Duration = Duration::from_millis(6);
 
 /// A placeholder [`Node`] that only supplies the type parameters of a service's cases. It never
 /// runs.
@@ -154,7 +152,6 @@ impl Service {
             (it.revision, it.exact_calls, it.date) = (Settings::REVISION, true, self.options.date);
             it.name_server = self.options.name_server || !self.faults.only(NAME_FAULTS).is_empty();
             it.pins_versions = self.faults.includes(ServiceKind::Upgrade);
-            it.shortcuts = self.options.requests.is_some() && !self.options.is_journey();
         });
     }
 
@@ -254,9 +251,6 @@ impl Scenario for Service {
             solo::vary(case, self);
         }
         self.sweep.iter().for_each(|sweep| sweep.adapt(self, case));
-        if case.network.slowest > MAX_SHORTCUT_LATENCY {
-            Settings::update(&mut case.nodes, |settings| settings.shortcuts = false);
-        }
     }
 
     fn planned_seed(&self, index: u64) -> Result<Seed, u64> {

@@ -16,7 +16,6 @@ use crate::execution::machines::containers::Contained;
 use crate::execution::state::SharedRun;
 use kernel::{Program, control};
 use node::NodeId;
-use std::net::SocketAddr;
 use std::os::fd::{AsRawFd as _, OwnedFd};
 use std::path::PathBuf;
 use std::process::{Command, Output};
@@ -27,16 +26,12 @@ pub struct Recorded {
     pub output: Output,
     /// The traffic of each connection on which the command has sent something.
     pub connections: Vec<Transcript>,
-    /// Whether it has changed a file, or reported to the harness.
-    pub has_side_effect: bool,
 }
 
 /// The traffic of one connection, as its client has seen it.
 pub struct Transcript {
     /// Identifies it, as in [`Sent`](super::Sent).
     pub stream: u64,
-    /// The server's address.
-    pub to: Option<SocketAddr>,
     /// The bytes that the client has sent.
     pub sent: Vec<u8>,
     /// The bytes that the client has read.
@@ -194,16 +189,14 @@ impl CommandsHandle<'_> {
         control::take_transcript(machine);
         let is_quiet = true;
         let output = self.shared.run_job(machine, &self.program(command), is_quiet).await;
-        let kernel::Transcript { streams, destinations, has_side_effect } =
-            control::take_transcript(machine);
+        let streams = control::take_transcript(machine);
 
         // A client sends on an odd stream, and reads from the even one before it.
         let mut connections = Vec::new();
         for (stream, sent) in streams.iter().filter(|(stream, _)| *stream % 2 == 1) {
             let read = streams.get(&(stream - 1)).cloned().unwrap_or_default();
-            let to = destinations.get(stream).copied();
-            connections.push(Transcript { stream: *stream, to, sent: sent.clone(), read });
+            connections.push(Transcript { stream: *stream, sent: sent.clone(), read });
         }
-        Recorded { output, connections, has_side_effect }
+        Recorded { output, connections }
     }
 }

@@ -11,7 +11,7 @@ use super::{Driver, Turn};
 use crate::execution::state::{SharedRun, State};
 use crate::execution::story::secrets::{SECRETS, add_credential};
 use crate::protocol::Patience;
-use crate::requests::{Conduct, Entry, PlainExchange, Reply, Requests, Serial};
+use crate::requests::{Entry, Reply, Requests, Serial};
 use crate::scenario::sweep;
 use explorer::output::one_line;
 use kernel::control;
@@ -132,16 +132,6 @@ impl RequestsHandle<'_> {
     /// for errors.
     pub fn error_shapes(self) -> Vec<u64> {
         self.shared.state().error_shapes()
-    }
-
-    /// Returns the requests to send in place of the command with this name, if it has a shortcut.
-    /// None has once a command has changed a file, because the others may read it.
-    pub fn shortcut(self, name: &str) -> Option<Vec<PlainExchange>> {
-        let mut state = self.shared.state();
-        if state.driven.log.iter().any(|entry| entry.reply.conduct == Conduct::SideEffect) {
-            return None;
-        }
-        state.shortcuts().get(name).cloned()
     }
 
     /// Sets whether the network may deliver one write in two pieces.

@@ -13,7 +13,7 @@ use crate::execution::state::{SharedRun, State};
 use crate::job::Job;
 use crate::protocol::Snapshots;
 use crate::protocol::{Attempt, Course, Patience};
-use crate::requests::{Serial, Shortcuts};
+use crate::requests::Serial;
 use crate::scenario::anchors::{self, Anchor};
 use crate::scenario::timing::recovery_time;
 use crate::scenario::{ServiceCase, faults, scenes, starts, sweep};
@@ -84,7 +84,6 @@ pub(in crate::execution) struct Binding {
     omitted: Option<Faults>,
     patience: Option<Patience>,
     error_shapes: Option<Vec<u64>>,
-    shortcuts: Option<Shortcuts>,
     has_late_clients: Option<bool>,
     /// The clients whose programs have started during the shared start.
     pub(in crate::execution) loading: Vec<u16>,
@@ -190,12 +189,6 @@ impl State {
         self.binding.error_shapes.insert(shapes).clone()
     }
 
-    /// Returns [`Attempt::shortcuts`].
-    pub(in crate::execution) fn shortcuts(&mut self) -> &Shortcuts {
-        let shortcuts = self.attempt().shortcuts;
-        self.binding.shortcuts.insert(shortcuts)
-    }
-
     /// Returns [`Attempt::has_late_clients`].
     pub(in crate::execution) fn has_late_clients(&mut self) -> bool {
         let is_late = self.attempt().has_late_clients;
@@ -244,19 +237,11 @@ impl State {
         if self.binding.quotas.as_ref().is_some_and(|(most, told)| order.quotas(*most) != *told) {
             return false;
         }
-        let Attempt {
-            omitted,
-            patience,
-            serial,
-            error_shapes,
-            shortcuts,
-            has_late_clients,
-            only_starts: _,
-        } = &order.job.attempt;
+        let Attempt { omitted, patience, serial, error_shapes, has_late_clients, only_starts: _ } =
+            &order.job.attempt;
         if self.binding.omitted.is_some_and(|told| told != *omitted)
             || self.binding.patience.as_ref().is_some_and(|told| told != patience)
             || self.binding.error_shapes.as_ref().is_some_and(|told| told != error_shapes)
-            || self.binding.shortcuts.as_ref().is_some_and(|told| told != shortcuts)
             || self.binding.has_late_clients.is_some_and(|told| told != *has_late_clients)
         {
             return false;

@@ -43,8 +43,6 @@ pub(crate) struct Settings {
     pub(crate) solo: bool,
     /// How long a system call takes, unless that is the kernel's default.
     pub(crate) call_time_ns: Option<u32>,
-    /// Whether it first runs with [`Shortcuts`](crate::requests::Shortcuts).
-    pub(crate) shortcuts: bool,
 }
 
 /// The settings that a file has outside the first machine's choices.
@@ -71,6 +69,7 @@ pub(super) struct SavedSettings {
     solo: bool,
     #[serde(skip_serializing_if = "is_default")]
     call_time_ns: Option<u32>,
+    /// Has no effect. Some saved cases and shard results have this key, and must still open.
     #[serde(skip_serializing_if = "is_default")]
     shortcuts: bool,
 }
@@ -99,7 +98,6 @@ impl Settings {
             date_delay_s: case.date_delay_s,
             solo: case.solo,
             call_time_ns: case.call_time_ns,
-            shortcuts: case.shortcuts,
         }
     }
 
@@ -133,7 +131,7 @@ impl Settings {
             date_delay_s: settings.date_delay_s,
             solo: settings.solo,
             call_time_ns: settings.call_time_ns,
-            shortcuts: settings.shortcuts,
+            shortcuts: false,
         };
     }
 }
@@ -165,4 +163,27 @@ pub(crate) fn inherit(nodes: &mut [Config], old: &[Config]) {
     Settings::update(nodes, |settings| *settings = Settings::of(old));
     set_anchors(nodes, anchors(old).to_vec());
     set_scene_of(nodes, scene(old));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn machine(case: &str) -> Config {
+        toml::from_str(&format!("name = 'web'\ncase = {{ {case} }}")).expect("a machine")
+    }
+
+    #[test]
+    fn the_key_shortcuts_is_read_and_changes_no_setting() {
+        let mut old = [machine("revision = 2, shortcuts = true")];
+        let new = [machine("revision = 2")];
+        assert_eq!(Settings::of(&old), Settings::of(&new));
+
+        let text = toml::to_string(&old[0]).expect("text");
+        assert_eq!(toml::from_str::<Config>(&text).expect("a machine"), old[0]);
+
+        // What derives from the case, such as its start, must equal that of a new one.
+        Settings::update(&mut old, |_| {});
+        assert_eq!(old, new);
+    }
 }

@@ -24,7 +24,7 @@ const MAX_SHOWN: usize = 16 << 10;
 const MAX_OUTPUT: usize = 1 << 20;
 
 /// Returns a reply whose outcome is unknown.
-pub(super) fn unanswered(summary: impl Into<String>) -> Reply {
+fn unanswered(summary: impl Into<String>) -> Reply {
     Reply { summary: summary.into(), ..Reply::default() }
 }
 
@@ -37,23 +37,6 @@ impl Requester<'_> {
         turn: Option<Turn>,
         crash: impl Future<Output = ()>,
     ) -> Entry {
-        let reply = async {
-            match self.run.scene.get() {
-                Some(scene) => self.execute_in(scene, part, client, crash).await,
-                None => self.execute(part, client, crash).await,
-            }
-        };
-        self.as_operation(part, client, turn, reply).await
-    }
-
-    /// Records the wait for a reply as one operation.
-    pub(super) async fn as_operation(
-        self,
-        part: Part,
-        client: Option<u16>,
-        turn: Option<Turn>,
-        reply: impl Future<Output = Reply>,
-    ) -> Entry {
         let driver = self.run.driver;
         let function = self.requests.name(part).to_owned();
         let again = if matches!(part, Part::Repeat(_) | Part::LateState) { " again" } else { "" };
@@ -64,7 +47,10 @@ impl Requester<'_> {
             driver.story().cite(operation.id());
         }
 
-        let mut reply = reply.await;
+        let mut reply = match self.run.scene.get() {
+            Some(scene) => self.execute_in(scene, part, client, crash).await,
+            None => self.execute(part, client, crash).await,
+        };
         reply.follows_fault = driver.requests().has_had_fault();
 
         // A journey's reads get new keys whenever a write is half done, and show errors by status.
@@ -154,7 +140,6 @@ impl Requester<'_> {
             },
         };
 
-        let start = driver.now();
         let ended = tokio::select! {
             biased;
             ended = self.run_script(script, machine, client) => ended,
@@ -169,7 +154,6 @@ impl Requester<'_> {
         let responses =
             connections.flat_map(|connection| http::responses(&connection.sent, &connection.read));
         let mut reply = reply_of(&recorded.output, responses.collect());
-        reply.conduct = self.conduct(part, &recorded, driver.now() - start);
         reply.may_be_cut &= self.can_be_cut(part);
 
         match self.find_mistake(&recorded.output, &reply, machine) {
@@ -191,7 +175,7 @@ impl Requester<'_> {
             Some(member) => {
                 let command = machines.command(member, script);
                 let output = driver.commands().exec_quietly(member.id, &command).await?;
-                Some(Recorded { output, connections: Vec::new(), has_side_effect: false })
+                Some(Recorded { output, connections: Vec::new() })
             }
             None => {
                 let command = self.run.command(Some(script));
@@ -239,7 +223,7 @@ impl Requester<'_> {
 /// alike for a 409 and a 500. If there are several replies, the highest status counts.
 ///
 /// `responses` has an item for each HTTP request, which is `None` if its response is incomplete.
-pub(super) fn reply_of(output: &Output, mut responses: Vec<Option<Frame>>) -> Reply {
+fn reply_of(output: &Output, mut responses: Vec<Option<Frame>>) -> Reply {
     // A challenge for credentials is no answer if another request follows it.
     let last = responses.pop();
     responses.retain(|response| response.as_ref().is_none_or(|response| response.status != 401));

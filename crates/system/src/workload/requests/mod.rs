@@ -7,14 +7,13 @@
 //!
 //! This file decides which commands run, and when. After the faults, it repeats a request, in order
 //! to find a lock or a key that a fault has left behind. Minutes later, it reads the state again.
-//! `command` runs one command, and classifies its result, and `shortcut` stands in for it. A
-//! journey has `record`, `scene` and `send` instead.
+//! `command` runs one command, and classifies its result. A journey has `record`, `scene` and
+//! `send` instead.
 
 mod command;
 mod record;
 mod scene;
 mod send;
-mod shortcut;
 
 pub(super) use scene::Scene;
 
@@ -247,17 +246,8 @@ impl Requester<'_> {
         // The first client makes the requests. Reading the state takes no client.
         let client = if part.request().is_some() { Some(0) } else { None };
 
-        // Only the first attempt takes it, because no serial run shows how the command handles
-        // errors.
-        let mut shortcut = driver.requests().shortcut(self.requests.name(part));
-
         for attempt in 1.. {
-            let entry = match shortcut.take() {
-                Some(sent) => {
-                    self.as_operation(part, client, None, self.take_shortcut(sent, client)).await
-                }
-                None => self.perform(part, client, None, pending()).await,
-            };
+            let entry = self.perform(part, client, None, pending()).await;
             let is_answered = entry.reply.outcome != Outcome::Unknown;
             if is_answered || attempt >= self.attempts(part, entry.end - began) {
                 let judged = Event::Judged { start: nanos(entry.start), end: nanos(entry.end) };

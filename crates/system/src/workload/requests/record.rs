@@ -48,7 +48,7 @@ impl Requester<'_> {
 
     async fn try_to_record(self, script: &str) -> Result<(), String> {
         let mut recorder = Recorder::default();
-        let Recorded { output, connections, .. } = self.run_tapped(script, &mut recorder).await?;
+        let Recorded { output, connections } = self.run_tapped(script, &mut recorder).await?;
         recorder.count_bytes(connections.iter().map(|connection| connection.read.len()).sum())?;
 
         let mut omissions = BTreeSet::new();
@@ -101,7 +101,7 @@ impl Requester<'_> {
     }
 
     /// Returns the machine that has an address.
-    pub(super) fn destination(self, address: SocketAddr) -> Option<Destination> {
+    fn destination(self, address: SocketAddr) -> Option<Destination> {
         let Run { driver, machines, .. } = self.run;
         let port = address.port();
         let mut nodes = machines.members.iter().map(|member| member.id);

@@ -1,9 +1,8 @@
 //! Sends a recorded request on a connection of its own, and waits for its response.
 
 use super::command::TIMEOUT;
-use crate::journey::message::{Destination, MAX_BYTES, Request, Response};
+use crate::journey::message::{MAX_BYTES, Request, Response};
 use service::driver::Driver;
-use service::requests::RawRequest;
 use service::wire::http::Frame;
 use std::io;
 use std::net::SocketAddr;
@@ -20,20 +19,10 @@ pub(super) type Answer = Result<Response, String>;
 
 /// Sends a request from a client's machine, or else from the body's, which no fault affects.
 pub(super) async fn send(driver: &Driver, request: &Request, client: Option<u16>) -> Answer {
-    let Destination { machine, port } = request.to.clone();
-    let raw = RawRequest { machine, port, bytes: request.to_bytes() };
-    send_raw(driver, raw, client).await.map(|frame| Response::new(&frame))
-}
-
-/// Like [`send`], without any encoding or decoding.
-pub(super) async fn send_raw(
-    driver: &Driver,
-    request: RawRequest,
-    client: Option<u16>,
-) -> Result<Frame, String> {
-    let RawRequest { machine, port, bytes } = request;
-    let node = driver.machines().find(&machine).ok_or_else(|| format!("{machine} is missing"))?;
-    let exchange = exchange(driver.network().address_of(node, port), bytes);
+    let machine = &request.to.machine;
+    let node = driver.machines().find(machine).ok_or_else(|| format!("{machine} is missing"))?;
+    let address = driver.network().address_of(node, request.to.port);
+    let exchange = exchange(address, request.to_bytes(), format!("{} ", request.method));
 
     let answer = async {
         let Some(client) = client else { return exchange.await };
@@ -51,15 +40,13 @@ pub(super) async fn send_raw(
     };
 
     match timeout(TIMEOUT, answer).await {
-        Ok(result) => result.map_err(|error| error.to_string()),
+        Ok(Ok(frame)) => Ok(Response::new(&frame)),
+        Ok(Err(error)) => Err(error.to_string()),
         Err(_) => Err(format!("no reply within {TIMEOUT:?}")),
     }
 }
 
-async fn exchange(address: SocketAddr, request: Vec<u8>) -> io::Result<Frame> {
-    // Only this method changes where a response ends.
-    let title = if request.starts_with(b"HEAD ") { "HEAD " } else { "" };
-
+async fn exchange(address: SocketAddr, request: Vec<u8>, title: String) -> io::Result<Frame> {
     let mut stream = TcpStream::connect(address).await?;
     stream.set_nodelay(true)?;
     // A server may refuse a request, and hang up, before it has read all of it.
@@ -69,7 +56,7 @@ async fn exchange(address: SocketAddr, request: Vec<u8>) -> io::Result<Frame> {
     while bytes.len() <= MAX_BYTES {
         bytes.reserve(BUFFER);
         let is_closed = stream.read_buf(&mut bytes).await? == 0;
-        match Frame::response(&bytes, title) {
+        match Frame::response(&bytes, &title) {
             Some(frame) if is_closed || !frame.is_unframed => return Ok(frame),
             None if is_closed => return Err(io::Error::other("no complete reply")),
             _ => {}
