@@ -63,7 +63,6 @@ fn service_is_layered() {
     let base = [
         "kinds",
         "lifecycle",
-        "requests",
         "recording",
         "options",
         "sequence",
@@ -88,7 +87,7 @@ fn the_oracle_is_pure() {
             continue;
         }
 
-        let text = fs::read_to_string(&path).expect("text").replace("service::requests", "");
+        let text = fs::read_to_string(&path).expect("text");
 
         for line in text.lines().filter(|line| !line.trim_start().starts_with("//")) {
             assert!(!impure.iter().any(|name| line.contains(name)), "{}: {line}", path.display());

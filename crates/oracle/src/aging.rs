@@ -11,7 +11,7 @@ use crate::model::Position;
 use crate::nearest::{Candidate, Compared};
 use crate::sagas::Step;
 use checkers::Verdict;
-use service::requests::{Entry, Part};
+use history::requests::{Entry, Part};
 use std::time::Duration;
 
 /// Waits are rounded outwards to this many seconds, so that cases can share their serial runs.

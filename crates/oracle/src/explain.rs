@@ -18,7 +18,7 @@ use crate::{Finding, Oracle};
 use checkers::{Anomaly, Verdict};
 use explorer::output::one_line;
 use explorer::signature::differs_line;
-use service::requests::{Damage, DamageKind, Entry, Outcome, Part, Reply};
+use history::requests::{Damage, DamageKind, Entry, Outcome, Part, Reply};
 use std::collections::BTreeSet;
 
 /// The checker's name in signatures.

@@ -14,7 +14,7 @@ use crate::output::words::Form;
 use crate::output::{CANCELED, Word};
 use crate::sagas::is_pending;
 use checkers::Verdict;
-use service::requests::{Entry, Outcome, Part, Reply};
+use history::requests::{Entry, Outcome, Part, Reply};
 use std::collections::BTreeSet;
 
 /// The most keys that a hint adds to `mask`.

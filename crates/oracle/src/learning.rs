@@ -13,12 +13,12 @@ use crate::model::Position;
 use crate::output::words::Form;
 use crate::output::{Word, hash};
 use checkers::Verdict;
+use history::requests::{Part, Serial};
 use rustc_hash::{FxHashMap, FxHashSet};
-use service::requests::{Part, Serial};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The variants that must agree before a mismatch is reported. The standard run is variant 0. From
-/// [`service::requests::OTHER_START`] on, the machines also start with another seed and date. That
+/// [`history::requests::OTHER_START`] on, the machines also start with another seed and date. That
 /// is slower, but a process may seed its RNG only once, and `setup` generates values too.
 pub(crate) const VARIANTS: [u32; 3] = [1, 2, 3];
 /// Stands for a generated word of no particular form.

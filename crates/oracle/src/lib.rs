@@ -50,10 +50,10 @@ pub use survey::Survey;
 
 use checkers::{Anomaly, Verdict};
 use comparison::{Circumstances, Initial, number_in};
+use history::requests::{Damage, Entry, Part, Requests};
 use learning::Learned;
 use model::Cache;
 use nearest::Candidate;
-use service::requests::{Damage, Entry, Part, Requests};
 use std::cell::OnceCell;
 use std::time::Duration;
 

@@ -4,7 +4,7 @@ use crate::Oracle;
 use crate::align::Alignment;
 use crate::output::{Output, hash};
 use checkers::Verdict;
-use service::requests::{Entry, Part, Reply, Serial};
+use history::requests::{Entry, Part, Reply, Serial};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;

@@ -14,7 +14,7 @@ use crate::model::Position;
 use crate::orders::{is_open, is_optional, possible_orders};
 use crate::sagas::{Fate, Step, count_canceled, with_fates};
 use checkers::Verdict;
-use service::requests::{Entry, Outcome, Part, Reply, Serial};
+use history::requests::{Entry, Outcome, Part, Reply, Serial};
 use std::cmp::Reverse;
 
 /// The most orders that are compared beyond their first difference. Each can cost further runs.

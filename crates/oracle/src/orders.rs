@@ -17,7 +17,7 @@
 //! For example, `add` times out, then `pay` succeeds, and then the state is read. The orders are
 //! `add, pay, state` and `pay, add, state` and `pay, state`.
 
-use service::requests::{Entry, Outcome, Part};
+use history::requests::{Entry, Outcome, Part};
 
 /// Returns whether an order may leave out an entry, because the request may have had no effect.
 ///

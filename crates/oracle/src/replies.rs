@@ -14,7 +14,7 @@ use crate::orders::possible_orders;
 use crate::output::words::{Form, is_joiner};
 use crate::output::{Kind, LOCATION, Output, Tree, Word, hash};
 use checkers::Verdict;
-use service::requests::{Entry, Outcome, Part, Reply, Requests};
+use history::requests::{Entry, Outcome, Part, Reply, Requests};
 use std::collections::BTreeSet;
 
 /// What a reply looks like, without its values or the lengths of its arrays.

@@ -12,7 +12,7 @@
 
 use crate::Oracle;
 use checkers::Verdict;
-use service::requests::{Entry, Outcome, Part, Requests};
+use history::requests::{Entry, Outcome, Part, Requests};
 use std::collections::BTreeSet;
 
 /// HTTP's status for a request that has only been accepted.

@@ -11,7 +11,7 @@ use crate::align::ChangeKind;
 use crate::model::Runs;
 use crate::{Oracle, Survey};
 use checkers::Verdict;
-use service::requests::{Requests, STATE};
+use history::requests::{Requests, STATE};
 use std::collections::BTreeSet;
 use std::time::Duration;
 

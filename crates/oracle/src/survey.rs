@@ -26,7 +26,7 @@ use crate::learning::{Context, Learned};
 use crate::model::{Position, Runs, followed_by};
 use checkers::{Anomaly, Verdict};
 use explorer::output::one_line;
-use service::requests::{Entry, Outcome, Part, Reply, Requests, STATE};
+use history::requests::{Entry, Outcome, Part, Reply, Requests, STATE};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 

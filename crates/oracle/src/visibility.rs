@@ -9,7 +9,7 @@ use crate::comparison::Comparison;
 use crate::learning::{Context, VARIANTS};
 use crate::model::followed_by;
 use checkers::Verdict;
-use service::requests::Outcome;
+use history::requests::Outcome;
 
 impl Oracle<'_> {
     /// Finds an order in which a request succeeds and changes the state. Failing that, returns the

@@ -5,8 +5,8 @@
 //! needs through [`Runs`]. The judge is in the crate `system`, and a Rust test does not compile it.
 
 use crate::evidence::Fact;
-use crate::requests::{Damage, Entry, Serial};
 use checkers::{Anomaly, Verdict};
+use history::requests::{Damage, Entry, Serial};
 use std::fmt::Debug;
 use std::time::Duration;
 

@@ -45,7 +45,6 @@ mod options;
 mod protocol;
 pub mod recording;
 mod report;
-pub mod requests;
 pub mod scenario;
 mod script;
 mod sequence;

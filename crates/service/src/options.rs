@@ -1,6 +1,6 @@
 //! The settings of a trial that are not part of `tribunal::service::Test`.
 
-use crate::requests::Requests;
+use history::requests::Requests;
 use std::sync::OnceLock;
 use std::time::Duration;
 use world::parts::{DiskModel, SERVICE_DEFAULT, parse_kinds};

@@ -2,12 +2,12 @@
 
 use crate::evidence::Evidence;
 use crate::evidence::recovery::{Controls, Observed};
-use crate::requests::{Entry, Serial};
 use crate::scenario::FirstRun;
 use crate::scenario::anchors::Insight;
 use crate::scenario::event::Payloads;
 use explorer::engine::{Brief, Disk, Exchange, Scheduled};
 use explorer::{Outcome, Record};
+use history::requests::{Entry, Serial};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::ffi::OsString;

@@ -3,7 +3,7 @@
 //! The first run makes it, and each other process of the test gets it through a pipe. It has
 //! passwords, so it is never written to a file. A replay of a saved case records the script anew.
 
-use crate::requests::Requests;
+use history::requests::Requests;
 use serde::{Deserialize, Serialize};
 use std::sync::OnceLock;
 

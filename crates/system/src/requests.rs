@@ -17,9 +17,9 @@ mod pasted;
 
 use crate::file::{File, Script, Workload};
 use crate::validate::{Mistake, mistake};
+use history::requests::{self, Pattern, Requests, STATE};
 use serde::Deserialize;
 use service::REPEATS;
-use service::requests::{self, Pattern, Requests, STATE};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use toml::{Spanned, Value};

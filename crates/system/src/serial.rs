@@ -7,10 +7,10 @@
 
 use checkers::{Anomaly, Verdict};
 use explorer::output::one_line;
+use history::requests::{Entry, Outcome, Part, Requests, Serial};
 use oracle::{Case, Finding, Oracle, Position, Survey, shape_id};
 use service::driver::Fact;
 use service::judging::{Judge, LaterFailure, Ruling, Run, Runs};
-use service::requests::{Entry, Outcome, Part, Requests, Serial};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 

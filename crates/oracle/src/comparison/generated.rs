@@ -18,7 +18,7 @@ use crate::model::Reading;
 use crate::output::words::{Form, is_joiner};
 use crate::output::{Output, Span, Word};
 use checkers::Verdict;
-use service::requests::{OTHER_START, OTHER_START_DELAY};
+use history::requests::{OTHER_START, OTHER_START_DELAY};
 use std::time::Duration;
 
 /// How programs print a value that was never set.

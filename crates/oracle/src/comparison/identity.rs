@@ -15,8 +15,8 @@ use crate::output::ids::{is_id, is_own};
 use crate::output::words::Form;
 use crate::output::{Output, Span, Word, hash};
 use checkers::Verdict;
+use history::requests::STATE;
 use rustc_hash::FxHashMap;
-use service::requests::STATE;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// An id in more places, such as a tenant's in each row, would take quadratic time to follow.

@@ -10,7 +10,7 @@ use super::words::{self, Form};
 use super::{
     CANCELED, Field, Kind, LOCATION, Output, Span, Table, Tree, Word, canceled, hash, sections,
 };
-use service::requests::{Outcome, Pattern, Reply, Requests, STATE};
+use history::requests::{Outcome, Pattern, Reply, Requests, STATE};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::rc::Rc;

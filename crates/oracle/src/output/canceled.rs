@@ -5,7 +5,7 @@
 
 use super::document::{Node, Style};
 use super::hash;
-use service::requests::Pattern;
+use history::requests::Pattern;
 
 /// Removes the rows that match any of the patterns. Returns a hash of the id of each, or else of
 /// the whole row.

@@ -5,7 +5,7 @@
 
 use super::canceled;
 use super::document::{self, Node, Style};
-use service::requests::{Pattern, SECTION_MARKS};
+use history::requests::{Pattern, SECTION_MARKS};
 use std::collections::BTreeMap;
 
 /// How the name of each read begins.

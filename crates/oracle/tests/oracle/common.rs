@@ -5,9 +5,9 @@
 //! `$MONTH` is 30 days later.
 
 use checkers::Verdict;
+use history::requests::{Entry, OTHER_START, Outcome, Part, Reply, Request, Requests};
 use node::{Rng, mix};
 use oracle::{Case, Finding, Oracle, Position, Survey};
-use service::requests::{Entry, OTHER_START, Outcome, Part, Reply, Request, Requests};
 use std::ops::Range;
 use std::time::Duration;
 

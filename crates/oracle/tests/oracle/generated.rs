@@ -2,9 +2,9 @@
 
 use crate::common::{MONTH, START, System, entry, judge_state, log, ok, pick};
 use checkers::Verdict;
+use history::requests::Part;
 use node::Rng;
 use oracle::{Case, Finding, Oracle, Position, Survey};
-use service::requests::Part;
 use std::time::Duration;
 
 #[test]

@@ -6,9 +6,9 @@
 
 use crate::common::{entry, ok, pick};
 use checkers::Verdict;
+use history::requests::{Entry, Outcome, Part, Reply, Request, Requests};
 use node::Rng;
 use oracle::{Case, Finding, Oracle, Position, Runs, Survey};
-use service::requests::{Entry, Outcome, Part, Reply, Request, Requests};
 use std::time::Duration;
 
 const ADD: usize = 0;

@@ -1,9 +1,9 @@
 //! The three rules of `canceled`, against a model of a shop in which each order takes one item.
 
 use crate::common::{System, entry, log, ok, pick};
+use history::requests::{Entry, Outcome, Part, Pattern, Reply};
 use node::Rng;
 use oracle::Finding;
-use service::requests::{Entry, Outcome, Part, Pattern, Reply};
 
 const STOCK: usize = 9;
 

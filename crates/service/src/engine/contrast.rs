@@ -7,8 +7,8 @@
 use super::processes::{Processes, ask};
 use super::recovery::control_request;
 use crate::protocol::{Detail, Ran};
-use crate::requests::{Entry, Serial};
 use explorer::engine::Exchange;
+use history::requests::{Entry, Serial};
 use std::collections::BTreeMap;
 use world::parts::nanos;
 

@@ -15,11 +15,11 @@
 use super::processes::{Processes, hash};
 use crate::judging::Ruling;
 use crate::protocol::{Course, Detail};
-use crate::requests::{Damage, DamageKind};
 use crate::scenario::{ServiceCase, anchors, config, scenes, sweep};
 use checkers::{Anomaly, Verdict};
 use explorer::shrink::edit::drop_call;
 use explorer::{Finding, Scenario as _};
+use history::requests::{Damage, DamageKind};
 use std::sync::Weak;
 use world::Origin;
 

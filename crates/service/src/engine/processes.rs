@@ -17,12 +17,12 @@ use crate::job::{MAX_DEADLINES, REPORT_TIME};
 use crate::judging::Judge;
 use crate::options::Options;
 use crate::protocol::{Attempt, Course, Detail, Ran, Reply, Request, Shown, Snapshots};
-use crate::requests::{Damage, Serial};
 use crate::scenario::config::{Settings, Start};
 use crate::scenario::{ServiceCase, scenes, starts, sweep};
 use checkers::{Anomaly, Verdict};
 use explorer::Outcome;
 use explorer::output::one_line;
+use history::requests::{Damage, Serial};
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::Hasher as _;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -76,7 +76,7 @@ pub(super) struct Pools {
     pub(super) warm: Pool,
     /// Those that keep the snapshot of the sweep's start, whose cases alternate with others.
     pub(super) usual: Pool,
-    /// Those that keep the snapshot of the [other start](crate::requests::OTHER_START).
+    /// Those that keep the snapshot of the [other start](history::requests::OTHER_START).
     pub(super) other: Pool,
 }
 

@@ -17,12 +17,12 @@ use crate::evidence::recovery::{Controls, Health, NAME};
 use crate::kinds::ALL_KINDS;
 use crate::options::ClientKind;
 use crate::protocol::{Attempt, Course, Detail, Patience, Ran, Request, Shown};
-use crate::requests::Serial;
 use crate::scenario::config::{Config, Settings};
 use crate::scenario::timing::FINISH_TIMEOUT;
 use crate::scenario::{ServiceCase, scenes, starts};
 use checkers::Verdict;
 use explorer::campaign::Rank;
+use history::requests::Serial;
 use world::parts::AnyKind;
 use world::{Call, FaultKind, Faults};
 

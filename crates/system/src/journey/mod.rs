@@ -24,10 +24,10 @@ pub(crate) mod rewrite;
 mod tests;
 mod values;
 
+use history::requests::{self, Requests};
 use message::{Request, Response};
 use serde::{Deserialize, Serialize};
 use service::recording::{self, Recording};
-use service::requests::{self, Requests};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 use std::time::Duration;

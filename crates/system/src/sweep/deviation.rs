@@ -13,9 +13,9 @@
 use super::steps::Step;
 use super::targets::{Target, call};
 use explorer::Scenario as _;
+use history::requests::Requests;
 use node::NodeId;
 use service::Service;
-use service::requests::Requests;
 use service::scenario::ServiceCase;
 use service::scenario::sweep::{Anchor, Event, LONGEST_WAIT, with_anchors};
 use std::time::Duration;

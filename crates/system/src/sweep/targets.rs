@@ -15,8 +15,8 @@
 use super::steps::{self, Activity, Step};
 use crate::serial::SerialJudge;
 use explorer::Data;
+use history::requests::Requests;
 use node::NodeId;
-use service::requests::Requests;
 use service::scenario::ServiceCase;
 use service::scenario::sweep::{Insight, OPERATION, Rehearsals, setup_time};
 use service::{ClientKind, Service};

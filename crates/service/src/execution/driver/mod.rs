@@ -70,12 +70,12 @@ pub use story::StoryHandle;
 
 use crate::execution::machines::containers::Contained;
 use crate::execution::state::SharedRun;
-use crate::requests::Entry;
 use crate::scenario::programs::OPERATION;
 use crate::sequence::sequence;
 use crate::workload::Workload;
 use checkers::Anomaly;
 use explorer::Sample;
+use history::requests::Entry;
 use inspection::Inspection;
 use kernel::control;
 use node::NodeId;

@@ -14,8 +14,8 @@ use crate::sweep::targets::Target;
 use Deviation::{
     Crash, Duplicate, Hold, IdleReset, Outage, PowerLoss, Reset, Retry, Stall, Timeout, Together,
 };
+use history::requests::Request;
 use service::Service;
-use service::requests::Request;
 use service::scenario::ServiceCase;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -7,10 +7,10 @@
 use super::{Requester, Scene};
 use crate::workload::Run;
 use explorer::output::{describe_output, one_line};
+use history::requests::{Entry, Outcome, Part, Reply, STATE, section};
 use oracle::shape_id;
 use service::Failure;
 use service::driver::{Asked, Recorded, Response, Turn, masked};
-use service::requests::{Entry, Outcome, Part, Reply, STATE, section};
 use service::wire::http::{self, Frame};
 use std::process::Output;
 use std::time::Duration;

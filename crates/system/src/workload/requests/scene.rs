@@ -12,8 +12,8 @@ use crate::journey::message::{Request, Response};
 use crate::journey::rewrite::Replacements;
 use crate::journey::{Journey, credentials};
 use futures_util::future::join_all;
+use history::requests::{Outcome, Part, Reply, section};
 use service::driver::Role;
-use service::requests::{Outcome, Part, Reply, section};
 use std::time::Duration;
 
 const TOO_MANY_REQUESTS: u16 = 429;

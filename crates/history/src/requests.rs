@@ -1,8 +1,8 @@
 //! The `[requests]` of a system, and what one run of them shows.
 //!
 //! Such a test has no client program and no model. Its body runs commands, such as `curl`, and logs
-//! an [`Entry`] for each. A [judge](crate::judging) then compares that log with those of [`Serial`]
-//! runs. These types are the data that the two exchange, so they decide nothing themselves.
+//! an [`Entry`] for each. A judge then compares that log with those of [`Serial`] runs. These types
+//! are the data that the two exchange, so they decide nothing themselves.
 
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -48,7 +48,7 @@ pub struct Requests {
     pub wait: Duration,
     /// The time from the heal to the [late reading](Part::LateState) of the state.
     pub late_wait: Duration,
-    /// Whether they are the writes of a [journey](crate::recording). Its `state` names one read on
+    /// Whether they are the writes of a *journey*, a recorded script. Its `state` names one read on
     /// each line, and that state's output has a [`section`] for each.
     pub is_journey: bool,
     /// Whether a difference only in successful replies is a warning, and no violation.
