@@ -38,7 +38,6 @@ mod execution;
 #[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64", not(madsim)))]
 mod execution;
 mod job;
-pub mod judging;
 mod kinds;
 pub mod lifecycle;
 mod options;
@@ -60,6 +59,7 @@ pub mod data {
 
 pub use connections::keep_connection;
 pub use container::{Container, Mount};
+pub use engine::requests::judging;
 pub use engine::{
     Limits, Service, answer, build_id, campaign, campaign_from, inspect, prepare, run_in_process,
 };

@@ -52,7 +52,7 @@ pub(crate) enum Course {
     Branched(u64, u64),
 }
 
-/// Which of a case's runs this is. See `engine::recovery`.
+/// Which of a case's runs this is. See `engine::reruns`.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Attempt {
     /// The kinds of scripted faults that do nothing. In a control, these are all.

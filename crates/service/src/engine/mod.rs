@@ -1,13 +1,11 @@
 //! The engine for services. It generates cases from what the test's body declares, and runs each in
 //! a new process, forked from a fork server that runs the same test binary.
 
-mod contrast;
 mod late_clients;
-mod naming;
 mod prepare;
 mod processes;
-mod recovery;
-mod serial;
+pub(crate) mod requests;
+mod reruns;
 mod server;
 
 pub use prepare::prepare;
@@ -16,13 +14,11 @@ pub use server::answer;
 use crate::evidence::Evidence;
 use crate::execution;
 use crate::job::{CUT_SHORT, Job, REPORT_TIME};
-use crate::judging::Judge;
 use crate::kinds::{ALL_KINDS, NAME};
 use crate::options::{self, Options};
 use crate::protocol::{Attempt, Course, Detail, Opening, Prepared, Ran, Request, Shown};
 use crate::scenario::anchors;
 use crate::scenario::event::RunData;
-use crate::scenario::sweep::Rehearsals;
 use crate::scenario::{AnyService, FirstRun};
 use crate::trial::{Body, Trial};
 use checkers::Verdict;
@@ -30,6 +26,7 @@ use explorer::engine::{Brief, Counted, Disk, Judged, Purpose, Scheduled, Traced}
 use explorer::subject::Error;
 use explorer::{AnyScenario, Engine, Outcome, Record};
 use processes::{Mode, Pools, Processes};
+use requests::judging::{Judge, Rehearsals};
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::hash::{Hash as _, Hasher as _};

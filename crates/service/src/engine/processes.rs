@@ -12,9 +12,9 @@
 //! - If only the run from a snapshot differs, the engine says so and stops using snapshots.
 
 use super::Limits;
+use super::requests::judging::Judge;
 use crate::evidence::{CaseResult, Fact, Ledger, suspects};
 use crate::job::{MAX_DEADLINES, REPORT_TIME};
-use crate::judging::Judge;
 use crate::options::Options;
 use crate::protocol::{Attempt, Course, Detail, Ran, Reply, Request, Shown, Snapshots};
 use crate::scenario::config::{Settings, Start};

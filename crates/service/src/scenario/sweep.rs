@@ -18,11 +18,9 @@ use super::faults::{self, FIRST_ID, ServiceFault};
 use super::timing::{CALL_TIMEOUT, FINISH_TIMEOUT};
 use super::{Service, ServiceCase, programs, starts};
 use crate::evidence::{Fact, Totals};
-use crate::judging::Runs;
 use crate::options::Options;
-use explorer::{Data, Engine, Finding};
+use explorer::{Data, Finding};
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 use world::case::{CASE_VERSION, Clients};
 use world::parts::{AnyKind, Breakage, Phase};
@@ -55,7 +53,7 @@ pub trait Sweep: Send + Sync {
     /// has now. An edit may only have moved the bug to another step.
     fn other_steps(&self, service: &Service, saved: &ServiceCase) -> Vec<ServiceCase>;
 
-    /// Returns the result of [`Rehearsals::swept_finding`].
+    /// Returns the engine's [`swept_finding`](crate::judging::Rehearsals::swept_finding).
     fn swept_finding(&self, finding: &Finding) -> Option<Finding>;
 
     /// Returns the number of cases to run if a budget has `seeds`. With 0, the sweep chooses.
@@ -115,22 +113,6 @@ pub struct Size {
     pub cases: u64,
     /// The length of the shortest campaign that runs them all.
     pub seeds: u64,
-}
-
-/// An engine that makes the runs from which a sweep is planned.
-pub trait Rehearsals: Engine {
-    /// Returns the runs of a case, as its judge gets them.
-    fn runs(&self, case: &ServiceCase) -> Box<dyn Runs + '_>;
-
-    /// Runs a case, and returns what its machines did. Returns `None` unless it passes.
-    fn insight(&self, case: &ServiceCase) -> Option<Insight>;
-
-    /// Lets the engine name failures after the cases of this service's sweep.
-    fn set_service(&self, service: &Arc<Service>);
-
-    /// Replaces the random case of a finding with a swept one that has the same signature, if there
-    /// is one. A single fault or hold is easier to understand, and survives edits of the code.
-    fn swept_finding(&self, finding: &Finding) -> Option<Finding>;
 }
 
 /// Returns the seed of the case at this position in the plan.

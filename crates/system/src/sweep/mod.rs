@@ -26,10 +26,9 @@ use crate::serial::SerialJudge;
 use explorer::{Data, Finding};
 use plan::Plan;
 use service::Service;
+use service::judging::Rehearsals;
 use service::scenario::ServiceCase;
-use service::scenario::sweep::{
-    Rehearsals, Size, Sweep, anchors_of, fault_length, position, seed_at, step_of,
-};
+use service::scenario::sweep::{Size, Sweep, anchors_of, fault_length, position, seed_at, step_of};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use targets::Targets;

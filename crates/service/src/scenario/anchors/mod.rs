@@ -13,13 +13,13 @@
 mod derive;
 mod drift;
 mod neighbors;
-mod timeline;
+mod run_times;
 
 pub(super) use derive::{Fit, anchored, anchored_breaks, holds, isolated, paced};
 pub(crate) use drift::{lost_anchors, witnesses};
 pub(super) use neighbors::neighbors;
-pub(super) use timeline::Timeline;
-pub use timeline::{Effect, Insight, Invocation, Transmission};
+pub(super) use run_times::Timeline;
+pub use run_times::{Effect, Insight, Invocation, Transmission};
 
 use super::{ServiceCase, config, faults, starts};
 use serde::{Deserialize, Serialize};

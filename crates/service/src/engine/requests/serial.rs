@@ -3,13 +3,13 @@
 //! A *serial run* has no faults, and makes one request at a time. A judge needs dozens of them, so
 //! they continue from the snapshot of a *start*: the time in which the machines get ready.
 
-use super::processes::{Processes, hash};
-use super::recovery::{case_as_run, idle};
+use super::judging::{Judge, Rehearsals, Ruling, Run, Runs};
+use crate::engine::processes::{Processes, hash};
+use crate::engine::reruns::{case_as_run, idle};
 use crate::evidence::Fact;
-use crate::judging::{Judge, Ruling, Run, Runs};
 use crate::protocol::{Attempt, Course, Detail, Patience, Ran, Request, Snapshots};
 use crate::scenario::config::Settings;
-use crate::scenario::sweep::{self, Insight, Rehearsals};
+use crate::scenario::sweep::{self, Insight};
 use crate::scenario::{Service, ServiceCase, scenes};
 use checkers::{Anomaly, Verdict};
 use explorer::campaign::Rank;
@@ -272,7 +272,7 @@ impl Processes {
     }
 
     /// Runs a case, and gives it the judge's verdict.
-    pub(super) fn run_judged(
+    pub(in crate::engine) fn run_judged(
         &self,
         judge: &dyn Judge,
         request: &Request,

@@ -4,8 +4,8 @@
 //! `1 row`, that statement explains the race, and the story must show it. Finding it takes one more
 //! run, so this happens only when a story is told. No verdict depends on it.
 
-use super::processes::{Processes, ask};
-use super::recovery::control_request;
+use crate::engine::processes::{Processes, ask};
+use crate::engine::reruns::control_request;
 use crate::protocol::{Detail, Ran};
 use explorer::engine::Exchange;
 use history::requests::{Entry, Serial};
@@ -17,7 +17,7 @@ const MIN_GENERATED_LEN: usize = 8;
 
 impl Processes {
     /// Sets [`Exchange::differs_from_serial`] in a failing run of `[requests]`.
-    pub(super) fn contrast_with_serial(&self, case: &str, ran: &mut Ran) {
+    pub(in crate::engine) fn contrast_with_serial(&self, case: &str, ran: &mut Ran) {
         let has_statements = ran.exchanges.iter().any(|exchange| !exchange.is_http);
         let Some(horizon) = ran.horizon.filter(|_| has_statements) else { return };
 

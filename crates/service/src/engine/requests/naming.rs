@@ -12,8 +12,8 @@
 //! A name depends only on the case and the test, so shards and replays agree. The cache of runs
 //! only saves time, and a passing case causes no run here.
 
-use super::processes::{Processes, hash};
-use crate::judging::Ruling;
+use super::judging::Ruling;
+use crate::engine::processes::{Processes, hash};
 use crate::protocol::{Course, Detail};
 use crate::scenario::{ServiceCase, anchors, config, scenes, sweep};
 use checkers::{Anomaly, Verdict};
