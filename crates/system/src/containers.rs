@@ -97,7 +97,7 @@ pub(crate) fn load(file: &File) -> Result<(), String> {
         // `fault` is a shell script.
         let fault = it.script.as_ref().map(|_| "fault $VERB");
         let scripts = texts([&it.setup, &it.run, &it.r#final]).chain(fault);
-        let requests = crate::requests::scripts(file);
+        let requests = crate::requests::declared::scripts(file);
         let scripts = scripts.chain(requests.iter().map(|it| it.get_ref().as_str()));
         check(it.container.as_ref(), scripts).map_err(|why| format!("[workload]: {why}"))
     })

@@ -2,7 +2,7 @@
 
 use crate::compose::{Composed, Managed};
 use crate::maelstrom::{Kind, Topology};
-use crate::requests::{Canceled, Request, State};
+use crate::requests::declared::{Canceled, Request, State};
 use check::Check;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};

@@ -3,9 +3,10 @@
 use crate::assertions::{self, Assertions};
 use crate::compose::Condition;
 use crate::file::{Expected, File, Workload};
-use crate::journey::Journey;
-use crate::serial::SerialJudge;
-use crate::sweep::{JourneySweep, SystemSweep};
+use crate::requests::journey::Journey;
+use crate::requests::journey_sweep::JourneySweep;
+use crate::requests::judge::SerialJudge;
+use crate::sweep::SystemSweep;
 use crate::{
     command, containers, exec, maelstrom, prepared, reach, requests, secrets, shell, validate,
     workload,
@@ -107,7 +108,7 @@ fn options(file: &File) -> Options {
     options.has_plain_dependency = conditions.any(|it| *it == Condition::Started);
     options.says_partition = !file.text.parse().is_ok_and(|table| lists_cut(&table));
     options.name_server = file.has_name_server();
-    options.requests = requests::of(file).map(|it| &*Box::leak(Box::new(it)));
+    options.requests = requests::declared::of(file).map(|it| &*Box::leak(Box::new(it)));
     if file.plain_command().is_some() {
         options.is_plain = true;
         return options;

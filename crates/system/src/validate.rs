@@ -2,8 +2,9 @@
 
 use crate::file::{Duplicate, File, Maelstrom, Ready, Script, Variables, Workload};
 use crate::maelstrom::Kind;
+use crate::requests::declared;
 use crate::shell::{self, PROJECT};
-use crate::{compose, containers, requests, secrets};
+use crate::{compose, containers, secrets};
 use explorer::subject::Error;
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -64,13 +65,13 @@ fn parse(
         let message = error.message().trim_end().replacen(" field `", " key `", 1);
         Mistake(error.span().map(|span| span.start), message)
     });
-    let checked = requests::check_misplaced(text).and(parsed).and_then(|mut file: File| {
+    let checked = declared::check_misplaced(text).and(parsed).and_then(|mut file: File| {
         file.text = text.to_owned();
         pass_variables(&mut file)?;
         compose(&mut file)?;
         containers::describe(&mut file)?;
         limit_jobs(&mut file)?;
-        requests::apply(&mut file)?;
+        declared::apply(&mut file)?;
         if file.workload.is_none() && file.maelstrom.is_none() && file.compose.is_some() {
             file.workload = Some(Workload::default());
         }
@@ -221,7 +222,7 @@ fn check(file: &File) -> Result<(), Mistake> {
             }
             workload.template.iter().try_for_each(|name| check_template(name, workload))?;
             let scripts = [&workload.setup, &workload.run, &workload.script, &workload.r#final];
-            scripts.into_iter().flatten().chain(&requests::scripts(file)).try_for_each(|script| {
+            scripts.into_iter().flatten().chain(&declared::scripts(file)).try_for_each(|script| {
                 match workload.container {
                     Some(_) => check_script(script, false),
                     None => check_client(script),

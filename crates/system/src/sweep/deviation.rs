@@ -33,12 +33,12 @@ const DOWN: Duration = Duration::from_millis(200);
 /// The time from the end of a fault to the heal.
 const MARGIN: Duration = Duration::from_secs(1);
 /// The most cases that start the same two requests together. Each may miss a narrow race.
-pub(super) const ATTEMPTS_TOGETHER: usize = 8;
+pub(crate) const ATTEMPTS_TOGETHER: usize = 8;
 const MILLISECOND: Duration = Duration::from_millis(1);
 
 /// What happens at a step.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(super) enum Deviation {
+pub(crate) enum Deviation {
     /// A second copy of the request follows the first. This needs no step.
     Retry,
     /// The request with this index starts at the same time, and threads are often preempted. This
@@ -71,7 +71,7 @@ pub(super) enum Deviation {
 }
 
 /// Returns the case with a deviation at the target's step with this index, if there is one.
-pub(super) fn case(
+pub(crate) fn case(
     service: &Service,
     target: &Target,
     deviation: Deviation,

@@ -12,17 +12,15 @@
 //! - `steps`: the steps of one call
 //! - `deviation`: the case for one step
 //! - `plan`: the order of all cases
-//! - `journey`: the plan for a journey's writes
+//!
+//! A journey has its own plan, which `requests::journey_sweep` builds from these parts.
 
-mod deviation;
-mod journey;
-mod plan;
-mod steps;
-mod targets;
+pub(crate) mod deviation;
+pub(crate) mod plan;
+pub(crate) mod steps;
+pub(crate) mod targets;
 
-pub(crate) use journey::JourneySweep;
-
-use crate::serial::SerialJudge;
+use crate::requests::judge::SerialJudge;
 use explorer::{Data, Finding};
 use plan::Plan;
 use service::Service;
@@ -117,7 +115,7 @@ impl Sweep for SystemSweep {
 }
 
 /// Returns the `planned` cases that differ from a swept one only in their step.
-fn most_similar(
+pub(crate) fn most_similar(
     saved: &ServiceCase,
     planned: impl FnOnce() -> Vec<ServiceCase>,
 ) -> Vec<ServiceCase> {

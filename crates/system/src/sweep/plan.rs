@@ -79,7 +79,7 @@ fn cases_with(service: &Service, targets: &[Target], deviations: &[Deviation]) -
 }
 
 /// Returns the indices of the steps at which a deviation is possible, the most promising first.
-pub(super) fn ordered_steps(
+pub(crate) fn ordered_steps(
     service: &Service,
     target: &Target,
     deviation: Deviation,

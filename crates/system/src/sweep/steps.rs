@@ -16,7 +16,7 @@ const MESSAGE_GAP: u64 = 500_000;
 
 /// What a machine does in an effect, regardless of when.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Activity {
+pub(crate) struct Activity {
     node: NodeId,
     label: String,
 }
@@ -29,41 +29,41 @@ impl Activity {
 
 /// A message of a machine, or the first of its consecutive writes.
 #[derive(Clone, Debug)]
-pub(super) struct Step {
-    pub(super) effect: Effect,
+pub(crate) struct Step {
+    pub(crate) effect: Effect,
     /// Its position among the call's effects with that machine and label, from 1.
-    pub(super) nth: u32,
+    pub(crate) nth: u32,
     /// The last send of a message that has several, or else `effect` again.
-    pub(super) last_effect: Effect,
+    pub(crate) last_effect: Effect,
     /// Like `nth`, for `last_effect`.
-    pub(super) last_nth: u32,
+    pub(crate) last_nth: u32,
     /// Whether it causes a sync, as `COMMIT` does, or is the first to follow one, as its reply is.
-    pub(super) is_near_sync: bool,
+    pub(crate) is_near_sync: bool,
     /// Whether it is a message that commits a write, or causes a sync. On a machine that is no
     /// other's store, it is instead a write that a sync follows.
-    pub(super) is_commit: bool,
+    pub(crate) is_commit: bool,
     /// What it does, in the words of its protocol if that is known.
-    pub(super) text: String,
+    pub(crate) text: String,
 }
 
 impl Step {
     /// Returns its receiver, if it is a message.
-    pub(super) fn peer(&self) -> Option<NodeId> {
+    pub(crate) fn peer(&self) -> Option<NodeId> {
         self.effect.sent.map(|sent| sent.to)
     }
 
     /// Returns whether it is a message to the end that has connected.
-    pub(super) fn is_reply(&self) -> bool {
+    pub(crate) fn is_reply(&self) -> bool {
         self.effect.sent.is_some_and(|sent| sent.stream % 2 == 0)
     }
 
     /// Returns the number of its connection, if it is a message.
-    pub(super) fn connection(&self) -> Option<u64> {
+    pub(crate) fn connection(&self) -> Option<u64> {
         self.effect.sent.map(|sent| sent.stream / 2)
     }
 
     /// Returns the same step, placed at its last send. Only then is a message complete.
-    pub(super) fn at_end(&self) -> Self {
+    pub(crate) fn at_end(&self) -> Self {
         Self { effect: self.last_effect.clone(), nth: self.last_nth, ..self.clone() }
     }
 }
@@ -73,12 +73,12 @@ fn effects_during(run: &Insight, time: Range<u64>) -> Vec<&Effect> {
 }
 
 /// Returns what the machines do by themselves, in a run without calls up to this time.
-pub(super) fn idle(run: &Insight, until: u64) -> BTreeSet<Activity> {
+pub(crate) fn idle(run: &Insight, until: u64) -> BTreeSet<Activity> {
     effects_during(run, run.setup_end..until).into_iter().map(Activity::of).collect()
 }
 
 /// Returns the steps within a time. The first `servers` machines have steps, and clients have none.
-pub(super) fn find(
+pub(crate) fn find(
     run: &Insight,
     time: Range<u64>,
     idle: &BTreeSet<Activity>,
@@ -115,7 +115,7 @@ pub(super) fn find(
 
 /// Returns the indices of a call's commits. Without any, its last message to a store stands in, or
 /// else each of its writes to a disk.
-pub(super) fn commits(steps: &[Step]) -> Vec<usize> {
+pub(crate) fn commits(steps: &[Step]) -> Vec<usize> {
     let indices = |selects: &dyn Fn(&Step) -> bool| {
         Vec::from_iter((0..steps.len()).filter(|index| selects(&steps[*index])))
     };
@@ -136,7 +136,7 @@ pub(super) fn commits(steps: &[Step]) -> Vec<usize> {
 }
 
 /// Returns the index of the step that answers a message.
-pub(super) fn reply_to(steps: &[Step], message: usize) -> Option<usize> {
+pub(crate) fn reply_to(steps: &[Step], message: usize) -> Option<usize> {
     let connection = steps[message].connection()?;
     (message..steps.len())
         .find(|index| steps[*index].connection() == Some(connection) && steps[*index].is_reply())

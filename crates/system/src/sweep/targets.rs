@@ -13,7 +13,7 @@
 //! that `pay` leaves in a queue could run during the next call and count as one of its steps.
 
 use super::steps::{self, Activity, Step};
-use crate::serial::SerialJudge;
+use crate::requests::judge::SerialJudge;
 use explorer::Data;
 use history::requests::Requests;
 use node::NodeId;
@@ -35,39 +35,39 @@ const BACKGROUND: Duration = Duration::from_secs(2);
 const MIN_GAP: Duration = Duration::from_millis(100);
 
 /// A call to sweep.
-pub(super) struct Target {
-    pub(super) name: String,
+pub(crate) struct Target {
+    pub(crate) name: String,
     /// A case without faults, and the call in it.
-    pub(super) case: ServiceCase,
-    pub(super) call: Call<Data>,
-    pub(super) steps: Vec<Step>,
+    pub(crate) case: ServiceCase,
+    pub(crate) call: Call<Data>,
+    pub(crate) steps: Vec<Step>,
     /// Whether it gets faults. Otherwise it is only held, so that it races with the next call.
-    pub(super) gets_faults: bool,
+    pub(crate) gets_faults: bool,
     /// The time of its first request that may be repeated, as `retry` or `duplicate` says.
-    pub(super) repeatable: Option<Range<u64>>,
+    pub(crate) repeatable: Option<Range<u64>>,
 }
 
 impl Target {
     /// Returns whether the call commits to a store, or writes to a disk.
-    pub(super) fn has_commit(&self) -> bool {
+    pub(crate) fn has_commit(&self) -> bool {
         self.steps.iter().any(|step| step.is_commit || step.peer().is_none())
     }
 }
 
 /// The calls to sweep.
 #[derive(Default)]
-pub(super) struct Targets {
-    pub(super) list: Vec<Target>,
+pub(crate) struct Targets {
+    pub(crate) list: Vec<Target>,
     /// The requests whose steps are unknown, because a run without faults did not pass.
-    pub(super) unswept: Vec<String>,
+    pub(crate) unswept: Vec<String>,
 }
 
-pub(super) fn call(id: u32, at: Duration, client: u16, op: &str) -> Call<Data> {
+pub(crate) fn call(id: u32, at: Duration, client: u16, op: &str) -> Call<Data> {
     Call { id, at, client, to: NodeId(0), op: Data::Text(op.to_owned()) }
 }
 
 /// Returns each request in its *context*: after the requests that it needs, as `pay` needs `add`.
-pub(super) fn of_requests(
+pub(crate) fn of_requests(
     service: &Service,
     engine: &dyn Rehearsals,
     judge: &SerialJudge,
@@ -107,9 +107,9 @@ fn rehearse_all(
 }
 
 /// A system whose requests are run without faults, to learn their steps.
-pub(super) struct Rehearsal {
+pub(crate) struct Rehearsal {
     /// Its case without calls.
-    pub(super) idle_case: ServiceCase,
+    pub(crate) idle_case: ServiceCase,
     /// What it does by itself.
     idle: BTreeSet<Activity>,
     first_call: Duration,
@@ -118,7 +118,7 @@ pub(super) struct Rehearsal {
 impl Rehearsal {
     /// Watches an idle system from the end of its `setup`, to learn its timers and heartbeats.
     /// `length` is the time that a target may take. Returns `None` if that run fails.
-    pub(super) fn new(
+    pub(crate) fn new(
         engine: &dyn Rehearsals,
         idle_case: ServiceCase,
         setup: Duration,
@@ -132,7 +132,7 @@ impl Rehearsal {
     }
 
     /// Returns the last request of a context as a target, unless their run fails.
-    pub(super) fn target(
+    pub(crate) fn target(
         &self,
         engine: &dyn Rehearsals,
         requests: &Requests,
@@ -169,7 +169,7 @@ fn healing_at(case: &ServiceCase, heal_at: Duration) -> ServiceCase {
 
 /// Returns one operation of the clients for each pair of consecutive functions, such as a `write`
 /// before a `read`. Returns `None` if the system fails without faults.
-pub(super) fn of_clients(service: &Service, engine: &dyn Rehearsals) -> Option<Vec<Target>> {
+pub(crate) fn of_clients(service: &Service, engine: &dyn Rehearsals) -> Option<Vec<Target>> {
     let ClientKind::Programs { operations, has_history, .. } = service.options().client_kind else {
         return None;
     };

@@ -11,16 +11,16 @@ const MAX_HEAD: usize = 64 << 10;
 
 /// What a client has sent on one connection since its last complete request.
 #[derive(Default)]
-pub(super) struct Connection {
+pub(crate) struct Connection {
     bytes: Vec<u8>,
     /// Whether it speaks another protocol.
     is_foreign: bool,
 }
 
 /// A complete request, both as it was sent and parsed.
-pub(super) struct Request {
-    pub(super) bytes: Vec<u8>,
-    pub(super) frame: Frame,
+pub(crate) struct Request {
+    pub(crate) bytes: Vec<u8>,
+    pub(crate) frame: Frame,
 }
 
 impl Connection {
@@ -28,7 +28,7 @@ impl Connection {
     ///
     /// # Errors
     /// Names a protocol that carries requests which cannot be repeated.
-    pub(super) fn add(&mut self, bytes: &[u8]) -> Result<Vec<Request>, &'static str> {
+    pub(crate) fn add(&mut self, bytes: &[u8]) -> Result<Vec<Request>, &'static str> {
         let mut requests = Vec::new();
         if !self.is_foreign {
             self.bytes.extend(bytes);

@@ -8,25 +8,24 @@
 //! reports from tapped links. A script's calls and faults belong to the body, not to the case.
 
 mod client;
-mod http;
+pub(crate) mod http;
 mod proxy;
 mod recovery;
-mod requests;
 mod script;
 pub(crate) mod template;
-mod turns;
+pub(crate) mod turns;
 
 use crate::assertions::Assertions;
 use crate::file::{File, Workload};
 use crate::history::History;
-use crate::journey::Journey;
 use crate::machines::Machines;
+use crate::requests::journey::Journey;
+use crate::requests::requester::{Requester, Scene};
 use crate::shell;
 use client::Client;
 use explorer::output::{describe_output, did_not_load, error_line, gist};
 use explorer::{Anomaly, Verdict};
 use futures_util::future::{FutureExt as _, join_all, join4};
-use requests::{Requester, Scene};
 use service::Trial;
 use service::driver::{Driver, Event, Fact, LIMIT, PLAN, Parts, Role};
 use std::cell::{Cell, OnceCell, RefCell};
@@ -40,12 +39,12 @@ pub(crate) const HISTORY: &str = "/dev/tribunal/history.jsonl";
 pub(crate) const COMMANDS: &str = "/dev/tribunal/faults";
 
 /// The state that the commands of one run share.
-struct Run<'a> {
-    file: &'a File,
-    workload: &'a Workload,
+pub(crate) struct Run<'a> {
+    pub(crate) file: &'a File,
+    pub(crate) workload: &'a Workload,
     trial: &'a Trial,
-    driver: &'a Driver,
-    machines: &'a Machines<'a>,
+    pub(crate) driver: &'a Driver,
+    pub(crate) machines: &'a Machines<'a>,
     assertions: &'a Assertions,
     template: template::Template,
     /// The entrypoint of the workload's image.
@@ -54,7 +53,7 @@ struct Run<'a> {
     /// A number that no line of the plan has had.
     fresh_line: Cell<u32>,
     /// The scene of a journey, once it has been reached.
-    scene: OnceCell<Scene>,
+    pub(crate) scene: OnceCell<Scene>,
 }
 
 /// Runs the body of the trial.
@@ -281,7 +280,7 @@ impl Run<'_> {
     }
 
     /// Returns the command for a script, or else for the entrypoint of the workload's image.
-    fn command(&self, script: Option<&str>) -> Command {
+    pub(crate) fn command(&self, script: Option<&str>) -> Command {
         let Workload { container, env, .. } = self.workload;
         let command = match (container, script, &self.entrypoint) {
             (Some(_), None, Some(entrypoint)) => {

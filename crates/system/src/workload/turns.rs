@@ -13,21 +13,21 @@ use std::task::Poll;
 use std::time::Duration;
 use world::Kind;
 
-pub(super) struct Turns<'a> {
+pub(crate) struct Turns<'a> {
     run: &'a Run<'a>,
     client: Option<u16>,
     /// The number of calls in all, and the number that it has taken.
-    pub(super) count: u16,
+    pub(crate) count: u16,
     taken: Cell<u16>,
     /// The call that it has taken last, until an operation uses that.
-    pub(super) ready: RefCell<Option<Turn>>,
+    pub(crate) ready: RefCell<Option<Turn>>,
     /// The id of its first call, until it reads the plan.
     first: Cell<Option<u32>>,
-    pub(super) reads_plan: Cell<bool>,
+    pub(crate) reads_plan: Cell<bool>,
     /// The latest call, if it has a fault that repeats its requests.
     repeat: RefCell<Option<(u32, CallFault)>>,
     /// Whether a request has been repeated since the client last had no open operation.
-    pub(super) has_copy: Cell<bool>,
+    pub(crate) has_copy: Cell<bool>,
     /// The fault that is about to kill the client, and its time.
     crash: Cell<Option<(Duration, CallFault)>>,
     /// If its operations are no calls of the case: the time after which it is killed.
@@ -35,7 +35,7 @@ pub(super) struct Turns<'a> {
 }
 
 impl<'a> Turns<'a> {
-    pub(super) fn new(run: &'a Run<'a>, role: Role, operations: u16) -> Self {
+    pub(crate) fn new(run: &'a Run<'a>, role: Role, operations: u16) -> Self {
         let (taken, ready, first, reads_plan, repeat, has_copy, crash) = Default::default();
         let (client, count) = (role.client(), role.client().map_or(0, |_| operations));
         Self {
@@ -54,12 +54,12 @@ impl<'a> Turns<'a> {
     }
 
     /// Gives the command fresh lines of the plan, and a time limit.
-    pub(super) fn added(self, limit: Duration) -> Self {
+    pub(crate) fn added(self, limit: Duration) -> Self {
         Self { limit: Some(limit), ..self }
     }
 
     /// Takes the next call, and returns its id. With `waits`, first waits for its time.
-    pub(super) async fn advance(&self, waits: bool) -> Option<u32> {
+    pub(crate) async fn advance(&self, waits: bool) -> Option<u32> {
         let (driver, nth) = (self.run.driver, self.taken.get());
         self.ready.take().into_iter().for_each(|unused| driver.calls().skip(unused));
         let client = self.client.filter(|_| nth < self.count)?;
@@ -87,7 +87,7 @@ impl<'a> Turns<'a> {
     }
 
     /// Returns the current call and its fault, if that repeats the request that is being sent.
-    pub(super) async fn repeat(&self) -> Option<(u32, CallFault)> {
+    pub(crate) async fn repeat(&self) -> Option<(u32, CallFault)> {
         // A client that reports no operations makes one call for each such request.
         let is_silent = self.run.workload.check.is_none() && !self.reads_plan.get();
         if is_silent && self.first.take().is_none() {
@@ -97,7 +97,7 @@ impl<'a> Turns<'a> {
     }
 
     /// Waits until a fault or its time limit kills the client.
-    pub(super) async fn crash(&self) {
+    pub(crate) async fn crash(&self) {
         if let Some(limit) = self.limit {
             return tokio::time::sleep(limit).await;
         }
@@ -117,17 +117,17 @@ impl<'a> Turns<'a> {
     }
 
     /// Returns whether the client has calls left.
-    pub(super) fn remain(&self) -> bool {
+    pub(crate) fn remain(&self) -> bool {
         self.taken.get() < self.count
     }
 
     /// Takes the first call. With `waits`, first waits for its time.
-    pub(super) async fn start(&self, waits: bool) {
+    pub(crate) async fn start(&self, waits: bool) {
         self.first.set(self.advance(waits).await);
     }
 
     /// Returns the call of an operation that starts. `is_busy` is whether another one is open.
-    pub(super) async fn take(&self, is_busy: bool) -> Option<Turn> {
+    pub(crate) async fn take(&self, is_busy: bool) -> Option<Turn> {
         // The first run has no calls to take, and advancing would drop lines of its plan.
         self.run.driver.seed()?;
         let is_paced = self.run.driver.calls().is_paced();
@@ -140,7 +140,7 @@ impl<'a> Turns<'a> {
     }
 
     /// Answers each read of the plan with the number and the seed of the next call.
-    pub(super) async fn serve_plan<T>(&self) -> T {
+    pub(crate) async fn serve_plan<T>(&self) -> T {
         let driver = self.run.driver;
         loop {
             let request = driver.calls().plan_request(self.client).await;
@@ -160,7 +160,7 @@ impl<'a> Turns<'a> {
     }
 
     /// Uses up the calls of a client that has made fewer operations than it was asked for.
-    pub(super) async fn skip_unused(&self) {
+    pub(crate) async fn skip_unused(&self) {
         while self.advance(self.run.driver.calls().is_paced()).await.is_some() {}
     }
 }

@@ -1,12 +1,12 @@
-//! Runs the script of a [journey](crate::journey), and records its HTTP requests.
+//! Runs the script of a journey, and records its HTTP requests.
 //!
 //! Only the first run does this. The script runs on a client's machine, whose links are tapped, so
 //! any client works without a proxy. The taps give the order of requests across connections.
 //! Whatever keeps the script from making a test ends the run as unknown, with a remedy.
 
 use super::Requester;
-use crate::journey::message::{Destination, MAX_BYTES, Request, Response};
-use crate::journey::{Exchange, Journey, credentials};
+use crate::requests::journey::message::{Destination, MAX_BYTES, Request, Response};
+use crate::requests::journey::{Exchange, Journey, credentials};
 use crate::workload::Run;
 use crate::workload::http::Connection;
 use explorer::output::describe_output;

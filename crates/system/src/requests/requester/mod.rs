@@ -7,18 +7,18 @@
 //!
 //! This file decides which commands run, and when. After the faults, it repeats a request, in order
 //! to find a lock or a key that a fault has left behind. Minutes later, it reads the state again.
-//! `command` runs one command, and classifies its result. A journey has `record`, `scene` and
+//! `perform` runs one command, and classifies its result. A journey has `record`, `replay` and
 //! `send` instead.
 
-mod command;
+mod perform;
 mod record;
-mod scene;
+mod replay;
 mod send;
 
-pub(super) use scene::Scene;
+pub(crate) use replay::Scene;
 
-use super::Run;
-use super::turns::Turns;
+use crate::workload::Run;
+use crate::workload::turns::Turns;
 use futures_util::future::join_all;
 use history::requests::{Entry, Outcome, Part, Requests, Serial};
 use service::driver::{Event, Role};
@@ -41,15 +41,15 @@ const SHIFT: Duration = Duration::from_millis(2345);
 
 /// The requests of one run.
 #[derive(Clone, Copy)]
-pub(super) struct Requester<'a> {
-    pub(super) run: &'a Run<'a>,
-    pub(super) requests: &'a Requests,
+pub(crate) struct Requester<'a> {
+    pub(crate) run: &'a Run<'a>,
+    pub(crate) requests: &'a Requests,
 }
 
 impl Requester<'_> {
     /// Keeps writes whole until a case makes its first request, because serial runs share its
     /// setup. The run that prepares disks stays as it was, because old cases use those disks too.
-    pub(super) fn keep_setup_whole(self) {
+    pub(crate) fn keep_setup_whole(self) {
         let driver = self.run.driver;
         if !driver.requests().is_old_case() && !driver.preparation().only_prepares() {
             driver.requests().split_writes(false);
@@ -58,7 +58,7 @@ impl Requester<'_> {
 
     /// Reads the state, so that servers load their code once for all cases. Only concurrent
     /// requests reach several workers.
-    pub(super) async fn warm_up(self) {
+    pub(crate) async fn warm_up(self) {
         self.run.driver.commands().take_role(Role::Setup);
         for count in [1, self.run.workload.clients()] {
             join_all((0..count).map(|_| self.execute(Part::State, None, pending()))).await;
@@ -66,7 +66,7 @@ impl Requester<'_> {
     }
 
     /// Makes the calls of the case. The first run makes each request once, or records a journey.
-    pub(super) async fn make_calls(self) {
+    pub(crate) async fn make_calls(self) {
         let driver = self.run.driver;
         driver.calls().note_independent_calls();
         driver.clients().bound().await;
@@ -106,7 +106,7 @@ impl Requester<'_> {
 
     /// Makes one request at a time. With a `wait`, reads the state after each, or once if there is
     /// no request.
-    pub(super) async fn run_serially(self, Serial { order, wait, late, variant }: Serial) {
+    pub(crate) async fn run_serially(self, Serial { order, wait, late, variant }: Serial) {
         let driver = self.run.driver;
 
         // A server that mishandles a request in two pieces would fail with some seeds only. Cases
@@ -148,7 +148,7 @@ impl Requester<'_> {
 
     /// Reads the settled state. After a fault, this also repeats a request, and reads it again.
     /// Returns the number of requests that the run has made.
-    pub(super) async fn finish(self) -> u16 {
+    pub(crate) async fn finish(self) -> u16 {
         let driver = self.run.driver;
         let log = driver.requests().logged();
         let late_time = self.late_time();

@@ -9,8 +9,8 @@
 //! conflicts would save little.
 
 use super::passes::Pair;
-use crate::journey::Journey;
-use crate::serial::SerialJudge;
+use crate::requests::journey::Journey;
+use crate::requests::judge::SerialJudge;
 use crate::sweep::targets::{Rehearsal, Target};
 use checkers::Verdict;
 use explorer::output::one_line;

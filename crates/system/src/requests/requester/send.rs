@@ -1,7 +1,7 @@
 //! Sends a recorded request on a connection of its own, and waits for its response.
 
-use super::command::TIMEOUT;
-use crate::journey::message::{MAX_BYTES, Request, Response};
+use super::perform::TIMEOUT;
+use crate::requests::journey::message::{MAX_BYTES, Request, Response};
 use service::driver::Driver;
 use service::wire::http::Frame;
 use std::io;

@@ -13,8 +13,7 @@
 //! state with those of serial runs. That replaces the user's own clients and check, so a file that
 //! has both is refused: one of them would silently be ignored.
 
-mod pasted;
-
+use super::pasted;
 use crate::file::{File, Script, Workload};
 use crate::validate::{Mistake, mistake};
 use history::requests::{self, Pattern, Requests, STATE};

@@ -1,4 +1,4 @@
-//! The sweep of a [journey](crate::journey): which writes meet in which scene, and in what order.
+//! The sweep of a journey: which writes meet in which scene, and in what order.
 //!
 //! Its cases are those of `[requests]`. But there are far more of them, and most bugs are at a
 //! commit. So a campaign has three parts, and by default runs only the first:
@@ -17,9 +17,9 @@ mod passes;
 mod scenes;
 mod table;
 
-use super::deviation::Deviation;
-use super::most_similar;
-use crate::serial::SerialJudge;
+use crate::requests::judge::SerialJudge;
+use crate::sweep::deviation::Deviation;
+use crate::sweep::most_similar;
 use explorer::{Data, Finding};
 use node::Rng;
 use passes::{Pairs, PlannedCase};

@@ -1,4 +1,4 @@
-//! Replays a [journey](crate::journey) up to a case's scene, and there sends its writes and reads.
+//! Replays a journey up to a case's scene, and there sends its writes and reads.
 //!
 //! The replay is part of the start that a scene's cases share. Its values are then fixed, so each
 //! write is the same request in every run of the scene, as the oracle expects.
@@ -8,9 +8,9 @@
 
 use super::send::{self, Answer};
 use super::{RETRY_DELAY, Requester};
-use crate::journey::message::{Request, Response};
-use crate::journey::rewrite::Replacements;
-use crate::journey::{Journey, credentials};
+use crate::requests::journey::message::{Request, Response};
+use crate::requests::journey::rewrite::Replacements;
+use crate::requests::journey::{Journey, credentials};
 use futures_util::future::join_all;
 use history::requests::{Outcome, Part, Reply, section};
 use service::driver::Role;
@@ -19,7 +19,7 @@ use std::time::Duration;
 const TOO_MANY_REQUESTS: u16 = 429;
 
 /// A journey that has been replayed up to one of its writes.
-pub(in crate::workload) struct Scene {
+pub(crate) struct Scene {
     journey: &'static Journey,
     /// The index of that write's step.
     position: usize,
@@ -38,7 +38,7 @@ struct SceneRead {
 
 impl Requester<'_> {
     /// Replays the journey up to the scene of the case.
-    pub(in crate::workload) async fn enter_scene(self, journey: &'static Journey) -> Scene {
+    pub(crate) async fn enter_scene(self, journey: &'static Journey) -> Scene {
         let driver = self.run.driver;
         driver.commands().take_role(Role::Setup);
         self.hide(&journey.credentials);

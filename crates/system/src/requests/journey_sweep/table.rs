@@ -6,7 +6,7 @@
 use super::passes::MAX_COMMITS;
 use super::scenes::{Meeting, Obstacle, Scene};
 use super::{JourneySweep, Pass};
-use crate::journey::Journey;
+use crate::requests::journey::Journey;
 use crate::sweep::steps;
 use explorer::story::plural;
 use serde::Serialize;
