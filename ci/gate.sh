@@ -28,7 +28,7 @@ check_lint() {
   programs+=(.github/scripts tests/workflows.py examples/workflows/file_issues.py)
   # The adapters' types need their libraries, so the check `libraries` covers those.
   local tools=$target/python others=(examples/{recipes,job-queues,locks,findings,orders}) directory
-  others+=(tests/{images,like-docker} crates/system/src/compose "${saved[@]}")
+  others+=(tests/{images,like-docker} crates/system/src/config/compose "${saved[@]}")
   install_linters
   "$tools/bin/ruff" check --no-cache --config ci/ruff.toml "${programs[@]}" "${others[@]}"
   "$tools/bin/ruff" format --no-cache --config ci/ruff.toml --check "${programs[@]}" "${others[@]}"
@@ -38,7 +38,7 @@ check_lint() {
   grep -l '^from web import' tests/verdicts/*/*.py |
     xargs "$tools/bin/mypy" --strict --cache-dir "$tools/mypy" tests/verdicts/web.py
   for directory in examples/{job-queues/kit,locks/kit,findings,orders} tests/{like-docker,outages} \
-    tests/images/{systems,python} crates/system/src/compose "${saved[@]}"; do
+    tests/images/{systems,python} crates/system/src/config/compose "${saved[@]}"; do
     "$tools/bin/mypy" --strict --cache-dir "$tools/mypy" "$directory"
   done
 

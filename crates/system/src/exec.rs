@@ -6,8 +6,9 @@
 //! exit codes below says why.
 
 use crate::assertions::Assertions;
-use crate::file::{File, Group};
-use crate::{containers, machines, prepared, shell, test};
+use crate::config::containers;
+use crate::config::file::{File, Group};
+use crate::{machines, prepared, shell, test};
 use explorer::Verdict;
 use service::driver::Driver;
 use service::{Limits, Trial};

@@ -3,7 +3,7 @@
 mod order;
 
 use crate::assertions::Assertions;
-use crate::file::{File, Group, Ready, Restart};
+use crate::config::file::{File, Group, Ready, Restart};
 use crate::shell;
 use crate::workload::template;
 use futures_util::future::join_all;

@@ -10,7 +10,7 @@
 //! An entry is one line of JSON, followed by the bytes of the disks. The cache only saves time:
 //! whenever it cannot be used, the steps run.
 
-use crate::file::{File, Group};
+use crate::config::file::{File, Group};
 use crate::shell;
 use image::Cache;
 use service::driver::{find_image, host_fingerprint};

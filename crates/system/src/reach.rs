@@ -9,8 +9,8 @@
 //! completion, as a migration does. A *stock* server is a Compose service without `build:`, such as
 //! `postgres`, and so is not the user's own code.
 
-use crate::compose::table_name;
-use crate::file::{File, Group};
+use crate::config::compose::table_name;
+use crate::config::file::{File, Group};
 use crate::machines::HARSH;
 use service::Service;
 use service::scenario::SHARED_KINDS;

@@ -1,7 +1,7 @@
 //! The commands of a system, with their environment.
 
 use crate::assertions;
-use crate::file::{File, Variables};
+use crate::config::file::{File, Variables};
 use service::Container;
 use service::driver::{DEFAULT_PATH, find_image};
 use std::collections::BTreeMap;

@@ -1,16 +1,14 @@
 //! A `tribunal.toml` as a test of the runner.
 
 use crate::assertions::{self, Assertions};
-use crate::compose::Condition;
-use crate::file::{Expected, File, Workload};
+use crate::config::compose::Condition;
+use crate::config::file::{Expected, File, Workload};
+use crate::config::{containers, secrets, validate};
 use crate::requests::journey::Journey;
 use crate::requests::journey_sweep::JourneySweep;
 use crate::requests::judge::SerialJudge;
 use crate::sweep::SystemSweep;
-use crate::{
-    command, containers, exec, maelstrom, prepared, reach, requests, secrets, shell, validate,
-    workload,
-};
+use crate::{command, exec, maelstrom, prepared, reach, requests, shell, workload};
 use explorer::subject::{Error, Subject, ticking};
 use explorer::{Budget, CaseOptions, Verdict, signature};
 use runner::{Outlook, Settings};

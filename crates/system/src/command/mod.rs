@@ -6,7 +6,8 @@
 
 mod environment;
 
-use crate::{secrets, shell};
+use crate::config::secrets;
+use crate::shell;
 use explorer::output::describe_output;
 use explorer::signature::panic_anomaly;
 use explorer::subject::{Error, Subject};

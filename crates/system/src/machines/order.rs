@@ -9,8 +9,8 @@
 //! it has succeeded.
 
 use super::{Machines, Member, until};
-use crate::compose::{Condition, table_name};
-use crate::file::Restart;
+use crate::config::compose::{Condition, table_name};
+use crate::config::file::Restart;
 use explorer::Verdict;
 use explorer::output::describe_output;
 use service::driver::Fact;

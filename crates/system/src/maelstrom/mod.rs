@@ -16,7 +16,7 @@ mod services;
 pub(crate) use ops::Kind;
 pub(crate) use relay::Topology;
 
-use crate::file::{File, Maelstrom, Variables};
+use crate::config::file::{File, Maelstrom, Variables};
 use crate::shell;
 use check::Check;
 use clients::Clients;

@@ -14,8 +14,8 @@
 //! has both is refused: one of them would silently be ignored.
 
 use super::pasted;
-use crate::file::{File, Script, Workload};
-use crate::validate::{Mistake, mistake};
+use crate::config::file::{File, Script, Workload};
+use crate::config::validate::{Mistake, mistake};
 use history::requests::{self, Pattern, Requests, STATE};
 use serde::Deserialize;
 use service::REPEATS;

@@ -16,7 +16,7 @@ pub(crate) mod template;
 pub(crate) mod turns;
 
 use crate::assertions::Assertions;
-use crate::file::{File, Workload};
+use crate::config::file::{File, Workload};
 use crate::history::History;
 use crate::machines::Machines;
 use crate::requests::journey::Journey;

@@ -6,7 +6,7 @@
 use super::Run;
 use super::http::{Connection, Request};
 use super::turns::Turns;
-use crate::file::Duplicate;
+use crate::config::file::Duplicate;
 use crate::machines::{Member, until};
 use futures_util::FutureExt as _;
 use node::{NodeId, mix};

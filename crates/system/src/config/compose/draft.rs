@@ -1,6 +1,6 @@
 //! Writes a first `tribunal.toml` for a Compose file, as `tribunal init --compose` does.
 
-use super::{Condition, config, service, table_name};
+use super::{Condition, canonical, service, table_name};
 use explorer::output::one_line;
 use explorer::subject::Error;
 use std::collections::BTreeMap;
@@ -33,7 +33,7 @@ pub struct Draft {
 pub fn draft(path: &Path) -> Result<Draft, Error> {
     let files = find(path)?;
     let invalid = |why| Error::Invalid(format!("{}: {why}", files[0].display()));
-    let config = config::read(&files, &BTreeMap::new(), &[]).map_err(invalid)?;
+    let config = canonical::read(&files, &BTreeMap::new(), &[]).map_err(invalid)?;
     let names = files.iter().filter_map(|file| file.file_name()?.to_str());
     let compose = match names.map(toml::Value::from).collect::<Vec<_>>() {
         names if names.len() == 1 => names[0].clone(),
@@ -109,6 +109,6 @@ fn find(path: &Path) -> Result<Vec<PathBuf>, Error> {
     let missing =
         || format!("{}: expected a Compose file, or a directory with compose.yaml", path.display());
     let file = file.ok_or_else(|| Error::File(missing()))?;
-    let other = config::override_of(&file);
+    let other = canonical::override_of(&file);
     Ok([file].into_iter().chain(other).collect())
 }

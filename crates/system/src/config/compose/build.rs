@@ -11,7 +11,7 @@
 //! - Docker Compose builds if it can, because it understands every key of a recipe. Otherwise the
 //!   recipe is translated for docker, podman or buildah, and a key without translation is refused.
 
-use super::config::TOOLS;
+use super::canonical::TOOLS;
 use image::Build;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};

@@ -19,7 +19,7 @@
 mod connections;
 mod sources;
 
-use crate::file::File;
+use crate::config::file::File;
 use service::wire::names::suggests_secret;
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -3,9 +3,9 @@
 //! A program may load an env file by itself, so those count whether or not Compose reads them.
 
 use super::{MIN_MASKED_LEN, assignments, connections, dotenv, of_variable, text_of, unlisted};
-use crate::file::File;
+use crate::config::file::File;
+use crate::config::validate;
 use crate::shell::{self, PROJECT};
-use crate::validate;
 use serde_json::Value;
 use service::wire::names::is_credential;
 use std::collections::{BTreeMap, BTreeSet};

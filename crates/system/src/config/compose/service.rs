@@ -1,7 +1,7 @@
 //! The keys of one service. Each is applied, listed as ignored, or refused.
 
 use super::Condition;
-use super::config::Config;
+use super::canonical::Config;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};

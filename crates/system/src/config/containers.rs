@@ -1,8 +1,8 @@
 //! The containers that a file's machines and its workload run in.
 
-use crate::file::{File, Group, Ready, Script, WorkloadImage};
+use super::file::{File, Group, Ready, Script, WorkloadImage};
+use super::validate::{Mistake, mistake};
 use crate::shell;
-use crate::validate::{Mistake, mistake};
 use service::driver::load_image;
 use service::{Container, Mount};
 use toml::Spanned;

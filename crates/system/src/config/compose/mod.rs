@@ -1,13 +1,13 @@
 //! Makes a machine of each service in a Compose file.
 
 pub(crate) mod build;
-mod config;
+mod canonical;
 pub(crate) mod draft;
 mod mounts;
 mod service;
 
-use crate::file::{Count, File, Group, Restart, Time, WorkloadImage};
-use crate::validate::{Mistake, is_reserved, mistake};
+use crate::config::file::{Count, File, Group, Restart, Time, WorkloadImage};
+use crate::config::validate::{Mistake, is_reserved, mistake};
 use ::service::Container;
 use ::service::lifecycle::{Policy, Rules};
 use serde_json::Value;
@@ -73,7 +73,7 @@ pub(crate) fn apply(file: &mut File) -> Result<(), Mistake> {
     };
     let paths: Vec<PathBuf> = key.get_ref().all().iter().map(PathBuf::from).collect();
     let read = |flags: &[&str]| {
-        config::read(&paths, &file.passed, flags).or_else(|why| mistake(&key, why))
+        canonical::read(&paths, &file.passed, flags).or_else(|why| mistake(&key, why))
     };
     let mut config = read(&[])?;
     let active: Vec<_> = config.document["services"]
@@ -147,7 +147,7 @@ pub(crate) fn apply(file: &mut File) -> Result<(), Mistake> {
     file.composed = summarize(&services, client.as_ref(), &writers);
     (file.composed.skipped, file.composed.private) = (skipped, config.secrets);
     file.composed.warnings.extend(config.warnings);
-    file.composed.unread = config::override_of(&paths[0])
+    file.composed.unread = canonical::override_of(&paths[0])
         .filter(|it| paths.iter().all(|listed| listed.file_name() != it.file_name()));
     let used = services.into_keys().filter(|name| file.machines[name.as_str()].image.is_none());
     let services = used.chain(of_workload.map(Spanned::into_inner)).collect();

@@ -3,7 +3,7 @@
 //! That resolves anchors, variables, `env_file`, `extends` and short forms. The result has secrets,
 //! so it is never saved.
 
-use crate::secrets::{self, text_of};
+use crate::config::secrets::{self, text_of};
 use explorer::output::one_line;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;

@@ -1,10 +1,10 @@
 //! Reads a `tribunal.toml`, and finds the mistakes that show without running anything.
 
-use crate::file::{Duplicate, File, Maelstrom, Ready, Script, Variables, Workload};
+use super::file::{Duplicate, File, Maelstrom, Ready, Script, Variables, Workload};
+use super::{compose, containers, secrets};
 use crate::maelstrom::Kind;
 use crate::requests::declared;
 use crate::shell::{self, PROJECT};
-use crate::{compose, containers, secrets};
 use explorer::subject::Error;
 use std::collections::BTreeSet;
 use std::ffi::OsString;

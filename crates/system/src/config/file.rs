@@ -1,6 +1,6 @@
 //! The format of a `tribunal.toml`. `docs/reference/tribunal-toml.md` describes each key.
 
-use crate::compose::{Composed, Managed};
+use super::compose::{Composed, Managed};
 use crate::maelstrom::{Kind, Topology};
 use crate::requests::declared::{Canceled, Request, State};
 use check::Check;
@@ -81,7 +81,7 @@ pub(crate) struct File {
     /// The values of `pass_env`.
     #[serde(skip)]
     pub(crate) passed: BTreeMap<String, String>,
-    /// The names and values from [`search`](crate::secrets::search).
+    /// The names and values from [`search`](crate::config::secrets::search).
     #[serde(skip)]
     pub(crate) found_secrets: Vec<(String, String)>,
     pub(crate) compose: Option<Spanned<Paths>>,

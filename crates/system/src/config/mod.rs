@@ -1,0 +1,13 @@
+//! Turns a `tribunal.toml`, and the files that it names, into a checked [`File`](file::File).
+//!
+//! - `file`: the format
+//! - `validate`: reads a file, and finds its mistakes
+//! - `compose`: the machines that a Compose file describes
+//! - `containers`: the images of the machines and of the workload
+//! - `secrets`: the values to mask
+
+pub(crate) mod compose;
+pub(crate) mod containers;
+pub(crate) mod file;
+pub(crate) mod secrets;
+pub(crate) mod validate;
