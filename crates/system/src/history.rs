@@ -1,4 +1,7 @@
 //! The history of a run, as JSON lines for the checkers.
+//!
+//! A checker sees only that text, and answers with numbers of lines. This module turns those back
+//! into times and calls, for the evidence of a pass and the story of a failure.
 
 use check::{Check, Judgement};
 use explorer::Verdict;
@@ -20,6 +23,7 @@ pub(crate) struct History {
     sealed: Option<usize>,
 }
 
+/// An invocation or a completion.
 #[derive(Clone)]
 pub(crate) struct Entry {
     /// An object with Jepsen's fields.
@@ -44,35 +48,54 @@ impl History {
 
     /// Returns the checker's verdict, and reports what it has seen.
     pub(crate) async fn judge(&self, driver: &Driver, check: &Check) -> Verdict {
-        let Judgement { verdict, checked, operations, unjudged, assumptions, .. } =
-            self.check(driver, check).await;
-        match checked {
+        let judgement = self.check(driver, check).await;
+        let evidence = driver.evidence();
+
+        match &judgement.checked {
             Ok(line) => {
-                let mut rest = self.entries.iter().skip(line.saturating_sub(1));
-                if let Some(Entry { fields, at, .. }) = rest.next() {
-                    let end = rest.find(|it| it.fields["process"] == fields["process"]);
-                    let [start, end] = [*at, end.map_or(*at, |it| it.at)].map(nanos);
-                    driver.evidence().report(Event::Judged { start, end });
+                if let Some(event) = self.judged_operation(*line) {
+                    evidence.report(event);
                 }
             }
-            Err(why) => driver.evidence().report(Event::Unchecked(one_line(&why))),
+            Err(why) => evidence.report(Event::Unchecked(one_line(why))),
         }
-        for (line, Entry { fields, at, by, .. }) in (1..).zip(&self.entries) {
-            let (used, by) = (operations.get(&line), *by);
-            if fields["type"] == "invoke" {
-                driver.evidence().report_at(
-                    *at,
-                    Event::Attempt { by, kind: used.map(|used| used.kind.clone()) },
-                );
-            } else if let Some(used) = used.filter(|it| it.is_success) {
-                driver.evidence().report_at(*at, Event::Success { by, kind: used.kind.clone() });
+        self.report_operations(driver, &judgement);
+
+        for function in judgement.unjudged {
+            evidence.add_fact(Fact::Unjudged(function));
+        }
+        for assumption in &judgement.assumptions {
+            evidence.add_fact(Fact::Assumed(one_line(assumption)));
+        }
+        judgement.verdict
+    }
+
+    /// Returns the event which says that the checker has judged the operation invoked on a line.
+    fn judged_operation(&self, line: usize) -> Option<Event> {
+        let mut rest = self.entries.iter().skip(line.saturating_sub(1));
+        let invocation = rest.next()?;
+
+        // A process has one operation at a time, so its next entry is the completion.
+        let completion = rest.find(|entry| entry.fields["process"] == invocation.fields["process"]);
+        let end = completion.unwrap_or(invocation).at;
+        Some(Event::Judged { start: nanos(invocation.at), end: nanos(end) })
+    }
+
+    /// Reports each attempt and each success, with the kind that the checker has given it.
+    fn report_operations(&self, driver: &Driver, judgement: &Judgement) {
+        for (line, entry) in (1..).zip(&self.entries) {
+            let operation = judgement.operations.get(&line);
+
+            if entry.fields["type"] == "invoke" {
+                let kind = operation.map(|operation| operation.kind.clone());
+                driver.evidence().report_at(entry.at, Event::Attempt { by: entry.by, kind });
+            } else if let Some(operation) = operation
+                && operation.is_success
+            {
+                let kind = operation.kind.clone();
+                driver.evidence().report_at(entry.at, Event::Success { by: entry.by, kind });
             }
         }
-        unjudged.into_iter().for_each(|f| driver.evidence().add_fact(Fact::Unjudged(f)));
-        assumptions
-            .iter()
-            .for_each(|what| driver.evidence().add_fact(Fact::Assumed(one_line(what))));
-        verdict
     }
 
     /// Records that later entries only decide recovery.
@@ -80,17 +103,21 @@ impl History {
         self.sealed = Some(self.entries.len());
     }
 
+    /// Removes the entries since the [seal](Self::seal), if there is one.
     pub(crate) fn drop_added(&mut self) {
         self.entries.truncate(self.sealed.unwrap_or(usize::MAX));
     }
 
+    /// Returns one line of JSON for each entry, labelled with the name of its client.
     pub(crate) fn text(&self, driver: &Driver) -> String {
-        let line = |Entry { fields, client, .. }: &Entry| {
-            let mut fields = fields.clone();
-            fields["label"] = driver.clients().name(*client).into();
-            json::text(&fields) + "\n"
-        };
-        self.entries.iter().map(line).collect()
+        let mut text = String::new();
+        for entry in &self.entries {
+            let mut fields = entry.fields.clone();
+            fields["label"] = driver.clients().name(entry.client).into();
+            text += &json::text(&fields);
+            text.push('\n');
+        }
+        text
     }
 
     /// Attaches the history to the run, and returns its text.
@@ -104,26 +131,40 @@ impl History {
 
     /// Runs the checker. A line that it cannot read ends the run.
     pub(crate) async fn check(&self, driver: &Driver, check: &Check) -> Judgement {
-        let misread = match check.judge(&self.attach(driver, Some(check))) {
-            Ok(mut judgement) => {
-                if let Verdict::Violated(anomaly) = &mut judgement.verdict {
-                    anomaly.message =
-                        anomaly.message.lines().map(one_line).collect::<Vec<_>>().join("\n");
-                }
-                let cited =
-                    judgement.cited.iter().filter_map(|it| self.entries.get(it.wrapping_sub(1)));
-                cited.for_each(|entry| driver.story().cite(entry.call));
-                return judgement;
+        let text = self.attach(driver, Some(check));
+        let mut judgement = match check.judge(&text) {
+            Ok(judgement) => judgement,
+            Err(misread) => {
+                let why = match self.on_line(misread.line) {
+                    Some(entry) => entry.describe_mistake(&misread.problem.to_string()),
+                    None => format!("the history: {misread}"),
+                };
+                return driver.refuse(why).await;
             }
-            Err(misread) => misread,
         };
-        let why = match self.entries.get(misread.line.wrapping_sub(1)) {
-            Some(Entry { fields, source, .. }) => {
-                let problem = one_line(&misread.problem.to_string());
-                format!("{source}: {problem}\n    │ {}", one_line(&json::text(fields)))
-            }
-            None => format!("the history: {misread}"),
-        };
-        driver.refuse(why).await
+
+        // The message quotes the programs' values, which may be long or have control characters.
+        if let Verdict::Violated(anomaly) = &mut judgement.verdict {
+            let lines: Vec<_> = anomaly.message.lines().map(one_line).collect();
+            anomaly.message = lines.join("\n");
+        }
+
+        for entry in judgement.cited.iter().filter_map(|line| self.on_line(*line)) {
+            driver.story().cite(entry.call);
+        }
+        judgement
+    }
+
+    /// Returns the entry on a line of the [text](Self::text). The first line is 1.
+    fn on_line(&self, line: usize) -> Option<&Entry> {
+        self.entries.get(line.checked_sub(1)?)
+    }
+}
+
+impl Entry {
+    /// Says where an entry that the checker cannot read comes from, and quotes it.
+    fn describe_mistake(&self, problem: &str) -> String {
+        let quote = one_line(&json::text(&self.fields));
+        format!("{}: {}\n    │ {quote}", self.source, one_line(problem))
     }
 }
