@@ -1,6 +1,5 @@
 //! Reads the records that the Antithesis SDKs write when they run outside Antithesis.
 
-use crate::workload::name_of;
 use explorer::Verdict;
 use explorer::output::one_line;
 use node::NodeId;
@@ -124,7 +123,9 @@ impl Assertions {
         driver.story().note(node, &format!("ASSERTION {id:?} {failure}"));
         let mut message = match driver.evidence().actor(node) {
             Actor::Machine(_) => format!("this assertion {failure} on {}", driver.name(node)),
-            Actor::Command(command) => format!("this assertion {failure} in {}", name_of(command)),
+            Actor::Command(command) => {
+                format!("this assertion {failure} in {}", command.describe())
+            }
         };
         if let Some(file) = location["file"].as_str().filter(|file| !file.is_empty()) {
             let file = one_line(file.trim_start_matches("/tribunal/.package/"));

@@ -6,6 +6,7 @@
 //! - `config`: reads and checks the file, with its Compose file and its secrets
 //! - `shell`: commands and their environment
 //! - `machines`: setup, start and readiness
+//! - `template_files`: the commands of an Antithesis template in their images
 //! - `prepared`: the disks that are kept between commands
 //! - `reach`: what the listed faults cannot hit
 //! - `workload`: client programs, scripts and templates
@@ -31,6 +32,7 @@ mod reach;
 mod requests;
 mod shell;
 mod sweep;
+mod template_files;
 mod test;
 mod workload;
 

@@ -5,7 +5,7 @@ mod order;
 use crate::assertions::Assertions;
 use crate::config::file::{File, Group, Ready, Restart};
 use crate::shell;
-use crate::workload::template;
+use crate::template_files;
 use futures_util::future::join_all;
 use node::NodeId;
 use service::driver::{Driver, LIMIT};
@@ -115,7 +115,8 @@ impl<'a> Machines<'a> {
         }
         for member in &mut members {
             if let Some(name) = file.workload.as_ref().and_then(|it| it.template.as_ref()) {
-                member.commands = template::commands_of(member, name.get_ref());
+                member.commands =
+                    template_files::commands_of(&member.machine.folder(), name.get_ref());
             }
             member.limit_faults(file, driver);
         }

@@ -124,6 +124,16 @@ struct Judge<'a> {
 }
 
 impl Role {
+    /// Returns the command's name in messages.
+    pub fn describe(self) -> String {
+        match self {
+            Self::Setup => "the workload's setup".to_owned(),
+            Self::Client(index) => format!("client {index}"),
+            Self::Script => "the script".to_owned(),
+            Self::Final => "final".to_owned(),
+        }
+    }
+
     /// Returns its number, if it is a client.
     pub fn client(self) -> Option<u16> {
         if let Self::Client(number) = self { Some(number) } else { None }

@@ -1,7 +1,7 @@
 //! The containers that a file's machines and its workload run in.
 
 use super::file::{File, Group, Ready, Script, WorkloadImage};
-use super::validate::{Mistake, mistake};
+use super::mistake::{Mistake, mistake};
 use crate::shell;
 use service::driver::load_image;
 use service::{Container, Mount};

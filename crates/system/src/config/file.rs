@@ -2,7 +2,7 @@
 
 use super::compose::{Composed, Managed};
 use crate::maelstrom::{Kind, Topology};
-use crate::requests::declared::{Canceled, Request, State};
+use crate::requests::keys::{Canceled, Request, State};
 use check::Check;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
@@ -382,7 +382,20 @@ fn check<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Check>, D:
     Check::new(&String::deserialize(deserializer)?).map(Some).map_err(D::Error::custom)
 }
 
+/// Returns whether the machines of a group would have a name that the harness uses.
+pub(crate) fn is_reserved(name: &str, is_numbered: bool) -> bool {
+    let lower = name.to_ascii_lowercase();
+    let is_client = lower.strip_prefix("client-").is_some_and(|it| it.parse::<u16>().is_ok());
+    ["localhost", "test"].contains(&&*lower) || is_client || lower == "client" && is_numbered
+}
+
 impl File {
+    /// Returns each `env` table.
+    pub(crate) fn variables(&self) -> impl Iterator<Item = &Variables> {
+        let machines = self.machines.values().map(|group| &group.env);
+        machines.chain(self.workload.iter().map(|workload| &workload.env)).chain([&self.env])
+    }
+
     pub(crate) fn finish_timeout(&self) -> Duration {
         self.finish_timeout.map_or(CALM_TIMEOUT, |time| time.0)
     }

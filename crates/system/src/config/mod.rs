@@ -1,7 +1,7 @@
 //! Turns a `tribunal.toml`, and the files that it names, into a checked [`File`](file::File).
 //!
 //! - `file`: the format
-//! - `validate`: reads a file, and finds its mistakes
+//! - `validate`, `mistake`: reads a file, and finds its mistakes
 //! - `compose`: the machines that a Compose file describes
 //! - `containers`: the images of the machines and of the workload
 //! - `secrets`: the values to mask
@@ -9,5 +9,6 @@
 pub(crate) mod compose;
 pub(crate) mod containers;
 pub(crate) mod file;
+pub(crate) mod mistake;
 pub(crate) mod secrets;
 pub(crate) mod validate;

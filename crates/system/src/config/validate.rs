@@ -1,6 +1,7 @@
 //! Reads a `tribunal.toml`, and finds the mistakes that show without running anything.
 
-use super::file::{Duplicate, File, Maelstrom, Ready, Script, Variables, Workload};
+use super::file::{Duplicate, File, Maelstrom, Ready, Script, Variables, Workload, is_reserved};
+use super::mistake::{Mistake, mistake};
 use super::{compose, containers, secrets};
 use crate::maelstrom::Kind;
 use crate::requests::declared;
@@ -20,13 +21,6 @@ use world::parts::{STOPPING, ServiceKind};
 /// The answer to a Compose file.
 const COMPOSE: &str =
     "this is a Compose file: `tribunal init --compose` writes a tribunal.toml for it";
-
-/// A mistake, and its offset in the text.
-pub(crate) struct Mistake(pub(crate) Option<usize>, pub(crate) String);
-
-pub(crate) fn mistake<T, U>(at: &Spanned<T>, message: impl Into<String>) -> Result<U, Mistake> {
-    Err(Mistake(Some(at.span().start), message.into()))
-}
 
 /// Reads a file in the current directory.
 pub(crate) fn read(name: &str) -> Result<File, Error> {
@@ -127,7 +121,7 @@ pub(crate) fn warnings(file: &File) -> Vec<String> {
             "`path` has {path:?}, which is not a directory: the system's programs run instead"
         ));
     }
-    for name in variables(file).flat_map(Variables::keys).map(Spanned::get_ref) {
+    for name in file.variables().flat_map(Variables::keys).map(Spanned::get_ref) {
         if shell::RESERVED.iter().any(|(reserved, _)| reserved == name) {
             warnings.push(format!("`env` cannot set {name}: assertions would not be seen"));
         }
@@ -146,9 +140,10 @@ pub(crate) fn warnings(file: &File) -> Vec<String> {
             warnings.push(format!("{name} never runs its `upgrade`: add `upgrade` to `faults`"));
         }
     }
-    let values = variables(file).flat_map(Variables::values);
+    let values = file.variables().flat_map(Variables::values);
     let commands = file.machines.values().flat_map(|it| &it.run).map(|it| it.get_ref().as_str());
-    let mut texts = variables(file).flat_map(Variables::values).map(String::as_str).chain(commands);
+    let mut texts =
+        file.variables().flat_map(Variables::values).map(String::as_str).chain(commands);
     if file.root.is_none() && texts.any(|text| text.contains("$TRIBUNAL_PROJECT/..")) {
         warnings.push("set `root = \"..\"`, so that programs can use files above this one".into());
     }
@@ -175,12 +170,6 @@ fn ignored_check(script: &str) -> Option<&str> {
     })
 }
 
-/// Returns each `env` table.
-pub(crate) fn variables(file: &File) -> impl Iterator<Item = &Variables> {
-    let machines = file.machines.values().map(|it| &it.env);
-    machines.chain(file.workload.iter().map(|it| &it.env)).chain([&file.env])
-}
-
 fn check(file: &File) -> Result<(), Mistake> {
     if let Some(root) = file.root.as_ref().filter(|it| shell::root(it.get_ref()).is_none()) {
         return mistake(root, "expected a parent directory other than /, such as \"../..\"");
@@ -191,7 +180,7 @@ fn check(file: &File) -> Result<(), Mistake> {
     for error in file.unsimulated.values() {
         service::driver::check_error_name(error.get_ref()).or_else(|why| mistake(error, why))?;
     }
-    for (name, value) in variables(file).flatten() {
+    for (name, value) in file.variables().flatten() {
         if name.get_ref().is_empty() || name.get_ref().contains(['=', '\0']) || value.contains('\0')
         {
             return mistake(name, "this is not a valid environment variable");
@@ -276,13 +265,6 @@ fn check_template(name: &Spanned<String>, workload: &Workload) -> Result<(), Mis
         true => mistake(name, "expected the name of a directory in /opt/antithesis/test/v1"),
         false => Ok(()),
     }
-}
-
-/// Returns whether the machines of a group would have a name that the harness uses.
-pub(crate) fn is_reserved(name: &str, is_numbered: bool) -> bool {
-    let lower = name.to_ascii_lowercase();
-    let is_client = lower.strip_prefix("client-").is_some_and(|it| it.parse::<u16>().is_ok());
-    ["localhost", "test"].contains(&&*lower) || is_client || lower == "client" && is_numbered
 }
 
 fn check_machines(file: &File) -> Result<(), Mistake> {

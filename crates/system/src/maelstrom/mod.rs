@@ -2,6 +2,7 @@
 //!
 //! - `network`: messages as datagrams
 //! - `relay`: connects one node's program to the network
+//! - `topology`: the neighbors of each node
 //! - `services`: the key-value stores that nodes may use
 //! - `ops`: the operations of each workload
 //! - `clients`, `kafka`: perform the operations, and record the history
@@ -12,9 +13,10 @@ mod network;
 mod ops;
 mod relay;
 mod services;
+mod topology;
 
 pub(crate) use ops::Kind;
-pub(crate) use relay::Topology;
+pub(crate) use topology::Topology;
 
 use crate::config::file::{File, Maelstrom, Variables};
 use crate::shell;

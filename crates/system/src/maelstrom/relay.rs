@@ -3,12 +3,12 @@
 
 use super::Text;
 use super::network::{Message, Network, is_client};
+use super::topology::Topology;
 use crate::machines::until;
 use explorer::Verdict;
 use explorer::output::describe_output;
 use node::NodeId;
 use oracle::json;
-use serde::Deserialize;
 use serde_json::{Value, json};
 use service::Machine;
 use std::io;
@@ -27,35 +27,6 @@ const OPERATOR: &str = "c0";
 const HOLD_TIME: Duration = Duration::from_millis(100);
 /// The start of the line that Python's Antithesis SDK prints when it is imported.
 const SDK_BANNER: &str = "Assertion output will be sent to: \"";
-
-/// The neighbors that the nodes of `broadcast` are told.
-#[derive(Clone, Copy, Default, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum Topology {
-    #[default]
-    Grid,
-    Line,
-    Tree,
-    Total,
-}
-
-impl Topology {
-    fn neighbors(self, nodes: &[String]) -> Value {
-        let width = (nodes.len() - 1).isqrt() + 1;
-        let are_linked = |low: usize, high: usize| match self {
-            _ if low == high => false,
-            Self::Grid => high == low + width || high == low + 1 && !high.is_multiple_of(width),
-            Self::Line => high == low + 1,
-            Self::Tree => (high - 1) / 2 == low,
-            Self::Total => true,
-        };
-        let of = |a: usize| {
-            let linked = (0..nodes.len()).filter(|b| are_linked(a.min(*b), a.max(*b)));
-            (nodes[a].clone(), linked.map(|b| &*nodes[b]).collect::<Value>())
-        };
-        (0..nodes.len()).map(of).collect()
-    }
-}
 
 pub(super) struct Relay {
     network: Arc<Network>,

@@ -13,10 +13,11 @@
 //! state with those of serial runs. That replaces the user's own clients and check, so a file that
 //! has both is refused: one of them would silently be ignored.
 
+use super::keys::{Request, State};
 use super::pasted;
 use crate::config::file::{File, Script, Workload};
-use crate::config::validate::{Mistake, mistake};
-use history::requests::{self, Pattern, Requests, STATE};
+use crate::config::mistake::{Mistake, mistake};
+use history::requests::{Requests, STATE};
 use serde::Deserialize;
 use service::REPEATS;
 use std::collections::BTreeMap;
@@ -30,99 +31,6 @@ const WAIT: Duration = Duration::from_secs(2);
 /// The time from the heal to the late reading of the state, besides `recovery_time`. Queues often
 /// deliver an unacknowledged job again after 30 to 120 seconds.
 const LATE_WAIT: Duration = Duration::from_secs(180);
-
-/// A value in `[requests]`. `retry` says that callers repeat the request until it succeeds, and
-/// `reply = false` that its reply is not compared. With `pending`, a success may still be canceled.
-#[derive(Deserialize)]
-#[serde(untagged, deny_unknown_fields)]
-#[serde(expecting = "expected a command, or { run = \"COMMAND\", retry = true, reply = false, \
-                     pending = true }")]
-pub(crate) enum Request {
-    Command(String),
-    Table { run: String, retry: Option<bool>, reply: Option<bool>, pending: Option<bool> },
-}
-
-/// The value of `state`. Its command runs where the requests do, unless it names a `machine`.
-#[derive(Deserialize)]
-#[serde(untagged, deny_unknown_fields)]
-#[serde(expecting = "expected a command, or { run = \"COMMAND\", machine = \"db\" }")]
-pub(crate) enum State {
-    Command(String),
-    Table { run: String, machine: Option<String> },
-}
-
-/// The value of `canceled`: one pattern, or a list of them.
-#[derive(Deserialize)]
-#[serde(try_from = "Value")]
-pub(crate) struct Canceled(Vec<Pattern>);
-
-impl TryFrom<Value> for Canceled {
-    type Error = String;
-
-    fn try_from(value: Value) -> Result<Self, String> {
-        let patterns = match value {
-            Value::Array(patterns) if !patterns.is_empty() => patterns,
-            pattern => vec![pattern],
-        };
-        patterns.iter().map(read_pattern).collect::<Result<_, _>>().map(Self)
-    }
-}
-
-fn read_pattern(value: &Value) -> Result<Pattern, String> {
-    // An empty pattern would match every row, and leave nothing to compare.
-    let Some(fields) = value.as_table().filter(|fields| !fields.is_empty()) else {
-        return Err("`canceled` needs the fields of a canceled row, such as \
-                    { status = \"canceled\" }, or a list of such patterns"
-            .into());
-    };
-
-    let read_field = |(key, value): (&String, &Value)| match value {
-        Value::String(text) => Ok((key.clone(), text.clone())),
-        Value::Integer(_) | Value::Boolean(_) => Ok((key.clone(), value.to_string())),
-        _ => Err(format!(
-            "in `canceled`, {key:?} needs one string, integer or boolean. For alternatives, write \
-             a list: [{{ status = \"canceled\" }}, {{ status = \"failed\" }}]"
-        )),
-    };
-    fields.iter().map(read_field).collect()
-}
-
-impl State {
-    /// Returns the command that prints the state.
-    pub(crate) fn script(&self) -> &str {
-        match self {
-            Self::Command(run) | Self::Table { run, .. } => run,
-        }
-    }
-
-    /// Returns the machine on which that command runs, if the file names one.
-    pub(crate) fn machine(&self) -> Option<&str> {
-        match self {
-            Self::Command(_) => None,
-            Self::Table { machine, .. } => machine.as_deref(),
-        }
-    }
-}
-
-impl Request {
-    fn script(&self) -> &str {
-        match self {
-            Self::Command(run) | Self::Table { run, .. } => run,
-        }
-    }
-
-    /// Fills in the defaults: a request is not retried, and its reply is compared.
-    fn resolve(&self, name: &str) -> requests::Request {
-        requests::Request {
-            name: name.to_owned(),
-            kind: None,
-            run: self.script().to_owned(),
-            retry: matches!(self, Self::Table { retry: Some(true), .. }),
-            pending: matches!(self, Self::Table { pending: Some(true), .. }),
-            reply: !matches!(self, Self::Table { reply: Some(false), .. }),
-        }
-    }
-}
 
 /// Returns the requests of a file, if it has any.
 pub(crate) fn of(file: &File) -> Option<Requests> {

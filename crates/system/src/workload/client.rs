@@ -1,7 +1,7 @@
 //! Follows one client program, and records its operations.
 
 use super::turns::Turns;
-use super::{HISTORY, Run, name_of};
+use super::{HISTORY, Run};
 use crate::history::Entry;
 use explorer::output::one_line;
 use futures_util::future::{FutureExt as _, join, maybe_done};
@@ -132,7 +132,7 @@ impl<'a> Client<'a> {
                 continue;
             }
             let source =
-                format!("{}, line {} of $TRIBUNAL_HISTORY", name_of(self.role), self.lines);
+                format!("{}, line {} of $TRIBUNAL_HISTORY", self.role.describe(), self.lines);
             match self.record(line, first).await {
                 Ok(None) => {}
                 Ok(Some((fields, call))) => self.run.history.borrow_mut().entries.push(Entry {

@@ -12,7 +12,7 @@ pub(crate) mod http;
 mod proxy;
 mod recovery;
 mod script;
-pub(crate) mod template;
+mod template;
 pub(crate) mod turns;
 
 use crate::assertions::Assertions;
@@ -325,7 +325,7 @@ impl Run<'_> {
             driver.evidence().report(Event::Exit(role));
             return turns.skip_unused().await;
         }
-        let message = format!("{} ends with {}", name_of(role), describe_output(&output));
+        let message = format!("{} ends with {}", role.describe(), describe_output(&output));
         // With these statuses, the shell could not start the program.
         let is_missing = matches!(output.status.code(), Some(126 | 127));
         let who = match role {
@@ -348,15 +348,5 @@ impl Run<'_> {
         let place = place.trim_end().to_owned().into();
         driver.evidence().violate(Verdict::Violated(Anomaly { place, ..anomaly }));
         turns.skip_unused().await;
-    }
-}
-
-/// Returns a command's name in messages.
-pub(crate) fn name_of(command: Role) -> String {
-    match command {
-        Role::Setup => "the workload's setup".to_owned(),
-        Role::Client(index) => format!("client {index}"),
-        Role::Script => "the script".to_owned(),
-        Role::Final => "final".to_owned(),
     }
 }

@@ -3,64 +3,24 @@
 use super::Run;
 use super::turns::Turns;
 use crate::machines::{Member, until};
+use crate::template_files::{DIRECTORY, Phase, phase};
 use explorer::output::{describe_output, error_line, gist};
 use explorer::{Anomaly, Verdict};
 use node::mix;
 use service::Failure;
 use service::driver::{Fact, Role, Turn};
 use std::cell::Cell;
-use std::fs::DirEntry;
 use std::io::Read as _;
-use std::os::unix::fs::MetadataExt as _;
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::Path;
 use std::process::Command;
 use tokio::sync::RwLock;
 
-/// The directory of the templates.
-const DIRECTORY: &str = "opt/antithesis/test/v1";
-
 /// The command with which a driver asks for a quiet period, and the file to which it writes.
 const STOP_FAULTS: &str = "/dev/tribunal/bin/stop-faults";
 const QUIET: &str = "/dev/tribunal/quiet";
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Phase {
-    First,
-    Parallel,
-    Serial,
-    Singleton,
-    Anytime,
-    Eventually,
-    Finally,
-}
-
 const LAST: &[Phase] = &[Phase::Eventually, Phase::Finally];
-
-const PREFIXES: [(&str, Phase); 7] = [
-    ("first_", Phase::First),
-    ("parallel_driver_", Phase::Parallel),
-    ("serial_driver_", Phase::Serial),
-    ("singleton_driver_", Phase::Singleton),
-    ("anytime_", Phase::Anytime),
-    ("eventually_", Phase::Eventually),
-    ("finally_", Phase::Finally),
-];
-
-/// Returns the names of a template's commands on a machine, in order.
-pub(crate) fn commands_of(member: &Member<'_>, template: &str) -> Vec<String> {
-    let entries = std::fs::read_dir(member.machine.folder().join(DIRECTORY).join(template));
-    let is_executable = |it: &DirEntry| it.metadata().is_ok_and(|it| it.mode() & 0o111 != 0);
-    let entries = entries.into_iter().flatten().flatten().filter(is_executable);
-    let names = entries.filter_map(|it| it.file_name().into_string().ok());
-    let mut names: Vec<_> = names.filter(|name| phase(name).is_some()).collect();
-    names.sort();
-    names
-}
-
-fn phase(command: &str) -> Option<Phase> {
-    PREFIXES.iter().find(|(prefix, _)| command.starts_with(prefix)).map(|(_, phase)| *phase)
-}
 
 /// Returns the name of the assertion that a command succeeds in some case.
 fn success_of(command: &str) -> String {

@@ -1,13 +1,16 @@
 //! Makes a machine of each service in a Compose file.
 
+mod additions;
 pub(crate) mod build;
 mod canonical;
 pub(crate) mod draft;
 mod mounts;
 mod service;
 
-use crate::config::file::{Count, File, Group, Restart, Time, WorkloadImage};
-use crate::config::validate::{Mistake, is_reserved, mistake};
+pub(crate) use additions::{Composed, Condition, Managed};
+
+use crate::config::file::{Count, File, Group, Restart, Time, WorkloadImage, is_reserved};
+use crate::config::mistake::{Mistake, mistake};
 use ::service::Container;
 use ::service::lifecycle::{Policy, Rules};
 use serde_json::Value;
@@ -15,49 +18,6 @@ use service::Service;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use toml::Spanned;
-
-/// What a service waits for before it starts.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Condition {
-    Started,
-    Healthy,
-    Completed,
-}
-
-/// The settings of a service for which a machine's table has no key.
-#[derive(Default, Debug)]
-pub(crate) struct Managed {
-    pub(crate) rules: Rules,
-    /// The entries of `after` that stem from `depends_on`.
-    pub(crate) conditions: BTreeMap<String, Condition>,
-    /// The name of its machines, if that is not the service's.
-    pub(crate) renamed: Option<String>,
-    /// The further names of each replica.
-    pub(crate) names: Vec<Vec<String>>,
-    pub(crate) has_fixed_address: bool,
-    pub(crate) shares_volume: bool,
-    /// The sources of the volumes that it may write.
-    pub(crate) volumes: BTreeSet<String>,
-}
-
-/// What a Compose file contributes besides the machines.
-#[derive(Default)]
-pub(crate) struct Composed {
-    pub(crate) builds: build::Plan,
-    /// The override file that `compose` does not list.
-    pub(crate) unread: Option<PathBuf>,
-    pub(crate) secrets: BTreeMap<String, String>,
-    /// The settings of which a saved case has hashes.
-    pub(crate) hashed: BTreeMap<String, String>,
-    pub(crate) warnings: Vec<String>,
-    pub(crate) skipped: Vec<String>,
-    /// The volumes that are on no machine's disk, each with the servers that may write it.
-    pub(crate) diskless: Vec<(String, Vec<String>)>,
-    /// The secrets from `.env` and `env_file`, with their names.
-    pub(crate) private: Vec<(String, String)>,
-    /// The lines for the report.
-    pub(crate) notes: Vec<String>,
-}
 
 /// Adds the services of the file's `compose` to its machines.
 pub(crate) fn apply(file: &mut File) -> Result<(), Mistake> {

@@ -19,12 +19,11 @@
 mod connections;
 mod sources;
 
-use crate::config::file::File;
 use service::wire::names::suggests_secret;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-pub(crate) use sources::{of_environment, search};
+pub(crate) use sources::{of_environment, search, unlisted};
 
 /// The length of the shortest value that `service` masks. Shorter ones also occur by chance.
 const MIN_MASKED_LEN: usize = 6;
@@ -148,23 +147,6 @@ pub(crate) fn of_variable(name: &str, value: &str) -> Vec<(String, String)> {
 
     found.dedup();
     found.into_iter().map(|secret| (name.to_owned(), secret)).collect()
-}
-
-/// Returns the secrets from `.env` and `env_file`, and those inside the values that a file lists.
-pub(crate) fn unlisted(file: &File) -> Vec<(String, String)> {
-    let mut secrets = file.composed.private.clone();
-    for (listed_name, listed_value) in file.passed.iter().chain(&file.composed.secrets) {
-        // A listed value may be a whole file of settings, or one setting such as a URL.
-        let mut variables = assignments(listed_value);
-        variables.push((listed_name, listed_value));
-
-        for (name, value) in variables {
-            // The listed value as a whole is masked already.
-            let found = of_variable(name, value).into_iter();
-            secrets.extend(found.filter(|(_, secret)| secret != listed_value));
-        }
-    }
-    secrets
 }
 
 #[test]

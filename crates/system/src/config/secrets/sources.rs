@@ -2,9 +2,8 @@
 //!
 //! A program may load an env file by itself, so those count whether or not Compose reads them.
 
-use super::{MIN_MASKED_LEN, assignments, connections, dotenv, of_variable, text_of, unlisted};
+use super::{MIN_MASKED_LEN, assignments, connections, dotenv, of_variable, text_of};
 use crate::config::file::File;
-use crate::config::validate;
 use crate::shell::{self, PROJECT};
 use serde_json::Value;
 use service::wire::names::is_credential;
@@ -21,6 +20,23 @@ const SAMPLES: [&str; 4] = ["example", "sample", "template", "dist"];
 const MAX_ORDINARY_LEN: usize = 11;
 /// The length from which a mix of letters and digits looks like a generated token.
 const MIN_TOKEN_LEN: usize = 20;
+
+/// Returns the secrets from `.env` and `env_file`, and those inside the values that a file lists.
+pub(crate) fn unlisted(file: &File) -> Vec<(String, String)> {
+    let mut secrets = file.composed.private.clone();
+    for (listed_name, listed_value) in file.passed.iter().chain(&file.composed.secrets) {
+        // A listed value may be a whole file of settings, or one setting such as a URL.
+        let mut variables = assignments(listed_value);
+        variables.push((listed_name, listed_value));
+
+        for (name, value) in variables {
+            // The listed value as a whole is masked already.
+            let found = of_variable(name, value).into_iter();
+            secrets.extend(found.filter(|(_, secret)| secret != listed_value));
+        }
+    }
+    secrets
+}
 
 /// Returns the secrets that the file does not list, and that [`unlisted`] does not return.
 pub(crate) fn search(file: &File) -> Vec<(String, String)> {
@@ -118,7 +134,7 @@ fn variables(file: &File) -> Vec<(String, String)> {
         all.extend(assignments(&text).into_iter().map(|(name, value)| (name.into(), value.into())));
     }
 
-    for (name, value) in validate::variables(file).flatten() {
+    for (name, value) in file.variables().flatten() {
         all.push((name.get_ref().clone(), shell::expand(value, shell::project(), &file.passed)));
     }
     for service in file.composed.builds.definitions() {

@@ -4,6 +4,7 @@
 //! The outcome follows from the HTTP statuses that the command has read, and from its exit status.
 //! The reply also records whether a fault can have hit it, because the oracle excuses more then.
 
+use super::send::TIMEOUT;
 use super::{Requester, Scene};
 use crate::workload::Run;
 use explorer::output::{describe_output, one_line};
@@ -13,11 +14,8 @@ use service::Failure;
 use service::driver::{Asked, Recorded, Response, Turn, masked};
 use service::wire::http::{self, Frame};
 use std::process::Output;
-use std::time::Duration;
 use tokio::time::sleep;
 
-/// The time after which a command's outcome is unknown.
-pub(super) const TIMEOUT: Duration = Duration::from_secs(60);
 /// More characters of a reply than a story shows. Masking the rest would only take time.
 const MAX_SHOWN: usize = 16 << 10;
 /// The most bytes that a command may print.

@@ -1,16 +1,18 @@
 //! Sends a recorded request on a connection of its own, and waits for its response.
 
-use super::perform::TIMEOUT;
 use crate::requests::journey::message::{MAX_BYTES, Request, Response};
 use service::driver::Driver;
 use service::wire::http::Frame;
 use std::io;
 use std::net::SocketAddr;
+use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
+/// The time after which a command's outcome is unknown.
+pub(super) const TIMEOUT: Duration = Duration::from_secs(60);
 /// The most bytes of one read.
 const BUFFER: usize = 64 << 10;
 

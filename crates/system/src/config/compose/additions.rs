@@ -1,0 +1,49 @@
+//! What a Compose file says that a `tribunal.toml` has no key for.
+
+use super::build;
+use service::lifecycle::Rules;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+
+/// What a service waits for before it starts.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Condition {
+    Started,
+    Healthy,
+    Completed,
+}
+
+/// The settings of a service for which a machine's table has no key.
+#[derive(Default, Debug)]
+pub(crate) struct Managed {
+    pub(crate) rules: Rules,
+    /// The entries of `after` that stem from `depends_on`.
+    pub(crate) conditions: BTreeMap<String, Condition>,
+    /// The name of its machines, if that is not the service's.
+    pub(crate) renamed: Option<String>,
+    /// The further names of each replica.
+    pub(crate) names: Vec<Vec<String>>,
+    pub(crate) has_fixed_address: bool,
+    pub(crate) shares_volume: bool,
+    /// The sources of the volumes that it may write.
+    pub(crate) volumes: BTreeSet<String>,
+}
+
+/// What a Compose file contributes besides the machines.
+#[derive(Default)]
+pub(crate) struct Composed {
+    pub(crate) builds: build::Plan,
+    /// The override file that `compose` does not list.
+    pub(crate) unread: Option<PathBuf>,
+    pub(crate) secrets: BTreeMap<String, String>,
+    /// The settings of which a saved case has hashes.
+    pub(crate) hashed: BTreeMap<String, String>,
+    pub(crate) warnings: Vec<String>,
+    pub(crate) skipped: Vec<String>,
+    /// The volumes that are on no machine's disk, each with the servers that may write it.
+    pub(crate) diskless: Vec<(String, Vec<String>)>,
+    /// The secrets from `.env` and `env_file`, with their names.
+    pub(crate) private: Vec<(String, String)>,
+    /// The lines for the report.
+    pub(crate) notes: Vec<String>,
+}
