@@ -75,10 +75,12 @@ fn service_is_layered() {
     assert_layered("service", &[&base[..], &cases, &api].concat(), &[]);
 }
 
-/// The oracle gets its logs as arguments, so it may name only their types, and nothing that runs.
+/// The oracle gets its logs as arguments, so it may name nothing that runs. `tidy` checks its
+/// manifest.
 #[test]
 fn the_oracle_is_pure() {
-    let impure = ["service::", "std::fs", "std::env", "std::process", "std::net"];
+    let impure =
+        ["explorer::", "kernel::", "service::", "std::fs", "std::env", "std::process", "std::net"];
     let mut pending = vec![Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates/oracle/src")];
 
     while let Some(path) = pending.pop() {

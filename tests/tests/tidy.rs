@@ -7,28 +7,28 @@ use std::path::Path;
 use toml::{Table, Value};
 
 /// The crate layers, lowest first. A crate may depend only on earlier rows.
-const ROWS: [&[&str]; 13] = [
+const ROWS: [&[&str]; 12] = [
     &["clocks", "codec", "history", "image", "node", "page", "placement", "probe"],
     &["macros"],
     &["checkers", "protocols", "world"],
-    &["check", "kernel", "mutants", "shell"],
+    &["check", "kernel", "mutants", "oracle", "shell"],
     &["explorer", "observe"],
     &["scenarios", "worker"],
     &["registry-base"],
     &["registry", "runner"],
     &["engine-madsim", "service", "store"],
-    &["oracle"],
     &["system"],
     &["benches", "cli", "tour"],
     &["tribunal"],
 ];
 
-/// Crates with a stricter allowlist: checkers do not depend on the simulator, nor do protocols and
-/// their mutants, and the explorer depends on no protocol.
-const ONLY: [(&str, &[&str]); 5] = [
+/// Crates with a stricter allowlist: checkers and the oracle do not depend on the simulator, nor do
+/// protocols and their mutants, and the explorer depends on no protocol.
+const ONLY: [(&str, &[&str]); 6] = [
     ("checkers", &["history"]),
     ("explorer", &["checkers", "codec", "history", "node", "page", "shell", "world"]),
     ("mutants", &["clocks", "macros", "node", "protocols"]),
+    ("oracle", &["checkers", "history", "node"]),
     ("protocols", &["clocks", "macros", "node"]),
     ("shell", &["codec", "node"]),
 ];
@@ -351,6 +351,9 @@ fn bad_manifests_are_caught() {
     assert_eq!(complaints("checkers", "[dependencies]\ncodec.workspace = true"), 1);
     assert_eq!(complaints("protocols", "[dependencies]\nhistory.workspace = true"), 1);
     assert_eq!(complaints("explorer", "[dependencies]\nprotocols.workspace = true"), 1);
+    for simulator in ["explorer", "kernel", "service", "world"] {
+        assert_eq!(complaints("oracle", &format!("[dependencies]\n{simulator} = '1'")), 1);
+    }
     assert_eq!(complaints("service", "[dev-dependencies]\nprotocols.workspace = true"), 1);
     assert_eq!(complaints("cli", "[dependencies]\nregistry.workspace = true"), 1);
     assert_eq!(complaints("cli", "[dependencies]\nregistry = { optional = true }"), 0);

@@ -15,9 +15,8 @@ use crate::orders::is_open;
 use crate::output::CANCELED;
 use crate::sagas::Fate;
 use crate::{Finding, Oracle};
+use checkers::message::{differs_line, one_line};
 use checkers::{Anomaly, Verdict};
-use explorer::output::one_line;
-use explorer::signature::differs_line;
 use history::requests::{Damage, DamageKind, Entry, Outcome, Part, Reply};
 use std::collections::BTreeSet;
 

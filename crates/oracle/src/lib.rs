@@ -23,8 +23,6 @@
 //! | `aging` | what time alone explains |
 //! | `explain`, `diff`, `hints` | how a mismatch is reported |
 
-#![cfg(all(target_os = "linux", target_env = "gnu", target_arch = "x86_64", not(madsim)))]
-
 mod aging;
 mod align;
 mod comparison;

@@ -1,13 +1,13 @@
 //! Interprets the output of programs: finds the error in it, and quotes it in messages.
 
+pub use checkers::message::one_line;
+
 use std::process::Output;
 
 /// The number of lines that a message shows if it finds no error.
 const LAST_LINES: usize = 12;
 /// The number of lines that it shows before and after an error, and at the end.
 const CONTEXT: usize = 3;
-/// The number of characters of a line that a message shows.
-const MAX_LINE: usize = 400;
 
 /// Returns the index of the line that says why a program has failed, and the error in that line.
 pub fn cause(lines: &[impl AsRef<str>]) -> Option<(usize, &str)> {
@@ -165,11 +165,4 @@ pub fn quote(lines: &[impl AsRef<str>]) -> String {
         }
     }
     if lines.is_empty() { text } else { format!(", after printing:{text}") }
-}
-
-/// Makes users' text fit one line of a report.
-pub fn one_line(text: &str) -> String {
-    let mut characters = text.chars().map(|c| if c.is_control() { ' ' } else { c });
-    let line: String = characters.by_ref().take(MAX_LINE).collect();
-    if characters.next().is_some() { line + "…" } else { line }
 }

@@ -7,30 +7,13 @@
 //! `Anomaly` is released and exhaustive, so a line of its message carries those facts. Only that
 //! line is read, which leaves the anomaly's class and place free to change.
 
+use checkers::message::{ESCAPED_SEPARATOR, KEY_SEPARATOR, LABEL, PART_SEPARATOR};
+
 /// The checker that compares a case with serial runs.
 pub(super) const CHECKER: &str = "serial";
 const KINDS: [&str; 3] = ["state", "reply", "repeat"];
-const LABEL: &str = "\n  differs  ";
-/// Starts the line after that one, if the case differed in another way with less time to settle.
+/// Follows a `differs` line, if the case differed in another way with less time to settle.
 const EARLIER_LABEL: &str = "  earlier  ";
-const PART_SEPARATOR: &str = " / ";
-const KEY_SEPARATOR: &str = ", ";
-/// Replaces the separator within a key, so that the key `a, b` cannot pass for `a` and `b`.
-const ESCAPED_SEPARATOR: &str = r",\ ";
-
-/// Formats the line of a message that says what differs, with a leading line break. `keys` are all
-/// the keys that differ.
-#[doc(hidden)]
-pub fn differs_line(kind: &str, requests: &str, keys: &[String]) -> String {
-    let requests = requests.replace(char::is_control, " ");
-    let mut line = format!("{LABEL}{kind}{PART_SEPARATOR}{requests}");
-
-    for (index, key) in keys.iter().enumerate() {
-        line += if index == 0 { PART_SEPARATOR } else { KEY_SEPARATOR };
-        line += &key.replace(char::is_control, " ").replace(KEY_SEPARATOR, ESCAPED_SEPARATOR);
-    }
-    line
-}
 
 /// Adds to the message of a longer run what differed in the `first` run. Earlier releases reported
 /// only that, so their signatures must still match.
@@ -45,7 +28,7 @@ pub fn with_earlier_line(message: &str, first: &str) -> String {
     }
 }
 
-/// Returns a message's [`differs_line`], and then any of its first run, without their labels.
+/// Returns a message's `differs` line, and then any of its first run, without their labels.
 fn lines_of(message: &str) -> impl Iterator<Item = &str> {
     // The checker writes one line, so a second one is a program's output. Trusting the wrong one
     // could hide a new bug behind an ignored signature.
@@ -56,12 +39,12 @@ fn lines_of(message: &str) -> impl Iterator<Item = &str> {
     own.into_iter().chain(lines.next().and_then(|line| line.strip_prefix(EARLIER_LABEL)))
 }
 
-/// Returns whether a message has a [`differs_line`].
+/// Returns whether a message has a `differs` line.
 pub(super) fn has_line(message: &str) -> bool {
     message.contains(LABEL)
 }
 
-/// The parts of a keyed signature, of a prefix of one, or of a [`differs_line`].
+/// The parts of a keyed signature, of a prefix of one, or of a `differs` line.
 pub(super) struct Parts<'a> {
     kind: &'a str,
     requests: Option<&'a str>,
@@ -115,6 +98,7 @@ mod tests {
     use super::*;
     use crate::run::signature::{is_duplicate, matches, matches_pattern, starts_with};
     use checkers::Anomaly;
+    use checkers::message::differs_line;
 
     const SAVED: &str = "serial / state / buy, pay / paid";
 

@@ -9,7 +9,9 @@ use super::differs::{self, Parts};
 use checkers::Anomaly;
 
 #[doc(hidden)]
-pub use super::differs::{differs_line, with_earlier_line};
+pub use super::differs::with_earlier_line;
+#[doc(hidden)]
+pub use checkers::message::differs_line;
 
 const PREFIX: &str = "panic / panic / ";
 /// The signature that earlier releases gave to every exit of a service's process.

@@ -10,7 +10,7 @@ use crate::align::{Change, ChangeKind};
 use crate::comparison::Comparison;
 use crate::learning::Learned;
 use crate::output::{Kind, Output, Span, Tree, is_read};
-use explorer::output::one_line;
+use checkers::message::one_line;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The most rows on each side of a diff.

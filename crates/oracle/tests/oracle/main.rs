@@ -1,7 +1,5 @@
 //! Tests the oracle against models of small systems, whose serial runs cost nothing.
 
-#![cfg(all(target_os = "linux", target_env = "gnu", target_arch = "x86_64", not(madsim)))]
-
 mod common;
 mod generated;
 mod ids;
