@@ -2,28 +2,21 @@
 //! its completion, with the results of a sequential [`Model`].
 //!
 //! The history is split into one part per object. Each part is checked by the cheapest method that
-//! can decide it ([`judge`]), and the hard parts take turns ([`turns`]). An operation with an
-//! unknown outcome may take effect at any time after its invocation, or never; a failed one has no
-//! effect.
+//! can decide it ([`portfolio`]), and the hard parts take turns ([`round_robin`]). An operation
+//! with an unknown outcome may take effect at any time after its invocation, or never; a failed one
+//! has no effect.
 
-mod configs;
+mod depth_first;
 mod explain;
-mod frontier;
-mod judge;
-mod lineage;
-mod numbered;
+mod just_in_time;
 mod online;
 mod options;
-mod order;
-mod part;
+mod portfolio;
 mod report;
-mod search;
-mod sequential;
-mod sparing;
-mod sweep;
-mod taken;
-mod turns;
-mod used;
+mod round_robin;
+mod sequential_consistency;
+mod subhistory;
+mod type_erasure;
 mod validate;
 
 pub use explain::{Explanation, OperationText};
@@ -37,10 +30,10 @@ use crate::{Model, SearchLimit, Verdict};
 use explain::Words;
 use history::sort::SortIndirectly as _;
 use history::{History, What};
-use judge::{Conclusion, GaveUp};
-use numbered::Numbered;
-use part::{Part, Span};
+use portfolio::{Conclusion, GaveUp};
 use std::fmt::Debug;
+use subhistory::{Part, Span};
+use type_erasure::Numbered;
 
 /// The base budget of model steps for [`linearizable`]. Storing a dead end counts as [`DEAD_END`]
 /// steps. The limit is about half a second, or a few seconds if many operations have unknown
@@ -72,9 +65,11 @@ pub fn linearizable_within<M: Model>(
     if let Some(refusal) = refusal("linearizable", history) {
         return refusal;
     }
-    let spans = part::cut(model, history);
+    let spans = subhistory::cut(model, history);
     let objects: Vec<_> = parts(model, history, &spans).map(Numbered::new).collect();
-    numbered::judge(&objects, &numbered::lines(history), steps, &|line| words(history, line))
+    type_erasure::judge(&objects, &type_erasure::lines(history), steps, &|line| {
+        words(history, line)
+    })
 }
 
 /// Checks a history against a model, and reports the methods used. [`Options`] sets the budget and
@@ -97,16 +92,16 @@ pub fn check_reporting_limit<M: Model<Op: Sync, Ret: Sync, Key: Sync> + Sync>(
         return (Report { verdict, ..Report::default() }, None);
     }
     let steps = options.budget.steps.unwrap_or_else(|| steps(history));
-    let spans = part::cut(model, history);
+    let spans = subhistory::cut(model, history);
     let parts: Vec<_> = parts(model, history, &spans).collect();
     let mut report = Report::default();
     if options.consistency == Consistency::Sequential {
-        let (verdict, steps, peak) = sequential::judge(&parts, steps, options);
+        let (verdict, steps, peak) = sequential_consistency::judge(&parts, steps, options);
         report.verdict = verdict;
         report.parts.extend(parts.first().map(|part| PartReport {
             first: part.id(0),
             operations: spans.len(),
-            unknown: spans.iter().filter(|(_, span)| span.completed == part::OPEN).count(),
+            unknown: spans.iter().filter(|(_, span)| span.completed == subhistory::OPEN).count(),
             methods: vec![Method::DepthFirst],
             steps,
             peak,
@@ -116,8 +111,8 @@ pub fn check_reporting_limit<M: Model<Op: Sync, Ret: Sync, Key: Sync> + Sync>(
     let mut found = Vec::with_capacity(parts.len());
     let add = |nth, judged| found.push((nth, judged));
     match options.threads {
-        0 | 1 => turns::each(&parts, steps, options, add),
-        threads => turns::each_on(threads, &parts, steps, options, add),
+        0 | 1 => round_robin::each(&parts, steps, options, add),
+        threads => round_robin::each_on(threads, &parts, steps, options, add),
     }
     found.sort_by_number(|(nth, _)| *nth as u64);
     let limit = found.iter().find_map(|(_, judged)| match judged.outcome {

@@ -1,12 +1,12 @@
 //! Explains why a history is not linearizable, as text and as data.
 
-use super::frontier::Stop;
-use super::judge::Wrong;
+use super::depth_first::Search;
+use super::depth_first::placed_set;
+use super::just_in_time::frontier::Stop;
+use super::just_in_time::{Line, Sweep};
 use super::options::Options;
-use super::part::{OPEN, Part};
-use super::search::Search;
-use super::sweep::{Line, Sweep};
-use super::taken;
+use super::portfolio::Wrong;
+use super::subhistory::{OPEN, Part};
 use crate::{Anomaly, Conflict, Model};
 use history::Actor;
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -307,7 +307,7 @@ fn watch<M: Model>(part: &Part<'_, M>, culprit: usize, steps: u64) -> Option<See
 
 /// Returns the states in which a depth-first search tried `culprit` and failed.
 fn refusals<M: Model>(part: &Part<'_, M>, culprit: usize, mut steps: u64) -> Vec<M::State> {
-    let mut search = Search::<M, taken::Words>::new(part.model, part.initial(), part.calls());
+    let mut search = Search::<M, placed_set::Words>::new(part.model, part.initial(), part.calls());
     search.watch(part.spans[culprit].1.completed as usize, LISTED + 1);
     search.patience = CORE_STEPS;
     search.run(&mut steps);
@@ -324,7 +324,7 @@ fn prefix_order<M: Model>(part: &Part<'_, M>, culprit: usize, steps: u64) -> Vec
         }
     }
     let taken = sweep.order();
-    let order = super::order::complete(part, &taken);
+    let order = super::just_in_time::full_order::complete(part, &taken);
     // Drop the operations that are included only because they completed later.
     let seen: FxHashSet<usize> = taken.iter().map(|taken| taken.number as usize).collect();
     let inside = |&nth: &usize| part.spans[nth].1.completed < end || seen.contains(&nth);

@@ -6,7 +6,7 @@
 //! operations and the events since the oldest one began.
 
 use super::explain::{list, or};
-use super::frontier::{Frontier, Stop};
+use super::just_in_time::frontier::{Frontier, Stop};
 use super::options::Budget;
 use crate::{Anomaly, Model, Verdict};
 use derive_where::derive_where;

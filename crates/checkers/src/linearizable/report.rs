@@ -1,9 +1,9 @@
 //! The report of a linearizability check.
 
 use super::explain::Explanation;
-use super::judge::Judged;
 use super::options::Method;
-use super::part::{OPEN, Part};
+use super::portfolio::Judged;
+use super::subhistory::{OPEN, Part};
 use crate::{Model, Verdict};
 use serde::{Deserialize, Serialize};
 

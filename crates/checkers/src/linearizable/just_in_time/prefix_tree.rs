@@ -1,10 +1,10 @@
 //! The ancestry of configurations: which operations took effect, in which order and by when.
 
-use super::configs::Config;
+use super::configurations::Config;
 
 /// The record that an operation took effect.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) struct Taken {
+pub(crate) struct Taken {
     /// The operation's number.
     pub number: u32,
     /// The event by which it had taken effect.
@@ -20,7 +20,7 @@ struct Node {
 /// A tree of linearization prefixes, whose leaves are the live configurations. Their common prefix
 /// is moved to `settled`, so the tree stays small while there are few of them.
 #[derive(Clone, Debug)]
-pub(super) struct Lineage {
+pub(crate) struct Lineage {
     settled: Vec<Taken>,
     /// The tree's nodes. The root stands for the settled prefix.
     nodes: Vec<Node>,

@@ -4,7 +4,7 @@ use std::hash::Hash;
 
 /// A set of operations: the optional ones are `0..optional`, the others follow in the order of
 /// their invocations.
-pub(super) trait Taken {
+pub(crate) trait Taken {
     /// The set's representation as a memoization key.
     type Key: Eq + Hash;
 
@@ -50,7 +50,7 @@ impl Taken for u128 {
 
 /// A set of any size. Its key omits the full words before the first unplaced operation and the
 /// empty words at the end, so its size depends on concurrency and not on the history's length.
-pub(super) struct Words {
+pub(crate) struct Words {
     words: Vec<u64>,
     optional: usize,
     /// The number of words for optional operations. The required ones start in a new word.

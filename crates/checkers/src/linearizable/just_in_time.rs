@@ -1,11 +1,17 @@
 //! The just-in-time search over a part whose outcomes are all known, from its first event to its
 //! last.
 
-use super::frontier::{Frontier, Stop};
-use super::lineage::{Lineage, Taken};
-use super::part::{OPEN, Part};
+mod configurations;
+pub(super) mod frontier;
+pub(super) mod full_order;
+mod prefix_tree;
+mod unknown_multisets;
+
+use super::subhistory::{OPEN, Part};
 use crate::Model;
 use derive_where::derive_where;
+use frontier::{Frontier, Stop};
+use prefix_tree::{Lineage, Taken};
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::iter::Peekable;

@@ -1,12 +1,12 @@
 //! Configurations of the just-in-time search, and sets in which none subsumes another.
 
-use super::used::Used;
+use super::unknown_multisets::Used;
 use rustc_hash::{FxHashMap, FxHasher};
 use std::hash::{Hash, Hasher};
 
 /// A possible situation of an object: its state, and which open operations have taken effect.
 #[derive(Clone, Debug)]
-pub(super) struct Config<S> {
+pub(crate) struct Config<S> {
     /// The open operations that took effect.
     pub taken: u128,
     /// The open operations that can count as done without changing the state: a satisfied observer,
@@ -20,7 +20,7 @@ pub(super) struct Config<S> {
 }
 
 /// The [`Config::used`] value of a configuration that another one subsumes.
-pub(super) const DEAD: u32 = u32::MAX;
+pub(crate) const DEAD: u32 = u32::MAX;
 
 impl<S> Config<S> {
     /// Returns `true` if this configuration allows every future of `other`, provided that their
@@ -37,7 +37,7 @@ const NONE: u32 = u32::MAX;
 
 /// A set of configurations in which none subsumes another, in insertion order.
 #[derive(Clone, Debug)]
-pub(super) struct Configs<S> {
+pub(crate) struct Configs<S> {
     pub list: Vec<Config<S>>,
     /// For each entry of `list`, the previous one with the same hash. Empty until there is an
     /// index.

@@ -4,8 +4,8 @@
 
 use super::explain::Words;
 use super::options::{Budget, Options};
-use super::part::{Part, Span};
-use super::{told, turns};
+use super::subhistory::{Part, Span};
+use super::{round_robin, told};
 use crate::{Decision, Model, Verdict};
 use history::{Event, History, Operation, What};
 use rustc_hash::FxHashMap;
@@ -176,7 +176,7 @@ pub(super) fn judge(
     let parts: Vec<_> =
         objects.iter().map(|model| Part { model, events, spans: &model.spans }).collect();
     let mut verdict = Verdict::Holds;
-    turns::each(&parts, steps, &options, |nth, judged| {
+    round_robin::each(&parts, steps, &options, |nth, judged| {
         let (found, _) = told(&parts[nth], judged.outcome, steps, &options, words);
         verdict = std::mem::replace(&mut verdict, Verdict::Holds).and(found);
     });

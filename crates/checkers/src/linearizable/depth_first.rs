@@ -15,11 +15,14 @@
 //! - Dead ends are memoized as (operations placed, state) and never revisited. A search that does
 //!   not backtrack stores nothing.
 
-use super::part::{Call, OPEN};
-use super::sparing::Sparing;
-use super::taken::Taken;
+pub(super) mod placed_set;
+mod unknown_rationing;
+
+use super::subhistory::{Call, OPEN};
 use crate::Model;
+use placed_set::Taken;
 use rustc_hash::FxHashSet;
+use unknown_rationing::Sparing;
 
 /// How a search ended.
 pub(super) enum End {

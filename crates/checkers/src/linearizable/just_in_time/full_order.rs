@@ -1,13 +1,13 @@
 //! Builds a complete order from the result of a just-in-time search.
 
-use super::lineage::Taken;
-use super::part::{Part, Span};
+use super::prefix_tree::Taken;
 use crate::Model;
+use crate::linearizable::subhistory::{Part, Span};
 
 /// Extends the order `taken` to all completed operations of a part, as indices into the part. The
 /// search counted the others as done without a state change, so each is inserted where the state
 /// satisfies it and stays unchanged, or just before a write that overwrites it.
-pub(super) fn complete<M: Model>(part: &Part<'_, M>, taken: &[Taken]) -> Vec<usize> {
+pub(crate) fn complete<M: Model>(part: &Part<'_, M>, taken: &[Taken]) -> Vec<usize> {
     let model = part.model;
     let mut seen = vec![false; part.len()];
     taken.iter().for_each(|taken| seen[taken.number as usize] = true);

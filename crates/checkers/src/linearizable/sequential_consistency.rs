@@ -5,7 +5,7 @@
 //! meant for histories of a few hundred operations.
 
 use super::options::Options;
-use super::part::{Call, OPEN, Part};
+use super::subhistory::{Call, OPEN, Part};
 use crate::{Anomaly, Model, SearchLimit, Verdict};
 use history::sort::SortIndirectly as _;
 use rustc_hash::FxHashSet;

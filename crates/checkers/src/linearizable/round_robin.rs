@@ -1,9 +1,9 @@
 //! Schedules the checks of many objects. Each gets a short try, then the hard ones take turns with
 //! growing budgets. So a hard object cannot hide an easy violation in another.
 
-use super::judge::{Conclusion, GaveUp, Judged, judge};
 use super::options::Options;
-use super::part::Part;
+use super::portfolio::{Conclusion, GaveUp, Judged, judge};
+use super::subhistory::Part;
 use crate::Model;
 use history::sort::SortIndirectly as _;
 use std::sync::atomic::{AtomicUsize, Ordering};

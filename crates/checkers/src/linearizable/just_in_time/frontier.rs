@@ -17,9 +17,9 @@
 //! - A configuration is dropped if another subsumes it: the state is the same, more operations are
 //!   free, and fewer unknown-outcome operations are used up.
 
-use super::configs::{Config, Configs, DEAD};
-use super::lineage::Lineage;
-use super::used::Used;
+use super::configurations::{Config, Configs, DEAD};
+use super::prefix_tree::Lineage;
+use super::unknown_multisets::Used;
 use crate::Model;
 use derive_where::derive_where;
 use rustc_hash::FxHashMap;
@@ -28,7 +28,7 @@ use std::rc::Rc;
 
 /// Why a just-in-time search ended before the history did.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Stop {
+pub(crate) enum Stop {
     /// No configuration is left.
     Impossible,
     /// The step budget is exhausted.
@@ -73,7 +73,7 @@ const COMPARISONS: u64 = 64;
 
 /// The state of a just-in-time search at some point in a history.
 #[derive_where(Clone; O, R)]
-pub(super) struct Frontier<M: Model, O, R> {
+pub(crate) struct Frontier<M: Model, O, R> {
     slots: Vec<Option<Slot<M, O, R>>>,
     open: u128,
     observers: u128,

@@ -13,7 +13,7 @@ const DEPTH: usize = 24;
 const NEAR: usize = 128;
 
 /// The state of a sparing search. The search is incomplete: it can only find an order.
-pub(super) struct Sparing {
+pub(crate) struct Sparing {
     /// For each operation of unknown outcome, an earlier one that is interchangeable with it.
     pub twins: Vec<Option<usize>>,
     /// The event from which the first, second, ... operation of unknown outcome may be placed.

@@ -30,12 +30,12 @@
 //! 7. **Both searches in turn,** because neither is best for all histories. Depth-first search gets
 //!    half of the remaining budget, and just-in-time linearization the rest.
 
-use super::frontier::Stop;
+use super::depth_first::placed_set::{Taken, Words};
+use super::depth_first::{End, Search};
+use super::just_in_time::Sweep;
+use super::just_in_time::frontier::Stop;
 use super::options::{Method, Options};
-use super::part::{OPEN, Part};
-use super::search::{End, Search};
-use super::sweep::Sweep;
-use super::taken::{Taken, Words};
+use super::subhistory::{OPEN, Part};
 use crate::{Conflict, Decision, Model, SearchLimit};
 use std::mem::size_of;
 
@@ -347,9 +347,9 @@ impl<M: Model> Work<'_, '_, M> {
         self.left -= steps - sweep.frontier.steps;
         self.peak = self.peak.max(sweep.frontier.peak);
         match end {
-            Ok(()) if self.options.orders => {
-                Ok(Found::Order(super::order::complete(&self.part, &sweep.order())))
-            }
+            Ok(()) if self.options.orders => Ok(Found::Order(
+                super::just_in_time::full_order::complete(&self.part, &sweep.order()),
+            )),
             Ok(()) => Ok(Found::Order(Vec::new())),
             Err((culprit, stop)) => Err((culprit, stop, sweep.frontier.is_lossy())),
         }
@@ -396,7 +396,7 @@ impl<M: Model> Work<'_, '_, M> {
             End::OutOfSteps => Found::GaveUp(GaveUp::Limit(SearchLimit::Steps)),
             End::OutOfMemory => Found::GaveUp(GaveUp::Limit(SearchLimit::Memory)),
             End::Impossible { culprit } => {
-                let completes = |call: super::part::Call<'_, M>| call.span.completed as usize;
+                let completes = |call: super::subhistory::Call<'_, M>| call.span.completed as usize;
                 let culprit = self.part.calls().position(|call| completes(call) == culprit);
                 Found::Wrong(Wrong::Culprit(culprit.unwrap_or_default()))
             }

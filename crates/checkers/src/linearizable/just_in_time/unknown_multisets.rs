@@ -7,7 +7,7 @@ type Counts = Box<[(u32, u32)]>;
 
 /// The interned multisets. The empty one has index 0.
 #[derive(Clone, Debug)]
-pub(super) struct Used {
+pub(crate) struct Used {
     sets: Vec<Counts>,
     totals: Vec<u32>,
     numbers: FxHashMap<Counts, u32>,
