@@ -1,10 +1,29 @@
 //! Linearizability: every operation appears to take effect atomically between its invocation and
-//! its completion, with the results of a sequential [`Model`].
+//! its completion, with the results of a sequential [`Model`]. An operation with an unknown outcome
+//! may take effect at any time after its invocation, or never; a failed one has no effect.
 //!
-//! The history is split into one part per object. Each part is checked by the cheapest method that
-//! can decide it ([`portfolio`]), and the hard parts take turns ([`round_robin`]). An operation
-//! with an unknown outcome may take effect at any time after its invocation, or never; a failed one
-//! has no effect.
+//! A history is linearizable if the *subhistory* of each object is, so objects are checked apart.
+//! A check passes through the modules in this order:
+//!
+//! | module | job |
+//! |---|---|
+//! | [`subhistory`] | splits the history by object |
+//! | [`round_robin`] | shares the budget among the objects |
+//! | [`portfolio`] | tries the algorithms on one object, the cheapest first |
+//! | [`depth_first`] | one algorithm: Wing and Gong's backtracking search |
+//! | [`just_in_time`] | another: Lowe's search, which tracks all possible states |
+//! | [`explain`] | describes a violation, and finds the few operations that show it |
+//! | [`report`] | holds the verdict and the statistics |
+//!
+//! The third algorithm is the model's own, [`Model::decide`]. The other modules are:
+//!
+//! | module | job |
+//! |---|---|
+//! | [`options`] | the budget, and what to report |
+//! | [`type_erasure`] | lets [`linearizable`] compile the searches once for all models |
+//! | [`online`] | checks a history while it is being recorded |
+//! | [`sequential_consistency`] | checks that weaker property instead |
+//! | [`validate`](mod@validate) | replays an order that was found, to confirm it |
 
 mod depth_first;
 mod explain;
@@ -32,8 +51,8 @@ use history::sort::SortIndirectly as _;
 use history::{History, What};
 use portfolio::{Conclusion, GaveUp};
 use std::fmt::Debug;
-use subhistory::{Part, Span};
-use type_erasure::Numbered;
+use subhistory::{Span, Subhistory};
+use type_erasure::ErasedModel;
 
 /// The base budget of model steps for [`linearizable`]. Storing a dead end counts as [`DEAD_END`]
 /// steps. The limit is about half a second, or a few seconds if many operations have unknown
@@ -65,10 +84,10 @@ pub fn linearizable_within<M: Model>(
     if let Some(refusal) = refusal("linearizable", history) {
         return refusal;
     }
-    let spans = subhistory::cut(model, history);
-    let objects: Vec<_> = parts(model, history, &spans).map(Numbered::new).collect();
-    type_erasure::judge(&objects, &type_erasure::lines(history), steps, &|line| {
-        words(history, line)
+    let spans = subhistory::spans_by_key(model, history);
+    let objects: Vec<_> = split_by_object(model, history, &spans).map(ErasedModel::new).collect();
+    type_erasure::check_all(&objects, &type_erasure::erase_events(history), steps, &|index| {
+        words(history, index)
     })
 }
 
@@ -92,14 +111,14 @@ pub fn check_reporting_limit<M: Model<Op: Sync, Ret: Sync, Key: Sync> + Sync>(
         return (Report { verdict, ..Report::default() }, None);
     }
     let steps = options.budget.steps.unwrap_or_else(|| steps(history));
-    let spans = subhistory::cut(model, history);
-    let parts: Vec<_> = parts(model, history, &spans).collect();
+    let spans = subhistory::spans_by_key(model, history);
+    let subhistories: Vec<_> = split_by_object(model, history, &spans).collect();
     let mut report = Report::default();
     if options.consistency == Consistency::Sequential {
-        let (verdict, steps, peak) = sequential_consistency::judge(&parts, steps, options);
+        let (verdict, steps, peak) = sequential_consistency::check(&subhistories, steps, options);
         report.verdict = verdict;
-        report.parts.extend(parts.first().map(|part| PartReport {
-            first: part.id(0),
+        report.parts.extend(subhistories.first().map(|subhistory| PartReport {
+            first: subhistory.id(0),
             operations: spans.len(),
             unknown: spans.iter().filter(|(_, span)| span.completed == subhistory::OPEN).count(),
             methods: vec![Method::DepthFirst],
@@ -108,21 +127,22 @@ pub fn check_reporting_limit<M: Model<Op: Sync, Ret: Sync, Key: Sync> + Sync>(
         }));
         return (report, None);
     }
-    let mut found = Vec::with_capacity(parts.len());
-    let add = |nth, judged| found.push((nth, judged));
+    let mut found = Vec::with_capacity(subhistories.len());
+    let add = |nth, result| found.push((nth, result));
     match options.threads {
-        0 | 1 => round_robin::each(&parts, steps, options, add),
-        threads => round_robin::each_on(threads, &parts, steps, options, add),
+        0 | 1 => round_robin::check_all(&subhistories, steps, options, add),
+        threads => round_robin::check_all_in_parallel(threads, &subhistories, steps, options, add),
     }
     found.sort_by_number(|(nth, _)| *nth as u64);
-    let limit = found.iter().find_map(|(_, judged)| match judged.outcome {
+    let limit = found.iter().find_map(|(_, result)| match result.outcome {
         Conclusion::Unknown(GaveUp::Limit(limit)) => Some(limit),
         _ => None,
     });
-    for (nth, judged) in found {
-        report.add(&parts[nth], &judged);
-        let words = |line| words(history, line);
-        let (verdict, explanation) = told(&parts[nth], judged.outcome, steps, options, &words);
+    for (nth, result) in found {
+        report.add(&subhistories[nth], &result);
+        let words = |index| words(history, index);
+        let (verdict, explanation) =
+            to_verdict(&subhistories[nth], result.outcome, steps, options, &words);
         report.explanation = report.explanation.or(explanation);
         report.verdict = std::mem::replace(&mut report.verdict, Verdict::Holds).and(verdict);
     }
@@ -133,29 +153,29 @@ fn steps<Op, Ret>(history: &History<Op, Ret>) -> u64 {
     STEPS + STEPS_PER_OPERATION * (history.events.len() as u64 / 2)
 }
 
-/// Formats the operation or the result of the event at index `line`.
-fn words<Op: Debug, Ret: Debug>(history: &History<Op, Ret>, line: u32) -> String {
-    match &history.events[line as usize].what {
+/// Formats the operation or the result of the event at `index`.
+fn words<Op: Debug, Ret: Debug>(history: &History<Op, Ret>, index: u32) -> String {
+    match &history.events[index as usize].what {
         What::Invoke(op) => format!("{op:?}"),
         What::Ok(ret) => format!("{ret:?}"),
         What::Fail(_) | What::Info => String::new(),
     }
 }
 
-/// Groups the spans into one part per object.
-fn parts<'a, M: Model>(
+/// Groups the spans into one subhistory per object.
+fn split_by_object<'a, M: Model>(
     model: &'a M,
     history: &'a History<M::Op, M::Ret>,
     spans: &'a [(M::Key, Span)],
-) -> impl Iterator<Item = Part<'a, M>> {
+) -> impl Iterator<Item = Subhistory<'a, M>> {
     let events = history.events.as_slice();
-    spans.chunk_by(|(a, _), (b, _)| a == b).map(move |spans| Part { model, events, spans })
+    spans.chunk_by(|(a, _), (b, _)| a == b).map(move |spans| Subhistory { model, events, spans })
 }
 
-/// Converts a part's outcome to a verdict. `steps` is the budget of the whole check. At most one
-/// violated part reaches this function, so only one is explained.
-fn told<M: Model>(
-    part: &Part<'_, M>,
+/// Converts a subhistory's outcome to a verdict. `steps` is the budget of the whole check. At most
+/// one violated subhistory reaches this function, so only one is explained.
+fn to_verdict<M: Model>(
+    subhistory: &Subhistory<'_, M>,
     outcome: Conclusion,
     steps: u64,
     options: &Options,
@@ -163,12 +183,13 @@ fn told<M: Model>(
 ) -> (Verdict, Option<Explanation>) {
     match outcome {
         Conclusion::Holds => (Verdict::Holds, None),
-        Conclusion::Violated(wrong) => {
-            let (anomaly, explanation) = explain::told(part, wrong, steps, options, words);
+        Conclusion::Violated(violation) => {
+            let (anomaly, explanation) =
+                explain::describe_violation(subhistory, violation, steps, options, words);
             (Verdict::Violated(anomaly), explanation)
         }
         Conclusion::Unknown(end) => {
-            let (operations, why) = (part.len(), end.why(steps, options.budget.memory));
+            let (operations, why) = (subhistory.len(), end.why(steps, options.budget.memory));
             let reason = format!("linearizable: {operations} operations on one object, and {why}");
             (Verdict::Unknown(reason), None)
         }

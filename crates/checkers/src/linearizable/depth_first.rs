@@ -1,5 +1,6 @@
-//! Wing and Gong's search, with Lowe's memoization: place operations one at a time, each in a state
-//! in which the model allows it, and backtrack when nothing fits.
+//! Searches for a linearization by backtracking: Wing and Gong's algorithm, with Lowe's
+//! memoization. It *places* operations in the order one at a time, each in a state in which the
+//! model allows it, and backtracks when nothing fits.
 //!
 //! An operation can be next if no unplaced operation completed before it was invoked. The
 //! operations form a linked list in invocation order, so the candidates run from its head up to the
@@ -20,9 +21,9 @@ mod unknown_rationing;
 
 use super::subhistory::{Call, OPEN};
 use crate::Model;
-use placed_set::Taken;
+use placed_set::PlacedSet;
 use rustc_hash::FxHashSet;
-use unknown_rationing::Sparing;
+use unknown_rationing::Rationing;
 
 /// How a search ended.
 pub(super) enum End {
@@ -67,7 +68,7 @@ struct Choice<S> {
 }
 
 /// A depth-first search for a linearization of one object's operations.
-pub(super) struct Search<'a, M: Model, T: Taken> {
+pub(super) struct Search<'a, M: Model, T: PlacedSet> {
     model: &'a M,
     /// The optional (unknown-outcome) operations, followed by the required ones.
     entries: Vec<Entry<'a, M>>,
@@ -77,7 +78,7 @@ pub(super) struct Search<'a, M: Model, T: Taken> {
     /// The number of required operations that are not placed yet.
     missing: usize,
     observers: bool,
-    taken: T,
+    placed_set: T,
     state: M::State,
     /// In the order in which they were placed.
     placed: Vec<usize>,
@@ -91,8 +92,8 @@ pub(super) struct Search<'a, M: Model, T: Taken> {
     /// If set, an operation of unknown outcome takes effect within so many events or never. The
     /// search is then incomplete, so [`End::Impossible`] proves nothing.
     pub horizon: Option<usize>,
-    /// Set by [`Search::spare`].
-    sparing: Option<Sparing>,
+    /// Set by [`Search::ration_unknowns`].
+    rationing: Option<Rationing>,
     /// The steps for which the search goes on without getting further, before it gives up.
     pub patience: u64,
     /// The fewest operations that were missing so far, and the steps left at that time.
@@ -102,7 +103,7 @@ pub(super) struct Search<'a, M: Model, T: Taken> {
     refusals: Vec<M::State>,
 }
 
-impl<'a, M: Model, T: Taken> Search<'a, M, T> {
+impl<'a, M: Model, T: PlacedSet> Search<'a, M, T> {
     /// Creates a search with nothing placed. `operations` must be in invocation order.
     pub fn new(
         model: &'a M,
@@ -133,7 +134,7 @@ impl<'a, M: Model, T: Taken> Search<'a, M, T> {
             optional,
             missing: all - optional,
             observers: entries.iter().any(|entry| entry.observes),
-            taken: T::new(optional, all),
+            placed_set: T::new(optional, all),
             state: initial,
             placed: Vec::with_capacity(all),
             choices: Vec::with_capacity(all),
@@ -142,7 +143,7 @@ impl<'a, M: Model, T: Taken> Search<'a, M, T> {
             steps: 0,
             memory: usize::MAX,
             horizon: None,
-            sparing: None,
+            rationing: None,
             patience: u64::MAX,
             record: (usize::MAX, 0),
             watched: None,
@@ -166,22 +167,22 @@ impl<'a, M: Model, T: Taken> Search<'a, M, T> {
 
     /// Makes the search use operations of unknown outcome only where it is stuck without them. It
     /// is then incomplete, so [`End::Impossible`] proves nothing.
-    pub fn spare(&mut self) {
+    pub fn ration_unknowns(&mut self) {
         let unknown: Vec<_> = self.entries[..self.optional].iter().map(|entry| entry.op).collect();
-        self.sparing = Some(Sparing::new(self.model, &unknown));
+        self.rationing = Some(Rationing::new(self.model, &unknown));
     }
 
     /// Returns the first optional operation that may be placed at the event `now`, or the end of
     /// their list.
     fn first_optional(&self, now: usize) -> usize {
         let end = self.entries.len();
-        if let Some(sparing) = &self.sparing {
+        if let Some(rationing) = &self.rationing {
             let used = self.placed.len() - (end - self.optional - self.missing);
-            return if sparing.permits(used, now) { self.links[end].next } else { end };
+            return if rationing.permits(used, now) { self.links[end].next } else { end };
         }
         let Some(horizon) = self.horizon else { return self.links[end].next };
         let old = self.entries[..self.optional].partition_point(|it| it.invoked + horizon < now);
-        (old..self.optional).find(|&i| !self.taken.has(i)).unwrap_or(end)
+        (old..self.optional).find(|&i| !self.placed_set.has(i)).unwrap_or(end)
     }
 
     /// Returns the first unplaced required operation, or the sentinel of their list.
@@ -229,10 +230,10 @@ impl<'a, M: Model, T: Taken> Search<'a, M, T> {
                 // Do not memoize an immediate dead end: rediscovering it is as cheap as a lookup.
                 let mut remember = false;
                 loop {
-                    if let Some(sparing) = &mut self.sparing
-                        && sparing.is_final(self.choices.len(), self.furthest)
+                    if let Some(rationing) = &mut self.rationing
+                        && rationing.is_final(self.choices.len(), self.furthest)
                     {
-                        if !sparing.relax(self.furthest) {
+                        if !rationing.relax(self.furthest) {
                             return End::Impossible { culprit: self.furthest };
                         }
                         self.dead.clear();
@@ -313,10 +314,10 @@ impl<'a, M: Model, T: Taken> Search<'a, M, T> {
         false
     }
 
-    /// Returns whether a sparing search can place an earlier, interchangeable operation instead.
+    /// Returns whether a rationed search can place an earlier, interchangeable operation instead.
     fn has_unplaced_twin(&self, i: usize) -> bool {
-        let twin = self.sparing.as_ref().and_then(|sparing| *sparing.twins.get(i)?);
-        twin.is_some_and(|twin| !self.taken.has(twin))
+        let twin = self.rationing.as_ref().and_then(|rationing| *rationing.twins.get(i)?);
+        twin.is_some_and(|twin| !self.placed_set.has(twin))
     }
 
     /// Returns `true` if placing `i`, which leads to `next`, makes an optional operation redundant:
@@ -356,7 +357,7 @@ impl<'a, M: Model, T: Taken> Search<'a, M, T> {
         let Link { next, previous } = self.links[i];
         self.links[previous].next = next;
         self.links[next].previous = previous;
-        self.taken.flip(i);
+        self.placed_set.flip(i);
         self.placed.push(i);
         self.missing -= usize::from(i >= self.optional);
     }
@@ -368,7 +369,7 @@ impl<'a, M: Model, T: Taken> Search<'a, M, T> {
         let dead = std::mem::replace(&mut self.state, state);
         if remember {
             self.steps = self.steps.saturating_sub(super::DEAD_END);
-            let key = self.taken.key(self.first());
+            let key = self.placed_set.key(self.first());
             // Allow for a hash table that is half empty.
             let bytes = T::bytes(&key) + 2 * size_of::<(T::Key, M::State)>();
             self.memory = self.memory.saturating_sub(bytes);
@@ -379,7 +380,7 @@ impl<'a, M: Model, T: Taken> Search<'a, M, T> {
             let Link { next, previous } = self.links[i];
             self.links[previous].next = i;
             self.links[next].previous = i;
-            self.taken.flip(i);
+            self.placed_set.flip(i);
             self.missing += usize::from(i >= self.optional);
         }
         Some((operation, bound))
@@ -387,6 +388,6 @@ impl<'a, M: Model, T: Taken> Search<'a, M, T> {
 
     fn is_dead(&self) -> bool {
         !self.dead.is_empty()
-            && self.dead.contains(&(self.taken.key(self.first()), self.state.clone()))
+            && self.dead.contains(&(self.placed_set.key(self.first()), self.state.clone()))
     }
 }

@@ -1,12 +1,12 @@
 //! Explains why a history is not linearizable, as text and as data.
 
 use super::depth_first::Search;
-use super::depth_first::placed_set;
+use super::depth_first::placed_set::BitSet;
 use super::just_in_time::frontier::Stop;
-use super::just_in_time::{Line, Sweep};
+use super::just_in_time::{JustInTime, ObjectEvent, full_order};
 use super::options::Options;
-use super::portfolio::Wrong;
-use super::subhistory::{OPEN, Part};
+use super::portfolio::Violation;
+use super::subhistory::{OPEN, Subhistory};
 use crate::{Anomaly, Conflict, Model};
 use history::Actor;
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -94,8 +94,8 @@ impl fmt::Display for Explanation {
         let title =
             if self.minimal { "Each of these is needed" } else { "Operations that show it" };
         writeln!(f, "  {title}, whatever the others did:")?;
-        for told in &self.core {
-            writeln!(f, "    {told}")?;
+        for operation in &self.core {
+            writeln!(f, "    {operation}")?;
         }
         Ok(())
     }
@@ -122,9 +122,13 @@ const NARROW: usize = 500;
 /// Formats the operation or the result of the event with a given index.
 pub(super) type Words<'a> = &'a dyn Fn(u32) -> String;
 
-fn tell<M: Model>(part: &Part<'_, M>, nth: usize, words: Words<'_>) -> OperationText {
-    let call = part.call(nth);
-    let event = &part.events[call.span.invoked as usize];
+fn operation_text<M: Model>(
+    subhistory: &Subhistory<'_, M>,
+    nth: usize,
+    words: Words<'_>,
+) -> OperationText {
+    let call = subhistory.call(nth);
+    let event = &subhistory.events[call.span.invoked as usize];
     OperationText {
         id: event.op,
         actor: event.actor,
@@ -155,36 +159,39 @@ pub(super) fn list<M: Model>(model: &M, states: &[M::State]) -> Vec<String> {
 }
 
 /// Builds the anomaly for a violation within `steps` steps, and an explanation if requested.
-pub(super) fn told<M: Model>(
-    part: &Part<'_, M>,
-    wrong: Wrong,
+pub(super) fn describe_violation<M: Model>(
+    subhistory: &Subhistory<'_, M>,
+    violation: Violation,
     steps: u64,
     options: &Options,
     words: Words<'_>,
 ) -> (Anomaly, Option<Explanation>) {
-    match wrong {
-        Wrong::Culprit(culprit) => no_place(part, culprit, steps, options, words),
-        Wrong::Conflict(found) => conflict(part, found, options, words),
+    match violation {
+        Violation::Culprit(culprit) => describe_culprit(subhistory, culprit, steps, options, words),
+        Violation::Conflict(found) => describe_conflict(subhistory, found, options, words),
     }
 }
 
 /// Reports that the operation `culprit` cannot be linearized.
-fn no_place<M: Model>(
-    part: &Part<'_, M>,
+fn describe_culprit<M: Model>(
+    subhistory: &Subhistory<'_, M>,
     culprit: usize,
     steps: u64,
     options: &Options,
     words: Words<'_>,
 ) -> (Anomaly, Option<Explanation>) {
-    let steps = steps.min(PASS.0 + PASS.1 * part.len() as u64);
-    let seen = watch(part, culprit, steps);
+    let steps = steps.min(PASS.0 + PASS.1 * subhistory.len() as u64);
+    let seen = watch(subhistory, culprit, steps);
     let states = match &seen {
-        Some(seen) => list(part.model, &seen.states),
-        None => list(part.model, &refusals(part, culprit, steps)),
+        Some(seen) => list(subhistory.model, &seen.states),
+        None => list(subhistory.model, &refusals(subhistory, culprit, steps)),
     };
-    let OperationText { op, actor, call, ret, .. } = tell(part, culprit, words);
+    let OperationText { op, actor, call, ret, .. } = operation_text(subhistory, culprit, words);
     let answer = ret.as_deref().unwrap_or("nothing");
-    let ended_by = seen.as_ref().and_then(|seen| seen.ended_by).map(|nth| tell(part, nth, words));
+    let ended_by = seen
+        .as_ref()
+        .and_then(|seen| seen.ended_by)
+        .map(|nth| operation_text(subhistory, nth, words));
     let is_sure = seen.as_ref().is_some_and(|seen| seen.sure);
     let since = ended_by.as_ref().filter(|_| is_sure).map_or(String::new(), |end| {
         let OperationText { op, actor, call, ret, .. } = end;
@@ -199,21 +206,21 @@ fn no_place<M: Model>(
     let anomaly = Anomaly::new("linearizable", "not linearizable", message);
     let explanation = options.explain.then(|| {
         let mut explanation = Explanation {
-            culprit: tell(part, culprit, words),
-            prefix: part.spans[culprit].1.completed as usize,
+            culprit: operation_text(subhistory, culprit, words),
+            prefix: subhistory.spans[culprit].1.completed as usize,
             order: Vec::new(),
             states,
             ended_by: None,
-            core: vec![tell(part, culprit, words)],
+            core: vec![operation_text(subhistory, culprit, words)],
             core_from: 0,
             states_before: Vec::new(),
             minimal: false,
             reason: None,
         };
         if seen.is_some() {
-            explanation.order = prefix_order(part, culprit, steps);
+            explanation.order = prefix_order(subhistory, culprit, steps);
             explanation.ended_by = ended_by;
-            core(part, culprit, steps, &mut explanation, words);
+            core(subhistory, culprit, steps, &mut explanation, words);
         }
         explanation
     });
@@ -221,28 +228,29 @@ fn no_place<M: Model>(
 }
 
 /// Reports a conflict found by the model's decision procedure.
-fn conflict<M: Model>(
-    part: &Part<'_, M>,
+fn describe_conflict<M: Model>(
+    subhistory: &Subhistory<'_, M>,
     conflict: Conflict,
     options: &Options,
     words: Words<'_>,
 ) -> (Anomaly, Option<Explanation>) {
     let Conflict { operations, reason } = conflict;
     let operations: Vec<usize> = operations.into_iter().map(|nth| nth as usize).collect();
-    let told: Vec<OperationText> = operations.iter().map(|&nth| tell(part, nth, words)).collect();
-    let list: Vec<String> = told.iter().map(OperationText::to_string).collect();
+    let texts: Vec<OperationText> =
+        operations.iter().map(|&nth| operation_text(subhistory, nth, words)).collect();
+    let list: Vec<String> = texts.iter().map(OperationText::to_string).collect();
     let anomaly =
         Anomaly::new("linearizable", "not linearizable", format!("{reason}: {}", list.join("; ")));
     // The conflict first shows when the last of these operations completes.
-    let last = operations.iter().copied().filter(|&nth| part.spans[nth].1.completed != OPEN);
-    let last = last.max_by_key(|&nth| part.spans[nth].1.completed);
+    let last = operations.iter().copied().filter(|&nth| subhistory.spans[nth].1.completed != OPEN);
+    let last = last.max_by_key(|&nth| subhistory.spans[nth].1.completed);
     let explanation = last.filter(|_| options.explain).map(|culprit| Explanation {
-        culprit: tell(part, culprit, words),
-        prefix: part.spans[culprit].1.completed as usize,
+        culprit: operation_text(subhistory, culprit, words),
+        prefix: subhistory.spans[culprit].1.completed as usize,
         order: Vec::new(),
         states: Vec::new(),
         ended_by: None,
-        core: told,
+        core: texts,
         core_from: 0,
         states_before: Vec::new(),
         minimal: false,
@@ -262,24 +270,28 @@ struct Seen<S> {
 }
 
 /// Tracks all configurations until `culprit` completes. Returns `None` if that exceeds the budget.
-fn watch<M: Model>(part: &Part<'_, M>, culprit: usize, steps: u64) -> Option<Seen<M::State>> {
-    let call = part.call(culprit);
-    let mut sweep = Sweep::new(*part, steps, WIDTH);
+fn watch<M: Model>(
+    subhistory: &Subhistory<'_, M>,
+    culprit: usize,
+    steps: u64,
+) -> Option<Seen<M::State>> {
+    let call = subhistory.call(culprit);
+    let mut search = JustInTime::new(*subhistory, steps, WIDTH);
     let mut seen = Seen { states: Vec::new(), ended_by: None, sure: true };
     let (mut running, mut possible) = (false, false);
     let mut left = CORE_STEPS.min(steps);
-    let fits = |state: &M::State| part.model.step(state, call.op, call.ret).is_some();
+    let fits = |state: &M::State| subhistory.model.step(state, call.op, call.ret).is_some();
     loop {
-        let last = matches!(sweep.peek()?, Line::Complete(nth, _) if nth == culprit);
+        let last = matches!(search.peek()?, ObjectEvent::Complete(nth, _) if nth == culprit);
         if last {
             // Collect as many states as a small budget allows.
-            sweep.frontier.thorough = true;
-            sweep.frontier.steps = sweep.frontier.steps.min(CORE_STEPS / 8);
+            search.frontier.thorough = true;
+            search.frontier.steps = search.frontier.steps.min(CORE_STEPS / 8);
         }
-        let (line, outcome) = sweep.advance()?;
-        running |= matches!(line, Line::Invoke(nth) if nth == culprit);
+        let (event, outcome) = search.advance()?;
+        running |= matches!(event, ObjectEvent::Invoke(nth) if nth == culprit);
         if running {
-            for state in sweep.frontier.states() {
+            for state in search.frontier.states() {
                 // If the culprit fits this state, another operation is what rules it out.
                 let listed = seen.states.len() > LISTED || seen.states.contains(state);
                 if !listed && !fits(state) {
@@ -292,62 +304,70 @@ fn watch<M: Model>(part: &Part<'_, M>, culprit: usize, steps: u64) -> Option<See
         }
         outcome.ok()?;
         let before = possible;
-        possible = sweep.has_taken_effect(culprit) || sweep.frontier.states().any(&fits);
+        possible = search.has_taken_effect(culprit) || search.frontier.states().any(&fits);
         // An open operation may still lead to a state in which the culprit fits.
-        if !possible && seen.sure && !sweep.frontier.is_settled() {
-            let could = sweep.could_complete(culprit, &mut left);
+        if !possible && seen.sure && !search.frontier.is_settled() {
+            let could = search.could_complete(culprit, &mut left);
             seen.sure = could.is_some();
             possible = could == Some(true);
         }
-        if let (true, false, Line::Complete(nth, _)) = (before, possible, line) {
+        if let (true, false, ObjectEvent::Complete(nth, _)) = (before, possible, event) {
             seen.ended_by = Some(nth);
         }
     }
 }
 
 /// Returns the states in which a depth-first search tried `culprit` and failed.
-fn refusals<M: Model>(part: &Part<'_, M>, culprit: usize, mut steps: u64) -> Vec<M::State> {
-    let mut search = Search::<M, placed_set::Words>::new(part.model, part.initial(), part.calls());
-    search.watch(part.spans[culprit].1.completed as usize, LISTED + 1);
+fn refusals<M: Model>(
+    subhistory: &Subhistory<'_, M>,
+    culprit: usize,
+    mut steps: u64,
+) -> Vec<M::State> {
+    let mut search =
+        Search::<M, BitSet>::new(subhistory.model, subhistory.initial(), subhistory.calls());
+    search.watch(subhistory.spans[culprit].1.completed as usize, LISTED + 1);
     search.patience = CORE_STEPS;
     search.run(&mut steps);
     search.refusals().to_vec()
 }
 
 /// Returns a linearization of the operations that completed before `culprit` did.
-fn prefix_order<M: Model>(part: &Part<'_, M>, culprit: usize, steps: u64) -> Vec<u32> {
-    let end = part.spans[culprit].1.completed;
-    let mut sweep = Sweep::new(*part, steps, WIDTH).with_order();
-    while sweep.peek().is_some_and(|line| !matches!(line, Line::Complete(_, at) if at == end)) {
-        if !matches!(sweep.advance(), Some((_, Ok(())))) {
+fn prefix_order<M: Model>(subhistory: &Subhistory<'_, M>, culprit: usize, steps: u64) -> Vec<u32> {
+    let end = subhistory.spans[culprit].1.completed;
+    let mut search = JustInTime::new(*subhistory, steps, WIDTH).with_order();
+    while search
+        .peek()
+        .is_some_and(|event| !matches!(event, ObjectEvent::Complete(_, at) if at == end))
+    {
+        if !matches!(search.advance(), Some((_, Ok(())))) {
             return Vec::new();
         }
     }
-    let taken = sweep.order();
-    let order = super::just_in_time::full_order::complete(part, &taken);
+    let points = search.order();
+    let order = full_order::complete(subhistory, &points);
     // Drop the operations that are included only because they completed later.
-    let seen: FxHashSet<usize> = taken.iter().map(|taken| taken.number as usize).collect();
-    let inside = |&nth: &usize| part.spans[nth].1.completed < end || seen.contains(&nth);
-    order.into_iter().filter(inside).map(|nth| part.id(nth)).collect()
+    let seen: FxHashSet<usize> = points.iter().map(|point| point.number as usize).collect();
+    let inside = |&nth: &usize| subhistory.spans[nth].1.completed < end || seen.contains(&nth);
+    order.into_iter().filter(inside).map(|nth| subhistory.id(nth)).collect()
 }
 
 /// Finds a small set of operations that demonstrates the violation. It weakens outcomes to unknown,
 /// in ever smaller chunks, which can remove a violation but never create one.
 fn core<M: Model>(
-    part: &Part<'_, M>,
+    subhistory: &Subhistory<'_, M>,
     culprit: usize,
     steps: u64,
     explanation: &mut Explanation,
     words: Words<'_>,
 ) {
-    let end = part.spans[culprit].1.completed;
-    let involved = part.spans.partition_point(|(_, span)| span.invoked < end);
-    let mut start = Sweep::new(*part, steps, WIDTH);
+    let end = subhistory.spans[culprit].1.completed;
+    let involved = subhistory.spans.partition_point(|(_, span)| span.invoked < end);
+    let mut start = JustInTime::new(*subhistory, steps, WIDTH);
     let first = involved.saturating_sub(WINDOW).min(culprit);
     if first > 0 {
-        let from = part.spans[first].1.invoked;
+        let from = subhistory.spans[first].1.invoked;
         while start.peek().is_some_and(
-            |line| !matches!(line, Line::Invoke(nth) | Line::Unknown(nth) if nth == first),
+            |event| !matches!(event, ObjectEvent::Invoke(nth) | ObjectEvent::Unknown(nth) if nth == first),
         ) {
             if !matches!(start.advance(), Some((_, Ok(())))) {
                 return;
@@ -360,28 +380,28 @@ fn core<M: Model>(
                 states.push(state.clone());
             }
         }
-        explanation.states_before = list(part.model, &states);
+        explanation.states_before = list(subhistory.model, &states);
     }
     let mut left = CORE_STEPS.min(steps);
     // Never weaken the culprit or the operations that are already open at the start.
     let mut weak = vec![false; involved - first];
     // Returns whether the weakened history is still a violation, or `None` if undecided.
-    let mut wrong = |weak: &[bool]| {
+    let mut is_violated = |weak: &[bool]| {
         if left == 0 {
             return None;
         }
         let known = weak.iter().filter(|weak| !**weak).count();
         for relaxed in [false, true] {
-            let mut sweep = start.clone();
-            sweep.weak = (first, weak.to_vec());
-            sweep.frontier.relaxed = relaxed;
-            sweep.frontier.steps = left;
-            sweep.frontier.most = if known > 2 { WIDTH } else { NARROW };
-            let end = sweep.run_until(end);
-            left = sweep.frontier.steps;
+            let mut search = start.clone();
+            search.weak = (first, weak.to_vec());
+            search.frontier.relaxed = relaxed;
+            search.frontier.steps = left;
+            search.frontier.most = if known > 2 { WIDTH } else { NARROW };
+            let end = search.run_until(end);
+            left = search.frontier.steps;
             match end {
                 Ok(()) => return Some(false),
-                Err((_, Stop::Impossible)) if relaxed || !sweep.frontier.is_lossy() => {
+                Err((_, Stop::Impossible)) if relaxed || !search.frontier.is_lossy() => {
                     return Some(true);
                 }
                 Err((_, Stop::Impossible)) => {}
@@ -393,10 +413,10 @@ fn core<M: Model>(
     // Try weakening all reads first, because writes make a clearer explanation.
     let others = (first..involved).filter(|&nth| nth != culprit);
     for nth in others {
-        let call = part.call(nth);
-        weak[nth - first] = part.model.observes(call.op, call.ret);
+        let call = subhistory.call(nth);
+        weak[nth - first] = subhistory.model.observes(call.op, call.ret);
     }
-    if wrong(&weak) != Some(true) {
+    if is_violated(&weak) != Some(true) {
         weak.fill(false);
     }
     // The weakenings that lost the violation, and whether that result is certain.
@@ -415,7 +435,7 @@ fn core<M: Model>(
             if weak == before {
                 continue;
             }
-            let right = tried.get(&weak).copied().or_else(|| match wrong(&weak) {
+            let right = tried.get(&weak).copied().or_else(|| match is_violated(&weak) {
                 Some(true) => None,
                 right => Some(right.is_some()),
             });
@@ -427,9 +447,10 @@ fn core<M: Model>(
         size /= 2;
     }
     let known = |nth: &usize| {
-        let completed = part.spans[*nth].1.completed;
-        let open = *nth >= first || completed > part.spans[first].1.invoked;
+        let completed = subhistory.spans[*nth].1.completed;
+        let open = *nth >= first || completed > subhistory.spans[first].1.invoked;
         open && completed != OPEN && (*nth < first || !weak[*nth - first])
     };
-    explanation.core = (0..involved).filter(known).map(|nth| tell(part, nth, words)).collect();
+    explanation.core =
+        (0..involved).filter(known).map(|nth| operation_text(subhistory, nth, words)).collect();
 }

@@ -1,5 +1,15 @@
-//! The just-in-time search over a part whose outcomes are all known, from its first event to its
-//! last.
+//! Searches for a linearization in one pass over an object's events: Lowe's just-in-time algorithm.
+//!
+//! It keeps every *configuration* that the events so far allow: a state of the object, and which of
+//! the open operations have taken effect. This module feeds it a finished history.
+//!
+//! | module | job |
+//! |---|---|
+//! | [`frontier`] | the algorithm: updates the configurations at each event |
+//! | [`configurations`] | stores them without redundant ones |
+//! | [`unknown_multisets`] | counts the operations of unknown outcome that each has used |
+//! | [`prefix_tree`] | remembers the order that led to each |
+//! | [`full_order`] | turns such an order into a linearization of all operations |
 
 mod configurations;
 pub(super) mod frontier;
@@ -7,11 +17,11 @@ pub(super) mod full_order;
 mod prefix_tree;
 mod unknown_multisets;
 
-use super::subhistory::{OPEN, Part};
+use super::subhistory::{OPEN, Subhistory};
 use crate::Model;
 use derive_where::derive_where;
 use frontier::{Frontier, Stop};
-use prefix_tree::{Lineage, Taken};
+use prefix_tree::{LinearizationPoint, PrefixTree};
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::iter::Peekable;
@@ -19,57 +29,57 @@ use std::iter::Peekable;
 /// The approximate cost in steps of copying all configurations.
 const COPY: u64 = 64;
 
-/// An event of a part.
+/// An event of a subhistory.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Line {
-    /// The part's operation of this number is invoked, and completes later.
+pub(super) enum ObjectEvent {
+    /// The subhistory's operation of this number is invoked, and completes later.
     Invoke(usize),
     /// The same, but its outcome is unknown.
     Unknown(usize),
-    /// The part's operation of this number completes, as this event of the history.
+    /// The subhistory's operation of this number completes, as this event of the history.
     Complete(usize, u32),
 }
 
-/// An iterator over a part's events. Its memory is proportional to the open operations.
+/// An iterator over a subhistory's events. Its memory is proportional to the open operations.
 #[derive_where(Clone)]
-pub(super) struct Lines<'a, M: Model> {
-    part: Part<'a, M>,
+pub(super) struct ObjectEvents<'a, M: Model> {
+    subhistory: Subhistory<'a, M>,
     next: usize,
     open: BinaryHeap<Reverse<(u32, u32)>>,
 }
 
-impl<'a, M: Model> Lines<'a, M> {
-    pub fn new(part: Part<'a, M>) -> Self {
-        Self { part, next: 0, open: BinaryHeap::new() }
+impl<'a, M: Model> ObjectEvents<'a, M> {
+    pub fn new(subhistory: Subhistory<'a, M>) -> Self {
+        Self { subhistory, next: 0, open: BinaryHeap::new() }
     }
 }
 
-impl<M: Model> Iterator for Lines<'_, M> {
-    type Item = Line;
+impl<M: Model> Iterator for ObjectEvents<'_, M> {
+    type Item = ObjectEvent;
 
-    fn next(&mut self) -> Option<Line> {
-        let begins = self.part.spans.get(self.next).map(|(_, span)| *span);
+    fn next(&mut self) -> Option<ObjectEvent> {
+        let begins = self.subhistory.spans.get(self.next).map(|(_, span)| *span);
         let ends = self.open.peek().map(|Reverse((at, _))| *at);
         if ends.is_some_and(|at| begins.is_none_or(|span| at < span.invoked)) {
             let Reverse((at, nth)) = self.open.pop()?;
-            return Some(Line::Complete(nth as usize, at));
+            return Some(ObjectEvent::Complete(nth as usize, at));
         }
         let span = begins?;
         let nth = self.next;
         self.next += 1;
         if span.completed == OPEN {
-            return Some(Line::Unknown(nth));
+            return Some(ObjectEvent::Unknown(nth));
         }
         self.open.push(Reverse((span.completed, nth as u32)));
-        Some(Line::Invoke(nth))
+        Some(ObjectEvent::Invoke(nth))
     }
 }
 
-/// A just-in-time search of a part.
+/// A just-in-time search of a subhistory.
 #[derive_where(Clone)]
-pub(super) struct Sweep<'a, M: Model> {
-    part: Part<'a, M>,
-    lines: Peekable<Lines<'a, M>>,
+pub(super) struct JustInTime<'a, M: Model> {
+    subhistory: Subhistory<'a, M>,
+    events: Peekable<ObjectEvents<'a, M>>,
     pub frontier: Frontier<M, &'a M::Op, &'a M::Ret>,
     /// The slots of the operations that are open.
     slots: Vec<(usize, usize)>,
@@ -78,38 +88,38 @@ pub(super) struct Sweep<'a, M: Model> {
     pub weak: (usize, Vec<bool>),
 }
 
-impl<'a, M: Model> Sweep<'a, M> {
-    pub fn new(part: Part<'a, M>, steps: u64, most: usize) -> Self {
-        let frontier = Frontier::new(part.initial(), steps, most);
-        let lines = Lines::new(part).peekable();
-        Self { part, lines, frontier, slots: Vec::new(), weak: (0, Vec::new()) }
+impl<'a, M: Model> JustInTime<'a, M> {
+    pub fn new(subhistory: Subhistory<'a, M>, steps: u64, most: usize) -> Self {
+        let frontier = Frontier::new(subhistory.initial(), steps, most);
+        let events = ObjectEvents::new(subhistory).peekable();
+        Self { subhistory, events, frontier, slots: Vec::new(), weak: (0, Vec::new()) }
     }
 
     /// Remembers the order in which operations take effect.
     pub fn with_order(mut self) -> Self {
-        self.frontier.lineage = Some(Lineage::new());
+        self.frontier.prefixes = Some(PrefixTree::new());
         self
     }
 
     /// Returns the next event without processing it.
-    pub fn peek(&mut self) -> Option<Line> {
-        self.lines.peek().copied()
+    pub fn peek(&mut self) -> Option<ObjectEvent> {
+        self.events.peek().copied()
     }
 
     /// Processes and returns the next event, or `None` at the end.
-    pub fn advance(&mut self) -> Option<(Line, Result<(), Stop>)> {
-        let line = self.lines.next()?;
-        let Part { model, .. } = self.part;
+    pub fn advance(&mut self) -> Option<(ObjectEvent, Result<(), Stop>)> {
+        let event = self.events.next()?;
+        let Subhistory { model, .. } = self.subhistory;
         let (first, weak) = &self.weak;
         let weak = |nth: usize| nth.checked_sub(*first).and_then(|at| weak.get(at)) == Some(&true);
-        let outcome = match line {
-            Line::Invoke(nth) if weak(nth) => {
-                self.frontier.invoke_unknown(model, nth as u32, self.part.call(nth).op);
+        let outcome = match event {
+            ObjectEvent::Invoke(nth) if weak(nth) => {
+                self.frontier.invoke_unknown(model, nth as u32, self.subhistory.call(nth).op);
                 Ok(())
             }
-            Line::Complete(nth, _) if weak(nth) => Ok(()),
-            Line::Invoke(nth) => {
-                let call = self.part.call(nth);
+            ObjectEvent::Complete(nth, _) if weak(nth) => Ok(()),
+            ObjectEvent::Invoke(nth) => {
+                let call = self.subhistory.call(nth);
                 let ret = call.ret.expect("an operation that completes has an answer");
                 match self.frontier.invoke(model, nth as u32, call.op, ret) {
                     Ok(slot) => {
@@ -119,17 +129,17 @@ impl<'a, M: Model> Sweep<'a, M> {
                     Err(stop) => Err(stop),
                 }
             }
-            Line::Unknown(nth) => {
-                self.frontier.invoke_unknown(model, nth as u32, self.part.call(nth).op);
+            ObjectEvent::Unknown(nth) => {
+                self.frontier.invoke_unknown(model, nth as u32, self.subhistory.call(nth).op);
                 Ok(())
             }
-            Line::Complete(nth, at) => {
+            ObjectEvent::Complete(nth, at) => {
                 let place = self.slots.iter().position(|(open, _)| *open == nth);
                 let (_, slot) = self.slots.swap_remove(place.expect("what completes was invoked"));
                 self.frontier.complete(model, slot, at)
             }
         };
-        Some((line, outcome))
+        Some((event, outcome))
     }
 
     /// Whether this operation is open and has taken effect in some order.
@@ -141,11 +151,11 @@ impl<'a, M: Model> Sweep<'a, M> {
     /// Whether this operation could complete now, even if it has not been invoked yet. Returns
     /// `None` if that is undecided within `steps`.
     pub fn could_complete(&self, nth: usize, steps: &mut u64) -> Option<bool> {
-        let Part { model, .. } = self.part;
+        let Subhistory { model, .. } = self.subhistory;
         let mut frontier = self.frontier.clone();
         frontier.steps = steps.saturating_sub(COPY);
         let begun = self.slots.iter().find(|(open, _)| *open == nth);
-        let call = self.part.call(nth);
+        let call = self.subhistory.call(nth);
         let slot = match (begun, call.ret) {
             (Some((_, slot)), _) => Ok(*slot),
             (None, Some(ret)) => frontier.invoke(model, nth as u32, call.op, ret),
@@ -167,12 +177,14 @@ impl<'a, M: Model> Sweep<'a, M> {
 
     /// Runs up to and including the completion at event `end`, or else to the end.
     pub fn run_until(&mut self, end: u32) -> Result<(), (usize, Stop)> {
-        while let Some((line, outcome)) = self.advance() {
+        while let Some((event, outcome)) = self.advance() {
             if let Err(stop) = outcome {
-                let (Line::Invoke(nth) | Line::Unknown(nth) | Line::Complete(nth, _)) = line;
+                let (ObjectEvent::Invoke(nth)
+                | ObjectEvent::Unknown(nth)
+                | ObjectEvent::Complete(nth, _)) = event;
                 return Err((nth, stop));
             }
-            if matches!(line, Line::Complete(_, at) if at == end) {
+            if matches!(event, ObjectEvent::Complete(_, at) if at == end) {
                 break;
             }
         }
@@ -180,8 +192,8 @@ impl<'a, M: Model> Sweep<'a, M> {
     }
 
     /// Returns the operations that took effect, in order, if that was recorded.
-    pub fn order(self) -> Vec<Taken> {
-        let past = self.frontier.past();
-        self.frontier.lineage.map_or_else(Vec::new, |lineage| lineage.order(past))
+    pub fn order(self) -> Vec<LinearizationPoint> {
+        let prefix = self.frontier.prefix();
+        self.frontier.prefixes.map_or_else(Vec::new, |prefixes| prefixes.order(prefix))
     }
 }

@@ -1,26 +1,27 @@
-//! Chooses the method that checks an object.
+//! Checks one object with a portfolio of algorithms, from the cheapest to the most general.
 //!
-//! An object's operations are a *part* of the history. Each part goes through these methods until
-//! one decides it, and `Report::parts` lists those that were tried.
+//! The object's subhistory goes through these methods until one decides it, and `Report::parts`
+//! lists those that were tried.
 //!
-//! 1. **A bounded depth-first search,** for parts of up to 4,096 operations. This is Wing and
-//!    Gong's backtracking search with Lowe's memoization. It gets 3 steps per operation, or 64 if
-//!    there are at most 64 operations. It decides most histories with little concurrency.
-//! 2. **Just-in-time linearization,** for parts of 200,000 operations or more, while the number of
-//!    configurations stays small. It needs almost no memory beyond the history.
+//! 1. **A bounded depth-first search,** for subhistories of up to 4,096 operations. This is Wing
+//!    and Gong's backtracking search with Lowe's memoization. It gets 3 steps per operation, or 64
+//!    if there are at most 64 operations. It decides most histories with little concurrency.
+//! 2. **Just-in-time linearization,** for subhistories of 200,000 operations or more, while the
+//!    number of configurations stays small. It needs almost no memory beyond the history.
 //! 3. **The model's decision procedure,** which takes O(n log n) time. There is one for registers
 //!    with unique values (zones), queues, stacks, logs, sets, counters, fetch-and-add, locks and
 //!    fenced locks, for appended strings if the reads reveal their order, and for multi-registers
 //!    with unique values. With repeated values or unknown outcomes it may be unable to find an
 //!    order. It may still find a conflict, such as a read of a value that nothing wrote. If it
-//!    declines a prefix of a long part, it sees the whole part only after a first search fails.
-//! 4. **A depth-first search with a horizon,** for parts of 256 operations or more with at least
-//!    eight unknown outcomes. It assumes that each of those operations took effect within 256
+//!    declines a prefix of a long subhistory, it sees the whole subhistory only after a first
+//!    search fails.
+//! 4. **A depth-first search with a horizon,** for subhistories of 256 operations or more with at
+//!    least eight unknown outcomes. It assumes that each of those operations took effect within 256
 //!    events or never, and then tries 2,048 events. A last pass allows an operation of any age, but
 //!    only where the search is stuck without it. Each pass can find an order, but never a
 //!    violation. It gives up after 500,000 steps without progress.
-//! 5. **A late bounded depth-first search,** for parts that were too long for the first one. It
-//!    gets 16 steps per operation.
+//! 5. **A late bounded depth-first search,** for subhistories that were too long for the first one.
+//!    It gets 16 steps per operation.
 //! 6. **Full just-in-time linearization,** for a short turn. It tracks all possible states as it
 //!    reads the history, so its cost depends on the number of concurrent operations. Among
 //!    configurations that differ only in the unknown-outcome operations that they used, it first
@@ -30,17 +31,17 @@
 //! 7. **Both searches in turn,** because neither is best for all histories. Depth-first search gets
 //!    half of the remaining budget, and just-in-time linearization the rest.
 
-use super::depth_first::placed_set::{Taken, Words};
+use super::depth_first::placed_set::{BitSet, PlacedSet};
 use super::depth_first::{End, Search};
-use super::just_in_time::Sweep;
 use super::just_in_time::frontier::Stop;
+use super::just_in_time::{JustInTime, full_order};
 use super::options::{Method, Options};
-use super::subhistory::{OPEN, Part};
+use super::subhistory::{Call, OPEN, Subhistory};
 use crate::{Conflict, Decision, Model, SearchLimit};
 use std::mem::size_of;
 
 /// The result of checking one object.
-pub(super) struct Judged {
+pub(super) struct ObjectResult {
     pub outcome: Conclusion,
     pub methods: Methods,
     pub steps: u64,
@@ -68,12 +69,12 @@ impl Methods {
 
 pub(super) enum Conclusion {
     Holds,
-    Violated(Wrong),
+    Violated(Violation),
     Unknown(GaveUp),
 }
 
 /// Evidence that no order exists.
-pub(super) enum Wrong {
+pub(super) enum Violation {
     /// The operation whose completion leaves no order.
     Culprit(usize),
     /// A conflict found by the model's decision procedure.
@@ -84,7 +85,7 @@ pub(super) enum Wrong {
 #[derive(Clone, Copy)]
 pub(super) enum GaveUp {
     Limit(SearchLimit),
-    /// The requested method cannot decide this part.
+    /// The requested method cannot decide this subhistory.
     Method(Method),
 }
 
@@ -98,14 +99,14 @@ impl GaveUp {
     }
 }
 
-/// The result of a sweep, or else the operation at which it stopped, the reason, and whether it had
-/// dropped configurations.
-type Swept = Result<Found, (usize, Stop, bool)>;
+/// The result of a just-in-time pass, or else the operation at which it stopped, the reason, and
+/// whether it had dropped configurations.
+type PassResult = Result<Found, (usize, Stop, bool)>;
 
 /// The result of one method.
 enum Found {
     Order(Vec<usize>),
-    Wrong(Wrong),
+    Violation(Violation),
     GaveUp(GaveUp),
 }
 
@@ -117,25 +118,25 @@ enum Unknowns {
     /// Within so many events, or never.
     Within(usize),
     /// Only where the search is stuck without them.
-    Sparingly,
+    Rationed,
 }
 
-/// The initial depth-first tries: the maximum part length, and the steps per operation.
+/// The initial depth-first tries: the maximum subhistory length, and the steps per operation.
 const FIRST_TRIES: [(usize, u64); 2] = [(64, 64), (4096, 3)];
 
-/// The initial sweep: the minimum part length, the maximum number of configurations, and the steps
-/// per operation.
+/// The initial just-in-time pass: the minimum subhistory length, the maximum number of
+/// configurations, and the steps per operation.
 const LONG: usize = 200_000;
 const NARROW: usize = 128;
-const SWEEP_FIRST: u64 = 24;
+const FIRST_PASS: u64 = 24;
 
 /// The first just-in-time turn gets 1/`SHORT_TURN` of the budget, but at least `SHORT_TURN_EACH`
 /// steps per operation.
 const SHORT_TURN: u64 = 32;
 const SHORT_TURN_EACH: u64 = 256;
 
-/// The steps per operation for a depth-first search before that turn, if the part was too long for
-/// an initial try. It is very cheap, and usually succeeds if few outcomes are unknown.
+/// The steps per operation for a depth-first search before that turn, if the subhistory was too
+/// long for an initial try. It is very cheap, and usually succeeds if few outcomes are unknown.
 const LATE_TRY: u64 = 16;
 
 /// With at least so many operations of unknown outcome, the search first assumes that each took
@@ -157,7 +158,7 @@ const VARIANTS: [usize; 4] = [1, 2, 16, 128];
 /// The limit to use when trying to prove that no order exists.
 const PROVING: usize = VARIANTS[1];
 
-/// The limits on configurations, per operation and in total, in a relaxed sweep. Without them a
+/// The limits on configurations, per operation and in total, in a relaxed pass. Without them a
 /// counter would reach any state, since unknown-outcome operations can repeat.
 const RELAXED: (usize, usize) = (16, 4096);
 
@@ -168,34 +169,49 @@ const BYTES_TO_DECIDE: usize = 128;
 const PROBE: usize = 64;
 
 /// Checks one object within `steps` steps.
-pub(super) fn judge<M: Model>(part: &Part<'_, M>, steps: u64, options: &Options) -> Judged {
-    let mut work = Work { part: *part, options, left: steps, methods: Methods::default(), peak: 0 };
-    let found = work.find();
-    let Work { left, methods, peak, .. } = work;
-    let mut judged =
-        Judged { outcome: Conclusion::Holds, methods, steps: steps - left, peak, order: None };
-    judged.outcome = match found {
+pub(super) fn check_object<M: Model>(
+    subhistory: &Subhistory<'_, M>,
+    steps: u64,
+    options: &Options,
+) -> ObjectResult {
+    let mut portfolio = Portfolio {
+        subhistory: *subhistory,
+        options,
+        left: steps,
+        methods: Methods::default(),
+        peak: 0,
+    };
+    let found = portfolio.find();
+    let Portfolio { left, methods, peak, .. } = portfolio;
+    let mut result = ObjectResult {
+        outcome: Conclusion::Holds,
+        methods,
+        steps: steps - left,
+        peak,
+        order: None,
+    };
+    result.outcome = match found {
         Found::Order(order) => {
             if options.orders {
-                judged.order = Some(order.into_iter().map(|nth| part.id(nth)).collect());
+                result.order = Some(order.into_iter().map(|nth| subhistory.id(nth)).collect());
             }
             Conclusion::Holds
         }
         Found::GaveUp(why) => Conclusion::Unknown(why),
-        Found::Wrong(wrong) => Conclusion::Violated(wrong),
+        Found::Violation(violation) => Conclusion::Violated(violation),
     };
-    judged
+    result
 }
 
-struct Work<'a, 'o, M: Model> {
-    part: Part<'a, M>,
+struct Portfolio<'a, 'o, M: Model> {
+    subhistory: Subhistory<'a, M>,
     options: &'o Options,
     left: u64,
     methods: Methods,
     peak: usize,
 }
 
-impl<M: Model> Work<'_, '_, M> {
+impl<M: Model> Portfolio<'_, '_, M> {
     fn find(&mut self) -> Found {
         match self.options.method {
             Some(Method::DepthFirst) => return self.depth_first(self.left),
@@ -208,7 +224,7 @@ impl<M: Model> Work<'_, '_, M> {
             }
             None => {}
         }
-        let length = self.part.len();
+        let length = self.subhistory.len();
         if let Some((_, each)) = FIRST_TRIES.iter().find(|(most, _)| length <= *most) {
             let found = self.depth_first((each * length as u64).min(self.left));
             if !matches!(found, Found::GaveUp(_)) || self.left == 0 {
@@ -216,7 +232,7 @@ impl<M: Model> Work<'_, '_, M> {
             }
         }
         if length >= LONG
-            && let Some(found) = self.sweep_first()
+            && let Some(found) = self.first_pass()
         {
             return found;
         }
@@ -233,20 +249,20 @@ impl<M: Model> Work<'_, '_, M> {
         }
         // A procedure that cannot find an order may still find a conflict.
         let mut asked = promising;
-        let mut decide = |work: &mut Self| {
-            if std::mem::replace(&mut asked, true) { None } else { work.decide() }
+        let mut decide = |portfolio: &mut Self| {
+            if std::mem::replace(&mut asked, true) { None } else { portfolio.decide() }
         };
         if many_unknown
             && let Some(found) = decide(self)
                 .or_else(|| self.find_order(Unknowns::Within(HORIZONS[1])))
-                .or_else(|| self.find_order(Unknowns::Sparingly))
+                .or_else(|| self.find_order(Unknowns::Rationed))
         {
             return found;
         }
         if FIRST_TRIES.iter().all(|(most, _)| length > *most) {
             self.methods.push(Method::DepthFirst);
             let steps = (LATE_TRY * length as u64).min(self.left / 2);
-            let found = self.search::<Words>(steps, Unknowns::Freely, PATIENCE);
+            let found = self.search::<BitSet>(steps, Unknowns::Freely, PATIENCE);
             if !matches!(found, Found::GaveUp(_)) {
                 return found;
             }
@@ -264,127 +280,131 @@ impl<M: Model> Work<'_, '_, M> {
         }
     }
 
-    /// Returns whether the model's procedure decides the start of a long part.
+    /// Returns whether the model's procedure decides the start of a long subhistory.
     fn probe(&self) -> bool {
-        if self.part.len() <= 16 * PROBE {
+        if self.subhistory.len() <= 16 * PROBE {
             return true;
         }
-        let (model, key) = (self.part.model, &self.part.spans[0].0);
-        let beginning = Part { spans: &self.part.spans[..PROBE], ..self.part };
+        let (model, key) = (self.subhistory.model, &self.subhistory.spans[0].0);
+        let beginning = Subhistory { spans: &self.subhistory.spans[..PROBE], ..self.subhistory };
         // An operation that is still running may have seen one that is not in the prefix.
-        let cut = self.part.spans[PROBE].1.invoked as usize;
+        let cut = self.subhistory.spans[PROBE].1.invoked as usize;
         let decides = |end| model.decide(key, beginning.operations_until(end)).is_some();
         decides(usize::MAX) || decides(cut)
     }
 
     fn decide(&mut self) -> Option<Found> {
-        if self.part.len().saturating_mul(BYTES_TO_DECIDE) > self.options.budget.memory {
+        if self.subhistory.len().saturating_mul(BYTES_TO_DECIDE) > self.options.budget.memory {
             return None;
         }
-        let (model, key) = (self.part.model, &self.part.spans[0].0);
-        let decision = model.decide(key, self.part.operations_until(usize::MAX))?;
+        let (model, key) = (self.subhistory.model, &self.subhistory.spans[0].0);
+        let decision = model.decide(key, self.subhistory.operations_until(usize::MAX))?;
         self.methods.push(Method::Decision);
         Some(match decision {
             Decision::Order(order) => {
                 Found::Order(order.into_iter().map(|nth| nth as usize).collect())
             }
-            Decision::Conflict(conflict) => Found::Wrong(Wrong::Conflict(conflict)),
+            Decision::Conflict(conflict) => Found::Violation(Violation::Conflict(conflict)),
         })
     }
 
-    /// Runs a cheap sweep. Returns `None` if it needs too many configurations or steps.
-    fn sweep_first(&mut self) -> Option<Found> {
+    /// Runs a cheap just-in-time pass. Returns `None` if it needs too many configurations or steps.
+    fn first_pass(&mut self) -> Option<Found> {
         self.methods.push(Method::JustInTime);
-        let steps = (SWEEP_FIRST * self.part.len() as u64).min(self.left / 2);
-        match self.sweep(PROVING, false, steps, NARROW) {
+        let steps = (FIRST_PASS * self.subhistory.len() as u64).min(self.left / 2);
+        match self.run_pass(PROVING, false, steps, NARROW) {
             Ok(found) => Some(found),
-            Err((culprit, Stop::Impossible, false)) => Some(Found::Wrong(Wrong::Culprit(culprit))),
+            Err((culprit, Stop::Impossible, false)) => {
+                Some(Found::Violation(Violation::Culprit(culprit)))
+            }
             Err(_) => None,
         }
     }
 
-    /// Runs sweeps with more and more variants. Returns `None` if undecided within `steps` steps.
+    /// Runs just-in-time passes with more and more variants. Returns `None` if undecided within
+    /// `steps` steps.
     fn just_in_time(&mut self, steps: u64) -> Option<Found> {
         self.methods.push(Method::JustInTime);
         let reserve = self.left - steps;
-        // A relaxed sweep may blame a later operation, but saves a long part one whole sweep.
-        let proving = if self.part.len() > FIRST_TRIES[1].0 { VARIANTS[0] } else { PROVING };
+        // A relaxed pass may blame a later operation, but saves a long subhistory one whole pass.
+        let proving = if self.subhistory.len() > FIRST_TRIES[1].0 { VARIANTS[0] } else { PROVING };
         for variants in VARIANTS {
-            let found = self.full_sweep(variants, false, self.left - reserve);
+            let found = self.full_pass(variants, false, self.left - reserve);
             let Err((culprit, stop, lossy)) = found else { return found.ok() };
             if stop != Stop::Impossible {
                 return None;
             }
             if !lossy {
-                return Some(Found::Wrong(Wrong::Culprit(culprit)));
+                return Some(Found::Violation(Violation::Culprit(culprit)));
             }
             if variants == proving
                 && let Err((culprit, Stop::Impossible, false)) =
-                    self.full_sweep(variants, true, self.left - reserve)
+                    self.full_pass(variants, true, self.left - reserve)
             {
-                return Some(Found::Wrong(Wrong::Culprit(culprit)));
+                return Some(Found::Violation(Violation::Culprit(culprit)));
             }
         }
         None
     }
 
-    fn full_sweep(&mut self, variants: usize, relaxed: bool, steps: u64) -> Swept {
+    fn full_pass(&mut self, variants: usize, relaxed: bool, steps: u64) -> PassResult {
         // There are three sets: the current, the intermediate and the next configurations.
         let most = self.options.budget.memory / 3 / (size_of::<M::State>() + 64 + 24);
-        let few = (RELAXED.0 * self.part.len()).min(RELAXED.1);
+        let few = (RELAXED.0 * self.subhistory.len()).min(RELAXED.1);
         let most = if relaxed { most.min(few) } else { most };
-        self.sweep(variants, relaxed, steps, most)
+        self.run_pass(variants, relaxed, steps, most)
     }
 
-    fn sweep(&mut self, variants: usize, relaxed: bool, steps: u64, most: usize) -> Swept {
-        let mut sweep = Sweep::new(self.part, steps, most);
+    fn run_pass(&mut self, variants: usize, relaxed: bool, steps: u64, most: usize) -> PassResult {
+        let mut search = JustInTime::new(self.subhistory, steps, most);
         if self.options.orders && !relaxed {
-            sweep = sweep.with_order();
+            search = search.with_order();
         }
-        sweep.frontier.keep_variants(variants);
-        sweep.frontier.relaxed = relaxed;
-        let end = sweep.run();
-        self.left -= steps - sweep.frontier.steps;
-        self.peak = self.peak.max(sweep.frontier.peak);
+        search.frontier.keep_variants(variants);
+        search.frontier.relaxed = relaxed;
+        let end = search.run();
+        self.left -= steps - search.frontier.steps;
+        self.peak = self.peak.max(search.frontier.peak);
         match end {
-            Ok(()) if self.options.orders => Ok(Found::Order(
-                super::just_in_time::full_order::complete(&self.part, &sweep.order()),
-            )),
+            Ok(()) if self.options.orders => {
+                Ok(Found::Order(full_order::complete(&self.subhistory, &search.order())))
+            }
             Ok(()) => Ok(Found::Order(Vec::new())),
-            Err((culprit, stop)) => Err((culprit, stop, sweep.frontier.is_lossy())),
+            Err((culprit, stop)) => Err((culprit, stop, search.frontier.is_lossy())),
         }
     }
 
     fn depth_first(&mut self, steps: u64) -> Found {
         self.methods.push(Method::DepthFirst);
-        if self.part.len() <= u128::BITS as usize {
+        if self.subhistory.len() <= u128::BITS as usize {
             self.search::<u128>(steps, Unknowns::Freely, u64::MAX)
         } else {
-            self.search::<Words>(steps, Unknowns::Freely, u64::MAX)
+            self.search::<BitSet>(steps, Unknowns::Freely, u64::MAX)
         }
     }
 
     fn has_many_unknown(&self) -> bool {
-        let unknown = self.part.spans.iter().filter(|(_, span)| span.completed == OPEN);
-        self.part.len() >= HORIZONS[0] && unknown.count() >= MANY_UNKNOWN
+        let unknown = self.subhistory.spans.iter().filter(|(_, span)| span.completed == OPEN);
+        self.subhistory.len() >= HORIZONS[0] && unknown.count() >= MANY_UNKNOWN
     }
 
     /// Looks for an order with an incomplete search.
     fn find_order(&mut self, unknowns: Unknowns) -> Option<Found> {
-        let steps = (HORIZON_EACH * self.part.len() as u64).min(self.left / 4);
-        let found = self.search::<Words>(steps, unknowns, PATIENCE);
+        let steps = (HORIZON_EACH * self.subhistory.len() as u64).min(self.left / 4);
+        let found = self.search::<BitSet>(steps, unknowns, PATIENCE);
         matches!(found, Found::Order(_)).then_some(found)
     }
 
-    fn search<T: Taken>(&mut self, steps: u64, unknowns: Unknowns, patience: u64) -> Found {
-        let Part { model, .. } = self.part;
-        let mut search = Search::<M, T>::new(model, self.part.initial(), self.part.calls());
+    fn search<T: PlacedSet>(&mut self, steps: u64, unknowns: Unknowns, patience: u64) -> Found {
+        let Subhistory { model, .. } = self.subhistory;
+        let mut search =
+            Search::<M, T>::new(model, self.subhistory.initial(), self.subhistory.calls());
         search.memory = self.options.budget.memory;
         search.patience = patience;
         match unknowns {
             Unknowns::Freely => {}
             Unknowns::Within(horizon) => search.horizon = Some(horizon),
-            Unknowns::Sparingly => search.spare(),
+            Unknowns::Rationed => search.ration_unknowns(),
         }
         let mut left = steps;
         let end = search.run(&mut left);
@@ -396,9 +416,9 @@ impl<M: Model> Work<'_, '_, M> {
             End::OutOfSteps => Found::GaveUp(GaveUp::Limit(SearchLimit::Steps)),
             End::OutOfMemory => Found::GaveUp(GaveUp::Limit(SearchLimit::Memory)),
             End::Impossible { culprit } => {
-                let completes = |call: super::subhistory::Call<'_, M>| call.span.completed as usize;
-                let culprit = self.part.calls().position(|call| completes(call) == culprit);
-                Found::Wrong(Wrong::Culprit(culprit.unwrap_or_default()))
+                let completes = |call: Call<'_, M>| call.span.completed as usize;
+                let culprit = self.subhistory.calls().position(|call| completes(call) == culprit);
+                Found::Violation(Violation::Culprit(culprit.unwrap_or_default()))
             }
         }
     }

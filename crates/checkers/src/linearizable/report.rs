@@ -2,8 +2,8 @@
 
 use super::explain::Explanation;
 use super::options::Method;
-use super::portfolio::Judged;
-use super::subhistory::{OPEN, Part};
+use super::portfolio::ObjectResult;
+use super::subhistory::{OPEN, Subhistory};
 use crate::{Model, Verdict};
 use serde::{Deserialize, Serialize};
 
@@ -49,16 +49,16 @@ impl Default for Report {
 }
 
 impl Report {
-    pub(super) fn add<M: Model>(&mut self, part: &Part<'_, M>, judged: &Judged) {
+    pub(super) fn add<M: Model>(&mut self, subhistory: &Subhistory<'_, M>, result: &ObjectResult) {
         self.parts.push(PartReport {
-            first: part.id(0),
-            operations: part.len(),
-            unknown: part.spans.iter().filter(|(_, span)| span.completed == OPEN).count(),
-            methods: judged.methods.to_vec(),
-            steps: judged.steps,
-            peak: judged.peak,
+            first: subhistory.id(0),
+            operations: subhistory.len(),
+            unknown: subhistory.spans.iter().filter(|(_, span)| span.completed == OPEN).count(),
+            methods: result.methods.to_vec(),
+            steps: result.steps,
+            peak: result.peak,
         });
-        if let Some(order) = &judged.order {
+        if let Some(order) = &result.order {
             self.orders.push(order.clone());
         }
     }

@@ -1,9 +1,9 @@
-//! Schedules the checks of many objects. Each gets a short try, then the hard ones take turns with
-//! growing budgets. So a hard object cannot hide an easy violation in another.
+//! Shares one budget of steps among the objects of a history. Each gets a short try, then the hard
+//! ones take turns with growing budgets. So a hard object cannot hide an easy violation in another.
 
 use super::options::Options;
-use super::portfolio::{Conclusion, GaveUp, Judged, judge};
-use super::subhistory::Part;
+use super::portfolio::{Conclusion, GaveUp, ObjectResult, check_object};
+use super::subhistory::Subhistory;
 use crate::Model;
 use history::sort::SortIndirectly as _;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -18,46 +18,49 @@ const LEAST: u64 = 16;
 /// The number of objects that are checked in one parallel batch.
 const AT_ONCE: usize = 1024;
 
-/// Checks a batch of parts, each with its own step budget.
-type Round<'p, 'a, M> = &'p dyn Fn(&[(Part<'a, M>, u64)]) -> Vec<Judged>;
+/// Checks a batch of subhistories, each with its own step budget.
+type CheckBatch<'p, 'a, M> = &'p dyn Fn(&[(Subhistory<'a, M>, u64)]) -> Vec<ObjectResult>;
 
-/// Checks all parts within `steps` steps, and passes each result to `found` once it is final. Stops
-/// at the first violation.
-pub(super) fn each<'a, M: Model>(
-    parts: &[Part<'a, M>],
+/// Checks all subhistories within `steps` steps, and passes each result to `found` once it is
+/// final. Stops at the first violation.
+pub(super) fn check_all<'a, M: Model>(
+    subhistories: &[Subhistory<'a, M>],
     steps: u64,
     options: &Options,
-    found: impl FnMut(usize, Judged),
+    found: impl FnMut(usize, ObjectResult),
 ) {
-    let one = |parts: &[(Part<'a, M>, u64)]| -> Vec<Judged> {
-        parts.iter().map(|(part, share)| judge(part, *share, options)).collect()
+    let one = |subhistories: &[(Subhistory<'a, M>, u64)]| -> Vec<ObjectResult> {
+        subhistories
+            .iter()
+            .map(|(subhistory, share)| check_object(subhistory, *share, options))
+            .collect()
     };
-    take(parts, steps, (1, &one), found);
+    run_rounds(subhistories, steps, (1, &one), found);
 }
 
-/// Like [`each`], with the same results, but on several threads.
-pub(super) fn each_on<'a, M>(
+/// Like [`check_all`], with the same results, but on several threads.
+pub(super) fn check_all_in_parallel<'a, M>(
     threads: usize,
-    parts: &[Part<'a, M>],
+    subhistories: &[Subhistory<'a, M>],
     steps: u64,
     options: &Options,
-    found: impl FnMut(usize, Judged),
+    found: impl FnMut(usize, ObjectResult),
 ) where
     M: Model<Op: Sync, Ret: Sync, Key: Sync> + Sync,
 {
-    let some = |parts: &[(Part<'a, M>, u64)]| -> Vec<Judged> {
+    let some = |subhistories: &[(Subhistory<'a, M>, u64)]| -> Vec<ObjectResult> {
         let first = AtomicUsize::new(0);
         let work = || {
             let mut done = Vec::new();
             loop {
                 let nth = first.fetch_add(1, Ordering::Relaxed);
-                let Some((part, share)) = parts.get(nth) else { return done };
-                done.push((nth, judge(part, *share, options)));
+                let Some((subhistory, share)) = subhistories.get(nth) else { return done };
+                done.push((nth, check_object(subhistory, *share, options)));
             }
         };
-        let mut done: Vec<(usize, Judged)> = std::thread::scope(|scope| {
+        let mut done: Vec<(usize, ObjectResult)> = std::thread::scope(|scope| {
             let workers: Vec<_> =
-                (1..threads.min(parts.len())).map(|_| scope.spawn(work)).collect();
+                (1..threads.min(subhistories.len())).map(|_| scope.spawn(work)).collect();
             let mut done = work();
             for worker in workers {
                 done.extend(worker.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)));
@@ -65,20 +68,22 @@ pub(super) fn each_on<'a, M>(
             done
         });
         done.sort_by_number(|(nth, _)| *nth as u64);
-        done.into_iter().map(|(_, judged)| judged).collect()
+        done.into_iter().map(|(_, result)| result).collect()
     };
-    take(parts, steps, (AT_ONCE, &some), found);
+    run_rounds(subhistories, steps, (AT_ONCE, &some), found);
 }
 
-fn take<'a, M: Model>(
-    parts: &[Part<'a, M>],
+/// Gives each undecided subhistory a share of the `left` steps, in ever longer turns.
+fn run_rounds<'a, M: Model>(
+    subhistories: &[Subhistory<'a, M>],
     mut left: u64,
-    (at_once, judge): (usize, Round<'_, 'a, M>),
-    mut found: impl FnMut(usize, Judged),
+    (at_once, check_batch): (usize, CheckBatch<'_, 'a, M>),
+    mut found: impl FnMut(usize, ObjectResult),
 ) {
-    let weight = |nth: usize| parts[nth].len() as u64 + LEAST;
-    // The undecided parts, with the result of their last turn.
-    let mut waiting: Vec<(usize, Option<Judged>)> = (0..parts.len()).map(|n| (n, None)).collect();
+    let weight = |nth: usize| subhistories[nth].len() as u64 + LEAST;
+    // The undecided subhistories, with the result of their last turn.
+    let mut waiting: Vec<(usize, Option<ObjectResult>)> =
+        (0..subhistories.len()).map(|n| (n, None)).collect();
     let mut longest = FIRST;
     // The steps and the total weight of the previous turn.
     let mut before = None;
@@ -96,26 +101,27 @@ fn take<'a, M: Model>(
         let mut turns = std::mem::take(&mut waiting).into_iter();
         while turns.len() > 0 {
             let some: Vec<_> = turns.by_ref().take(at_once).collect();
-            let round: Vec<_> = some.iter().map(|(nth, _)| (parts[*nth], share(*nth))).collect();
-            for ((nth, last), mut judged) in some.into_iter().zip(judge(&round)) {
-                left = left.saturating_sub(judged.steps);
+            let round: Vec<_> =
+                some.iter().map(|(nth, _)| (subhistories[*nth], share(*nth))).collect();
+            for ((nth, last), mut result) in some.into_iter().zip(check_batch(&round)) {
+                left = left.saturating_sub(result.steps);
                 if let Some(last) = last {
-                    judged.steps += last.steps;
-                    judged.peak = judged.peak.max(last.peak);
+                    result.steps += last.steps;
+                    result.peak = result.peak.max(last.peak);
                 }
-                match judged.outcome {
+                match result.outcome {
                     Conclusion::Unknown(GaveUp::Limit(_)) => {
-                        waiting.push((nth, Some(judged)));
+                        waiting.push((nth, Some(result)));
                     }
-                    Conclusion::Violated(..) => return found(nth, judged),
+                    Conclusion::Violated(..) => return found(nth, result),
                     Conclusion::Holds | Conclusion::Unknown(GaveUp::Method(_)) => {
-                        found(nth, judged)
+                        found(nth, result)
                     }
                 }
             }
         }
     }
-    for (nth, judged) in waiting {
-        found(nth, judged.expect("every part had a turn"));
+    for (nth, result) in waiting {
+        found(nth, result.expect("every subhistory had a turn"));
     }
 }

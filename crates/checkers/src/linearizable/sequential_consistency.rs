@@ -5,7 +5,7 @@
 //! meant for histories of a few hundred operations.
 
 use super::options::Options;
-use super::subhistory::{Call, OPEN, Part};
+use super::subhistory::{Call, OPEN, Subhistory};
 use crate::{Anomaly, Model, SearchLimit, Verdict};
 use history::sort::SortIndirectly as _;
 use rustc_hash::FxHashSet;
@@ -13,17 +13,17 @@ use std::collections::BTreeMap;
 
 /// Checks all objects of a history together, within `steps` steps. Also returns the number of steps
 /// taken and of dead ends stored.
-pub(super) fn judge<M: Model>(
-    parts: &[Part<'_, M>],
+pub(super) fn check<M: Model>(
+    subhistories: &[Subhistory<'_, M>],
     steps: u64,
     options: &Options,
 ) -> (Verdict, u64, usize) {
     let mut processes: BTreeMap<_, Vec<(usize, Call<'_, M>)>> = BTreeMap::new();
-    for (object, part) in parts.iter().enumerate() {
-        for call in part.calls() {
+    for (object, subhistory) in subhistories.iter().enumerate() {
+        for call in subhistory.calls() {
             // An observer with an unknown result constrains nothing.
-            if call.ret.is_some() || !part.model.observes(call.op, None) {
-                let event = &part.events[call.span.invoked as usize];
+            if call.ret.is_some() || !subhistory.model.observes(call.op, None) {
+                let event = &subhistory.events[call.span.invoked as usize];
                 processes.entry((event.actor, event.process)).or_default().push((object, call));
             }
         }
@@ -32,13 +32,13 @@ pub(super) fn judge<M: Model>(
     for calls in &mut processes {
         calls.sort_by_number(|(_, call)| call.span.invoked as u64);
     }
-    let Some(first) = parts.first() else { return (Verdict::Holds, 0, 0) };
+    let Some(first) = subhistories.first() else { return (Verdict::Holds, 0, 0) };
     let known = |(_, call): &&(usize, Call<'_, M>)| call.span.completed != OPEN;
     let missing = processes.iter().flatten().filter(known).count();
     let mut search = Search {
         model: first.model,
         at: vec![0; processes.len()].into(),
-        states: parts.iter().map(Part::initial).collect(),
+        states: subhistories.iter().map(Subhistory::initial).collect(),
         processes,
         missing,
         least: missing,

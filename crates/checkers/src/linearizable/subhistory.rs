@@ -1,4 +1,5 @@
-//! Splits a history into one part per object, at eight bytes per operation.
+//! Splits a history into subhistories: the operations on one object each. A subhistory refers to
+//! the history's events by their indices, at eight bytes per operation.
 
 use crate::Model;
 use derive_where::derive_where;
@@ -29,7 +30,7 @@ pub(crate) struct Call<'a, M: Model> {
 
 /// The operations of one object, in the order of their invocations.
 #[derive_where(Clone, Copy)]
-pub(crate) struct Part<'a, M: Model> {
+pub(crate) struct Subhistory<'a, M: Model> {
     pub model: &'a M,
     pub events: &'a [Event<M::Op, M::Ret>],
     pub spans: &'a [(M::Key, Span)],
@@ -40,7 +41,10 @@ pub(crate) struct Part<'a, M: Model> {
 /// # Panics
 ///
 /// If there are 2³² - 2 events or more.
-pub(crate) fn cut<M: Model>(model: &M, history: &History<M::Op, M::Ret>) -> Vec<(M::Key, Span)> {
+pub(crate) fn spans_by_key<M: Model>(
+    model: &M,
+    history: &History<M::Op, M::Ret>,
+) -> Vec<(M::Key, Span)> {
     assert!(history.events.len() < FAILED as usize, "a history of 4,294,967,294 events or more");
     let mut failed = false;
     let mut spans: Vec<(M::Key, Span)> = Vec::with_capacity(history.events.len() / 2);
@@ -68,7 +72,7 @@ pub(crate) fn cut<M: Model>(model: &M, history: &History<M::Op, M::Ret>) -> Vec<
     spans
 }
 
-impl<'a, M: Model> Part<'a, M> {
+impl<'a, M: Model> Subhistory<'a, M> {
     /// Returns the object's initial state.
     pub fn initial(&self) -> M::State {
         self.model.initial(&self.spans[0].0)
@@ -79,7 +83,7 @@ impl<'a, M: Model> Part<'a, M> {
         self.spans.len()
     }
 
-    /// Returns the operation at index `nth` of this part.
+    /// Returns the operation at index `nth` of this subhistory.
     pub fn call(&self, nth: usize) -> Call<'a, M> {
         call(self.events, self.spans[nth].1)
     }
@@ -89,7 +93,7 @@ impl<'a, M: Model> Part<'a, M> {
         self.spans.iter().map(move |(_, span)| call(self.events, *span))
     }
 
-    /// Returns the history-wide ID of this part's operation `nth`.
+    /// Returns the history-wide ID of this subhistory's operation `nth`.
     pub fn id(&self, nth: usize) -> u32 {
         self.events[self.spans[nth].1.invoked as usize].op
     }

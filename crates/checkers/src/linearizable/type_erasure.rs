@@ -4,8 +4,8 @@
 
 use super::explain::Words;
 use super::options::{Budget, Options};
-use super::subhistory::{Part, Span};
-use super::{round_robin, told};
+use super::subhistory::{Span, Subhistory};
+use super::{round_robin, to_verdict};
 use crate::{Decision, Model, Verdict};
 use history::{Event, History, Operation, What};
 use rustc_hash::FxHashMap;
@@ -26,7 +26,7 @@ trait Object {
 
 /// An object of a concrete model, with its interned states.
 struct Typed<'a, M: Model> {
-    part: Part<'a, M>,
+    subhistory: Subhistory<'a, M>,
     states: RefCell<States<M::State>>,
 }
 
@@ -46,15 +46,15 @@ impl<S: Clone + Eq + Hash> States<S> {
 }
 
 impl<'a, M: Model> Typed<'a, M> {
-    fn op(&self, line: u32) -> &'a M::Op {
-        let What::Invoke(op) = &self.part.events[line as usize].what else {
-            unreachable!("an operation is known by the line of its invocation");
+    fn op(&self, index: u32) -> &'a M::Op {
+        let What::Invoke(op) = &self.subhistory.events[index as usize].what else {
+            unreachable!("an operation is known by the index of its invocation");
         };
         op
     }
 
-    fn ret(&self, line: Option<u32>) -> Option<&'a M::Ret> {
-        match &self.part.events[line? as usize].what {
+    fn ret(&self, index: Option<u32>) -> Option<&'a M::Ret> {
+        match &self.subhistory.events[index? as usize].what {
             What::Ok(ret) => Some(ret),
             _ => None,
         }
@@ -63,53 +63,54 @@ impl<'a, M: Model> Typed<'a, M> {
 
 impl<M: Model> Object for Typed<'_, M> {
     fn initial(&self) -> u32 {
-        self.states.borrow_mut().number(self.part.initial())
+        self.states.borrow_mut().number(self.subhistory.initial())
     }
 
     fn step(&self, state: u32, op: u32, ret: Option<u32>) -> Option<u32> {
         let mut states = self.states.borrow_mut();
         let state = &states.met[state as usize];
-        let after = self.part.model.step(state, self.op(op), self.ret(ret))?;
+        let after = self.subhistory.model.step(state, self.op(op), self.ret(ret))?;
         Some(states.number(after))
     }
 
     fn observes(&self, op: u32, ret: Option<u32>) -> bool {
-        self.part.model.observes(self.op(op), self.ret(ret))
+        self.subhistory.model.observes(self.op(op), self.ret(ret))
     }
 
     fn overwrites(&self, op: u32, ret: Option<u32>) -> bool {
-        self.part.model.overwrites(self.op(op), self.ret(ret))
+        self.subhistory.model.overwrites(self.op(op), self.ret(ret))
     }
 
     fn alike(&self, a: u32, b: u32) -> bool {
-        self.part.model.alike(self.op(a), self.op(b))
+        self.subhistory.model.alike(self.op(a), self.op(b))
     }
 
     fn decide(&self, operations: usize) -> Option<Decision> {
-        let part = Part { spans: &self.part.spans[..operations], ..self.part };
-        part.model.decide(&part.spans[0].0, part.operations_until(usize::MAX))
+        let subhistory =
+            Subhistory { spans: &self.subhistory.spans[..operations], ..self.subhistory };
+        subhistory.model.decide(&subhistory.spans[0].0, subhistory.operations_until(usize::MAX))
     }
 
     fn show(&self, state: u32) -> String {
-        self.part.model.show(&self.states.borrow().met[state as usize])
+        self.subhistory.model.show(&self.states.borrow().met[state as usize])
     }
 }
 
 /// An object of any model.
-pub(super) struct Numbered<'a> {
+pub(super) struct ErasedModel<'a> {
     object: Box<dyn Object + 'a>,
     spans: Vec<((), Span)>,
 }
 
-impl<'a> Numbered<'a> {
-    pub(super) fn new<M: Model>(part: Part<'a, M>) -> Self {
+impl<'a> ErasedModel<'a> {
+    pub(super) fn new<M: Model>(subhistory: Subhistory<'a, M>) -> Self {
         let states = States { met: Vec::new(), numbers: FxHashMap::default() };
-        let spans = part.spans.iter().map(|(_, span)| ((), *span)).collect();
-        Self { object: Box::new(Typed { part, states: RefCell::new(states) }), spans }
+        let spans = subhistory.spans.iter().map(|(_, span)| ((), *span)).collect();
+        Self { object: Box::new(Typed { subhistory, states: RefCell::new(states) }), spans }
     }
 }
 
-impl Model for Numbered<'_> {
+impl Model for ErasedModel<'_> {
     type Op = u32;
     type Ret = u32;
     type State = u32;
@@ -151,33 +152,33 @@ impl Model for Numbered<'_> {
 }
 
 /// Returns the history's events, with each operation and result replaced by its event index.
-pub(super) fn lines<Op, Ret>(history: &History<Op, Ret>) -> Vec<Event<u32, u32>> {
-    let line = |(line, event): (u32, &Event<Op, Ret>)| {
+pub(super) fn erase_events<Op, Ret>(history: &History<Op, Ret>) -> Vec<Event<u32, u32>> {
+    let erase = |(index, event): (u32, &Event<Op, Ret>)| {
         let Event { at, op, actor, process, call, .. } = *event;
         let what = match &event.what {
-            What::Invoke(_) => What::Invoke(line),
-            What::Ok(_) => What::Ok(line),
+            What::Invoke(_) => What::Invoke(index),
+            What::Ok(_) => What::Ok(index),
             What::Fail(_) | What::Info => What::Info,
         };
         Event { at, op, actor, process, call, what }
     };
-    (0..).zip(&history.events).map(line).collect()
+    (0..).zip(&history.events).map(erase).collect()
 }
 
 /// Checks all objects within `steps` steps in total.
-pub(super) fn judge(
-    objects: &[Numbered<'_>],
+pub(super) fn check_all(
+    objects: &[ErasedModel<'_>],
     events: &[Event<u32, u32>],
     steps: u64,
     words: Words<'_>,
 ) -> Verdict {
     let budget = Budget { steps: Some(steps), ..Budget::default() };
     let options = Options { budget, ..Options::default() };
-    let parts: Vec<_> =
-        objects.iter().map(|model| Part { model, events, spans: &model.spans }).collect();
+    let subhistories: Vec<_> =
+        objects.iter().map(|model| Subhistory { model, events, spans: &model.spans }).collect();
     let mut verdict = Verdict::Holds;
-    round_robin::each(&parts, steps, &options, |nth, judged| {
-        let (found, _) = told(&parts[nth], judged.outcome, steps, &options, words);
+    round_robin::check_all(&subhistories, steps, &options, |nth, result| {
+        let (found, _) = to_verdict(&subhistories[nth], result.outcome, steps, &options, words);
         verdict = std::mem::replace(&mut verdict, Verdict::Holds).and(found);
     });
     verdict

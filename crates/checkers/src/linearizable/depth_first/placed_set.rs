@@ -1,10 +1,11 @@
-//! Bit sets of placed operations, which serve as memoization keys.
+//! The set of operations that a depth-first search has placed in its order. With the model's state,
+//! it is the key under which a dead end is memoized.
 
 use std::hash::Hash;
 
 /// A set of operations: the optional ones are `0..optional`, the others follow in the order of
 /// their invocations.
-pub(crate) trait Taken {
+pub(crate) trait PlacedSet {
     /// The set's representation as a memoization key.
     type Key: Eq + Hash;
 
@@ -24,7 +25,7 @@ pub(crate) trait Taken {
     fn bytes(key: &Self::Key) -> usize;
 }
 
-impl Taken for u128 {
+impl PlacedSet for u128 {
     type Key = u128;
 
     fn new(_optional: usize, _all: usize) -> Self {
@@ -50,7 +51,7 @@ impl Taken for u128 {
 
 /// A set of any size. Its key omits the full words before the first unplaced operation and the
 /// empty words at the end, so its size depends on concurrency and not on the history's length.
-pub(crate) struct Words {
+pub(crate) struct BitSet {
     words: Vec<u64>,
     optional: usize,
     /// The number of words for optional operations. The required ones start in a new word.
@@ -59,7 +60,7 @@ pub(crate) struct Words {
     end: usize,
 }
 
-impl Taken for Words {
+impl PlacedSet for BitSet {
     type Key = Box<[u64]>;
 
     fn new(optional: usize, all: usize) -> Self {
@@ -107,7 +108,7 @@ mod tests {
     fn equal_sets_have_equal_keys_and_others_have_not() {
         // 70 optional operations and 200 others, of which the first `first` are all in.
         let set = |first: usize, more: &[usize]| {
-            let mut set = Words::new(70, 270);
+            let mut set = BitSet::new(70, 270);
             (70..first).chain(more.iter().copied()).for_each(|operation| set.flip(operation));
             set.key(first)
         };

@@ -1,7 +1,7 @@
 //! Rations the operations of unknown outcome in a depth-first search.
 //!
 //! An ordinary search uses such an operation to escape from any wrong choice, so none is left when
-//! a much later result needs one. A sparing search first backtracks over its recent choices. Only
+//! a much later result needs one. A rationed search first backtracks over its recent choices. Only
 //! if they all fail does it permit one more such operation, of any age, and try them again.
 
 use crate::Model;
@@ -12,8 +12,8 @@ const DEPTH: usize = 24;
 /// How many earlier operations are compared with each one to find an interchangeable one.
 const NEAR: usize = 128;
 
-/// The state of a sparing search. The search is incomplete: it can only find an order.
-pub(crate) struct Sparing {
+/// The state of a rationed search. The search is incomplete: it can only find an order.
+pub(crate) struct Rationing {
     /// For each operation of unknown outcome, an earlier one that is interchangeable with it.
     pub twins: Vec<Option<usize>>,
     /// The event from which the first, second, ... operation of unknown outcome may be placed.
@@ -24,7 +24,7 @@ pub(crate) struct Sparing {
     stuck: (usize, u32),
 }
 
-impl Sparing {
+impl Rationing {
     /// Creates the state for these operations of unknown outcome, in invocation order.
     pub fn new<M: Model>(model: &M, unknown: &[&M::Op]) -> Self {
         let twin = |nth: usize| {

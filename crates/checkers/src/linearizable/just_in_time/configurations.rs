@@ -1,32 +1,33 @@
-//! Configurations of the just-in-time search, and sets in which none subsumes another.
+//! Configurations: the situations that an object may be in during a just-in-time search. One
+//! *subsumes* another if it allows all of the other's futures, and a set then keeps only the first.
 
-use super::unknown_multisets::Used;
+use super::unknown_multisets::UnknownMultisets;
 use rustc_hash::{FxHashMap, FxHasher};
 use std::hash::{Hash, Hasher};
 
 /// A possible situation of an object: its state, and which open operations have taken effect.
 #[derive(Clone, Debug)]
-pub(crate) struct Config<S> {
+pub(crate) struct Configuration<S> {
     /// The open operations that took effect.
-    pub taken: u128,
+    pub linearized: u128,
     /// The open operations that can count as done without changing the state: a satisfied observer,
     /// or a write that was immediately overwritten. They may also take effect later.
     pub free: u128,
-    /// The unknown-outcome operations that took effect, as an index into [`Used`].
-    pub used: u32,
-    /// The lineage node that records how this configuration was reached.
-    pub past: u32,
+    /// The unknown-outcome operations that took effect, as an index into [`UnknownMultisets`].
+    pub used_unknowns: u32,
+    /// The prefix tree node that records how this configuration was reached.
+    pub prefix: u32,
     pub state: S,
 }
 
-/// The [`Config::used`] value of a configuration that another one subsumes.
+/// The [`Configuration::used_unknowns`] value of a configuration that another one subsumes.
 pub(crate) const DEAD: u32 = u32::MAX;
 
-impl<S> Config<S> {
+impl<S> Configuration<S> {
     /// Returns `true` if this configuration allows every future of `other`, provided that their
     /// states are equal and that it has used no more unknown-outcome operations.
     fn is_as_free(&self, other: &Self) -> bool {
-        (self.taken ^ other.taken) & !self.free == 0 && other.free & !self.free == 0
+        (self.linearized ^ other.linearized) & !self.free == 0 && other.free & !self.free == 0
     }
 }
 
@@ -37,8 +38,8 @@ const NONE: u32 = u32::MAX;
 
 /// A set of configurations in which none subsumes another, in insertion order.
 #[derive(Clone, Debug)]
-pub(crate) struct Configs<S> {
-    pub list: Vec<Config<S>>,
+pub(crate) struct ConfigurationSet<S> {
+    pub list: Vec<Configuration<S>>,
     /// For each entry of `list`, the previous one with the same hash. Empty until there is an
     /// index.
     chain: Vec<u32>,
@@ -53,14 +54,14 @@ pub(crate) struct Configs<S> {
     pub compared: u64,
 }
 
-impl<S> Default for Configs<S> {
+impl<S> Default for ConfigurationSet<S> {
     fn default() -> Self {
         let (list, chain, index) = (Vec::new(), Vec::new(), FxHashMap::default());
         Self { list, chain, index, variants: usize::MAX, optional: 0, lossy: false, compared: 0 }
     }
 }
 
-impl<S: Eq + Hash + Clone> Configs<S> {
+impl<S: Eq + Hash + Clone> ConfigurationSet<S> {
     pub fn clear(&mut self) {
         self.list.clear();
         self.chain.clear();
@@ -69,11 +70,11 @@ impl<S: Eq + Hash + Clone> Configs<S> {
 
     /// Inserts a configuration unless an existing one subsumes it, and removes those that it
     /// subsumes. Returns whether it was inserted.
-    pub fn insert(&mut self, config: Config<S>, used: &Used) -> bool {
+    pub fn insert(&mut self, config: Configuration<S>, multisets: &UnknownMultisets) -> bool {
         let mut seen = Variants::default();
         if self.list.len() < FEW {
             for at in 0..self.list.len() {
-                if !self.compare(at, &config, used, &mut seen) {
+                if !self.compare(at, &config, multisets, &mut seen) {
                     return false;
                 }
             }
@@ -86,7 +87,7 @@ impl<S: Eq + Hash + Clone> Configs<S> {
             }
             let mut at = self.index.get(&self.hash(&config)).copied().unwrap_or(NONE);
             while at != NONE {
-                if !self.compare(at as usize, &config, used, &mut seen) {
+                if !self.compare(at as usize, &config, multisets, &mut seen) {
                     return false;
                 }
                 at = self.chain[at as usize];
@@ -94,10 +95,10 @@ impl<S: Eq + Hash + Clone> Configs<S> {
         }
         if seen.count >= self.variants {
             self.lossy = true;
-            if seen.most <= used.total(config.used) {
+            if seen.most <= multisets.total(config.used_unknowns) {
                 return false;
             }
-            self.list[seen.greediest].used = DEAD;
+            self.list[seen.greediest].used_unknowns = DEAD;
         }
         self.list.push(config);
         if !self.chain.is_empty() {
@@ -109,23 +110,29 @@ impl<S: Eq + Hash + Clone> Configs<S> {
 
     /// Returns `false` if the entry at `at` subsumes `config`. Marks the entry dead in the opposite
     /// case.
-    fn compare(&mut self, at: usize, config: &Config<S>, used: &Used, seen: &mut Variants) -> bool {
+    fn compare(
+        &mut self,
+        at: usize,
+        config: &Configuration<S>,
+        multisets: &UnknownMultisets,
+        seen: &mut Variants,
+    ) -> bool {
         let other = &mut self.list[at];
         let (covered, covers) = (other.is_as_free(config), config.is_as_free(other));
-        if other.used == DEAD || !covered && !covers {
+        if other.used_unknowns == DEAD || !covered && !covers {
             return true;
         }
         self.compared += 1;
         if other.state != config.state {
             return true;
         }
-        if covered && used.is_subset(other.used, config.used) {
+        if covered && multisets.is_subset(other.used_unknowns, config.used_unknowns) {
             return false;
         }
-        if covers && used.is_subset(config.used, other.used) {
-            other.used = DEAD;
-        } else if config.taken == other.taken && config.free == other.free {
-            let total = used.total(other.used);
+        if covers && multisets.is_subset(config.used_unknowns, other.used_unknowns) {
+            other.used_unknowns = DEAD;
+        } else if config.linearized == other.linearized && config.free == other.free {
+            let total = multisets.total(other.used_unknowns);
             seen.count += 1;
             if total >= seen.most {
                 (seen.greediest, seen.most) = (at, total);
@@ -135,9 +142,9 @@ impl<S: Eq + Hash + Clone> Configs<S> {
     }
 
     /// Computes a hash that is equal for two configurations if one subsumes the other.
-    fn hash(&self, config: &Config<S>) -> u64 {
+    fn hash(&self, config: &Configuration<S>) -> u64 {
         let mut hasher = FxHasher::default();
-        (config.taken & !self.optional).hash(&mut hasher);
+        (config.linearized & !self.optional).hash(&mut hasher);
         config.state.hash(&mut hasher);
         hasher.finish()
     }
@@ -148,7 +155,7 @@ impl<S: Eq + Hash + Clone> Configs<S> {
     }
 }
 
-/// A summary of the configurations that differ from a given one only in `used`.
+/// A summary of the configurations that differ from a given one only in `used_unknowns`.
 #[derive(Default)]
 struct Variants {
     count: usize,

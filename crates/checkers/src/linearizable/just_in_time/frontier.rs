@@ -1,5 +1,5 @@
-//! Lowe's just-in-time linearization: tracks all possible states of an object while reading its
-//! history. Memory depends on how many operations overlap, not on their total.
+//! The frontier of a just-in-time search: all configurations that are possible after the events so
+//! far. Its memory depends on how many operations overlap, not on their total.
 //!
 //! An invocation changes nothing. When an operation completes without having taken effect, it must
 //! do so now, possibly after other open operations: an operation can always be deferred to the
@@ -17,9 +17,9 @@
 //! - A configuration is dropped if another subsumes it: the state is the same, more operations are
 //!   free, and fewer unknown-outcome operations are used up.
 
-use super::configurations::{Config, Configs, DEAD};
-use super::prefix_tree::Lineage;
-use super::unknown_multisets::Used;
+use super::configurations::{Configuration, ConfigurationSet, DEAD};
+use super::prefix_tree::PrefixTree;
+use super::unknown_multisets::UnknownMultisets;
 use crate::Model;
 use derive_where::derive_where;
 use rustc_hash::FxHashMap;
@@ -85,13 +85,13 @@ pub(crate) struct Frontier<M: Model, O, R> {
     others: Vec<u32>,
     /// A cache of the other groups that are enabled in a state and change it.
     possible: FxHashMap<M::State, Possible<M::State>>,
-    used: Used,
-    now: Configs<M::State>,
+    multisets: UnknownMultisets,
+    now: ConfigurationSet<M::State>,
     /// The configurations after the current completion, and the intermediate ones.
-    next: Configs<M::State>,
-    between: Configs<M::State>,
+    next: ConfigurationSet<M::State>,
+    between: ConfigurationSet<M::State>,
     /// The ancestry of each configuration, if an order was requested.
-    pub lineage: Option<Lineage>,
+    pub prefixes: Option<PrefixTree>,
     /// Whether an unknown-outcome operation may take effect any number of times. This can accept an
     /// invalid history, but never rejects a valid one.
     pub relaxed: bool,
@@ -111,8 +111,14 @@ pub(crate) struct Frontier<M: Model, O, R> {
 impl<M: Model, O: Borrow<M::Op>, R: Borrow<M::Ret>> Frontier<M, O, R> {
     /// Creates a search at the start of a history.
     pub fn new(initial: M::State, steps: u64, most: usize) -> Self {
-        let mut now = Configs::default();
-        now.list.push(Config { taken: 0, free: 0, used: 0, past: 0, state: initial });
+        let mut now = ConfigurationSet::default();
+        now.list.push(Configuration {
+            linearized: 0,
+            free: 0,
+            used_unknowns: 0,
+            prefix: 0,
+            state: initial,
+        });
         Self {
             slots: Vec::new(),
             open: 0,
@@ -122,11 +128,11 @@ impl<M: Model, O: Borrow<M::Op>, R: Borrow<M::Ret>> Frontier<M, O, R> {
             of_state: FxHashMap::default(),
             others: Vec::new(),
             possible: FxHashMap::default(),
-            used: Used::new(),
+            multisets: UnknownMultisets::new(),
             now,
-            next: Configs::default(),
-            between: Configs::default(),
-            lineage: None,
+            next: ConfigurationSet::default(),
+            between: ConfigurationSet::default(),
+            prefixes: None,
             relaxed: false,
             thorough: false,
             steps,
@@ -148,7 +154,7 @@ impl<M: Model, O: Borrow<M::Op>, R: Borrow<M::Ret>> Frontier<M, O, R> {
     /// the completing operation was tried and failed.
     pub fn states(&self) -> impl Iterator<Item = &M::State> {
         let list = if self.now.list.is_empty() { &self.between.list } else { &self.now.list };
-        list.iter().filter(|config| config.used != DEAD).map(|config| &config.state)
+        list.iter().filter(|config| config.used_unknowns != DEAD).map(|config| &config.state)
     }
 
     /// Whether nothing is open that could still change a state.
@@ -158,8 +164,8 @@ impl<M: Model, O: Borrow<M::Op>, R: Borrow<M::Ret>> Frontier<M, O, R> {
 
     /// Whether the open operation of this slot has taken effect in some configuration.
     pub fn has_taken_effect(&self, slot: usize) -> bool {
-        let mut live = self.now.list.iter().filter(|config| config.used != DEAD);
-        live.any(|config| (config.taken | config.free) >> slot & 1 != 0)
+        let mut live = self.now.list.iter().filter(|config| config.used_unknowns != DEAD);
+        live.any(|config| (config.linearized | config.free) >> slot & 1 != 0)
     }
 
     /// Whether a configuration that may have been needed was dropped. If so, [`Stop::Impossible`]
@@ -168,13 +174,13 @@ impl<M: Model, O: Borrow<M::Op>, R: Borrow<M::Ret>> Frontier<M, O, R> {
         self.now.lossy || self.next.lossy || self.between.lossy
     }
 
-    /// Returns the lineage node of one of the current configurations.
-    pub fn past(&self) -> u32 {
-        self.now.list[0].past
+    /// Returns the prefix tree node of one of the current configurations.
+    pub fn prefix(&self) -> u32 {
+        self.now.list[0].prefix
     }
 
     /// Invokes an operation that will complete with `ret`, and returns its slot. `number`
-    /// identifies it in the lineage. The slot is freed by [`Frontier::complete`].
+    /// identifies it in the prefix tree. The slot is freed by [`Frontier::complete`].
     pub fn invoke(&mut self, model: &M, number: u32, op: O, ret: R) -> Result<usize, Stop> {
         let at = (!self.open).trailing_zeros() as usize;
         if at >= u128::BITS as usize {
@@ -267,11 +273,11 @@ impl<M: Model, O: Borrow<M::Op>, R: Borrow<M::Ret>> Frontier<M, O, R> {
             .now
             .list
             .iter()
-            .all(|config| (config.taken | config.free & self.observers) & bit != 0)
+            .all(|config| (config.linearized | config.free & self.observers) & bit != 0)
         {
             return self.close(slot, |now, _| {
                 for config in &mut now.list {
-                    config.taken &= !bit;
+                    config.linearized &= !bit;
                     config.free &= !bit;
                 }
             });
@@ -280,15 +286,15 @@ impl<M: Model, O: Borrow<M::Op>, R: Borrow<M::Ret>> Frontier<M, O, R> {
         self.between.optional = self.writes | self.observers;
         let mut now = std::mem::take(&mut self.now);
         for config in now.list.drain(..) {
-            let done = (config.taken | config.free) & bit != 0;
+            let done = (config.linearized | config.free) & bit != 0;
             if done {
-                let (taken, free) = (config.taken & !bit, config.free & !bit);
-                let done = Config { taken, free, ..config.clone() };
-                self.next.insert(done, &self.used);
+                let (linearized, free) = (config.linearized & !bit, config.free & !bit);
+                let done = Configuration { linearized, free, ..config.clone() };
+                self.next.insert(done, &self.multisets);
             }
             // A free write may still need to take effect visibly.
-            if !done || (config.taken | self.observers) & bit == 0 {
-                self.between.insert(config, &self.used);
+            if !done || (config.linearized | self.observers) & bit == 0 {
+                self.between.insert(config, &self.multisets);
             }
         }
         self.now = now;
@@ -299,7 +305,7 @@ impl<M: Model, O: Borrow<M::Op>, R: Borrow<M::Ret>> Frontier<M, O, R> {
                 break;
             }
             let config = &self.between.list[nth];
-            if config.used != DEAD {
+            if config.used_unknowns != DEAD {
                 let config = config.clone();
                 self.expand(model, &config, slot, at);
             }
@@ -314,13 +320,13 @@ impl<M: Model, O: Borrow<M::Op>, R: Borrow<M::Ret>> Frontier<M, O, R> {
             if self.steps == 0 {
                 return Err(Stop::OutOfSteps);
             }
-            if width + self.used.len() > self.most {
+            if width + self.multisets.len() > self.most {
                 return Err(Stop::OutOfMemory);
             }
         }
         self.close(slot, |now, next| {
             now.lossy |= next.lossy;
-            next.list.retain(|config| config.used != DEAD);
+            next.list.retain(|config| config.used_unknowns != DEAD);
             std::mem::swap(&mut now.list, &mut next.list);
         })
     }
@@ -329,7 +335,7 @@ impl<M: Model, O: Borrow<M::Op>, R: Borrow<M::Ret>> Frontier<M, O, R> {
     fn close(
         &mut self,
         slot: usize,
-        settle: impl FnOnce(&mut Configs<M::State>, &mut Configs<M::State>),
+        settle: impl FnOnce(&mut ConfigurationSet<M::State>, &mut ConfigurationSet<M::State>),
     ) -> Result<(), Stop> {
         settle(&mut self.now, &mut self.next);
         self.open &= !(1 << slot);
@@ -339,20 +345,20 @@ impl<M: Model, O: Borrow<M::Op>, R: Borrow<M::Ret>> Frontier<M, O, R> {
         }
         self.next.clear();
         self.between.clear();
-        if self.used.len() > 2 * self.kept {
-            self.used.keep(self.now.list.iter_mut().map(|config| &mut config.used));
-            self.kept = self.used.len().max(1024);
+        if self.multisets.len() > 2 * self.kept {
+            self.multisets.keep(self.now.list.iter_mut().map(|config| &mut config.used_unknowns));
+            self.kept = self.multisets.len().max(1024);
         }
-        if let Some(lineage) = &mut self.lineage {
-            lineage.tidy(&mut self.now.list);
+        if let Some(prefixes) = &mut self.prefixes {
+            prefixes.compact(&mut self.now.list);
         }
         Ok(())
     }
 
     /// Generates the successors of a configuration in which `slot` has not taken effect: either
     /// that operation takes effect, which finishes the expansion, or another one precedes it.
-    fn expand(&mut self, model: &M, config: &Config<M::State>, slot: usize, at: u32) {
-        let candidates = self.open & !self.observers & !config.taken | 1 << slot;
+    fn expand(&mut self, model: &M, config: &Configuration<M::State>, slot: usize, at: u32) {
+        let candidates = self.open & !self.observers & !config.linearized | 1 << slot;
         let mut rest = candidates;
         while rest != 0 {
             let nth = rest.trailing_zeros() as usize;
@@ -365,18 +371,18 @@ impl<M: Model, O: Borrow<M::Op>, R: Borrow<M::Ret>> Frontier<M, O, R> {
             };
             let Some(after) = after else { continue };
             let number = it.number;
-            let mut next = Config { state: after, ..*config };
+            let mut next = Configuration { state: after, ..*config };
             let bit = 1 << nth;
-            next.taken |= bit;
+            next.linearized |= bit;
             let writes = self.writes & bit != 0;
             let satisfies = self.settle(model, &mut next, writes);
             if nth == slot {
-                (next.taken, next.free) = (next.taken & !bit, next.free & !bit);
-                next.past = self.descend(config.past, number, at);
-                self.next.insert(next, &self.used);
+                (next.linearized, next.free) = (next.linearized & !bit, next.free & !bit);
+                next.prefix = self.descend(config.prefix, number, at);
+                self.next.insert(next, &self.multisets);
             } else if !writes || satisfies || self.thorough || self.leads_on(model, &next) {
-                next.past = self.descend(config.past, number, at);
-                self.between.insert(next, &self.used);
+                next.prefix = self.descend(config.prefix, number, at);
+                self.between.insert(next, &self.multisets);
             }
         }
         if self.groups.is_empty() {
@@ -386,7 +392,7 @@ impl<M: Model, O: Borrow<M::Op>, R: Borrow<M::Ret>> Frontier<M, O, R> {
             self.expand_unknown(model, config, *group, after.clone(), at);
         }
         // A write that keeps the state can still overwrite an open write that is not placed yet.
-        let hides = self.open & self.writes & !config.taken & !config.free != 0;
+        let hides = self.open & self.writes & !config.linearized & !config.free != 0;
         for group in self.of_use(config) {
             let after = self.groups[group as usize].after.clone();
             if let Some(after) = after.filter(|after| hides || *after != config.state) {
@@ -397,12 +403,12 @@ impl<M: Model, O: Borrow<M::Op>, R: Borrow<M::Ret>> Frontier<M, O, R> {
 
     /// Returns the groups of unknown-outcome writes that enable a waiting or an unknown-outcome
     /// operation. Groups that enable the same operations are limited to the number of variants.
-    fn of_use(&mut self, config: &Config<M::State>) -> Vec<u32> {
+    fn of_use(&mut self, config: &Configuration<M::State>) -> Vec<u32> {
         if self.thorough {
             return (0..self.groups.len() as u32).collect();
         }
         let mut useful: Vec<(u32, u128)> = Vec::new();
-        let mut waiting = self.open & !self.writes & !config.taken & !config.free;
+        let mut waiting = self.open & !self.writes & !config.linearized & !config.free;
         while waiting != 0 {
             let bit = waiting & waiting.wrapping_neg();
             waiting ^= bit;
@@ -422,7 +428,7 @@ impl<M: Model, O: Borrow<M::Op>, R: Borrow<M::Ret>> Frontier<M, O, R> {
             let left = self.groups[group as usize].numbers.len() as u32;
             if leads_on || self.relaxed {
                 kept.push(group);
-            } else if self.used.count(config.used, group) < left {
+            } else if self.multisets.count(config.used_unknowns, group) < left {
                 let to = same.iter().fold(0, |to, (_, bit)| to | bit);
                 let place = of_same.iter().position(|(other, _)| *other == to);
                 let place = place.unwrap_or_else(|| {
@@ -444,29 +450,30 @@ impl<M: Model, O: Borrow<M::Op>, R: Borrow<M::Ret>> Frontier<M, O, R> {
     fn expand_unknown(
         &mut self,
         model: &M,
-        config: &Config<M::State>,
+        config: &Configuration<M::State>,
         group: u32,
         after: M::State,
         at: u32,
     ) {
         let Group { numbers, after: writes, .. } = &self.groups[group as usize];
-        let count = self.used.count(config.used, group) as usize;
+        let count = self.multisets.count(config.used_unknowns, group) as usize;
         if count >= numbers.len() && !self.relaxed {
             return;
         }
         let (number, writes) = (numbers[count.min(numbers.len() - 1)], writes.is_some());
-        let used = if self.relaxed { 0 } else { self.used.with(config.used, group) };
-        let mut next = Config { state: after, used, ..*config };
+        let used_unknowns =
+            if self.relaxed { 0 } else { self.multisets.with(config.used_unknowns, group) };
+        let mut next = Configuration { state: after, used_unknowns, ..*config };
         self.settle(model, &mut next, writes);
-        next.past = self.descend(config.past, number, at);
-        self.between.insert(next, &self.used);
+        next.prefix = self.descend(config.prefix, number, at);
+        self.between.insert(next, &self.multisets);
     }
 
     /// Updates the free operations after a state change; `written` says whether a write caused it.
     /// Returns whether a waiting observer was satisfied.
-    fn settle(&mut self, model: &M, config: &mut Config<M::State>, written: bool) -> bool {
-        config.free &= !config.taken;
-        let mut rest = self.open & !config.taken & !config.free;
+    fn settle(&mut self, model: &M, config: &mut Configuration<M::State>, written: bool) -> bool {
+        config.free &= !config.linearized;
+        let mut rest = self.open & !config.linearized & !config.free;
         if written {
             config.free |= rest & self.writes;
             rest &= self.observers;
@@ -489,8 +496,8 @@ impl<M: Model, O: Borrow<M::Op>, R: Borrow<M::Ret>> Frontier<M, O, R> {
     }
 
     /// Whether an operation other than a write is enabled in this configuration.
-    fn leads_on(&mut self, model: &M, config: &Config<M::State>) -> bool {
-        let mut rest = self.open & !self.observers & !self.writes & !config.taken;
+    fn leads_on(&mut self, model: &M, config: &Configuration<M::State>) -> bool {
+        let mut rest = self.open & !self.observers & !self.writes & !config.linearized;
         while rest != 0 {
             let nth = rest.trailing_zeros() as usize;
             rest &= rest - 1;
@@ -526,7 +533,7 @@ impl<M: Model, O: Borrow<M::Op>, R: Borrow<M::Ret>> Frontier<M, O, R> {
         found
     }
 
-    fn descend(&mut self, past: u32, number: u32, at: u32) -> u32 {
-        self.lineage.as_mut().map_or(0, |lineage| lineage.descend(past, number, at))
+    fn descend(&mut self, prefix: u32, number: u32, at: u32) -> u32 {
+        self.prefixes.as_mut().map_or(0, |prefixes| prefixes.descend(prefix, number, at))
     }
 }

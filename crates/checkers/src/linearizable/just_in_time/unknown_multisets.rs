@@ -1,4 +1,6 @@
-//! Tracks which unknown-outcome operations have taken effect, as interned multisets of groups.
+//! Counts the operations of unknown outcome that have taken effect in a configuration.
+//! Interchangeable ones form a *group*, so this is a multiset of groups. Multisets are interned,
+//! and a configuration holds only an index.
 
 use rustc_hash::FxHashMap;
 
@@ -7,15 +9,15 @@ type Counts = Box<[(u32, u32)]>;
 
 /// The interned multisets. The empty one has index 0.
 #[derive(Clone, Debug)]
-pub(crate) struct Used {
+pub(crate) struct UnknownMultisets {
     sets: Vec<Counts>,
     totals: Vec<u32>,
     numbers: FxHashMap<Counts, u32>,
-    /// A cache of the results of [`Used::with`].
+    /// A cache of the results of [`UnknownMultisets::with`].
     with: FxHashMap<(u32, u32), u32>,
 }
 
-impl Used {
+impl UnknownMultisets {
     pub fn new() -> Self {
         let empty = Counts::default();
         let numbers = FxHashMap::from_iter([(empty.clone(), 0)]);
@@ -95,13 +97,13 @@ mod tests {
 
     #[test]
     fn sets_are_told_apart_and_compared() {
-        let mut used = Used::new();
-        let set = |used: &mut Used, groups: &[u32]| {
-            groups.iter().fold(0, |set, group| used.with(set, *group))
+        let mut multisets = UnknownMultisets::new();
+        let set = |multisets: &mut UnknownMultisets, groups: &[u32]| {
+            groups.iter().fold(0, |set, group| multisets.with(set, *group))
         };
-        let (a, b) = (set(&mut used, &[3, 1, 3]), set(&mut used, &[1, 3, 3]));
+        let (a, b) = (set(&mut multisets, &[3, 1, 3]), set(&mut multisets, &[1, 3, 3]));
         assert_eq!(a, b);
-        assert_eq!((used.count(a, 3), used.count(a, 2)), (2, 0));
+        assert_eq!((multisets.count(a, 3), multisets.count(a, 2)), (2, 0));
         for (small, large, is) in [
             (vec![], vec![1], true),
             (vec![1, 3], vec![3, 3, 1], true),
@@ -110,11 +112,11 @@ mod tests {
             (vec![1, 2, 3], vec![1, 3], false),
             (vec![4], vec![1, 3, 4], true),
         ] {
-            let (s, l) = (set(&mut used, &small), set(&mut used, &large));
-            assert_eq!(used.is_subset(s, l), is, "{small:?} {large:?}");
+            let (s, l) = (set(&mut multisets, &small), set(&mut multisets, &large));
+            assert_eq!(multisets.is_subset(s, l), is, "{small:?} {large:?}");
         }
         let mut kept = [b];
-        used.keep(kept.iter_mut());
-        assert_eq!((used.len(), used.count(kept[0], 3)), (2, 2));
+        multisets.keep(kept.iter_mut());
+        assert_eq!((multisets.len(), multisets.count(kept[0], 3)), (2, 2));
     }
 }
