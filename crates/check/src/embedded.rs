@@ -163,7 +163,7 @@ impl Check {
                     anomaly.place = guess.into();
                 }
                 if let Some(evidence) = &evidence {
-                    let details = labels.apply(&page::details(evidence));
+                    let details = page::details(evidence, &labels);
                     anomaly.message += &format!("\n{}", details.trim_end());
                 }
             }

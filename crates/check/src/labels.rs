@@ -1,6 +1,7 @@
 //! Calls clients by the `label` of their lines. A checker knows only their process numbers, and
 //! one client has a new number after each operation of unknown outcome.
 
+use history::Actor;
 use std::collections::BTreeMap;
 
 /// The label of each line that has one.
@@ -22,49 +23,25 @@ impl Labels {
         Self(labels.map_while(|label| label).collect())
     }
 
-    /// Renames the client in each `client 102 (lines 3..4)` and each `lines 3..4  client 102`.
-    pub(crate) fn apply(&self, report: &str) -> String {
-        if self.0.is_empty() {
-            return report.to_owned();
+    /// Returns the label of the client that invoked an operation on `line`.
+    fn get(&self, actor: Actor, line: u32) -> Option<&String> {
+        match actor {
+            Actor::Client(_) => self.0.get(&line),
+            Actor::Role(_) => None,
         }
-        let line_number = |text: &str| {
-            let digits = text.strip_prefix("line")?.trim_start_matches(['s', ' ']);
-            digits.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()
-        };
-        let mut renamed = String::new();
-        for line in report.split_inclusive('\n') {
-            let mut parts = line.split("client ");
-            let start = parts.next().unwrap_or_default();
-            let mut row = line_number(start.trim_start());
-            renamed += start;
-            for part in parts {
-                let rest = part.trim_start_matches(|c: char| c.is_ascii_digit());
-                let is_numbered = rest.len() < part.len();
-                // A recorded operation's call number is the line of its invocation.
-                let rest = &match rest.strip_prefix(" (call ") {
-                    Some(call) => format!(" (line {call}"),
-                    None => rest.to_owned(),
-                };
-                let number = rest.strip_prefix(" (").and_then(line_number).or(row.take());
-                match number.and_then(|it| self.0.get(&it)).filter(|_| is_numbered) {
-                    Some(label) => renamed.extend([&**label, rest]),
-                    None => renamed.extend(["client ", part]),
-                }
-            }
-        }
-        renamed
     }
-}
 
-#[test]
-fn only_cited_clients_are_renamed() {
-    let labels = Labels::of("{\"label\":\"client 0\"}\n{\"label\":\"final\"}\n");
-    let report = "by client 100 (lines 1..2), not client 7 or client 2 (line 2)\n  \
-                  lines 2..3   client 2  Read -> \"client 9\"";
-    let renamed = "by client 0 (lines 1..2), not client 7 or final (line 2)\n  \
-                   lines 2..3   final  Read -> \"client 9\"";
-    assert_eq!(labels.apply(report), renamed);
-    let calls = labels.apply("by client 2 (call 2): 'a (call 1)'");
-    assert_eq!(calls, "by final (line 2): 'a (call 1)'");
-    assert_eq!(Labels::of("{}").apply(report), report);
+    /// Returns the name of whoever invoked an operation on `line`: `final`, or else `client 102`.
+    pub(crate) fn name(&self, actor: Actor, line: u32) -> String {
+        self.get(actor, line).cloned().unwrap_or_else(|| actor.to_string())
+    }
+
+    /// Refers to an operation by its invocation: `final (line 3)`, or else `client 102 (call 3)`.
+    /// A recorded operation's call number is the line of its invocation.
+    pub(crate) fn cite_call(&self, actor: Actor, call: u32) -> String {
+        match self.get(actor, call) {
+            Some(label) => format!("{label} (line {call})"),
+            None => checkers::by_call(actor, call),
+        }
+    }
 }

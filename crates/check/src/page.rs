@@ -1,5 +1,6 @@
 //! Prints the verdict on a history, as text or JSON. Operations are named by their line numbers.
 
+use crate::labels::Labels;
 use crate::plan::Checked;
 use crate::recorded::{Evidence, Finding, Shown};
 use checkers::isolation::{Level, Standing, Witness};
@@ -24,7 +25,7 @@ pub(super) fn page(checked: &Checked, finding: &Finding) -> String {
         (Verdict::Violated(anomaly), Some(evidence)) => {
             let is_order = matches!(evidence.shown, Shown::NoOrder(_));
             let what = if is_order { &*anomaly.class } else { &anomaly.message };
-            format!("{file}   VIOLATED   {what}\n{}", checked.labels.apply(&details(evidence)))
+            format!("{file}   VIOLATED   {what}\n{}", details(evidence, &checked.labels))
         }
         _ => format!("{file}   {verdict}\n"),
     };
@@ -51,9 +52,9 @@ pub(super) fn page(checked: &Checked, finding: &Finding) -> String {
 }
 
 /// Formats the evidence of a violation.
-pub(super) fn details(evidence: &Evidence) -> String {
+pub(super) fn details(evidence: &Evidence, labels: &Labels) -> String {
     match &evidence.shown {
-        Shown::NoOrder(explanation) => no_order(explanation, evidence),
+        Shown::NoOrder(explanation) => no_order(explanation, evidence, labels),
         Shown::Phenomena(witnesses, standing) => phenomena(witnesses, standing, evidence),
     }
 }
@@ -71,14 +72,15 @@ pub(super) fn unchecked(file: &str, reason: &str, as_json: bool) -> String {
 }
 
 /// Formats an operation with its line numbers.
-fn told(told: &OperationText, evidence: &Evidence) -> String {
+fn told(told: &OperationText, evidence: &Evidence, labels: &Labels) -> String {
     let OperationText { op, ret, actor, invoked, completed, .. } = told;
     let answer = match (ret, completed) {
         (Some(ret), Some(_)) => format!("-> {}", shortened(ret)),
         _ => "-> unknown".to_owned(),
     };
     let lines = lines(evidence.line(*invoked), completed.map(|event| evidence.line(event)));
-    format!("{lines:<16} {actor:<10}  {} {answer}", shortened(op))
+    let client = labels.name(*actor, evidence.line(*invoked));
+    format!("{lines:<16} {client}  {} {answer}", shortened(op))
 }
 
 /// Truncates a long value, such as a read of a large set. The JSON output has all of it.
@@ -107,11 +109,11 @@ fn or(states: &[String]) -> String {
 }
 
 /// Explains why the operations cannot be linearized.
-fn no_order(explanation: &Explanation, evidence: &Evidence) -> String {
+fn no_order(explanation: &Explanation, evidence: &Evidence, labels: &Labels) -> String {
     let Explanation { culprit, prefix, states, ended_by, core, core_from, states_before, .. } =
         explanation;
     let mut text =
-        format!("  No order explains this operation:\n    {}\n", told(culprit, evidence));
+        format!("  No order explains this operation:\n    {}\n", told(culprit, evidence, labels));
     if let Some(reason) = &explanation.reason {
         text.push_str(&format!("  {reason}.\n"));
     }
@@ -119,7 +121,7 @@ fn no_order(explanation: &Explanation, evidence: &Evidence) -> String {
         text.push_str(&format!("  While it ran the state could only be {}.\n", or(states)));
     }
     if let Some(end) = ended_by {
-        let end = told(end, evidence);
+        let end = told(end, evidence, labels);
         text.push_str(&format!("  It was possible until this had completed:\n    {end}\n"));
     } else if !states.is_empty() {
         text.push_str("  No state ever allowed it.\n");
@@ -145,7 +147,7 @@ fn no_order(explanation: &Explanation, evidence: &Evidence) -> String {
             (false, n) => format!("  These and {n} earlier operations show the violation:\n"),
         });
         for operation in &core[left_out..] {
-            text.push_str(&format!("    {}\n", told(operation, evidence)));
+            text.push_str(&format!("    {}\n", told(operation, evidence, labels)));
         }
     }
     text

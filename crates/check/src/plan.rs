@@ -1,7 +1,7 @@
 //! Turns the flags and a history's text into a check, and runs it.
 
 use crate::labels::Labels;
-use crate::recorded::{self, EventOrder, Finding, Judge, Pass, Source, Terms};
+use crate::recorded::{self, EventOrder, Finding, Judge, Pass, Setup, Source, Terms};
 use crate::{Against, Refused};
 use checkers::conservation::Bank;
 use checkers::isolation::{Criterion, Order};
@@ -87,15 +87,15 @@ pub(crate) fn judge(
     ignored.extend(arguments.steps.filter(|_| flag == "--checker").map(|_| "--steps"));
     let assumptions = Assumptions::default();
     assumed.into_iter().for_each(|note| assumptions.note(note));
+    let setup = Setup::new(terms, Labels::of(&text));
     let run = |text: Cow<'_, str>, notes: &Assumptions, order| {
         let source = Source::text(format, text, notes, order, pass);
         match (flag, judge.name) {
-            ("--txn", _) => judge.isolation(criterion, &terms, source),
-            (_, "bank") => recorded::check_bank(&terms, source, &bank, &arguments.accounts),
-            _ => judge.run(&terms, source),
+            ("--txn", _) => judge.isolation(criterion, &setup, source),
+            (_, "bank") => recorded::check_bank(&setup, source, &bank, &arguments.accounts),
+            _ => judge.run(&setup, source),
         }
     };
-    let labels = Labels::of(&text);
     let mut finding = match run(text, &assumptions, arguments.order) {
         Ok(finding) => finding,
         Err(misread) => return Ok(Err(misread)),
@@ -105,9 +105,6 @@ pub(crate) fn judge(
         && let Ok(other) = run(text.into(), &Assumptions::default(), Some(order))
     {
         finding = across_orders(finding, &other.verdict, order);
-    }
-    if let Verdict::Violated(anomaly) = &mut finding.verdict {
-        anomaly.message = labels.apply(&anomaly.message);
     }
     if arguments.order == Some(EventOrder::Time) && !pass.timed.get() {
         assumptions.note("in the order of the entries, because they have no times");
@@ -124,7 +121,7 @@ pub(crate) fn judge(
     }
     let checked = Checked {
         file,
-        labels,
+        labels: setup.labels,
         format,
         sniffed: arguments.format.is_none(),
         against: format!("{flag} {}{level}", judge.name),

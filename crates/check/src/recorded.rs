@@ -42,6 +42,7 @@ mod workloads;
 
 pub use judges::{CHECKERS, MODELS, TXNS, checker, model, txn};
 
+use crate::labels::Labels;
 use checkers::conservation::Bank;
 use checkers::isolation::{Criterion, Guarantee, Level, Standing, Witness};
 use checkers::{Explanation, Options, SearchLimit, Verdict};
@@ -280,7 +281,7 @@ pub struct Judge {
     pub name: &'static str,
     /// A short description, with the functions that it accepts.
     pub about: &'static str,
-    judge: fn(&Terms, Source<'_>) -> Result<Finding, Misread>,
+    judge: fn(&Setup, Source<'_>) -> Result<Finding, Misread>,
 }
 
 /// The settings of a check.
@@ -304,6 +305,22 @@ impl Terms {
             level: Level::STRICT_SERIALIZABLE,
         }
     }
+}
+
+/// [`Terms`] with more fields, which that exhaustive type cannot gain.
+pub(crate) struct Setup {
+    dialect: Dialect,
+    options: Options,
+    level: Level,
+    /// The names by which messages call the clients.
+    pub(crate) labels: Labels,
+}
+
+impl Setup {
+    pub(crate) fn new(terms: Terms, labels: Labels) -> Self {
+        let Terms { dialect, options, level } = terms;
+        Self { dialect, options, level, labels }
+    }
 
     /// Returns a counter's initial value.
     fn number(&self) -> i64 {
@@ -322,7 +339,7 @@ impl Judge {
         let lines = records.map_while(|line| line.map_err(|misread| wrong = Some(misread)).ok());
         let lines = Lines::Read(lines.collect());
         // If two lines are invalid, report the earlier one.
-        let opinion = with_assumptions(lines, |source| (self.judge)(terms, source))?;
+        let opinion = with_assumptions(terms, lines, self.judge)?;
         wrong.map_or(Ok(opinion), Err)
     }
 
@@ -338,13 +355,13 @@ impl Judge {
         format: Format,
         text: impl Into<Cow<'a, str>>,
     ) -> Result<Opinion, Misread> {
-        with_assumptions(Lines::Text(format, text.into()), |source| (self.judge)(terms, source))
+        with_assumptions(terms, Lines::Text(format, text.into()), self.judge)
     }
 
     /// Checks the lines of `source`, and adds any assumptions that it makes to
     /// `source.assumptions`.
-    pub(crate) fn run(&self, terms: &Terms, source: Source<'_>) -> Result<Finding, Misread> {
-        (self.judge)(terms, source)
+    pub(crate) fn run(&self, setup: &Setup, source: Source<'_>) -> Result<Finding, Misread> {
+        (self.judge)(setup, source)
     }
 
     /// Checks transactions against `criterion`. `self` selects list-append or register
@@ -352,13 +369,12 @@ impl Judge {
     pub(crate) fn isolation(
         &self,
         criterion: Criterion,
-        terms: &Terms,
+        setup: &Setup,
         source: Source<'_>,
     ) -> Result<Finding, Misread> {
-        let budget = terms.options.budget;
         match self.name {
-            "list-append" => transactions::lists(criterion, budget, source),
-            _ => transactions::registers(criterion, budget, &terms.dialect.initial, source),
+            "list-append" => transactions::lists(criterion, setup, source),
+            _ => transactions::registers(criterion, setup, source),
         }
     }
 }
@@ -400,8 +416,8 @@ pub fn bank<'a>(
     format: Format,
     text: impl Into<Cow<'a, str>>,
 ) -> Result<Opinion, Misread> {
-    with_assumptions(Lines::Text(format, text.into()), |source| {
-        counters::bank(terms, source, bank, accounts)
+    with_assumptions(terms, Lines::Text(format, text.into()), |setup, source| {
+        counters::bank(setup, source, bank, accounts)
     })
 }
 
@@ -418,23 +434,23 @@ pub fn guarantee<'a>(
     text: impl Into<Cow<'a, str>>,
 ) -> Result<Opinion, Misread> {
     let criterion = Criterion::Guarantee(guarantee);
-    let judge = |source: Source<'_>| txn.isolation(criterion, &Terms::of(format), source);
-    with_assumptions(Lines::Text(format, text.into()), judge)
+    with_assumptions(&Terms::of(format), Lines::Text(format, text.into()), |setup, source| {
+        txn.isolation(criterion, setup, source)
+    })
 }
 
 /// Runs `judge`, and appends the assumptions that it made to the `method` text of its result.
 fn with_assumptions(
+    terms: &Terms,
     lines: Lines<'_>,
-    judge: impl FnOnce(Source<'_>) -> Result<Finding, Misread>,
+    judge: impl FnOnce(&Setup, Source<'_>) -> Result<Finding, Misread>,
 ) -> Result<Opinion, Misread> {
+    let setup = Setup::new(terms.clone(), Labels::default());
     let assumptions = Assumptions::default();
-    let Finding { verdict, mut method, operations, unknown, constrained, evidence, .. } =
-        judge(Source {
-            lines,
-            assumptions: assumptions.clone(),
-            order: None,
-            pass: &Pass::default(),
-        })?;
+    let Finding { verdict, mut method, operations, unknown, constrained, evidence, .. } = judge(
+        &setup,
+        Source { lines, assumptions: assumptions.clone(), order: None, pass: &Pass::default() },
+    )?;
     for note in assumptions.take() {
         method.push_str("; ");
         method.push_str(&note);

@@ -45,8 +45,8 @@ pub use report::{PartReport, Report};
 pub use validate::validate;
 
 use crate::verdict::refusal;
-use crate::{Model, SearchLimit, Verdict};
-use explain::Words;
+use crate::{Cite, Model, SearchLimit, Verdict, by_call};
+use explain::Wording;
 use history::sort::SortIndirectly as _;
 use history::{History, What};
 use portfolio::{Conclusion, GaveUp};
@@ -86,9 +86,8 @@ pub fn linearizable_within<M: Model>(
     }
     let spans = subhistory::spans_by_key(model, history);
     let objects: Vec<_> = split_by_object(model, history, &spans).map(ErasedModel::new).collect();
-    type_erasure::check_all(&objects, &type_erasure::erase_events(history), steps, &|index| {
-        words(history, index)
-    })
+    let wording = Wording { event: &|index| event_text(history, index), cite: &by_call };
+    type_erasure::check_all(&objects, &type_erasure::erase_events(history), steps, wording)
 }
 
 /// Checks a history against a model, and reports the methods used. [`Options`] sets the budget and
@@ -97,15 +96,17 @@ pub fn check<M>(model: &M, history: &History<M::Op, M::Ret>, options: &Options) 
 where
     M: Model<Op: Sync, Ret: Sync, Key: Sync> + Sync,
 {
-    check_reporting_limit(model, history, options).0
+    check_citing(model, history, options, &by_call).0
 }
 
-/// Like [`check`], but also returns the first limit at which a search for a linearization gave up.
+/// Like [`check`], but names operations with `cite`. Also returns the first limit at which a search
+/// for a linearization gave up.
 #[doc(hidden)]
-pub fn check_reporting_limit<M: Model<Op: Sync, Ret: Sync, Key: Sync> + Sync>(
+pub fn check_citing<M: Model<Op: Sync, Ret: Sync, Key: Sync> + Sync>(
     model: &M,
     history: &History<M::Op, M::Ret>,
     options: &Options,
+    cite: Cite<'_>,
 ) -> (Report, Option<SearchLimit>) {
     if let Some(verdict) = refusal("linearizable", history) {
         return (Report { verdict, ..Report::default() }, None);
@@ -138,11 +139,11 @@ pub fn check_reporting_limit<M: Model<Op: Sync, Ret: Sync, Key: Sync> + Sync>(
         Conclusion::Unknown(GaveUp::Limit(limit)) => Some(limit),
         _ => None,
     });
+    let wording = Wording { event: &|index| event_text(history, index), cite };
     for (nth, result) in found {
         report.add(&subhistories[nth], &result);
-        let words = |index| words(history, index);
         let (verdict, explanation) =
-            to_verdict(&subhistories[nth], result.outcome, steps, options, &words);
+            to_verdict(&subhistories[nth], result.outcome, steps, options, wording);
         report.explanation = report.explanation.or(explanation);
         report.verdict = std::mem::replace(&mut report.verdict, Verdict::Holds).and(verdict);
     }
@@ -154,7 +155,7 @@ fn steps<Op, Ret>(history: &History<Op, Ret>) -> u64 {
 }
 
 /// Formats the operation or the result of the event at `index`.
-fn words<Op: Debug, Ret: Debug>(history: &History<Op, Ret>, index: u32) -> String {
+fn event_text<Op: Debug, Ret: Debug>(history: &History<Op, Ret>, index: u32) -> String {
     match &history.events[index as usize].what {
         What::Invoke(op) => format!("{op:?}"),
         What::Ok(ret) => format!("{ret:?}"),
@@ -179,13 +180,13 @@ fn to_verdict<M: Model>(
     outcome: Conclusion,
     steps: u64,
     options: &Options,
-    words: Words<'_>,
+    wording: Wording<'_>,
 ) -> (Verdict, Option<Explanation>) {
     match outcome {
         Conclusion::Holds => (Verdict::Holds, None),
         Conclusion::Violated(violation) => {
             let (anomaly, explanation) =
-                explain::describe_violation(subhistory, violation, steps, options, words);
+                explain::describe_violation(subhistory, violation, steps, options, wording);
             (Verdict::Violated(anomaly), explanation)
         }
         Conclusion::Unknown(end) => {

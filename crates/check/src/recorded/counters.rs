@@ -4,7 +4,7 @@ use super::parse::{Parsed, Reading, parse};
 use super::rules::{checked, each, rule_parsed};
 use super::source::Source;
 use super::unnamed::{Unnamed, insert};
-use super::{Dialect, Finding, Recording, Terms, int};
+use super::{Dialect, Finding, Recording, Setup, int};
 use checkers::Verdict;
 use checkers::conservation::{Bank, BankOp, BankRet, counter_citing};
 use checkers::models::{CounterOp, CounterRet, FetchAndAddOp, Fetched};
@@ -15,10 +15,10 @@ use rustc_hash::FxHashSet;
 
 /// Checks that each read of a counter lies between the lowest and the highest value that the
 /// additions so far allow.
-pub(super) fn counter(terms: &Terms, source: Source<'_>) -> Result<Finding, Misread> {
+pub(super) fn counter(setup: &Setup, source: Source<'_>) -> Result<Finding, Misread> {
     let pass = source.pass;
     let Parsed { told, unnamed, mut doubts } =
-        parse::<CounterOp>(&terms.dialect, source, Reading::WORKLOAD)?;
+        parse::<CounterOp>(&setup.dialect, source, Reading::WORKLOAD)?;
     let stray = unnamed.iter().find(|one| one.object.is_none());
     doubts.omitted = doubts.omitted.or(stray.map(Unnamed::describe));
     // An addition of unknown amount makes later reads unbounded in one direction. The amount is
@@ -37,8 +37,8 @@ pub(super) fn counter(terms: &Terms, source: Source<'_>) -> Result<Finding, Misr
     let told = insert(told, &unnamed, amounts.collect());
     Ok(each(told, &doubts, |told| {
         let check = |told: &_| {
-            checked(told, "conservation", |history, cite| {
-                counter_citing(terms.number(), history, cite)
+            checked(setup, told, "conservation", |history, cite| {
+                counter_citing(setup.number(), history, cite)
             })
         };
         let finding = check(told);
@@ -58,7 +58,7 @@ pub(super) fn counter(terms: &Terms, source: Source<'_>) -> Result<Finding, Misr
 
 /// Checks a bank's reads. If `accounts` is empty, the accounts are taken from the reads.
 pub(crate) fn bank(
-    terms: &Terms,
+    setup: &Setup,
     source: Source<'_>,
     bank: &Bank,
     accounts: &[Scalar],
@@ -67,10 +67,10 @@ pub(crate) fn bank(
         source.assumptions.note("the total is that of the first read; --total sets it");
     }
     let accounts: Vec<Scalar> = accounts.iter().cloned().map(account).collect();
-    let mut parsed = parse::<BankOp<Scalar>>(&terms.dialect, source, Reading::WORKLOAD)?;
+    let mut parsed = parse::<BankOp<Scalar>>(&setup.dialect, source, Reading::WORKLOAD)?;
     // The checker ignores transfers.
     parsed.unnamed.clear();
-    Ok(rule_parsed(parsed, "conservation", |history, cite| {
+    Ok(rule_parsed(setup, parsed, "conservation", |history, cite| {
         let found = history.events.iter().any(
             |event| matches!(&event.what, What::Ok(BankRet::Balances(all)) if !all.is_empty()),
         );

@@ -32,32 +32,32 @@ pub static MODELS: &[Judge] = &[
     Judge {
         name: "counter",
         about: "add, read: a total",
-        judge: |terms, lines| open(terms, lines, Counter(terms.number())),
+        judge: |setup, lines| open(setup, lines, Counter(setup.number())),
     },
     Judge {
         name: "fetch-and-add",
         about: "fetch-and-add, read: a counter whose additions return the previous total",
-        judge: |terms, lines| open(terms, lines, FetchAndAdd(terms.number())),
+        judge: |setup, lines| open(setup, lines, FetchAndAdd(setup.number())),
     },
     Judge {
         name: "mutex",
         about: "acquire, release: a lock that any client may release",
-        judge: |terms, lines| object(terms, lines, UnownedMutex),
+        judge: |setup, lines| object(setup, lines, UnownedMutex),
     },
     Judge {
         name: "owner-mutex",
         about: "acquire, release: a lock that only its holder may release",
-        judge: |terms, lines| object(terms, lines, Mutex),
+        judge: |setup, lines| object(setup, lines, Mutex),
     },
     Judge {
         name: "reentrant-mutex",
         about: "acquire, release: a lock that its holder may acquire twice",
-        judge: |terms, lines| object(terms, lines, ReentrantMutex::default()),
+        judge: |setup, lines| object(setup, lines, ReentrantMutex::default()),
     },
     Judge {
         name: "fenced-mutex",
         about: "acquire, release, with a fence: a lock with increasing fencing tokens",
-        judge: |terms, lines| object(terms, lines, FencedMutex),
+        judge: |setup, lines| object(setup, lines, FencedMutex),
     },
     Judge {
         name: "reentrant-fenced-mutex",
@@ -68,17 +68,17 @@ pub static MODELS: &[Judge] = &[
     Judge {
         name: "queue",
         about: "enqueue, dequeue (enq, deq; add, remove): first in, first out",
-        judge: |terms, lines| open(terms, lines, Queue::<Scalar>::new()),
+        judge: |setup, lines| open(setup, lines, Queue::<Scalar>::new()),
     },
     Judge {
         name: "stack",
         about: "push, pop: last in, first out",
-        judge: |terms, lines| open(terms, lines, Stack::<Scalar>::new()),
+        judge: |setup, lines| open(setup, lines, Stack::<Scalar>::new()),
     },
     Judge {
         name: "log",
         about: "append, read of an offset: values in the order of their offsets",
-        judge: |terms, lines| open(terms, lines, Log::<Scalar>::new()),
+        judge: |setup, lines| open(setup, lines, Log::<Scalar>::new()),
     },
 ];
 
@@ -87,7 +87,7 @@ pub static CHECKERS: &[Judge] = &[
     Judge {
         name: "bank",
         about: "transfer, read: every read of all accounts sees the same sum, none below 0",
-        judge: |terms, lines| counters::bank(terms, lines, &Bank::default(), &[]),
+        judge: |setup, lines| counters::bank(setup, lines, &Bank::default(), &[]),
     },
     Judge {
         name: "counter",
@@ -97,12 +97,12 @@ pub static CHECKERS: &[Judge] = &[
     Judge {
         name: "set",
         about: "add, read: the final read has every added element, and no other",
-        judge: |terms, lines| sets::last_read(terms, lines, false),
+        judge: |setup, lines| sets::last_read(setup, lines, false),
     },
     Judge {
         name: "set-full",
         about: "add, read: the same, for histories with many reads",
-        judge: |terms, lines| sets::last_read(terms, lines, false),
+        judge: |setup, lines| sets::last_read(setup, lines, false),
     },
     Judge {
         name: "total-queue",
@@ -112,8 +112,8 @@ pub static CHECKERS: &[Judge] = &[
     Judge {
         name: "unique-ids",
         about: "generate, or any operation that returns an identifier: all are unique",
-        judge: |terms, lines| {
-            rule::<workloads::Generate>(terms, lines, "delivery", |history, cite| {
+        judge: |setup, lines| {
+            rule::<workloads::Generate>(setup, lines, "delivery", |history, cite| {
                 let issued = history.events.iter().filter(|it| matches!(it.what, What::Ok(_)));
                 match issued.count() {
                     1 => Verdict::Unknown("delivery: only one identifier was given".into()),
@@ -131,7 +131,7 @@ pub static CHECKERS: &[Judge] = &[
         name: "causal-reverse",
         about: "write, read: a read that sees a write sees all writes that ended before that one \
              began",
-        judge: |terms, lines| rule(terms, lines, "delivery", causal_reverse_citing::<Scalar>),
+        judge: |setup, lines| rule(setup, lines, "delivery", causal_reverse_citing::<Scalar>),
     },
     Judge {
         name: "long-fork",
@@ -141,12 +141,12 @@ pub static CHECKERS: &[Judge] = &[
     Judge {
         name: "broadcast",
         about: "broadcast, read: set-full, but a read may list a message twice",
-        judge: |terms, lines| sets::last_read(terms, lines, true),
+        judge: |setup, lines| sets::last_read(setup, lines, true),
     },
     Judge {
         name: "g-set",
         about: "add, read: set-full, but a read may list an element twice",
-        judge: |terms, lines| sets::last_read(terms, lines, true),
+        judge: |setup, lines| sets::last_read(setup, lines, true),
     },
     Judge {
         name: "g-counter",
@@ -175,17 +175,12 @@ pub static TXNS: &[Judge] = &[
     Judge {
         name: "list-append",
         about: "[:append k v], [:r k vs]: lists, each of whose values is appended once",
-        judge: |terms, lines| {
-            transactions::lists(Criterion::Level(terms.level), terms.options.budget, lines)
-        },
+        judge: |setup, lines| transactions::lists(Criterion::Level(setup.level), setup, lines),
     },
     Judge {
         name: "rw-register",
         about: "[:w k v], [:r k v]: registers, each of whose values is written once",
-        judge: |terms, lines| {
-            let (criterion, budget) = (Criterion::Level(terms.level), terms.options.budget);
-            transactions::registers(criterion, budget, &terms.dialect.initial, lines)
-        },
+        judge: |setup, lines| transactions::registers(Criterion::Level(setup.level), setup, lines),
     },
 ];
 

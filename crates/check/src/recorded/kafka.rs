@@ -4,7 +4,7 @@ use super::parse::{Of, Parsed, Reading, parse};
 use super::rules::{by_lines, each};
 use super::source::Source;
 use super::unnamed::any_unknown;
-use super::{Dialect, Finding, Recording, Terms, tally};
+use super::{Dialect, Finding, Recording, Setup, tally};
 use checkers::kafka::{self, Offset};
 use history::recorded::{Assumptions, Entry, Kind, Misread, Problem, Recorded};
 use history::value::{Scalar, Value};
@@ -29,9 +29,9 @@ pub struct Completion {
 }
 
 /// Checks the sends and polls of a history.
-pub(super) fn judge(terms: &Terms, source: Source<'_>) -> Result<Finding, Misread> {
+pub(super) fn judge(setup: &Setup, source: Source<'_>) -> Result<Finding, Misread> {
     let reading = Reading { rewrite: Some(expose_info), ..Reading::WORKLOAD };
-    let Parsed { told, mut doubts, .. } = parse::<Op>(&terms.dialect, source, reading)?;
+    let Parsed { told, mut doubts, .. } = parse::<Op>(&setup.dialect, source, reading)?;
     let told = restore_outcomes(told);
     let blank = |op: &Op| match op {
         Op::Steps(steps) => sends(steps).any(|(_, value)| *value == Scalar::Nil),
@@ -42,7 +42,7 @@ pub(super) fn judge(terms: &Terms, source: Source<'_>) -> Result<Finding, Misrea
         let finding = tally(&told.history, |_, steps| has_offsets(steps));
         let (verdict, cited) = match finding.operations {
             0 => (finding.verdict, Vec::new()),
-            _ => by_lines(told, |cite| kafka::check(&told.history, cite)),
+            _ => by_lines(&setup.labels, told, |cite| kafka::check(&told.history, cite)),
         };
         let vacuous = !verdict.holds() && !has_useful_poll(&told.history);
         Finding { verdict, method: "log offsets".to_owned(), vacuous, cited, ..finding }

@@ -6,8 +6,8 @@ use super::parse::{Doubts, Of, Parsed, Reading, parse};
 use super::source::Source;
 use super::symbolic::{Arg, Open, Symbolic};
 use super::unnamed::{Unnamed, assign, insert};
-use super::{Evidence, Finding, Recording, Shown, Terms, tally};
-use checkers::{Method, Model, Options, PartReport, Report, Verdict, check, check_reporting_limit};
+use super::{Evidence, Finding, Recording, Setup, Shown, tally};
+use checkers::{Cite, Method, Model, Options, PartReport, Report, Verdict, check_citing};
 use history::recorded::Misread;
 use history::value::Scalar;
 use history::{Event, History, Outcome, ParsedHistory, What};
@@ -18,33 +18,33 @@ type Asked = History<Of<AnyOp>, AnyRet>;
 
 /// Parses a history and checks it against a model whose operations never have an unknown argument.
 pub(super) fn object<M: Known<Op: Recording<Ret = M::Ret>>>(
-    terms: &Terms,
+    setup: &Setup,
     source: Source<'_>,
     model: M,
 ) -> Result<Finding, Misread> {
-    let Parsed { told, doubts, .. } = parse::<M::Op>(&terms.dialect, source, Reading::MODEL)?;
-    Ok(objects(terms, model, told, &doubts, Sayings::of::<M>()))
+    let Parsed { told, doubts, .. } = parse::<M::Op>(&setup.dialect, source, Reading::MODEL)?;
+    Ok(objects(setup, model, told, &doubts, Sayings::of::<M>()))
 }
 
 /// Parses a history and checks it against a model whose operations may have an unknown argument.
 /// Such arguments are treated as symbolic values.
-pub(super) fn open<M>(terms: &Terms, source: Source<'_>, model: M) -> Result<Finding, Misread>
+pub(super) fn open<M>(setup: &Setup, source: Source<'_>, model: M) -> Result<Finding, Misread>
 where
     M: Known<Op: Recording<Ret = M::Ret> + Clone, Ret: Clone> + Symbolic + Clone,
     Open<M>: Known<Op = Arg<M::Op>, Ret = M::Ret>,
 {
-    Ok(open_parsed(terms, model, parse(&terms.dialect, source, Reading::MODEL)?))
+    Ok(open_parsed(setup, model, parse(&setup.dialect, source, Reading::MODEL)?))
 }
 
 /// Like [`open`], for a history that is already parsed.
-pub(super) fn open_parsed<M>(terms: &Terms, model: M, parsed: Parsed<M::Op, M::Ret>) -> Finding
+pub(super) fn open_parsed<M>(setup: &Setup, model: M, parsed: Parsed<M::Op, M::Ret>) -> Finding
 where
     M: Known<Op: Recording<Ret = M::Ret> + Clone, Ret: Clone> + Symbolic + Clone,
     Open<M>: Known<Op = Arg<M::Op>, Ret = M::Ret>,
 {
     let exact =
-        |told, doubts: &Doubts| objects(terms, model.clone(), told, doubts, Sayings::of::<M>());
-    with_unnamed(terms, parsed, exact, |parsed| symbolically(terms, model.clone(), parsed))
+        |told, doubts: &Doubts| objects(setup, model.clone(), told, doubts, Sayings::of::<M>());
+    with_unnamed(setup, parsed, exact, |parsed| symbolically(setup, model.clone(), parsed))
 }
 
 /// Checks a history that may have `Unnamed` operations, whose argument and outcome are both
@@ -52,7 +52,7 @@ where
 /// can prove the history valid. If that fails, runs `symbolic`, which considers all possible
 /// arguments.
 pub(super) fn with_unnamed<Op: Recording<Ret: Clone> + Clone>(
-    terms: &Terms,
+    setup: &Setup,
     mut parsed: Parsed<Op, Op::Ret>,
     exact: impl FnOnce(ParsedHistory<Of<Op>, Op::Ret>, &Doubts) -> Finding,
     symbolic: impl FnOnce(Parsed<Op, Op::Ret>) -> Finding,
@@ -64,7 +64,7 @@ pub(super) fn with_unnamed<Op: Recording<Ret: Clone> + Clone>(
     parsed.doubts.omitted = stray.map(Unnamed::describe);
     let all = tally(&parsed.told.history, |_, _| false);
     let count = parsed.unnamed.len();
-    let assignment = assign(&parsed.told.history, &parsed.unnamed, Some(&terms.dialect.initial));
+    let assignment = assign(&parsed.told.history, &parsed.unnamed, Some(&setup.dialect.initial));
     let likeliest = insert(parsed.told.clone(), &parsed.unnamed, assignment.operations);
     let first = exact(likeliest, &parsed.doubts);
     let finding = match (!first.verdict.holds()).then(|| symbolic(parsed)) {
@@ -76,7 +76,7 @@ pub(super) fn with_unnamed<Op: Recording<Ret: Clone> + Clone>(
 }
 
 /// Checks a history against a model, treating each unknown argument as a symbolic value.
-pub(super) fn symbolically<M>(terms: &Terms, model: M, parsed: Parsed<M::Op, M::Ret>) -> Finding
+pub(super) fn symbolically<M>(setup: &Setup, model: M, parsed: Parsed<M::Op, M::Ret>) -> Finding
 where
     M: Model<Op: Recording<Ret = M::Ret>> + Symbolic,
     Open<M>: Known<Op = Arg<M::Op>, Ret = M::Ret>,
@@ -90,38 +90,38 @@ where
         let typed = Open::<M>::asked(op).zip(Open::<M>::answered(ret));
         typed.is_some_and(|(op, ret)| op.op().constrained_by(ret))
     };
-    let model = Open(model, terms.dialect.initial.clone());
-    objects(terms, model, told, &doubts, Sayings { constrained_by, ..Sayings::NONE })
+    let model = Open(model, setup.dialect.initial.clone());
+    objects(setup, model, told, &doubts, Sayings { constrained_by, ..Sayings::NONE })
 }
 
 /// Checks a typed history against a model.
 pub(super) fn objects<M: Known>(
-    terms: &Terms,
+    setup: &Setup,
     model: M,
     ParsedHistory { history, lines }: ParsedHistory<Of<M::Op>, M::Ret>,
     doubts: &Doubts,
     sayings: Sayings,
 ) -> Finding {
     let history = history.map(|Of { object, op }| Of { object, op: M::op(op) }, M::ret);
-    erased(terms, &model.model(), ParsedHistory { history, lines }, doubts, sayings)
+    erased(setup, &model.model(), ParsedHistory { history, lines }, doubts, sayings)
 }
 
 fn erased(
-    terms: &Terms,
+    setup: &Setup,
     model: &AnyModel,
     told: ParsedHistory<Of<AnyOp>, AnyRet>,
     doubts: &Doubts,
     sayings: Sayings,
 ) -> Finding {
     let finding = across_ties(doubts.ties, told, |ParsedHistory { history, lines }| {
-        judge(model, terms, history, lines, doubts.queries, sayings)
+        judge(model, setup, history, lines, doubts.queries, sayings)
     });
     unless(doubts.omitted.as_deref(), finding)
 }
 
 fn judge(
     model: &AnyModel,
-    terms: &Terms,
+    setup: &Setup,
     history: &Asked,
     lines: &[u32],
     queries: bool,
@@ -131,9 +131,10 @@ fn judge(
     if !history.events.iter().any(|event| matches!(event.what, What::Ok(_))) {
         return finding;
     }
-    let (mut report, limit) = check_reporting_limit(model, history, &terms.options);
+    let cite = |actor, call| setup.labels.cite_call(actor, call);
+    let (mut report, limit) = check_citing(model, history, &setup.options, &cite);
     if let Verdict::Unknown(reason) = &report.verdict {
-        report = match beginning(model, history, &terms.options) {
+        report = match beginning(model, history, &setup.options, &cite) {
             // A violation in a prefix is a violation of the whole history.
             Some((begun, _)) if begun.verdict.is_violated() => begun,
             begun => {
@@ -161,7 +162,7 @@ fn judge(
     let mut cited = Vec::new();
     if let (Verdict::Violated(anomaly), Some(evidence)) = (&mut report.verdict, &mut evidence)
         && let Some(why) =
-            never_there(history, evidence, &terms.dialect.initial, sayings, &mut cited)
+            never_there(history, evidence, &setup.dialect.initial, sayings, &mut cited)
         && let Shown::NoOrder(explanation) = &mut evidence.shown
     {
         anomaly.message = format!("{}; {why}", anomaly.message);
@@ -212,13 +213,18 @@ const STEPS: u64 = 500_000;
 
 /// Checks shorter and shorter prefixes of a history. Returns the first conclusive report, and the
 /// number of events in that prefix.
-fn beginning(model: &AnyModel, history: &Asked, options: &Options) -> Option<(Report, usize)> {
+fn beginning(
+    model: &AnyModel,
+    history: &Asked,
+    options: &Options,
+    cite: Cite<'_>,
+) -> Option<(Report, usize)> {
     let mut options = options.clone();
     options.budget.steps = Some(STEPS.min(options.budget.steps.unwrap_or(STEPS)));
     let all = history.events.len();
     [all - all / 8, all - all / 4, all / 2, all / 4, all / 8].into_iter().find_map(|events| {
         let begun = History { events: history.events[..events].to_vec() };
-        let report = check(model, &begun, &options);
+        let (report, _) = check_citing(model, &begun, &options, cite);
         (!matches!(report.verdict, Verdict::Unknown(_))).then_some((report, events))
     })
 }

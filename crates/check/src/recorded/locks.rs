@@ -4,7 +4,7 @@ use super::any::Sayings;
 use super::linearized::objects;
 use super::parse::{Of, Parsed, Reading, parse};
 use super::source::Source;
-use super::{Dialect, Finding, Recording, Terms, declined, int};
+use super::{Dialect, Finding, Recording, Setup, declined, int};
 use checkers::models::{FencedOp, FencedRet, MutexOp, MutexRet, ReentrantFencedMutex};
 use history::recorded::{Misread, Problem, Process, Recorded};
 use history::value::Value;
@@ -125,10 +125,10 @@ impl Recording for MayFence {
 
 /// Checks a history against a reentrant lock: the holder may acquire the lock a second time, and
 /// then gets the same fencing token.
-pub(super) fn reentrant_fenced(terms: &Terms, source: Source<'_>) -> Result<Finding, Misread> {
+pub(super) fn reentrant_fenced(setup: &Setup, source: Source<'_>) -> Result<Finding, Misread> {
     let Parsed { told: ParsedHistory { history, lines }, doubts, .. } =
-        parse::<MayFence>(&terms.dialect, source, Reading::MODEL)?;
+        parse::<MayFence>(&setup.dialect, source, Reading::MODEL)?;
     let history = history.map(|Of { object, op }| Of { object, op: op.0 }, |ret| ret);
     let model = ReentrantFencedMutex::default();
-    Ok(objects(terms, model, ParsedHistory { history, lines }, &doubts, Sayings::NONE))
+    Ok(objects(setup, model, ParsedHistory { history, lines }, &doubts, Sayings::NONE))
 }

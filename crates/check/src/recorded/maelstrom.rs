@@ -5,7 +5,7 @@ use super::parse::{Parsed, Reading, parse};
 use super::rules::{rule, rule_parsed};
 use super::source::Source;
 use super::unnamed::Unnamed;
-use super::{Dialect, Finding, Recording, Terms};
+use super::{Dialect, Finding, Recording, Setup};
 use checkers::conservation::eventual_counter;
 use checkers::models::{CounterOp, CounterRet};
 use checkers::{Cite, Verdict};
@@ -58,7 +58,7 @@ impl Recording for Marked {
 }
 
 /// Checks `g-counter` and `pn-counter`: every final read returns a possible total.
-pub(super) fn counter(terms: &Terms, source: Source<'_>) -> Result<Finding, Misread> {
+pub(super) fn counter(setup: &Setup, source: Source<'_>) -> Result<Finding, Misread> {
     let reading = Reading {
         rewrite: Some(|entry, _| {
             if entry.is_final {
@@ -68,16 +68,16 @@ pub(super) fn counter(terms: &Terms, source: Source<'_>) -> Result<Finding, Misr
         ..Reading::WORKLOAD
     };
     let (format, notes) = (source.format(), source.assumptions.clone());
-    let mut parsed = parse::<Marked>(&terms.dialect, source, reading)?;
+    let mut parsed = parse::<Marked>(&setup.dialect, source, reading)?;
     if format == Some(Format::JepsenLog) {
         notes.note("a log does not mark final reads, so they are each process's read at its end");
         mark_last_reads(&mut parsed);
     }
     let suspect = parsed.unnamed.first().map(Unnamed::describe);
-    let finding = rule_parsed(parsed, "conservation: final reads", |history, cite| {
+    let finding = rule_parsed(setup, parsed, "conservation: final reads", |history, cite| {
         let counts = |op: &Marked, ret: &_| op.0 != CounterOp::Read || op.constrained_by(ret);
         let finals = history.project(|op| Some(op.0), |op, ret| counts(op, ret).then_some(ret.0));
-        eventual_counter(terms.number(), &finals, cite)
+        eventual_counter(setup.number(), &finals, cite)
     });
     // With a final read, the verdict is unknown only if there are too many possible totals.
     Ok(unless(suspect.as_deref(), Finding { vacuous: finding.constrained == 0, ..finding }))
@@ -125,8 +125,8 @@ impl Recording for Echo {
 }
 
 /// Checks that each response repeats its request.
-pub(super) fn echo(terms: &Terms, source: Source<'_>) -> Result<Finding, Misread> {
-    rule(terms, source, "echo", |history: &History<Echo, Scalar>, cite: Cite<'_>| {
+pub(super) fn echo(setup: &Setup, source: Source<'_>) -> Result<Finding, Misread> {
+    rule(setup, source, "echo", |history: &History<Echo, Scalar>, cite: Cite<'_>| {
         let mut verdict = Verdict::Unknown("echo: no request was answered".to_owned());
         for operation in history.operations() {
             let (Echo(sent), Outcome::Ok(got)) = (operation.op, operation.outcome) else {

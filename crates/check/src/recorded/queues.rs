@@ -3,7 +3,7 @@
 use super::parse::{Reading, parse};
 use super::rules::{checked, explained};
 use super::source::Source;
-use super::{Dialect, Finding, Recording, Terms, declined, int};
+use super::{Dialect, Finding, Recording, Setup, declined, int};
 use checkers::Verdict;
 use checkers::delivery::TotalQueue;
 use checkers::models::{LogOp, LogRet, QueueOp, QueueRet, StackOp, StackRet};
@@ -12,22 +12,23 @@ use history::value::{Scalar, Value};
 use history::{Answer, What};
 
 /// Checks that every enqueued element is also dequeued. The order does not matter.
-pub(super) fn total(terms: &Terms, source: Source<'_>) -> Result<Finding, Misread> {
+pub(super) fn total(setup: &Setup, source: Source<'_>) -> Result<Finding, Misread> {
     let reading = Reading { rewrite: Some(found_empty), ..Reading::WORKLOAD };
     let pass = source.pass;
-    let parsed = parse::<QueueOp<Scalar>>(&terms.dialect, source, reading)?;
+    let parsed = parse::<QueueOp<Scalar>>(&setup.dialect, source, reading)?;
     let check = TotalQueue::default();
     Ok(explained(parsed, |told| {
         let moved =
             |what: &What<_, _>| matches!(what, What::Ok(QueueRet::Done | QueueRet::Value(_)));
         let idle = !told.history.events.iter().any(|event| moved(&event.what));
-        let finding =
-            checked(told, "delivery", |history, cite| match check.check_citing(history, cite) {
+        let finding = checked(setup, told, "delivery", |history, cite| {
+            match check.check_citing(history, cite) {
                 Verdict::Holds if idle => {
                     Verdict::Unknown("delivery: no element was enqueued or dequeued".into())
                 }
                 verdict => verdict,
-            });
+            }
+        });
         // Only a lost element cites an operation, its enqueue. The element may still be in the
         // queue, unless a later dequeue found that empty.
         if let Some(enqueued) = finding.cited.last()

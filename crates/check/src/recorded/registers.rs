@@ -4,7 +4,7 @@ use super::linearized::{open, open_parsed, symbolically};
 use super::parse::{Of, Reading, parse};
 use super::source::{Occurrences, Source};
 use super::unnamed::any_unknown;
-use super::{Dialect, Finding, Recording, Terms, declined, micro_operation};
+use super::{Dialect, Finding, Recording, Setup, declined, micro_operation};
 use checkers::models::{Access, Accessed, KeyValue, KeyValueOp, KeyValueRet, MultiRegister};
 use checkers::models::{Register, RegisterOp, RegisterRet};
 use history::recorded::{Kind, Misread, Problem, Recorded};
@@ -14,14 +14,14 @@ use history::{Answer, History, Outcome, What};
 const CHECK_NIL: &str = ", as Knossos does; --initial nil checks reads of nil";
 
 /// Checks a register with compare-and-set.
-pub(super) fn register(terms: &Terms, source: Source<'_>) -> Result<Finding, Misread> {
-    open(terms, source, Register(terms.dialect.initial.clone()))
+pub(super) fn register(setup: &Setup, source: Source<'_>) -> Result<Finding, Misread> {
+    open(setup, source, Register(setup.dialect.initial.clone()))
 }
 
 /// Checks transactions over several registers.
-pub(super) fn multi_register(terms: &Terms, source: Source<'_>) -> Result<Finding, Misread> {
+pub(super) fn multi_register(setup: &Setup, source: Source<'_>) -> Result<Finding, Misread> {
     let (notes, pass) = (source.assumptions.clone(), source.pass);
-    let parsed = parse::<Accesses>(&terms.dialect, source, Reading::MODEL)?;
+    let parsed = parse::<Accesses>(&setup.dialect, source, Reading::MODEL)?;
     let mut skipped = Occurrences::default();
     for operation in parsed.told.history.operations() {
         let Outcome::Ok(results) = operation.outcome else { continue };
@@ -39,8 +39,8 @@ pub(super) fn multi_register(terms: &Terms, source: Source<'_>) -> Result<Findin
     }
     skipped
         .note(&notes, "read", |some| format!("nil is no observation: skipped {some}{CHECK_NIL}"));
-    let initial = match &terms.dialect.initial {
-        Scalar::Nil if !terms.dialect.nil_is_absent => {
+    let initial = match &setup.dialect.initial {
+        Scalar::Nil if !setup.dialect.nil_is_absent => {
             notes.note("registers start at 0, as in Knossos; --initial sets another value");
             Scalar::Int(0)
         }
@@ -50,18 +50,18 @@ pub(super) fn multi_register(terms: &Terms, source: Source<'_>) -> Result<Findin
     let blank = |access: &Access<_, _>| matches!(access, Access::Write(_, Scalar::Nil));
     if any_unknown(&parsed.told.history, |accesses| accesses.iter().any(blank)).is_some() {
         notes.note("a write of nil with an unknown outcome may have written any value");
-        return Ok(symbolically(terms, model, parsed));
+        return Ok(symbolically(setup, model, parsed));
     }
-    Ok(open_parsed(terms, model, parsed))
+    Ok(open_parsed(setup, model, parsed))
 }
 
 /// Checks a key-value store of strings.
-pub(super) fn key_value(terms: &Terms, source: Source<'_>) -> Result<Finding, Misread> {
-    let parsed = parse::<KeyValueOp>(&terms.dialect, source, Reading::MODEL)?;
+pub(super) fn key_value(setup: &Setup, source: Source<'_>) -> Result<Finding, Misread> {
+    let parsed = parse::<KeyValueOp>(&setup.dialect, source, Reading::MODEL)?;
     // Only the symbolic model supports a non-empty initial string.
-    Ok(match text(&terms.dialect.initial).is_empty() {
-        true => open_parsed(terms, KeyValue, parsed),
-        false => symbolically(terms, KeyValue, parsed),
+    Ok(match text(&setup.dialect.initial).is_empty() {
+        true => open_parsed(setup, KeyValue, parsed),
+        false => symbolically(setup, KeyValue, parsed),
     })
 }
 

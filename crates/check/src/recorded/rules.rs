@@ -5,7 +5,8 @@ use super::doubts::{across_ties, unless};
 use super::parse::{Doubts, Of, Parsed, Reading, by_object, parse};
 use super::source::Source;
 use super::unnamed::{Unnamed, assign, insert};
-use super::{Finding, Recording, Terms, tally};
+use super::{Finding, Recording, Setup, tally};
+use crate::labels::Labels;
 use checkers::{Cite, Verdict};
 use history::recorded::Misread;
 use history::value::Scalar;
@@ -16,26 +17,28 @@ use std::cell::{LazyCell, RefCell};
 /// Parses a history, and runs the workload checker `check` on each object. `check` itself must
 /// return an unknown verdict if the history gives it nothing to verify.
 pub(super) fn rule<Op: Recording>(
-    terms: &Terms,
+    setup: &Setup,
     source: Source<'_>,
     method: &str,
     check: impl Fn(&History<Op, Op::Ret>, Cite<'_>) -> Verdict,
 ) -> Result<Finding, Misread> {
-    Ok(rule_parsed(parse(&terms.dialect, source, Reading::WORKLOAD)?, method, check))
+    Ok(rule_parsed(setup, parse(&setup.dialect, source, Reading::WORKLOAD)?, method, check))
 }
 
 /// Like [`rule`], for a history that is already parsed.
 pub(super) fn rule_parsed<Op: Recording>(
+    setup: &Setup,
     parsed: Parsed<Op, Op::Ret>,
     method: &str,
     check: impl Fn(&History<Op, Op::Ret>, Cite<'_>) -> Verdict,
 ) -> Finding {
-    explained(parsed, |told| checked(told, method, &check))
+    explained(parsed, |told| checked(setup, told, method, &check))
 }
 
 /// Checks one object. An unknown verdict counts as vacuous, so a caller whose `check` has other
 /// reasons for one must correct [`Finding::vacuous`].
 pub(super) fn checked<Op: Recording>(
+    setup: &Setup,
     told: &ParsedHistory<Op, Op::Ret>,
     method: &str,
     check: impl FnOnce(&History<Op, Op::Ret>, Cite<'_>) -> Verdict,
@@ -43,7 +46,7 @@ pub(super) fn checked<Op: Recording>(
     let finding = tally(&told.history, Op::constrained_by);
     let (verdict, cited) = match finding.operations {
         0 => (finding.verdict, Vec::new()),
-        _ => by_lines(told, |cite| check(&told.history, cite)),
+        _ => by_lines(&setup.labels, told, |cite| check(&told.history, cite)),
     };
     let vacuous = matches!(verdict, Verdict::Unknown(_)) && told.history.validate().is_ok();
     Finding { verdict, method: method.to_owned(), vacuous, cited, ..finding }
@@ -112,6 +115,7 @@ pub(super) fn each<Op, Ret>(
 /// This works because, in a recorded history, an operation's call number is the line of its
 /// invocation. Returns the verdict, and the lines that it cites if it is a violation.
 pub(super) fn by_lines<Op, Ret>(
+    labels: &Labels,
     told: &ParsedHistory<Op, Ret>,
     check: impl FnOnce(Cite<'_>) -> Verdict,
 ) -> (Verdict, Vec<u32>) {
@@ -123,9 +127,10 @@ pub(super) fn by_lines<Op, Ret>(
     let citations = RefCell::new(Vec::new());
     let verdict = check(&|actor, begin| {
         let end = ends.get(&begin).copied().unwrap_or(begin);
+        let client = labels.name(actor, begin);
         let text = match end == begin {
-            true => format!("{actor} (line {begin})"),
-            false => format!("{actor} (lines {begin}..{end})"),
+            true => format!("{client} (line {begin})"),
+            false => format!("{client} (lines {begin}..{end})"),
         };
         citations.borrow_mut().push((text.clone(), [begin, end]));
         text

@@ -7,7 +7,7 @@ use super::parse::{Doubts, Of, Parsed, Reading, parse};
 use super::rules::{checked, explained};
 use super::source::{Occurrences, Source};
 use super::unnamed::{Unnamed, insert};
-use super::{Dialect, Finding, Recording, Terms, tally};
+use super::{Dialect, Finding, Recording, Setup, tally};
 use checkers::Verdict;
 use checkers::delivery::{self, SetTally};
 use checkers::models::{ListedSetOp, ListedSetRet, Set, SetOp, SetRet};
@@ -22,22 +22,22 @@ type Ret = ListedSetRet<Scalar>;
 const EMPTY: &str = "the empty set";
 
 /// Checks lines against the set model.
-pub(super) fn linearizable(terms: &Terms, source: Source<'_>) -> Result<Finding, Misread> {
-    let parsed = parse::<Op>(&terms.dialect, source, Reading::MODEL)?;
+pub(super) fn linearizable(setup: &Setup, source: Source<'_>) -> Result<Finding, Misread> {
+    let parsed = parse::<Op>(&setup.dialect, source, Reading::MODEL)?;
     let exact = |told: ParsedHistory<Of<Op>, Ret>, doubts: &Doubts| {
         let lists =
             |event: &Event<_, _>| matches!(event.what, What::Invoke(Of { op: Op::List, .. }));
         match told.history.events.iter().any(lists) {
-            true => as_one_object(terms, told, &[], doubts),
-            false => by_element(terms, told, doubts),
+            true => as_one_object(setup, told, &[], doubts),
+            false => by_element(setup, told, doubts),
         }
     };
-    let symbolic = |Parsed { told, unnamed, doubts }| as_one_object(terms, told, &unnamed, &doubts);
-    Ok(with_unnamed(terms, parsed, exact, symbolic))
+    let symbolic = |Parsed { told, unnamed, doubts }| as_one_object(setup, told, &unnamed, &doubts);
+    Ok(with_unnamed(setup, parsed, exact, symbolic))
 }
 
 /// Checks each element independently, for a history that never reads the whole set.
-fn by_element(terms: &Terms, told: ParsedHistory<Of<Op>, Ret>, doubts: &Doubts) -> Finding {
+fn by_element(setup: &Setup, told: ParsedHistory<Of<Op>, Ret>, doubts: &Doubts) -> Finding {
     let ParsedHistory { history, lines } = told;
     let history = history.map(
         |Of { object, op }| match op {
@@ -48,12 +48,12 @@ fn by_element(terms: &Terms, told: ParsedHistory<Of<Op>, Ret>, doubts: &Doubts) 
     );
     let constrained_by = |_: &_, ret: &_| Set::<Scalar>::answered(ret) != Some(&SetRet::Done);
     let sayings = Sayings { constrained_by, ..Sayings::NONE };
-    objects(terms, Set::new(), ParsedHistory { history, lines }, doubts, sayings)
+    objects(setup, Set::new(), ParsedHistory { history, lines }, doubts, sayings)
 }
 
 /// Checks a history against [`Members`].
 fn as_one_object(
-    terms: &Terms,
+    setup: &Setup,
     ParsedHistory { history, lines }: ParsedHistory<Of<Op>, Ret>,
     unnamed: &[Unnamed],
     doubts: &Doubts,
@@ -90,7 +90,7 @@ fn as_one_object(
     });
     let told = insert(ParsedHistory { history, lines }, unnamed, any.collect());
     let told = if tokens { with_tokens(told) } else { told };
-    let finding = objects(terms, model, told, doubts, Sayings::NONE);
+    let finding = objects(setup, model, told, doubts, Sayings::NONE);
     if vacuous && finding.verdict.holds() {
         return counts;
     }
@@ -130,12 +130,12 @@ type Growing = delivery::SetOp<Scalar>;
 /// Checks that the last read contains every element that was acknowledged or read before that read
 /// began. With `repeats`, a read may list an element twice.
 pub(super) fn last_read(
-    terms: &Terms,
+    setup: &Setup,
     source: Source<'_>,
     repeats: bool,
 ) -> Result<Finding, Misread> {
     let notes = source.assumptions.clone();
-    let mut parsed = parse::<Growing>(&terms.dialect, source, Reading::WORKLOAD)?;
+    let mut parsed = parse::<Growing>(&setup.dialect, source, Reading::WORKLOAD)?;
     let mut repeated = Occurrences::default();
     for (event, line) in parsed.told.history.events.iter_mut().zip(&parsed.told.lines) {
         if let (true, What::Ok(delivery::SetRet::Elements(elements))) = (repeats, &mut event.what) {
@@ -148,11 +148,11 @@ pub(super) fn last_read(
         }
     }
     repeated.note(&notes, "read", |some| format!("an element may be listed twice, as in {some}"));
-    Ok(explained(parsed, |told| growing(told)))
+    Ok(explained(parsed, |told| growing(setup, told)))
 }
 
 /// Checks one grow-only set, and counts its stable, lost, stale and never-read elements.
-fn growing(told: &ParsedHistory<Growing, delivery::SetRet<Scalar>>) -> Finding {
+fn growing(setup: &Setup, told: &ParsedHistory<Growing, delivery::SetRet<Scalar>>) -> Finding {
     let SetTally { stable, lost, stale, never_read } = SetTally::of(&told.history);
     let method = format!(
         "delivery: of the elements, {} are stable ({} of them were missing from a read), {} are \
@@ -162,7 +162,7 @@ fn growing(told: &ParsedHistory<Growing, delivery::SetRet<Scalar>>) -> Finding {
         lost.len(),
         never_read.len()
     );
-    checked(told, &method, |history, cite| {
+    checked(setup, told, &method, |history, cite| {
         match delivery::Set::default().check_citing(history, cite) {
             Verdict::Holds if stable.is_empty() => {
                 Verdict::Unknown("delivery: no element was ever read".to_owned())

@@ -7,13 +7,13 @@ use super::rules::{by_lines, checked, each, explained};
 use super::source::{Lines, Source};
 use super::unnamed::{Unnamed, any_unknown};
 use super::{
-    Dialect, Evidence, Finding, Recording, Shown, Terms, micro_operation, sessions, tally,
+    Dialect, Evidence, Finding, Recording, Setup, Shown, micro_operation, sessions, tally,
 };
 use checkers::isolation::{
     Analysis, Criterion, Judgement, Level, ListOp, Phenomenon, RwOp, Witness, list_append,
     long_fork_citing, rw_register,
 };
-use checkers::{Anomaly, Budget, Verdict};
+use checkers::{Anomaly, Verdict};
 use history::recorded::{Format, Kind, Misread, Problem, Recorded};
 use history::value::{Scalar, Value};
 use history::{Answer, History, ParsedHistory, What};
@@ -22,25 +22,25 @@ use rustc_hash::{FxHashMap, FxHashSet};
 /// Checks list-append transactions.
 pub(super) fn lists(
     criterion: Criterion,
-    budget: Budget,
+    setup: &Setup,
     source: Source<'_>,
 ) -> Result<Finding, Misread> {
     let Parsed { told, unnamed, doubts } = transactions::<ListOp<Name, Name>>(source)?;
     let writer = unknown_writer(&told.history, &unnamed);
     let finding =
-        each(told, &doubts, |told| check(criterion, budget, told, list_append(&told.history)));
+        each(told, &doubts, |told| check(criterion, setup, told, list_append(&told.history)));
     Ok(unless_written_by(writer.as_deref(), finding))
 }
 
-/// Checks transactions on registers that start at `initial`.
+/// Checks transactions on registers that start at the dialect's initial value.
 pub(super) fn registers(
     criterion: Criterion,
-    budget: Budget,
-    initial: &Scalar,
+    setup: &Setup,
     source: Source<'_>,
 ) -> Result<Finding, Misread> {
+    let initial = &setup.dialect.initial;
     let check =
-        |told: &ParsedHistory<_, _>| check(criterion, budget, told, rw_register(&told.history));
+        |told: &ParsedHistory<_, _>| check(criterion, setup, told, rw_register(&told.history));
     if let Lines::Text(format @ (Format::Sessions | Format::Plume), text) = &source.lines {
         let told = sessions::told(*format, text)?;
         drop(source);
@@ -67,10 +67,10 @@ pub(super) fn registers(
 }
 
 /// Checks for long forks among transactions on write-once registers.
-pub(super) fn long_fork(terms: &Terms, source: Source<'_>) -> Result<Finding, Misread> {
-    let parsed = parse::<OnRegisters>(&terms.dialect, source, Reading::WORKLOAD)?;
+pub(super) fn long_fork(setup: &Setup, source: Source<'_>) -> Result<Finding, Misread> {
+    let parsed = parse::<OnRegisters>(&setup.dialect, source, Reading::WORKLOAD)?;
     Ok(explained(parsed, |told| {
-        let finding = checked(told, "long fork", long_fork_citing);
+        let finding = checked(setup, told, "long fork", long_fork_citing);
         // The checker gives up at a register's second value, which may hide a fork.
         let mut values = FxHashMap::default();
         let vacuous = finding.vacuous
@@ -149,10 +149,11 @@ fn unless_written_by(writer: Option<&str>, finding: Finding) -> Finding {
 
 fn check<M: Micro>(
     criterion: Criterion,
-    budget: Budget,
+    setup: &Setup,
     told: &ParsedHistory<Vec<M>, Vec<M>>,
     mut analysis: Analysis<'_, Name, Name>,
 ) -> Finding {
+    let budget = setup.options.budget;
     analysis = analysis.within_memory(budget.memory);
     if let Some(steps) = budget.steps {
         analysis = analysis.within(steps);
@@ -167,7 +168,8 @@ fn check<M: Micro>(
         analysis.limit_reached().filter(|_| matches!(verdict, Verdict::Unknown(_)))
     };
     let Criterion::Level(level) = criterion else {
-        let (verdict, cited) = by_lines(told, |cite| analysis.satisfies_citing(criterion, cite));
+        let (verdict, cited) =
+            by_lines(&setup.labels, told, |cite| analysis.satisfies_citing(criterion, cite));
         let method = format!("isolation: an order of {} transactions", coverage.transactions);
         let limit = limit(&verdict);
         // A criterion that is not decided exactly is also unknown if a stronger one is violated.

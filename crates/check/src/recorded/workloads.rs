@@ -3,7 +3,7 @@
 use super::parse::{Reading, parse};
 use super::rules::{checked, explained};
 use super::source::Source;
-use super::{Dialect, Finding, Recording, Terms};
+use super::{Dialect, Finding, Recording, Setup};
 use checkers::delivery::{MonotonicOp, MonotonicRet, monotonic_citing};
 use history::recorded::{Kind, Misread, Problem, Recorded};
 use history::value::{Scalar, Value};
@@ -35,12 +35,15 @@ impl Recording for Generate {
 }
 
 /// Checks the read of a `monotonic` history that completed last.
-pub(super) fn monotonic(terms: &Terms, source: Source<'_>) -> Result<Finding, Misread> {
-    let parsed = parse::<MonotonicOp>(&terms.dialect, source, Reading::WORKLOAD)?;
+pub(super) fn monotonic(setup: &Setup, source: Source<'_>) -> Result<Finding, Misread> {
+    let parsed = parse::<MonotonicOp>(&setup.dialect, source, Reading::WORKLOAD)?;
     Ok(explained(parsed, |told| {
         let mut events = told.history.events.iter();
         let last = events.rfind(|event| matches!(event.what, What::Ok(MonotonicRet::Rows(_))));
-        Finding { latest: last.map(|it| it.call), ..checked(told, "delivery", monotonic_citing) }
+        Finding {
+            latest: last.map(|it| it.call),
+            ..checked(setup, told, "delivery", monotonic_citing)
+        }
     }))
 }
 

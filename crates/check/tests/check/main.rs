@@ -7,8 +7,6 @@ mod common;
 #[path = "../../benches/scaling/formats.rs"]
 #[expect(dead_code, reason = "only EDN is written here")]
 mod formats;
-#[path = "../../src/labels.rs"]
-mod labels;
 #[path = "../../../checkers/tests/common/numbers.rs"]
 mod numbers;
 #[path = "../../benches/scaling/objects.rs"]
@@ -23,6 +21,7 @@ mod command;
 mod embedded;
 mod evidence;
 mod kafka;
+mod labels;
 mod recorded;
 mod settled;
 mod spellings;

@@ -7,7 +7,7 @@ use super::just_in_time::{JustInTime, ObjectEvent, full_order};
 use super::options::Options;
 use super::portfolio::Violation;
 use super::subhistory::{OPEN, Subhistory};
-use crate::{Anomaly, Conflict, Model};
+use crate::{Anomaly, Cite, Conflict, Model, by_call};
 use history::Actor;
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde::{Deserialize, Serialize};
@@ -61,14 +61,23 @@ pub struct OperationText {
     pub completed: Option<u32>,
 }
 
+impl OperationText {
+    /// Formats the operation with its result and its events, and names its client with `cite`.
+    fn describe(&self, cite: Cite<'_>) -> String {
+        let Self { op, actor, call, ret, invoked, completed, .. } = self;
+        let client = cite(*actor, *call);
+        match (ret, completed) {
+            (Some(ret), Some(completed)) => {
+                format!("{op} by {client} -> {ret} [{invoked}..{completed}]")
+            }
+            _ => format!("{op} by {client} -> unknown [{invoked}..]"),
+        }
+    }
+}
+
 impl fmt::Display for OperationText {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { op, actor, call, ret, invoked, completed, .. } = self;
-        write!(f, "{op} by {actor} (call {call})")?;
-        match (ret, completed) {
-            (Some(ret), Some(completed)) => write!(f, " -> {ret} [{invoked}..{completed}]"),
-            _ => write!(f, " -> unknown [{invoked}..]"),
-        }
+        f.write_str(&self.describe(&by_call))
     }
 }
 
@@ -119,13 +128,18 @@ const WIDTH: usize = 4_000;
 /// then, few are needed; otherwise their number is practically unbounded.
 const NARROW: usize = 500;
 
-/// Formats the operation or the result of the event with a given index.
-pub(super) type Words<'a> = &'a dyn Fn(u32) -> String;
+/// How a message refers to the contents of a history.
+#[derive(Clone, Copy)]
+pub(super) struct Wording<'a> {
+    /// Formats the operation or the result of the event with a given index.
+    pub event: &'a dyn Fn(u32) -> String,
+    pub cite: Cite<'a>,
+}
 
 fn operation_text<M: Model>(
     subhistory: &Subhistory<'_, M>,
     nth: usize,
-    words: Words<'_>,
+    wording: Wording<'_>,
 ) -> OperationText {
     let call = subhistory.call(nth);
     let event = &subhistory.events[call.span.invoked as usize];
@@ -133,8 +147,8 @@ fn operation_text<M: Model>(
         id: event.op,
         actor: event.actor,
         call: event.call,
-        op: words(call.span.invoked),
-        ret: call.ret.map(|_| words(call.span.completed)),
+        op: (wording.event)(call.span.invoked),
+        ret: call.ret.map(|_| (wording.event)(call.span.completed)),
         invoked: call.span.invoked,
         completed: (call.span.completed != OPEN).then_some(call.span.completed),
     }
@@ -164,11 +178,13 @@ pub(super) fn describe_violation<M: Model>(
     violation: Violation,
     steps: u64,
     options: &Options,
-    words: Words<'_>,
+    wording: Wording<'_>,
 ) -> (Anomaly, Option<Explanation>) {
     match violation {
-        Violation::Culprit(culprit) => describe_culprit(subhistory, culprit, steps, options, words),
-        Violation::Conflict(found) => describe_conflict(subhistory, found, options, words),
+        Violation::Culprit(culprit) => {
+            describe_culprit(subhistory, culprit, steps, options, wording)
+        }
+        Violation::Conflict(found) => describe_conflict(subhistory, found, options, wording),
     }
 }
 
@@ -178,7 +194,7 @@ fn describe_culprit<M: Model>(
     culprit: usize,
     steps: u64,
     options: &Options,
-    words: Words<'_>,
+    wording: Wording<'_>,
 ) -> (Anomaly, Option<Explanation>) {
     let steps = steps.min(PASS.0 + PASS.1 * subhistory.len() as u64);
     let seen = watch(subhistory, culprit, steps);
@@ -186,32 +202,33 @@ fn describe_culprit<M: Model>(
         Some(seen) => list(subhistory.model, &seen.states),
         None => list(subhistory.model, &refusals(subhistory, culprit, steps)),
     };
-    let OperationText { op, actor, call, ret, .. } = operation_text(subhistory, culprit, words);
+    let OperationText { op, actor, call, ret, .. } = operation_text(subhistory, culprit, wording);
     let answer = ret.as_deref().unwrap_or("nothing");
     let ended_by = seen
         .as_ref()
         .and_then(|seen| seen.ended_by)
-        .map(|nth| operation_text(subhistory, nth, words));
+        .map(|nth| operation_text(subhistory, nth, wording));
     let is_sure = seen.as_ref().is_some_and(|seen| seen.sure);
     let since = ended_by.as_ref().filter(|_| is_sure).map_or(String::new(), |end| {
         let OperationText { op, actor, call, ret, .. } = end;
         let answer = ret.as_deref().unwrap_or("nothing");
-        format!("; {op} by {actor} (call {call}) had already returned {answer}")
+        format!("; {op} by {} had already returned {answer}", (wording.cite)(*actor, *call))
     });
     let why = match states.is_empty() {
         true => "no order of the operations allows that".to_owned(),
         false => format!("while it ran the state could only be {}{since}", or(&states)),
     };
-    let message = format!("{op} by {actor} (call {call}) returned {answer}, but {why}");
+    let client = (wording.cite)(actor, call);
+    let message = format!("{op} by {client} returned {answer}, but {why}");
     let anomaly = Anomaly::new("linearizable", "not linearizable", message);
     let explanation = options.explain.then(|| {
         let mut explanation = Explanation {
-            culprit: operation_text(subhistory, culprit, words),
+            culprit: operation_text(subhistory, culprit, wording),
             prefix: subhistory.spans[culprit].1.completed as usize,
             order: Vec::new(),
             states,
             ended_by: None,
-            core: vec![operation_text(subhistory, culprit, words)],
+            core: vec![operation_text(subhistory, culprit, wording)],
             core_from: 0,
             states_before: Vec::new(),
             minimal: false,
@@ -220,7 +237,7 @@ fn describe_culprit<M: Model>(
         if seen.is_some() {
             explanation.order = prefix_order(subhistory, culprit, steps);
             explanation.ended_by = ended_by;
-            core(subhistory, culprit, steps, &mut explanation, words);
+            core(subhistory, culprit, steps, &mut explanation, wording);
         }
         explanation
     });
@@ -232,20 +249,20 @@ fn describe_conflict<M: Model>(
     subhistory: &Subhistory<'_, M>,
     conflict: Conflict,
     options: &Options,
-    words: Words<'_>,
+    wording: Wording<'_>,
 ) -> (Anomaly, Option<Explanation>) {
     let Conflict { operations, reason } = conflict;
     let operations: Vec<usize> = operations.into_iter().map(|nth| nth as usize).collect();
     let texts: Vec<OperationText> =
-        operations.iter().map(|&nth| operation_text(subhistory, nth, words)).collect();
-    let list: Vec<String> = texts.iter().map(OperationText::to_string).collect();
+        operations.iter().map(|&nth| operation_text(subhistory, nth, wording)).collect();
+    let list: Vec<String> = texts.iter().map(|text| text.describe(wording.cite)).collect();
     let anomaly =
         Anomaly::new("linearizable", "not linearizable", format!("{reason}: {}", list.join("; ")));
     // The conflict first shows when the last of these operations completes.
     let last = operations.iter().copied().filter(|&nth| subhistory.spans[nth].1.completed != OPEN);
     let last = last.max_by_key(|&nth| subhistory.spans[nth].1.completed);
     let explanation = last.filter(|_| options.explain).map(|culprit| Explanation {
-        culprit: operation_text(subhistory, culprit, words),
+        culprit: operation_text(subhistory, culprit, wording),
         prefix: subhistory.spans[culprit].1.completed as usize,
         order: Vec::new(),
         states: Vec::new(),
@@ -358,7 +375,7 @@ fn core<M: Model>(
     culprit: usize,
     steps: u64,
     explanation: &mut Explanation,
-    words: Words<'_>,
+    wording: Wording<'_>,
 ) {
     let end = subhistory.spans[culprit].1.completed;
     let involved = subhistory.spans.partition_point(|(_, span)| span.invoked < end);
@@ -366,9 +383,9 @@ fn core<M: Model>(
     let first = involved.saturating_sub(WINDOW).min(culprit);
     if first > 0 {
         let from = subhistory.spans[first].1.invoked;
-        while start.peek().is_some_and(
-            |event| !matches!(event, ObjectEvent::Invoke(nth) | ObjectEvent::Unknown(nth) if nth == first),
-        ) {
+        let invokes_first =
+            |event| event == ObjectEvent::Invoke(first) || event == ObjectEvent::Unknown(first);
+        while start.peek().is_some_and(|event| !invokes_first(event)) {
             if !matches!(start.advance(), Some((_, Ok(())))) {
                 return;
             }
@@ -452,5 +469,5 @@ fn core<M: Model>(
         open && completed != OPEN && (*nth < first || !weak[*nth - first])
     };
     explanation.core =
-        (0..involved).filter(known).map(|nth| operation_text(subhistory, nth, words)).collect();
+        (0..involved).filter(known).map(|nth| operation_text(subhistory, nth, wording)).collect();
 }

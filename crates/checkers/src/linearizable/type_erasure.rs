@@ -2,7 +2,7 @@
 //! The searches are then compiled once for all models. [`check`](super::check) is monomorphized
 //! instead, and is faster on long histories.
 
-use super::explain::Words;
+use super::explain::Wording;
 use super::options::{Budget, Options};
 use super::subhistory::{Span, Subhistory};
 use super::{round_robin, to_verdict};
@@ -170,7 +170,7 @@ pub(super) fn check_all(
     objects: &[ErasedModel<'_>],
     events: &[Event<u32, u32>],
     steps: u64,
-    words: Words<'_>,
+    wording: Wording<'_>,
 ) -> Verdict {
     let budget = Budget { steps: Some(steps), ..Budget::default() };
     let options = Options { budget, ..Options::default() };
@@ -178,7 +178,7 @@ pub(super) fn check_all(
         objects.iter().map(|model| Subhistory { model, events, spans: &model.spans }).collect();
     let mut verdict = Verdict::Holds;
     round_robin::check_all(&subhistories, steps, &options, |nth, result| {
-        let (found, _) = to_verdict(&subhistories[nth], result.outcome, steps, &options, words);
+        let (found, _) = to_verdict(&subhistories[nth], result.outcome, steps, &options, wording);
         verdict = std::mem::replace(&mut verdict, Verdict::Holds).and(found);
     });
     verdict
