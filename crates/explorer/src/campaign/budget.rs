@@ -1,7 +1,7 @@
 //! The settings of a campaign, and its live progress.
 
 use super::rank::Rank;
-use super::report::Finding;
+use super::results::Finding;
 use crate::case::erased::{AnyCase, Erased};
 use crate::generate::CaseOptions;
 use crate::generate::seeds::campaign_of;

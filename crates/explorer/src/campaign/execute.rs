@@ -1,7 +1,7 @@
 //! Runs a campaign's cases in blocks, on several threads.
 
 use super::budget::{Budget, Progress};
-use super::report::{Broken, Report};
+use super::results::{Broken, Report};
 use super::stats::{Merged, Stats};
 use crate::case::erased::{AnyCase, Erased};
 use crate::case::runner::{RERUN_EVERY, Runner, runs_twice};

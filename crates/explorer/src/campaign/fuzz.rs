@@ -9,7 +9,7 @@
 //! could not reproduce it otherwise.
 
 use super::execute::round_trip;
-use super::report::{Broken, Finding};
+use super::results::{Broken, Finding};
 use crate::case::erased::{AnyCase, Erased};
 use crate::case::repeat;
 use crate::case::runner::Runner;

@@ -11,7 +11,7 @@ mod execute;
 #[doc(hidden)]
 pub mod fuzz;
 mod rank;
-mod report;
+mod results;
 mod shard;
 mod stats;
 mod token;
@@ -22,6 +22,6 @@ pub(crate) use execute::run;
 pub use execute::{explore, explore_while};
 #[doc(hidden)]
 pub use rank::Rank;
-pub use report::{Broken, Finding, Report, Tally};
+pub use results::{Broken, Finding, Report, Tally};
 pub use shard::{Shard, Share, explore_shard, merge};
 pub use token::SeedToken;

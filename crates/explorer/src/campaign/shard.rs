@@ -5,7 +5,7 @@
 
 use super::budget::{Budget, Progress};
 use super::execute::{BLOCK, Executed, Part, execute};
-use super::report::Report;
+use super::results::Report;
 use super::stats::Stats;
 use crate::any::AnyScenario;
 use crate::search::Strategy;

@@ -2,7 +2,7 @@
 
 use super::budget::Budget;
 use super::rank::Rank;
-use super::report::{Broken, Finding, Report, Tally};
+use super::results::{Broken, Finding, Report, Tally};
 use crate::case::erased::{AnyCase, Erased};
 use crate::run::measure::Metric;
 use crate::run::outcome::Outcome;

@@ -1,7 +1,7 @@
 //! Seed tokens: the seeds that failures print, which rerun one case of a campaign.
 
 use super::budget::Budget;
-use super::report::{Finding, Report};
+use super::results::{Finding, Report};
 use super::stats::Stats;
 use crate::case::erased::{AnyCase, Erased};
 use crate::case::runner::Runner;

@@ -11,11 +11,11 @@
 //! only way to recover the node type. [`Erased`] depends on `simulated` for the same reason.
 
 use super::value::{self, Lossy};
+use crate::engines::heap::judge_with;
 #[cfg(all(feature = "real", unix, not(madsim)))]
-use crate::real::Deployable;
+use crate::engines::real::Deployable;
 use crate::run::engine::{Brief, Traced};
 use crate::run::focus::Focus;
-use crate::run::judge::judge_with;
 use crate::run::outcome::{Outcome, Record};
 use crate::run::scenario::{Candidates, CaseFor, ConfigOf, OpOf, Pass, Scenario};
 use crate::run::shape::{Expected, Shape};
@@ -542,7 +542,7 @@ impl<S: Scenario> Erased for S {
 
     #[cfg(all(feature = "madsim", madsim))]
     fn run_on_madsim(&self, case: &AnyCase, streams: bool, recording: bool) -> (Outcome, Record) {
-        crate::simulated::run(self, &typed::<S>(case), streams, recording)
+        crate::engines::madsim::run(self, &typed::<S>(case), streams, recording)
     }
 
     fn read_op(&self, op: Value) -> Result<AnyOp, value::Error> {

@@ -3,16 +3,16 @@
 mod cut;
 #[doc(hidden)]
 pub mod folder;
-mod links;
 mod sources;
+mod story_links;
 mod witness;
 
 use crate::any::AnyScenario;
 use crate::case::repro;
-use crate::report::counterexample::Counterexample;
 use crate::report::story;
-use crate::report::why::{Futures, Why, Without};
 use crate::run::look::Seen;
+use crate::triage::exhibit::Counterexample;
+use crate::triage::explain::{Futures, Why, Without};
 use ::page::write;
 use checkers::Verdict;
 use cut::Cut;
@@ -95,7 +95,7 @@ impl Run<'_> {
         let invocations = invocations.unwrap_or_default();
         let places = self.places().into_iter().chain(invocations.iter().flatten().copied());
 
-        let links = links::find(&self.inside.story, self.events, self.names);
+        let links = story_links::find(&self.inside.story, self.events, self.names);
         let cut = Cut::new(self.events.len(), places, &links);
         let lines = self.inside.story.iter().zip(links).map(
             |(text, link)| json!({ "text": text, "event": link.map(|index| cut.place(index)) }),

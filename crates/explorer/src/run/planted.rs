@@ -19,10 +19,10 @@ pub struct Planted<Op, Config> {
     /// The verdict that a campaign should reach. For a harmless change that serves as a control,
     /// this is `Holds`.
     pub expected: Expected,
-    pub(super) run: Option<Run<Op, Config>>,
+    pub(crate) run: Option<Run<Op, Config>>,
 }
 
-pub(super) type Run<Op, Config> =
+pub(crate) type Run<Op, Config> =
     Box<dyn Fn(&Case<Op, Config>, Watch<'_>) -> (Outcome, Record) + Send + Sync>;
 
 impl<Op: 'static, Config: 'static> Planted<Op, Config> {

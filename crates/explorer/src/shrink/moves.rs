@@ -3,8 +3,8 @@
 
 use super::edit::{drop_call, without_node};
 use super::needs::RESTARTS;
-use super::places::injection_event;
 use super::simpler::{simpler, time_mut};
+use super::triggers::injection_event;
 use crate::case::erased::AnyCase;
 use crate::case::runner::Runner;
 use crate::generate::{CaseOptions, MAX_DELAY, clamp_call_time, from_seed};

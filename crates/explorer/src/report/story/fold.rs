@@ -4,7 +4,7 @@
 //! failure. A *gap* is a stretch of hidden lines. A *row* is a kept line (`Ok`) or a summary of
 //! hidden ones (`Err`). Summaries take space too, so their place decides how many lines fit.
 
-use super::join::join;
+use super::merge::join;
 use super::{Line, Rank};
 use history::sort::SortIndirectly as _;
 use std::ops::Range;

@@ -4,7 +4,7 @@
 //! - `fates`: the faults on messages and calls
 //! - `terse`: shortens `Debug` text
 //! - `fold`: hides lines when there are too many
-//! - `join`: merges similar lines, so that `fold` hides fewer
+//! - `merge`: joins similar lines, so that `fold` hides fewer
 //! - `causal`: replaces `fold` for programs, and chooses lines by their relation to the failure
 //! - `exchanges`: the lines for decoded requests
 //! - `causes`: shows why a protocol's node acted
@@ -16,10 +16,10 @@ mod causes;
 mod exchanges;
 mod fates;
 mod fold;
-mod join;
 mod layout;
 mod legend;
 mod lines;
+mod merge;
 mod terse;
 
 use crate::case::erased::AnyCase;

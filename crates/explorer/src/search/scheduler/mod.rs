@@ -10,12 +10,12 @@
 //! more. It injects only the allowed kinds of faults, at most `Shape::plan` of them, and none later
 //! than `Shape::trouble`. No delay exceeds [`MAX_DELAY`].
 //!
-//! `style` draws a run's parameters. `messages`, `faults` and `calls` each implement the decisions
+//! `style` draws a run's parameters. `messages`, `nodes` and `calls` each implement the decisions
 //! of one kind, and this file decides when they are made.
 
 mod calls;
-mod faults;
 mod messages;
+mod nodes;
 mod style;
 #[cfg(test)]
 mod tests;
@@ -27,9 +27,9 @@ use crate::generate::MAX_DELAY;
 use crate::generate::{Choices, SeededChoices};
 use crate::run::watch::Schedule;
 use calls::Calls;
-use faults::Faults;
 use messages::Messages;
 use node::{NodeId, Rng};
+use nodes::Faults;
 use std::time::Duration;
 use style::{Move, Odds, Style};
 use world::parts::{Activity, Control, START, nanos};

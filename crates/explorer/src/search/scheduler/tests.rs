@@ -2,9 +2,9 @@
 //! bugs.
 
 use crate::case::runner::Runner;
+use crate::engines::heap::judge;
 use crate::generate::seeds::scheduled_seed;
 use crate::generate::{CaseOptions, MAX_DELAY, SeededChoices, case_of_seed};
-use crate::run::judge::judge;
 use crate::run::scenario::{Run, Scenario};
 use crate::run::shape::Shape;
 use crate::search::space::Space;

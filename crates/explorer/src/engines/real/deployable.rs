@@ -2,8 +2,8 @@
 
 use super::ask::{self, Answered, AskError};
 use super::deployment;
+use super::driver::{self, Tally};
 use super::error::Error;
-use super::run::{self, Tally};
 use super::serve::{self, Terms};
 use crate::case::erased::{AnyCase, test_runner, typed};
 use crate::case::value;
@@ -46,7 +46,7 @@ impl<S: Scenario> Deployable for S {
         paths: (&Path, &Path),
         recording: bool,
     ) -> (Outcome, Record, Tally) {
-        run::run(self, &typed::<S>(case), paths, recording)
+        driver::run(self, &typed::<S>(case), paths, recording)
     }
 
     fn deploy(&self, file: &Path, seed: Seed) -> Result<Vec<String>, Error> {

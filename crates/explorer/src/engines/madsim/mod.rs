@@ -10,7 +10,7 @@
 //! - `tcp`: madsim's own TCP, as an alternative transport
 //! - `process`, `observer`, `clients`: the shell's servers and clients, as madsim tasks
 //! - `adversary`, `view`: the interfaces for faults and for checks
-//! - `run`: the event loop and the verdict
+//! - `driver`: the event loop and the verdict
 //!
 //! `--cfg madsim` applies to a whole program, so for a user's scenarios the worker is the user's
 //! own program, built again with that flag. A worker that hangs or is killed makes the case
@@ -19,19 +19,19 @@
 mod adversary;
 mod clients;
 mod disk;
+mod driver;
 mod files;
 mod frames;
 mod observer;
 mod port;
 mod process;
-mod run;
 mod sim;
 mod tcp;
 mod view;
 mod wire;
 
-pub(crate) use run::run;
-pub use run::{carry, serve};
+pub(crate) use driver::run;
+pub use driver::{carry, serve};
 pub use wire::Wire;
 
 use crate::any::AnyScenario;
@@ -74,7 +74,7 @@ pub mod planted {
         bug: Option<DiskBug>,
     ) -> Outcome {
         let plant = |sim: &mut Sim<_>| sim.machines.iter_mut().for_each(|it| it.files.bug = bug);
-        super::run::run_after(scenario, case, false, recording, plant).0
+        super::driver::run_after(scenario, case, false, recording, plant).0
     }
 
     /// Makes a node reject a frame, and returns whether the engine reports that.

@@ -1,12 +1,12 @@
 //! Shrinks a failure, and prepares its story and repro.
 
-use super::story;
 use crate::campaign::{Broken, Budget, Finding, Report, SeedToken};
 use crate::case::erased::{AnyCase, Erased};
 use crate::case::repro::{self, Repro};
 use crate::case::runner::Runner;
 use crate::case::{repeat, text};
 use crate::generate::CaseOptions;
+use crate::report::story;
 use crate::run::abandon::unless_abandoned;
 use crate::run::engine::Traced;
 use crate::search::case_of;

@@ -2,9 +2,9 @@
 //! use.
 
 #[doc(hidden)]
-pub use crate::report::counterexample::Counterexample as Exhibit;
-pub use crate::report::counterexample::{Counterexample, Rerun};
-pub use crate::report::replay::{Replay, Replayed};
+pub use crate::triage::exhibit::Counterexample as Exhibit;
+pub use crate::triage::exhibit::{Counterexample, Rerun};
+pub use crate::triage::replay::{Replay, Replayed};
 
 use crate::campaign::{self, Broken, Budget, Finding, Progress, Report, SeedToken};
 use crate::case::erased::{Erased, erase};
@@ -12,16 +12,16 @@ use crate::case::repro::{self, ReproError};
 use crate::case::runner::Runner;
 use crate::case::text;
 use crate::generate::{CaseOptions, from_bytes};
-use crate::report::counterexample::{self, exhibit_case};
-use crate::report::refit::refit;
-use crate::report::replay::replay;
-use crate::report::why::{self, Why};
 use crate::run::engine::Engine;
 use crate::run::look::Seen;
 use crate::run::outcome::Outcome;
 use crate::run::scenario::{CaseFor, Expected, Scenario, Shape};
 use crate::search::case_of;
 use crate::shrink::Effort;
+use crate::triage::exhibit::{self, exhibit_case};
+use crate::triage::explain::{self, Why};
+use crate::triage::refit::refit;
+use crate::triage::replay::replay;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use world::{Mutant, Seed};
@@ -74,7 +74,7 @@ pub trait AnyScenario: Send + Sync {
     /// # Errors
     /// If no campaign with this `narrow` has such a case.
     fn rerun(&self, seed: SeedToken, budget: &Budget) -> Result<Rerun, String> {
-        counterexample::rerun(self.erased(), seed, budget)
+        exhibit::rerun(self.erased(), seed, budget)
     }
 
     /// Runs the case that `seed` generates and describes its failure, after shrinking it if
@@ -95,7 +95,7 @@ pub trait AnyScenario: Send + Sync {
         narrow: &CaseOptions,
         effort: Option<&Effort>,
     ) -> Option<Counterexample> {
-        counterexample::exhibit_finding(self.erased(), finding, narrow, effort).ok()
+        exhibit::exhibit_finding(self.erased(), finding, narrow, effort).ok()
     }
 
     /// Like [`AnyScenario::exhibit_finding`], for a finding of `report`. The repro records the seed
@@ -110,7 +110,7 @@ pub trait AnyScenario: Send + Sync {
         narrow: &CaseOptions,
         effort: Option<&Effort>,
     ) -> Result<Counterexample, Broken> {
-        let exhibit = counterexample::exhibit_finding(self.erased(), finding, narrow, effort)?;
+        let exhibit = exhibit::exhibit_finding(self.erased(), finding, narrow, effort)?;
         Ok(exhibit.with_origin(&report.token(finding).flags(narrow)))
     }
 
@@ -198,7 +198,7 @@ pub trait AnyScenario: Send + Sync {
     /// If `text` is not a repro of this scenario.
     #[doc(alias = "explain")]
     fn why(&self, path: &Path, text: &str) -> Result<Option<Why>, ReproError> {
-        Ok(why::explain(
+        Ok(explain::explain(
             Runner::new(self.erased(), None).with_logs(),
             &repro::parse_any(self.erased(), path, text)?.case,
         ))

@@ -1,15 +1,15 @@
 //! Finds the moment from which a failure on the simulated kernel is certain, and names the fault
 //! and the call that lead up to it.
 //!
-//! Such runs are too expensive for the statistics of [`why`](super::why), so this tries the moment
+//! Such runs are too expensive for the statistics of [`why`](super::explain), so this tries the moment
 //! of the last fault, and bisects if that is wrong. A failure counts as certain if every
 //! continuation without further faults has it.
 
-use super::story::{operation, time};
-use super::why::{Futures, Turning, Why, Without};
+use super::explain::{Futures, Turning, Why, Without};
 use crate::case::erased::AnyCase;
 use crate::case::runner::Runner;
 use crate::case::text::for_engine;
+use crate::report::story::{operation, time};
 use checkers::Anomaly;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -99,7 +99,7 @@ pub(super) fn describe_fault(
         };
         let (what, line) = event.text.rsplit_once(" · ").unwrap_or((&event.text, ""));
         let line = if line.is_empty() { String::new() } else { format!(" at {line}") };
-        let what = super::story::clip(what, 100);
+        let what = crate::report::story::clip(what, 100);
         Some(format!("{verb}{what}{}{line}", peer(event).unwrap_or_default()))
     };
     let own = earlier.iter().rev().take_while(|it| it.what != EventKind::Invoke);

@@ -1,7 +1,7 @@
 //! Saves a failing case as soon as it is found, so that an interrupt does not lose it. The shrunk
 //! case replaces it later.
 
-use super::counterexample::Counterexample;
+use super::exhibit::Counterexample;
 use super::replay::{Replayed, replay};
 use crate::campaign::{Budget, Finding, SeedToken, campaign_of};
 use crate::case::erased::Erased;

@@ -5,7 +5,7 @@ use super::deployment::DeploymentOf;
 use super::error::RunError;
 use super::links::Links;
 use super::process::{Process, StartError};
-use super::replay::Moment;
+use super::reconstruct::Moment;
 use node::{Node, NodeId};
 use rustix::process::Signal;
 use shell::Clock as _;

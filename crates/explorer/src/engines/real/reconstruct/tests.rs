@@ -1,7 +1,7 @@
 //! Tests the replay of journals, and the detection of lost records.
 
 use super::*;
-use crate::real::journal;
+use crate::engines::real::journal;
 use node::{EffectKind, Step};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;

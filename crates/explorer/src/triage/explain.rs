@@ -3,10 +3,10 @@
 
 use super::certainty;
 use super::replay::place;
-use super::story::{operation, terse, time};
 use crate::case::erased::AnyCase;
 use crate::case::runner::Runner;
 use crate::generate::alternative_faults;
+use crate::report::story::{operation, terse, time};
 use crate::run::outcome::{Outcome, Record};
 use crate::run::watch::Turn;
 use crate::shrink::{drop_call, simpler};

@@ -1,12 +1,12 @@
 //! Replays a saved case, and compares the result with its file.
 
-use super::counterexample::repro_of;
-use super::story;
+use super::exhibit::repro_of;
 use crate::case::context::Context;
 use crate::case::erased::AnyCase;
 use crate::case::repeat;
 use crate::case::repro::{self, Repro, ReproError, Status};
 use crate::case::runner::Runner;
+use crate::report::story;
 use crate::run::engine::Traced;
 use crate::run::outcome::Outcome;
 use checkers::Verdict;

@@ -1,7 +1,7 @@
 //! The journal of a process, from which the engine replays its node.
 //!
 //! A node's state is a function of its events. So the journal needs only each event, with the clock
-//! readings that its handler saw, and each completed effect. From these, `replay` rebuilds the
+//! readings that its handler saw, and each completed effect. From these, `reconstruct` rebuilds the
 //! node's state and log at every moment. Each entry reaches the operating system before the next
 //! effect begins, so SIGKILL loses no entry whose consequences were visible.
 

@@ -1,20 +1,22 @@
 //! Runs one case on the heap engine and checks it.
 
-pub use super::outcome::{Outcome, Record};
-#[doc(hidden)]
-pub use super::panic::{Panic, catch};
-#[doc(hidden)]
-pub use super::round_trip::RoundTrips;
-#[doc(hidden)]
-pub use super::watch::{Live, Turn, Watch};
+pub(crate) mod monitor;
 
-use super::look::StateRecorder;
-use super::measure::Sample;
-use super::monitor::Monitor;
-use super::planted::{Planted, unknown_mutant};
-use super::scenario::{CaseFor, Run, Scenario};
-use super::shape::{Expected, time_to_end};
+pub use crate::run::outcome::{Outcome, Record};
+#[doc(hidden)]
+pub use crate::run::panic::{Panic, catch};
+#[doc(hidden)]
+pub use crate::run::round_trip::RoundTrips;
+#[doc(hidden)]
+pub use crate::run::watch::{Live, Turn, Watch};
+
+use crate::run::look::StateRecorder;
+use crate::run::measure::Sample;
+use crate::run::planted::{Planted, unknown_mutant};
+use crate::run::scenario::{CaseFor, Run, Scenario};
+use crate::run::shape::{Expected, time_to_end};
 use checkers::Verdict;
+use monitor::Monitor;
 use node::Node;
 use std::borrow::Cow;
 use std::sync::PoisonError;

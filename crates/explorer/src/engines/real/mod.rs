@@ -8,7 +8,7 @@
 //!
 //! Checkers see as much as on the heap engine. Each process records its node's events and effects
 //! (`journal`). The engine replays all nodes from these journals, ordered by the shared clock
-//! (`replay`), and runs the scenario's `invariant`, `check` and `progress`. It also checks that
+//! (`reconstruct`), and runs the scenario's `invariant`, `check` and `progress`. It also checks that
 //! each replayed node has the effects in its journal, and that each log holds what was written. A
 //! synced record that is missing after SIGKILL or at the end is a finding.
 //!
@@ -41,6 +41,7 @@ mod clock;
 mod cluster;
 mod deployable;
 mod deployment;
+mod driver;
 mod engine;
 mod error;
 mod join;
@@ -49,17 +50,16 @@ mod links;
 mod load;
 mod process;
 mod proxy;
-mod replay;
-mod run;
+mod reconstruct;
 mod serve;
 
 pub use ask::{Answered, AskError};
 pub(crate) use deployable::Deployable;
+pub use driver::Tally;
 pub use engine::Real;
 pub use error::{Error, FileError};
 #[doc(hidden)]
 pub use process::{Process, StartError};
-pub use run::Tally;
 pub use serve::Terms;
 
 use crate::any::AnyScenario;

@@ -12,7 +12,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 use tokio::io::AsyncReadExt as _;
 
-/// Options for [`serve`](crate::real::serve()).
+/// Options for [`serve`](crate::engines::real::serve()).
 #[doc(alias = "options")]
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Terms<'a> {
@@ -22,7 +22,7 @@ pub struct Terms<'a> {
     pub leashed: bool,
 }
 
-/// Implements [`serve`](crate::real::serve()) for a parsed cluster file.
+/// Implements [`serve`](crate::engines::real::serve()) for a parsed cluster file.
 pub(crate) fn serve<N: Node>(
     deployment: &DeploymentOf<N>,
     node: NodeId,

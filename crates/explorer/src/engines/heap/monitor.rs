@@ -1,6 +1,6 @@
 //! Measures how long short-lived work, such as a transaction in doubt, stays pending.
 
-use super::measure::Sample;
+use crate::run::measure::Sample;
 use node::Map;
 use rustc_hash::FxHasher;
 use std::hash::{Hash, Hasher};

@@ -2,7 +2,7 @@
 
 use super::clock::RunClock;
 use super::links::Links;
-use super::replay::Moment;
+use super::reconstruct::Moment;
 use history::What;
 use node::{Node, NodeId};
 use shell::tcp::{Limits, Tcp};

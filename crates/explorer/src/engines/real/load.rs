@@ -5,7 +5,7 @@
 
 use super::clock::RunClock;
 use super::journal::{Entry, Input};
-use super::replay::Moment;
+use super::reconstruct::Moment;
 use checkers::Verdict;
 use node::{Node, NodeId};
 use shell::Clock as _;
