@@ -112,16 +112,16 @@ fn explorer_is_layered() {
         "shrink",
         "campaign",
         "report",
+        "triage",
         "any",
         "page",
         "subject",
-        "real",
-        "simulated",
+        "engines",
+        "erasure",
     ];
     let forced = [
         ("campaign/shard.rs", "any"),
-        ("case/erased.rs", "real"),
-        ("case/erased.rs", "simulated"),
+        ("case/erased.rs", "engines"),
         ("generate/mod.rs", "search"),
         ("run/engine.rs", "any"),
     ];

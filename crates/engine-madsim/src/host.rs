@@ -1,4 +1,4 @@
-//! The engine's host side: a pool of workers, one for each campaign thread.
+//! The launcher: an [`Engine`] that hands each case to a worker. Each campaign thread has one.
 
 use crate::profile::Profile;
 use crate::request::{Request, WORKER};

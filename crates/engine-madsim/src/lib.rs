@@ -1,15 +1,19 @@
-//! The madsim engine, which tests a protocol inside the tokio shell.
+//! The worker program in which the madsim engine runs, and its launcher. The engine itself is
+//! `explorer::engines::madsim`.
+//!
+//! madsim needs `--cfg madsim` for a whole program, so the engine cannot run in the process that
+//! searches. The program `engine-madsim` is a worker, compiled with the flag. The library is the
+//! launcher: [`Madsim`] starts workers, sends them cases ([`Request`]), and detects when one hangs
+//! or dies. For a user's scenarios, the worker is the user's own program, compiled again with the
+//! flag.
+//!
+//! # What the engine tests
 //!
 //! Each node runs as it is deployed, in `shell::Server` with its frames, codec and write-ahead log,
 //! and each client in `shell::Client`. madsim provides the executor and the node lifecycle. The
 //! network, disk and clocks are Tribunal's, because madsim's are too forgiving: datagrams are never
 //! duplicated or delivered to a later incarnation, partitions drop nothing in flight, and files
 //! survive every power loss.
-//!
-//! madsim needs `--cfg madsim` for a whole program, so this crate has two parts. The program
-//! `engine-madsim` is a worker, compiled with the flag. The library builds the worker, sends it
-//! cases ([`Request`]), and detects when it hangs or dies. For a user's scenarios, the worker is
-//! the user's own program, compiled again with the flag.
 //!
 //! # Differences from the heap engine
 //!

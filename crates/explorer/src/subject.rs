@@ -2,7 +2,8 @@
 //! and a store implement it, so they share one test runner and one set of commands.
 
 pub use crate::case::runner::RERUN_EVERY;
-pub use crate::triage::replay::{Checked, MAX_NEIGHBORS};
+pub use crate::report::replayed::Checked;
+pub use crate::triage::replay::MAX_NEIGHBORS;
 
 use crate::any::{AnyScenario, Counterexample, Replay, Rerun};
 use crate::campaign::{Broken, Budget, Finding, Progress, Report, SeedToken, Shard};
@@ -11,10 +12,11 @@ use crate::case::runner::Runner;
 use crate::case::text::for_engine;
 use crate::generate::CaseOptions;
 use crate::page::Inside;
+use crate::report::why::Why;
 use crate::run::engine::{Disk, Engine};
 use crate::shrink::Effort;
 use crate::triage::drafts::Drafts;
-use crate::triage::explain::{self, Why};
+use crate::triage::explain::explain;
 use crate::triage::replay;
 use checkers::Anomaly;
 use node::NodeId;
@@ -310,7 +312,7 @@ impl Cases for OnEngine<'_> {
         }
         let scenario = self.scenario.erased();
         let runner = Runner::new(scenario, self.engine()).with_logs();
-        Ok(explain::explain(runner, &parse_any(scenario, path, text)?.case))
+        Ok(explain(runner, &parse_any(scenario, path, text)?.case))
     }
 }
 

@@ -3,10 +3,10 @@
 #[cfg(test)]
 mod tests;
 
-pub use explorer::simulated::{Wire, carry, serve};
+pub use explorer::engines::madsim::{Wire, carry, serve};
 
 use crate::request::{Request, WORKER};
-use explorer::{AnyScenario, Outcome, Record, simulated};
+use explorer::{AnyScenario, Outcome, Record, engines};
 use std::io;
 use worker::Answer;
 use worker::child::{Host, on_hangup};
@@ -20,7 +20,7 @@ pub fn main(scenarios: &[Box<dyn AnyScenario>]) -> io::Result<()> {
     on_hangup(|| std::process::exit(1));
     while let Some((Request { scenario: name, case, streams, recording }, _)) = host.receive()? {
         let (outcome, record) = match scenarios.iter().find(|scenario| scenario.name() == name) {
-            Some(scenario) => simulated::judge(&**scenario, &case, streams, recording),
+            Some(scenario) => engines::madsim::judge(&**scenario, &case, streams, recording),
             None => (Outcome::unknown(format!("no scenario {name:?}")), Record::default()),
         };
         host.send(&Answer { outcome, record }, &[])?;

@@ -1,7 +1,7 @@
 //! Tests the engine's own checks: each finds a planted bug, and passes without it.
 
 use checkers::Verdict;
-use explorer::simulated::planted::{DiskBug, is_rejection_reported, run};
+use explorer::engines::madsim::planted::{DiskBug, is_rejection_reported, run};
 use explorer::{CaseFor, CaseOptions, Run, Scenario, case_of_seed, seed_of};
 use node::{Cx, Node, NodeId, RequestId};
 use proptest::prelude::*;

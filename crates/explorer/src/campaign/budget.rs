@@ -2,11 +2,10 @@
 
 use super::rank::Rank;
 use super::results::Finding;
-use crate::case::erased::{AnyCase, Erased};
+use crate::case::erased::Erased;
 use crate::generate::CaseOptions;
 use crate::generate::seeds::campaign_of;
 use crate::run::focus::Focus;
-use crate::run::outcome::Outcome;
 use crate::run::shape::Shape;
 use crate::run::signature;
 use crate::search::Strategy;
@@ -134,19 +133,6 @@ impl Budget {
 
         // `Faults::ALL` includes `retire`, but only `may_lose` gives it a node to remove.
         if shape.may_lose == 0 { kinds.without(Faults::of(&[FaultKind::Retire])) } else { kinds }
-    }
-
-    /// Returns whether an outcome is a known failure, listed in `except`.
-    pub(super) fn is_known(
-        &self,
-        scenario: &dyn Erased,
-        case: &AnyCase,
-        outcome: &Outcome,
-    ) -> bool {
-        outcome.verdict.anomaly().is_some_and(|found| {
-            self.excepts(found)
-                || self.is_focused() && !self.narrow.runner(scenario).is_in_focus(case, outcome)
-        })
     }
 
     /// Returns whether `except` lists this anomaly.

@@ -279,7 +279,7 @@ impl Workers<'_> {
             stats.end = index + 1;
             self.progress.cases.fetch_add(1, Ordering::Relaxed);
             self.progress.steps.fetch_add(outcome.steps, Ordering::Relaxed);
-            let known = self.budget.is_known(self.runner.scenario(), &case, &outcome);
+            let known = is_known(self.budget, self.runner.scenario(), &case, &outcome);
             let violated = outcome.verdict.is_violated() && !known;
             if violated {
                 self.progress.violations.fetch_add(1, Ordering::Relaxed);
@@ -351,6 +351,19 @@ impl Workers<'_> {
         }
         Ok(Some(again))
     }
+}
+
+/// Returns whether an outcome is a known failure, listed in [`Budget::except`].
+pub(super) fn is_known(
+    budget: &Budget,
+    scenario: &dyn Erased,
+    case: &AnyCase,
+    outcome: &Outcome,
+) -> bool {
+    outcome.verdict.anomaly().is_some_and(|found| {
+        budget.excepts(found)
+            || budget.is_focused() && !budget.narrow.runner(scenario).is_in_focus(case, outcome)
+    })
 }
 
 /// Serializes a case, and checks that it is read back unchanged.

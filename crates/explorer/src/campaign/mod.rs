@@ -13,6 +13,7 @@ pub mod fuzz;
 mod rank;
 mod results;
 mod shard;
+mod single;
 mod stats;
 mod token;
 
@@ -24,4 +25,5 @@ pub use execute::{explore, explore_while};
 pub use rank::Rank;
 pub use results::{Broken, Finding, Report, Tally};
 pub use shard::{Shard, Share, explore_shard, merge};
+pub(crate) use single::{Single, run_seed};
 pub use token::SeedToken;

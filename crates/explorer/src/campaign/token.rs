@@ -1,18 +1,11 @@
 //! Seed tokens: the seeds that failures print, which rerun one case of a campaign.
 
-use super::budget::Budget;
 use super::results::{Finding, Report};
-use super::stats::Stats;
-use crate::case::erased::{AnyCase, Erased};
-use crate::case::runner::Runner;
 use crate::generate::CaseOptions;
 use crate::generate::seeds::campaign_of;
-use crate::run::engine::Counted;
-use crate::run::outcome::Outcome;
-use crate::search::{Search, Strategy, Sweep, case_of};
+use crate::search::Strategy;
 use std::fmt;
 use std::str::FromStr;
-use std::time::Duration;
 use world::Seed;
 
 /// Identifies one case of a scenario. This is the "seed" that a failure prints, and that `--seed`
@@ -55,55 +48,6 @@ impl SeedToken {
         ];
         let given = flags.into_iter().filter_map(|(flag, value)| Some([flag.to_owned(), value?]));
         given.flatten().collect()
-    }
-
-    /// Generates the case. This runs the protocol if the case is a scheduled one, because its times
-    /// and faults are chosen during a run.
-    pub(crate) fn case(self, runner: Runner<'_>, narrow: &CaseOptions) -> Result<AnyCase, String> {
-        let scenario = runner.scenario();
-        let (index, campaign) = match self {
-            Self::Seed(seed) => return Ok(case_of(scenario, seed, narrow)),
-            Self::Swept { index, campaign } => {
-                (index, campaign.unwrap_or_else(|| campaign_of(&scenario.name())))
-            }
-        };
-        if narrow.engine.is_some() || narrow.limits_size() {
-            return Err(format!(
-                "seed {self} is from a sweep, which needs the heap engine and no limit on faults \
-                 or calls"
-            ));
-        }
-        let sweep = Sweep::new(runner, narrow, campaign);
-        match sweep.reach(runner, narrow, index.saturating_add(1), &|| false) {
-            Some(cases) if index >= cases => {
-                Err(format!("seed {self}: this sweep has only {cases} cases"))
-            }
-            _ => Ok(Search::new(scenario, narrow).swept(&sweep, index)),
-        }
-    }
-
-    /// Returns the report of a campaign that ran only this case.
-    pub(crate) fn report(
-        self,
-        scenario: &dyn Erased,
-        budget: &Budget,
-        case: &AnyCase,
-        outcome: Outcome,
-    ) -> Report {
-        let (strategy, index, campaign) = match self {
-            Self::Seed(_) => (Strategy::Random, 0, budget.campaign),
-            Self::Swept { index, campaign } => (Strategy::Sweep, index, campaign),
-        };
-        let budget = Budget { only: Some(case.seed), campaign, ..budget.clone() };
-        let (mut stats, known) = (Stats::default(), budget.is_known(scenario, case, &outcome));
-        let runner = budget.narrow.runner(scenario);
-        if let Some(engine) = runner.engine().filter(|_| runner.sees_syscalls()) {
-            let (seed, verdict) = (case.seed, &outcome.verdict);
-            let counted = Counted { index, seed, verdict, is_ignored: known, is_last: true };
-            engine.count(counted, runner.judge_for_search(case, true).evidence);
-        }
-        stats.add(index, case, outcome, known, super::execute::round_trip(scenario, case));
-        Report { strategy, ..stats.report(scenario, &budget, Duration::ZERO, false) }
     }
 }
 

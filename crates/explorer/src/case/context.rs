@@ -25,7 +25,7 @@ pub fn recorded_image(repro: &str, name: &str) -> Option<String> {
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Context {
-    /// See [`Traced::witnesses`](crate::run::engine::Traced::witnesses).
+    /// See [`Traced::witnesses`](crate::run::traced::Traced::witnesses).
     pub(crate) witnesses: BTreeMap<String, String>,
     /// The fingerprint of each file by its path, and of anything else by its description. A note
     /// on where to get it may follow, after a space.

@@ -3,6 +3,7 @@
 pub(crate) mod context;
 pub(crate) mod erased;
 mod migrate;
+pub(crate) mod options;
 pub(crate) mod repeat;
 pub mod repro;
 pub(crate) mod runner;

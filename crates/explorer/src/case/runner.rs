@@ -2,12 +2,14 @@
 
 use super::context::Context;
 use super::erased::{AnyCase, Erased};
+use super::options::CaseOptions;
 use super::text;
-use crate::run::engine::{Engine, Judged, Purpose, Traced};
+use crate::run::engine::{Engine, Judged, Purpose};
 use crate::run::logs::{self, Capture};
 use crate::run::look::Seen;
 use crate::run::outcome::{Outcome, Record};
 use crate::run::shape::Shape;
+use crate::run::traced::Traced;
 use crate::run::watch::{Live, Schedule, Turn, Watch};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -41,6 +43,13 @@ pub(crate) struct Runner<'a> {
     turn: Option<&'a Turn>,
     look: Option<&'a Mutex<Vec<Seen>>>,
     purpose: Purpose,
+}
+
+impl CaseOptions {
+    /// Returns the runner for a campaign with these restrictions.
+    pub(crate) fn runner<'a>(&'a self, scenario: &'a dyn Erased) -> Runner<'a> {
+        Runner::new(scenario, self.engine.as_ref()).ignoring(self.deaf_to.as_deref())
+    }
 }
 
 impl<'a> Runner<'a> {

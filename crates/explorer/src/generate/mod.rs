@@ -9,24 +9,23 @@ mod choices;
 mod faults;
 pub(crate) mod seeds;
 
+pub use crate::case::options::CaseOptions;
 #[doc(hidden)]
 pub use crate::run::shape::time_to_end;
+pub use crate::search::case_of_seed;
 pub(crate) use choices::{Choices, SeededChoices};
 pub(crate) use faults::DISKS;
 
 use crate::case::erased::{AnyCase, AnyConfig, AnyOp, Erased, typed};
-use crate::case::runner::Runner;
-use crate::run::engine::Engine;
 use crate::run::scenario::{CaseFor, Scenario};
 use crate::run::shape::{Shape, after_heal};
 use choices::ByteChoices;
 use faults::PlanBuilder;
 use node::NodeId;
 use proptest::test_runner::Reason;
-use std::sync::Arc;
 use std::time::Duration;
 use world::case::{CASE_VERSION, Clients, Profile};
-use world::{Call, Case, Fault, FaultKind, Faults, Mutant, Network, Seed};
+use world::{Call, Case, Fault, FaultKind, Faults, Network, Seed};
 
 // An earlier name.
 #[doc(hidden)]
@@ -35,48 +34,9 @@ pub use CaseOptions as Narrow;
 /// How often to draw a case's certain fault, if it hits a machine that does not allow it.
 const RETARGET_TRIES: u32 = 8;
 
-/// Restrictions on a campaign's cases. Also selects the engine that runs them, and the planted bug
-/// to enable.
-#[doc(alias = "filter")]
-#[derive(Clone, Debug, Default)]
-pub struct CaseOptions {
-    /// If set, only these kinds of faults are generated.
-    pub faults: Option<Faults>,
-    /// The maximum number of faults per case. Setting it also turns off random message faults.
-    pub max_faults: Option<u16>,
-    /// The maximum number of calls per case.
-    pub max_calls: Option<u16>,
-    /// The planted bug.
-    pub mutant: Option<Mutant>,
-    /// The name of a checker whose findings are ignored, to see what the other checkers find. Only
-    /// the heap engine supports this.
-    pub deaf_to: Option<String>,
-    /// The engine, if not `heap`. Cases get only the faults that it supports.
-    pub engine: Option<Arc<dyn Engine>>,
-}
-
-impl CaseOptions {
-    /// Returns the runner for a campaign with these restrictions.
-    pub(crate) fn runner<'a>(&'a self, scenario: &'a dyn Erased) -> Runner<'a> {
-        Runner::new(scenario, self.engine.as_ref()).ignoring(self.deaf_to.as_deref())
-    }
-
-    /// Returns whether the number of faults or calls is limited. Only random cases support such
-    /// limits.
-    pub(crate) fn limits_size(&self) -> bool {
-        self.max_faults.is_some() || self.max_calls.is_some()
-    }
-}
-
 /// The maximum delay that a fault adds to a message. A protocol that expires state must keep that
 /// state for longer than this.
 pub(crate) const MAX_DELAY: Duration = Duration::from_secs(1);
-
-/// Generates the case of a seed. This runs the protocol if the case is a scheduled one, because its
-/// times and faults are chosen during a run.
-pub fn case_of_seed<S: Scenario>(scenario: &S, seed: Seed, narrow: &CaseOptions) -> CaseFor<S> {
-    typed::<S>(&crate::search::case_of(scenario, seed, narrow))
-}
 
 /// Decodes a case from bytes. Every input gives a valid case.
 pub fn case_of_bytes<S: Scenario>(scenario: &S, bytes: &[u8], narrow: &CaseOptions) -> CaseFor<S> {

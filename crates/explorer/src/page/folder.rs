@@ -2,8 +2,8 @@
 
 use super::{Inside, Run};
 use crate::case::repro;
-use crate::triage::exhibit::Counterexample;
-use crate::triage::replay::Replay;
+use crate::report::counterexample::Counterexample;
+use crate::report::replayed::Replay;
 use ::page::write;
 use checkers::Verdict;
 use std::io;

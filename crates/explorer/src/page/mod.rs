@@ -9,10 +9,10 @@ mod witness;
 
 use crate::any::AnyScenario;
 use crate::case::repro;
+use crate::report::counterexample::Counterexample;
 use crate::report::story;
+use crate::report::why::{Futures, Why, Without};
 use crate::run::look::Seen;
-use crate::triage::exhibit::Counterexample;
-use crate::triage::explain::{Futures, Why, Without};
 use ::page::write;
 use checkers::Verdict;
 use cut::Cut;

@@ -1,7 +1,12 @@
-//! Presents failures to people: counterexamples, stories, explanations, and replays of saved cases.
+//! Presents results to people: counterexamples, stories, explanations and the results of replays.
+//! It runs no case. `campaign` and `triage` do that.
 
+pub(crate) mod counterexample;
+pub(crate) mod describe;
 pub mod invocation;
 pub mod json;
 pub mod output;
+pub(crate) mod replayed;
 pub mod story;
 pub mod unclaimed;
+pub mod why;

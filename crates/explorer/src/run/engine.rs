@@ -1,8 +1,14 @@
 //! The interface to engines, which run cases. The default, the heap engine, simulates a case in
-//! this process. Any other engine takes a case as text and returns its outcome.
+//! this process. Any other engine takes a case as text and returns its outcome. The engines
+//! themselves are in [`engines`](crate::engines).
 //!
 //! This module imports [`AnyScenario`] from a higher layer. The public API forces that:
 //! [`Engine::judge_scenario`] takes a scenario, and the scenario's methods take engines.
+
+#[doc(hidden)]
+pub use super::brief::{Brief, Scheduled};
+#[doc(hidden)]
+pub use super::traced::{Exchange, Intent, Meaning, Traced};
 
 use super::outcome::{Outcome, Record};
 use super::shape::Shape;
@@ -13,9 +19,7 @@ use std::any::Any;
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::num::NonZero;
-use std::rc::Rc;
-use std::time::Duration;
-use world::{Call, Fault, FaultKind, Faults, Network, Place, Seed};
+use world::{FaultKind, Faults, Place, Seed};
 
 /// The name of the engine that runs nodes as processes. A build may not include it.
 #[doc(hidden)]
@@ -39,34 +43,6 @@ pub const REAL_KINDS: Faults = Faults::of(&[
     FaultKind::DuplicateRequest,
     FaultKind::ClientCrash,
 ]);
-
-/// The limits within which [`Engine::schedule`] chooses.
-#[doc(hidden)]
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Brief {
-    /// The kinds of faults.
-    pub kinds: Faults,
-    /// The maximum number of calls.
-    pub calls: u16,
-    /// The index of the first operation that looks like a read. All later ones do too.
-    pub first_read: usize,
-}
-
-/// The parts of a case that [`Engine::schedule`] has chosen.
-#[doc(hidden)]
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Scheduled {
-    /// See [`world::Case::heal_at`].
-    pub heal_at: Duration,
-    /// See [`world::Case::end_at`].
-    pub end_at: Duration,
-    /// The network.
-    pub network: Network,
-    /// The calls, each with the index of its operation.
-    pub calls: Vec<Call<usize>>,
-    /// The faults.
-    pub faults: Vec<Fault>,
-}
 
 /// The result of a run that a campaign counts.
 #[doc(hidden)]
@@ -99,109 +75,6 @@ pub enum Purpose {
     Comparing,
     /// It is shown beside the story of a similar case.
     Contrast,
-}
-
-/// What an event means to a story, beyond its kind and its text.
-#[doc(hidden)]
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub enum Meaning {
-    /// A thread is preempted.
-    Preemption,
-    /// A message is read late, or never.
-    Late,
-    /// The end of a connection leaves a request without its reply.
-    Hangup,
-    /// A request is sent more than once in its operation.
-    Resent,
-    /// A send belongs to an [`Exchange`].
-    Decoded,
-}
-
-/// What a decoded request does. One with several statements has the last of their variants.
-#[doc(hidden)]
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
-pub enum Intent {
-    /// It only sets up or ends its connection.
-    Session,
-    /// It begins a transaction.
-    Begin,
-    /// It ends one.
-    End,
-    /// It reads data.
-    Read,
-    /// It may change data.
-    Write,
-}
-
-/// A decoded request and its reply, as a story shows them. Its times are those of its events.
-#[doc(hidden)]
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Exchange {
-    /// The number of its connection.
-    pub connection: u64,
-    /// What it does.
-    pub intent: Intent,
-    /// Its table, key or path.
-    pub object: String,
-    /// Whether it uses HTTP. Otherwise its server is a database.
-    pub is_http: bool,
-    /// The request.
-    pub request: String,
-    /// The reply, if all of it was sent.
-    pub reply: Option<String>,
-    /// Whether that is an error.
-    pub is_error: bool,
-    /// Whether it gets another reply when the run's operations are made one at a time.
-    pub differs_from_serial: bool,
-    /// When the request was sent.
-    pub sent_at: u64,
-    /// When the server read it.
-    pub read_at: Option<u64>,
-    /// When the reply was sent.
-    pub replied_at: Option<u64>,
-    /// When that was read.
-    pub received_at: Option<u64>,
-}
-
-/// A recorded run, with all that its engine knows about it. [`Record`] and its events are
-/// exhaustive, so further facts go here.
-#[doc(hidden)]
-pub struct Traced {
-    /// Its outcome.
-    pub outcome: Outcome,
-    /// Its events.
-    pub record: Record,
-    /// The meanings of some events, by their indices.
-    pub meanings: BTreeMap<usize, Meaning>,
-    /// Its decoded requests.
-    pub exchanges: Vec<Exchange>,
-    /// The time of the result that the verdict is about, if the run has gone on after that.
-    pub horizon: Option<u64>,
-    /// The ways in which it has not done what its case says, besides [`Record::missed`].
-    pub drift: Vec<String>,
-    /// The event before each fault that is placed by a time or a count, by the fault's name.
-    pub witnesses: BTreeMap<String, String>,
-    /// Why its pass shows nothing, if the engine knows that.
-    pub unchecked: Option<String>,
-    /// The engine's own data, for its other methods and its scenario.
-    pub data: Rc<dyn Any>,
-}
-
-impl From<(Outcome, Record)> for Traced {
-    fn from((outcome, record): (Outcome, Record)) -> Self {
-        let (meanings, exchanges, horizon, drift, witnesses) = Default::default();
-        Self {
-            outcome,
-            record,
-            meanings,
-            exchanges,
-            horizon,
-            drift,
-            witnesses,
-            unchecked: None,
-            data: Rc::new(()),
-        }
-    }
 }
 
 /// A case of a campaign, as [`Engine::count`] sees it.

@@ -1,7 +1,8 @@
-//! One run of one case: the [`Scenario`](scenario::Scenario) that users write, and how its case is
-//! run and checked. This layer is generic over the node type.
+//! One run of one case: the [`Scenario`](scenario::Scenario) that users write, the interface to
+//! the engine that runs it, and its outcome. This layer is generic over the node type.
 
 pub mod abandon;
+pub(crate) mod brief;
 mod differs;
 pub mod engine;
 pub(crate) mod focus;
@@ -10,10 +11,12 @@ pub mod look;
 pub mod measure;
 pub(crate) mod outcome;
 pub(crate) mod panic;
+pub(crate) mod pending;
 pub mod planted;
 pub(crate) mod round_trip;
 pub mod scenario;
 pub(crate) mod shape;
 pub mod signature;
 pub(crate) mod term;
+pub(crate) mod traced;
 pub(crate) mod watch;

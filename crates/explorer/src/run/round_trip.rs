@@ -27,8 +27,8 @@ pub(crate) type FirstLoss = Arc<OnceLock<String>>;
 /// The check of one run.
 pub struct RoundTrips {
     /// Varies the sample from case to case.
-    pub(super) seed: u64,
-    pub(super) loss: FirstLoss,
+    pub(crate) seed: u64,
+    pub(crate) loss: FirstLoss,
 }
 
 impl RoundTrips {

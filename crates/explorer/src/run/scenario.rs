@@ -2,13 +2,14 @@
 
 pub use super::shape::{Expected, Shape};
 
-use super::engine::{Brief, Traced};
+use super::brief::Brief;
 use super::focus::Focus;
 use super::measure::Sample;
+use super::pending::Pending;
 use super::planted::Planted;
 use super::round_trip::RoundTrips;
 use super::term::Term;
-use crate::engines::heap::monitor::Pending;
+use super::traced::Traced;
 use checkers::Verdict;
 use history::{History, Outcome, What};
 use node::{Node, NodeId};

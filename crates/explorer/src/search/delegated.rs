@@ -7,7 +7,8 @@ use crate::case::erased::AnyCase;
 use crate::case::runner::Runner;
 use crate::case::text::for_engine;
 use crate::generate::{CaseOptions, SeededChoices, from_seed};
-use crate::run::engine::{Brief, Judged, Scheduled};
+use crate::run::brief::{Brief, Scheduled};
+use crate::run::engine::Judged;
 use world::{Call, Seed};
 
 /// Runs the scheduled case of a seed, and returns it as an ordinary case with its outcome. Returns

@@ -15,123 +15,29 @@ mod delegated;
 mod scheduled;
 mod scheduler;
 mod space;
+mod strategy;
 mod sweep;
 mod workload;
 
+pub use strategy::Strategy;
 pub use sweep::Swept;
 
 pub(crate) use sweep::Sweep;
 
-use crate::case::erased::{AnyCase, Erased};
+use crate::case::erased::{AnyCase, Erased, typed};
 use crate::case::repeat;
 use crate::case::runner::Runner;
-use crate::generate::seeds::{POOL_CASES, batched_seed, pool_of, scheduled_seed, seed_of};
+use crate::generate::seeds::{batched_seed, pool_of, scheduled_seed, seed_of};
 use crate::generate::{CaseOptions, DISKS, SeededChoices, from_seed};
 use crate::run::engine::Judged;
+use crate::run::scenario::{CaseFor, Scenario};
 use checkers::{Anomaly, Verdict};
 use space::Space;
-use std::str::FromStr;
+use strategy::RANDOM_PREFIX;
 use workload::CachedPool;
 use world::Seed;
 
-/// A method of choosing a campaign's cases.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub enum Strategy {
-    /// Mixes random cases with scheduled ones, whose faults and calls are chosen during the run in
-    /// response to its events. The first 128 cases are all random. Up to case 2,048, half are
-    /// random, and after that a third. A service's campaign skips the first 128.
-    #[default]
-    Portfolio,
-    /// Generates each case independently from its seed.
-    Random,
-    /// An alias of [`Strategy::Portfolio`].
-    #[deprecated(note = "use `Portfolio`")]
-    Guided,
-    /// An alias of [`Strategy::Portfolio`].
-    #[deprecated(note = "use `Portfolio`")]
-    Aimed,
-    /// An alias of [`Strategy::Portfolio`].
-    #[deprecated(note = "use `Portfolio`")]
-    Reacting,
-    /// An alias of [`Strategy::Portfolio`].
-    #[deprecated(note = "use `Portfolio`")]
-    Lanes,
-    /// Tries every schedule of a few small workloads: first those with one deviation (a fault or a
-    /// reordered delivery), then those with two, and then those with three. The campaign ends when
-    /// all have run.
-    Sweep,
-}
-
-#[expect(deprecated, reason = "the aliases are still accepted")]
 impl Strategy {
-    /// Every strategy.
-    pub const ALL: [Self; 7] = [
-        Self::Portfolio,
-        Self::Random,
-        Self::Guided,
-        Self::Aimed,
-        Self::Reacting,
-        Self::Lanes,
-        Self::Sweep,
-    ];
-
-    /// Returns the name used on the command line.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Portfolio => "portfolio",
-            Self::Random => "random",
-            Self::Guided => "guided",
-            Self::Aimed => "aimed",
-            Self::Reacting => "reacting",
-            Self::Lanes => "lanes",
-            Self::Sweep => "sweep",
-        }
-    }
-}
-
-impl FromStr for Strategy {
-    type Err = String;
-
-    fn from_str(name: &str) -> Result<Self, String> {
-        Self::ALL.into_iter().find(|strategy| strategy.name() == name).ok_or_else(|| {
-            let names = Self::ALL.map(Self::name).join(", ");
-            format!("no strategy {name:?}: expected one of {names}")
-        })
-    }
-}
-
-/// The number of random cases with which the portfolio strategy starts. They find the common bugs.
-const RANDOM_PREFIX: u64 = POOL_CASES;
-
-/// The number of cases after which the portfolio strategy reduces its share of random cases from
-/// half to a third.
-const EVEN_SHARE: u64 = 2048;
-
-impl Strategy {
-    /// Returns the number of random cases at the start of a campaign.
-    pub(crate) fn random_prefix(self) -> u64 {
-        match self {
-            Self::Random => u64::MAX,
-            Self::Sweep => 0,
-            _ => RANDOM_PREFIX,
-        }
-    }
-
-    /// Returns how many of a campaign's first `cases` cases are random.
-    pub fn drawn_at_random(self, cases: u64) -> u64 {
-        let prefix = cases.min(self.random_prefix());
-        if matches!(self, Self::Random | Self::Sweep) {
-            return prefix;
-        }
-        let even = cases.min(EVEN_SHARE);
-        prefix + (even - prefix).div_ceil(2) + (cases - even).div_ceil(3)
-    }
-
-    /// Returns whether the case with this index is random.
-    pub(crate) fn is_random(self, index: u64) -> bool {
-        self.drawn_at_random(index.saturating_add(1)) > self.drawn_at_random(index)
-    }
-
     /// Returns the seed of the case with this index. The cases of a sweep have none. Campaigns on
     /// the simulated kernel are short, so they skip the random prefix.
     pub(crate) fn seed(self, runner: Runner<'_>, campaign: u64, index: u64) -> Seed {
@@ -145,6 +51,12 @@ impl Strategy {
         let seed = if self.is_random(index) { random } else { scheduled_seed };
         seed(campaign, index)
     }
+}
+
+/// Generates the case of a seed. This runs the protocol if the case is a scheduled one, because its
+/// times and faults are chosen during a run.
+pub fn case_of_seed<S: Scenario>(scenario: &S, seed: Seed, narrow: &CaseOptions) -> CaseFor<S> {
+    typed::<S>(&case_of(scenario, seed, narrow))
 }
 
 /// Generates the case of any seed, random or scheduled.

@@ -1,15 +1,15 @@
 //! Finds the moment from which a failure on the simulated kernel is certain, and names the fault
 //! and the call that lead up to it.
 //!
-//! Such runs are too expensive for the statistics of [`why`](super::explain), so this tries the moment
-//! of the last fault, and bisects if that is wrong. A failure counts as certain if every
+//! Such runs are too expensive for the statistics of [`explain`](super::explain), so this tries the
+//! moment of the last fault, and bisects if that is wrong. A failure counts as certain if every
 //! continuation without further faults has it.
 
-use super::explain::{Futures, Turning, Why, Without};
 use crate::case::erased::AnyCase;
 use crate::case::runner::Runner;
 use crate::case::text::for_engine;
-use crate::report::story::{operation, time};
+use crate::report::story::clip;
+use crate::report::why::{Futures, Turning, last_fault};
 use checkers::Anomaly;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -72,13 +72,6 @@ pub(super) fn bisect(
     (vec![before, after], is_turning.then_some(Turning { before, after }))
 }
 
-/// Returns the event of the last fault. That is its first one: the others are its damage.
-fn last_fault(events: &[TraceEvent]) -> Option<&TraceEvent> {
-    let last = events.iter().rfind(|event| event.what == EventKind::Fault)?;
-    let is_same = |it: &&TraceEvent| it.what == last.what && it.origin == last.origin;
-    last.origin.and_then(|_| events.iter().find(is_same)).or(Some(last))
-}
-
 /// Describes the fault at `events[index]`, with the system call or the message that it hits.
 pub(super) fn describe_fault(
     place: &Place,
@@ -99,7 +92,7 @@ pub(super) fn describe_fault(
         };
         let (what, line) = event.text.rsplit_once(" · ").unwrap_or((&event.text, ""));
         let line = if line.is_empty() { String::new() } else { format!(" at {line}") };
-        let what = crate::report::story::clip(what, 100);
+        let what = clip(what, 100);
         Some(format!("{verb}{what}{}{line}", peer(event).unwrap_or_default()))
     };
     let own = earlier.iter().rev().take_while(|it| it.what != EventKind::Invoke);
@@ -113,57 +106,5 @@ pub(super) fn describe_fault(
             format!("{}, after {action}", fault.text)
         }
         _ => fault.text.clone(),
-    }
-}
-
-impl Why {
-    /// Returns the lines that list the calls and faults that the failure needs.
-    #[doc(hidden)]
-    pub fn needs(&self) -> Vec<String> {
-        let needed = self.parts.iter().filter(|part| part.without == Without::Passes);
-        let mut lines: Vec<_> = needed.map(|part| format!("             {}", part.what)).collect();
-        if !lines.is_empty() {
-            lines.insert(
-                0,
-                "  needs    each of these: without any one of them the run passes".into(),
-            );
-        }
-        lines
-    }
-
-    /// Returns the lines that say when the failure became certain, and after which fault and call.
-    #[doc(hidden)]
-    pub fn certainty(&self) -> Vec<String> {
-        let Some(Turning { before, after }) = self.turning else {
-            let always = self.futures.iter().all(|it| it.failed == it.tried);
-            let line = "  certain  from the start: all continuations fail, with no generated fault";
-            return Vec::from_iter((always && !self.futures.is_empty()).then(|| line.to_owned()));
-        };
-        let past = &self.events[..after.events.min(self.events.len())];
-        let mut lines = vec![format!(
-            "  certain  at {}: {} of {} continuations without further faults fail, and {} of {} \
-             just before",
-            time(past.last().map_or(0, |event| event.at)),
-            after.failed,
-            after.tried,
-            before.failed,
-            before.tried
-        )];
-        let describe = |event: &TraceEvent, text: &str| {
-            let name = self.names.get(event.node.index()).map_or("", String::as_str);
-            format!("{}, {name}: {text}", time(event.at))
-        };
-        if let Some(fault) = last_fault(past) {
-            lines.push(format!("             after the fault  {}", describe(fault, &fault.text)));
-        }
-        if let Some(call) = past.iter().rfind(|event| event.what == EventKind::Invoke) {
-            let ends = [EventKind::Ok, EventKind::Fail, EventKind::Info];
-            let has_ended =
-                past.iter().any(|it| it.origin == call.origin && ends.contains(&it.what));
-            let relation = if has_ended { "after the call " } else { "during the call" };
-            let call = describe(call, &operation(&self.events, &call.text));
-            lines.push(format!("             {relation}  {call}"));
-        }
-        lines
     }
 }

@@ -1,13 +1,14 @@
 //! Saves a failing case as soon as it is found, so that an interrupt does not lose it. The shrunk
 //! case replaces it later.
 
-use super::exhibit::Counterexample;
-use super::replay::{Replayed, replay};
+use super::replay::replay;
 use crate::campaign::{Budget, Finding, SeedToken, campaign_of};
 use crate::case::erased::Erased;
 use crate::case::repro::{self, ReproError};
 use crate::case::runner::Runner;
 use crate::generate::CaseOptions;
+use crate::report::counterexample::Counterexample;
+use crate::report::replayed::Replayed;
 use crate::run::engine::Engine;
 use crate::search::Strategy;
 use node::Map;

@@ -1,160 +1,18 @@
-//! Shrinks a failure, and prepares its story and repro.
+//! Makes a counterexample of a failure: confirms it, shrinks it, and confirms the result.
 
-use crate::campaign::{Broken, Budget, Finding, Report, SeedToken};
+use crate::campaign::{Broken, Finding};
 use crate::case::erased::{AnyCase, Erased};
-use crate::case::repro::{self, Repro};
 use crate::case::runner::Runner;
 use crate::case::{repeat, text};
 use crate::generate::CaseOptions;
-use crate::report::story;
+use crate::report::counterexample::Counterexample;
+use crate::report::describe::{describe, unshrunk, without_story};
 use crate::run::abandon::unless_abandoned;
-use crate::run::engine::Traced;
 use crate::search::case_of;
-use crate::shrink::{Deadline, Depth, Effort, Shrunk, shrink_case};
-use checkers::Anomaly;
-use serde::{Deserialize, Serialize};
-use std::path::Path;
-use world::parts::Tag;
-use world::{Seed, TraceEvent};
-
-/// A shrunk failing case, with its story and the text of its repro.
-#[doc(alias = "counterexample")]
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Counterexample {
-    /// The scenario's name.
-    pub scenario: String,
-    /// The planted bug, if any.
-    pub mutant: Option<String>,
-    /// The seed in the original case. To rerun that case, use [`Counterexample::token`].
-    pub seed: Seed,
-    /// The digest of the original case's run.
-    pub digest: u64,
-    /// The violation.
-    pub anomaly: Anomaly,
-    /// The number of nodes after shrinking.
-    pub nodes: usize,
-    /// The numbers of calls and of faults before shrinking. If the case was shrunk, the fault count
-    /// includes the random message faults of the original run.
-    pub before: (usize, usize),
-    /// The number of calls and faults after shrinking.
-    pub after: (usize, usize),
-    /// The number of runs that shrinking took.
-    pub runs: u64,
-    /// Whether shrinking stopped early, so that a smaller case may exist.
-    pub cut_short: bool,
-    /// The seed in the shrunk case. The shrinker changes it if another seed needs fewer faults.
-    pub small_seed: Seed,
-    /// The digest of the shrunk case's run.
-    pub small_digest: u64,
-    /// The lines of the story.
-    pub story: Vec<String>,
-    /// Every event of the shrunk case's run.
-    pub events: Vec<TraceEvent>,
-    /// The machines' names, for `events`.
-    pub names: Vec<String>,
-    /// The text of the repro file.
-    pub repro: String,
-}
-
-impl Counterexample {
-    /// Returns whether `path` is this case's repro, and not an older one with the same signature.
-    pub fn is_saved_as(&self, path: &Path) -> bool {
-        path.file_stem().is_some_and(|id| *id == *repro::id(&self.repro))
-            || repro::read(path).is_ok_and(|text| text == self.repro)
-    }
-
-    /// Records in the repro the flags that find this failure again, from [`SeedToken::flags`].
-    #[must_use]
-    pub fn with_origin(self, flags: &[String]) -> Self {
-        match repro::origin(&self.repro) {
-            Some(_) => self,
-            None => Self { repro: repro::with_origin(&self.repro, flags), ..self },
-        }
-    }
-
-    /// Undoes [`Counterexample::with_origin`], for a case that no seed generates.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn without_origin(self) -> Self {
-        let Some(flags) = repro::origin(&self.repro) else { return self };
-        Self { repro: self.repro.replacen(&repro::origin_lines(&flags), "", 1), ..self }
-    }
-
-    /// Returns the seed that finds this failure again. `None` if it has no [`repro::origin`].
-    pub fn token(&self) -> Option<SeedToken> {
-        repro::origin(&self.repro)?.get(1)?.parse().ok()
-    }
-
-    /// Formats the size of the shrunk case, as in `2 ops, 0 faults, 1 hold`.
-    #[doc(hidden)]
-    pub fn size(&self) -> String {
-        let count = |tag: Tag| {
-            self.events.iter().filter(|event| event.tag().as_ref() == Some(&tag)).count()
-        };
-
-        // A case does not list a stall among its faults, although it amounts to a pause.
-        let (calls, faults) = self.after;
-        let mut parts = vec![story::size((calls, faults + count(Tag::Stall)))];
-        for (number, noun) in [(count(Tag::Hold), "hold"), (count(Tag::Preemption), "preemption")] {
-            parts.extend((number > 0).then(|| story::plural(number, noun)));
-        }
-        parts.join(", ")
-    }
-
-    /// Returns the two lines that start the report of this failure.
-    pub fn headline(&self) -> String {
-        self.headline_as(&story::title(&self.scenario, self.mutant.as_deref()))
-    }
-
-    /// Like [`Counterexample::headline`], with another name for the test.
-    #[doc(hidden)]
-    pub fn headline_as(&self, title: &str) -> String {
-        let seed = self.token().map(|token| format!("seed {token} · ")).unwrap_or_default();
-        let shrunk = if self.runs == 0 { "not shrunk:" } else { "shrunk to" };
-        let nodes = story::plural(self.nodes, "node");
-        let size = self.size();
-        let (anomaly, digest) = (&self.anomaly, repro::hex(self.small_digest));
-        format!(
-            "{title}   VIOLATED   {anomaly}\n  {seed}{shrunk} {nodes}, {size} · digest {digest}"
-        )
-    }
-}
-
-/// The result of running one case once.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct Rerun {
-    /// The report of a campaign with only this case.
-    pub report: Report,
-    /// The failure, not shrunk. `None` if the case passes, or its failure is a known one.
-    pub exhibit: Option<Counterexample>,
-    /// The lines of the story, whatever the verdict.
-    pub story: Vec<String>,
-}
+use crate::shrink::{Deadline, Depth, Effort, shrink_case};
 
 /// The maximum number of attempts to make a case fail on a nondeterministic engine.
 const TRIES: u32 = 10;
-
-/// The line that takes the place of a story.
-const NO_STORY: &str =
-    "  note     the search was stopped before it could record this case; a replay shows its story";
-
-/// Runs the case that a token identifies, once. Generating that case may take additional runs.
-pub(crate) fn rerun(
-    scenario: &dyn Erased,
-    token: SeedToken,
-    budget: &Budget,
-) -> Result<Rerun, String> {
-    let narrow = &budget.narrow;
-    let runner = narrow.runner(scenario);
-    let case = token.case(runner, narrow)?;
-    let run = runner.with_logs().trace(&case);
-    let story = story::tell_run(runner, &run, &case);
-    let report = token.report(scenario, budget, &case, run.outcome.clone());
-    let exhibit = describe(runner, unshrunk(runner, case), run);
-    let exhibit = exhibit.filter(|_| report.known.is_empty());
-    Ok(Rerun { report, story, exhibit: exhibit.map(|one| one.with_origin(&token.flags(narrow))) })
-}
 
 /// Shrinks and describes a campaign's finding.
 pub(crate) fn exhibit_finding(
@@ -249,67 +107,4 @@ fn shrink_and_describe(
         repeat::check(runner, &shrunk.case, outcome).map_err(unrepeatable)?;
     }
     Ok(describe(runner, shrunk, run).map(of_original))
-}
-
-fn unshrunk(runner: Runner<'_>, case: AnyCase) -> Shrunk<AnyCase> {
-    let size = runner.size(&case);
-    Shrunk { case, runs: 0, steps: 0, before: size, after: size, cut_short: false }
-}
-
-/// Describes a recorded run of a case. Returns `None` if it did not fail.
-fn describe(runner: Runner<'_>, shrunk: Shrunk<AnyCase>, run: Traced) -> Option<Counterexample> {
-    let story = story::tell_run(runner, &run, &shrunk.case);
-    let repro = repro_of(runner, &shrunk.case, &run)?;
-    let Traced { outcome, record, .. } = run;
-
-    let bare = bare(runner, shrunk, outcome.verdict.anomaly()?, outcome.digest);
-    Some(Counterexample { story, events: record.events, repro, ..bare })
-}
-
-/// Describes a failing case whose recorded run was abandoned. Returns `None` if it cannot be saved.
-fn without_story(
-    runner: Runner<'_>,
-    shrunk: Shrunk<AnyCase>,
-    anomaly: &Anomaly,
-    digest: u64,
-) -> Option<Counterexample> {
-    let written = text::CaseFile::new(&shrunk.case).ok()?;
-    let repro = Repro::open(anomaly, digest, written).on(runner.engine_name()).to_text().ok()?;
-
-    let story = vec![NO_STORY.to_owned()];
-    Some(Counterexample { story, repro, cut_short: true, ..bare(runner, shrunk, anomaly, digest) })
-}
-
-/// Returns a counterexample without a story, events or a repro.
-fn bare(
-    runner: Runner<'_>,
-    Shrunk { case, runs, before, after, cut_short, .. }: Shrunk<AnyCase>,
-    anomaly: &Anomaly,
-    digest: u64,
-) -> Counterexample {
-    Counterexample {
-        scenario: runner.scenario().name(),
-        mutant: case.mutant.as_ref().map(ToString::to_string),
-        seed: case.seed,
-        digest,
-        anomaly: anomaly.clone(),
-        nodes: case.nodes.len(),
-        before,
-        after,
-        runs,
-        cut_short,
-        small_seed: case.seed,
-        small_digest: digest,
-        story: Vec::new(),
-        events: Vec::new(),
-        names: runner.scenario().machine_names(&case),
-        repro: String::new(),
-    }
-}
-
-/// Returns the text of an open repro for a run. Returns `None` if it did not fail.
-pub(super) fn repro_of(runner: Runner<'_>, case: &AnyCase, run: &Traced) -> Option<String> {
-    let (anomaly, written) = (run.outcome.verdict.anomaly()?, text::CaseFile::new(case).ok()?);
-    let repro = Repro::open(anomaly, run.outcome.digest, written).on(runner.engine_name());
-    Some(repro.to_text().unwrap_or_default() + &runner.context(case, run).to_text())
 }

@@ -1,5 +1,5 @@
-//! Explains a failure: which calls and faults it needs, which passing run is most similar, and at
-//! which step the failure becomes likely.
+//! Finds out [`Why`] a case fails, by running it without each of its parts, and with random
+//! continuations.
 
 use super::certainty;
 use super::replay::place;
@@ -7,13 +7,13 @@ use crate::case::erased::AnyCase;
 use crate::case::runner::Runner;
 use crate::generate::alternative_faults;
 use crate::report::story::{operation, terse, time};
+use crate::report::why::{Futures, Nearest, Part, Turning, Why, Without};
 use crate::run::outcome::{Outcome, Record};
 use crate::run::watch::Turn;
 use crate::shrink::{drop_call, simpler};
-use checkers::{Anomaly, Verdict};
+use checkers::Verdict;
 use history::sort::SortIndirectly as _;
 use node::{Map, NodeId, mix};
-use serde::{Deserialize, Serialize};
 use world::parts::split_history;
 use world::{EventKind, Fault, Kind, Origin, Place, TraceEvent, describe_with};
 
@@ -24,91 +24,6 @@ const CONTINUATIONS: u32 = 200;
 const BRANCH_POINTS: usize = 40;
 /// The maximum total of steps in all continuations.
 const MAX_STEPS: u64 = 60_000_000;
-
-/// The explanation of a failure.
-#[doc(alias = "explanation")]
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Why {
-    /// The violation.
-    pub anomaly: Anomaly,
-    /// Each operation and fault of the case, with the result of removing it.
-    pub parts: Vec<Part>,
-    /// The passing run that has the same operations as the failing run and shares the longest
-    /// prefix with it. If there is none, a passing run with one operation removed.
-    pub nearest: Option<Nearest>,
-    /// For selected steps of the run, in order: how many random continuations from that step fail
-    /// with the same signature.
-    pub futures: Vec<Futures>,
-    /// The step at which the share of failing continuations rises most, if it rises by at least a
-    /// fifth.
-    pub turning: Option<Turning>,
-    /// Every event of the failing run.
-    pub events: Vec<TraceEvent>,
-    /// The machines' names, for events.
-    pub names: Vec<String>,
-}
-
-/// An operation or a fault of a case.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Part {
-    /// A description.
-    pub what: String,
-    /// How the run ends without this part.
-    pub without: Without,
-}
-
-/// How the run ends when one part of its case is removed.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub enum Without {
-    /// The run passes, so the part is required.
-    Passes,
-    /// The run fails with the same signature, so the part is not required.
-    Same,
-    /// The run fails with another signature, or is undecided.
-    Otherwise(String),
-    /// The part cannot be removed on its own, so that was not tried.
-    Impossible,
-}
-
-/// A passing run that is close to the failing one.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Nearest {
-    /// How its case differs.
-    pub change: String,
-    /// The index of the first event that differs.
-    pub first: usize,
-    /// Every event of the run.
-    pub events: Vec<TraceEvent>,
-}
-
-/// Random continuations of a run from one step.
-#[doc(alias = "continuations")]
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Futures {
-    /// The number of steps before they start.
-    pub step: u64,
-    /// How many events had happened by then.
-    pub events: usize,
-    /// How many fail with the same signature.
-    pub failed: u32,
-    /// How many were tried.
-    pub tried: u32,
-}
-
-/// The decisive step, after which the failure becomes much more likely.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Turning {
-    /// The continuations from before the step.
-    pub before: Futures,
-    /// The continuations from after the step.
-    pub after: Futures,
-}
-
-impl Futures {
-    fn share(self) -> f64 {
-        f64::from(self.failed) / f64::from(self.tried.max(1))
-    }
-}
 
 /// Explains a failing case. Returns `None` if it does not fail.
 pub(crate) fn explain(runner: Runner<'_>, case: &AnyCase) -> Option<Why> {

@@ -1,7 +1,15 @@
-//! Runs one case on the heap engine and checks it.
+//! The `heap` engine, which is the default. It runs one case in this process and checks it.
+//!
+//! The simulated cluster is [`World`], from `world::heap`. This module steps it, and calls the
+//! scenario's checks. Between two steps, `monitor` measures pending work, and `recorder` keeps the
+//! nodes' states for the page. A run's options are in `run/watch.rs`, because planted bugs and the
+//! erased scenario pass them on.
 
-pub(crate) mod monitor;
+mod monitor;
+mod recorder;
 
+#[doc(hidden)]
+pub use super::verdict::{conclude, ended, no_such_way};
 pub use crate::run::outcome::{Outcome, Record};
 #[doc(hidden)]
 pub use crate::run::panic::{Panic, catch};
@@ -10,14 +18,14 @@ pub use crate::run::round_trip::RoundTrips;
 #[doc(hidden)]
 pub use crate::run::watch::{Live, Turn, Watch};
 
-use crate::run::look::StateRecorder;
-use crate::run::measure::Sample;
+use super::verdict::too_long;
 use crate::run::planted::{Planted, unknown_mutant};
 use crate::run::scenario::{CaseFor, Run, Scenario};
 use crate::run::shape::{Expected, time_to_end};
 use checkers::Verdict;
 use monitor::Monitor;
 use node::Node;
+use recorder::StateRecorder;
 use std::borrow::Cow;
 use std::sync::PoisonError;
 use std::time::Duration;
@@ -231,59 +239,10 @@ fn marks(counted: &[(&'static str, u32)]) -> Vec<(Cow<'static, str>, u32)> {
     counted.iter().map(|(mark, times)| (Cow::Borrowed(*mark), *times)).collect()
 }
 
-/// Runs the scenario's final checks and measurements, unless `so_far` is a violation. `filter` is
-/// applied to each verdict.
-#[doc(hidden)]
-pub fn conclude<S: Scenario>(
-    scenario: &S,
-    run: &Run<S::Node>,
-    so_far: Verdict,
-    filter: impl Fn(Verdict) -> Verdict,
-) -> (Verdict, Vec<Sample>) {
-    let checked = filter(so_far).and_then(|| filter(scenario.check(run)));
-    let verdict = checked.and_then(|| filter(scenario.progress(run)));
-    let samples = if verdict.holds() { scenario.measure(run) } else { Vec::new() };
-    (verdict, samples)
-}
-
-/// Returns the verdict of a run that hit the step limit while virtual time was still advancing. The
-/// scenario's final checks must be skipped for such a run, because they expect the operations to
-/// have ended.
-pub(crate) fn too_long(steps: u64, now: u64) -> Verdict {
-    let time = Duration::from_nanos(now);
-    Verdict::Unknown(format!(
-        "the run reached its limit of {steps} steps after {time:.0?} of virtual time, which was \
-         still advancing: shorten the case, or lengthen the periods of its timers"
-    ))
-}
-
 /// Like [`ended`], but names the invalid effect that ended the run.
 fn ended_by(end: End, misuse: Option<Misuse>) -> Verdict {
     match (end, misuse) {
         (End::Misuse(node), Some(what)) => no_such_way(format!("{node} {what}")),
         _ => ended(end),
-    }
-}
-
-/// Returns the violation for a node that requested an invalid effect.
-#[doc(hidden)]
-pub fn no_such_way(message: String) -> Verdict {
-    Verdict::violated("engine", "no such way", message)
-}
-
-/// Returns the verdict implied by how a run ended.
-#[doc(hidden)]
-pub fn ended(end: End) -> Verdict {
-    match end {
-        End::Running | End::Quiet | End::Time => Verdict::Holds,
-        End::Steps => Verdict::violated(
-            "progress",
-            "livelock",
-            "the run does not end: time stands still, or too many events are waiting",
-        ),
-        End::Misuse(node) => no_such_way(format!(
-            "{node} answers a request that no client has sent, or sends to a node that does not \
-             exist"
-        )),
     }
 }

@@ -1,35 +1,16 @@
 //! Measures how long short-lived work, such as a transaction in doubt, stays pending.
 
 use crate::run::measure::Sample;
+use crate::run::pending::Pending;
 use node::Map;
-use rustc_hash::FxHasher;
-use std::hash::{Hash, Hasher};
 use std::time::Duration;
 
 /// The polling interval, in virtual time. An item that starts and ends between two polls is missed.
 const INTERVAL: Duration = Duration::from_millis(10);
 
-/// An item of work that should end soon, such as a transaction in doubt or an orphaned lock.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub struct Pending {
-    /// The metric that records its duration, such as `in_doubt`.
-    pub metric: &'static str,
-    /// A hash that distinguishes it from other items of the metric.
-    id: u64,
-}
-
-impl Pending {
-    /// Creates a pending item of this metric, identified by `what`.
-    pub fn new(metric: &'static str, what: impl Hash) -> Self {
-        let mut id = FxHasher::default();
-        what.hash(&mut id);
-        Self { metric, id: id.finish() }
-    }
-}
-
 /// Polls a run, and measures how long each item stays pending.
 #[derive(Debug, Default)]
-pub(crate) struct Monitor {
+pub(super) struct Monitor {
     /// The time of the next poll.
     next: u64,
     /// When each item was first seen.
@@ -38,11 +19,11 @@ pub(crate) struct Monitor {
 }
 
 impl Monitor {
-    pub(crate) fn is_due(&self, now: u64) -> bool {
+    pub(super) fn is_due(&self, now: u64) -> bool {
         now >= self.next
     }
 
-    pub(crate) fn poll(&mut self, now: u64, pending: Vec<Pending>) {
+    pub(super) fn poll(&mut self, now: u64, pending: Vec<Pending>) {
         self.next = now + INTERVAL.as_nanos() as u64;
         let since = |it: &Pending| self.pending.get(it).copied().unwrap_or(now);
         let pending = pending.into_iter().map(|it| (it, since(&it))).collect();
@@ -54,7 +35,7 @@ impl Monitor {
     }
 
     /// Returns the samples. Items that are still pending end at `now`.
-    pub(crate) fn end(mut self, now: u64) -> Vec<Sample> {
+    pub(super) fn end(mut self, now: u64) -> Vec<Sample> {
         self.poll(now, Vec::new());
         self.samples
     }

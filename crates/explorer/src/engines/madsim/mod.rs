@@ -1,5 +1,5 @@
-//! Runs a case on madsim's executor, through the `shell` crate (the runtime that real nodes use).
-//! This module is compiled only with `--cfg madsim`.
+//! The engines `madsim` and `madsim-tcp`, which run a case on madsim's executor, through the
+//! `shell` crate (the runtime that real nodes use). They are compiled only with `--cfg madsim`.
 //!
 //! The worker process of the `engine-madsim` crate runs this code. Like `real`, it lives in this
 //! crate because it is generic over the node type, which only this crate can recover from an erased
@@ -7,7 +7,7 @@
 //!
 //! - `sim`: the state of a run, built on `world`'s `Environment`, with `port` and `files`
 //! - `wire`, `frames`, `disk`: the shell's transport, clock and disk, simulated
-//! - `tcp`: madsim's own TCP, as an alternative transport
+//! - `tcp`: madsim's own TCP, the transport of `madsim-tcp`
 //! - `process`, `observer`, `clients`: the shell's servers and clients, as madsim tasks
 //! - `adversary`, `view`: the interfaces for faults and for checks
 //! - `driver`: the event loop and the verdict

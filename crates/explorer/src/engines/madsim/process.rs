@@ -6,7 +6,7 @@ use super::port::Port;
 use super::sim::{Shared, Sim};
 use super::tcp::{connect, ip};
 use super::wire::{LocalClock, Wire};
-use crate::engines::heap::catch;
+use crate::run::panic::catch;
 use checkers::Verdict;
 use madsim::runtime::Handle;
 use madsim::task::NodeId as Task;

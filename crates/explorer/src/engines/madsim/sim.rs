@@ -222,6 +222,6 @@ impl<N: Node> Sim<N> {
     /// Ends the run because a node requested an invalid effect.
     pub(super) fn misuse(&mut self, id: NodeId, message: String) {
         self.end = End::Misuse(id);
-        self.report(crate::engines::heap::no_such_way(message));
+        self.report(crate::engines::verdict::no_such_way(message));
     }
 }

@@ -1,5 +1,6 @@
 //! Sends one operation to a running cluster, from a new client.
 
+use super::deployable::Answered;
 use super::deployment::DeploymentOf;
 use super::error::Error;
 use node::{Node, NodeId};
@@ -11,33 +12,6 @@ use std::time::Duration;
 /// How long to wait for the node to accept or refuse the connection. After that, the operation is
 /// sent anyway.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// A cluster's answer to an operation.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Answered {
-    /// The operation took effect, with this result.
-    Ok(String),
-    /// The operation did not take effect and never will, for this reason.
-    Fail(String),
-    /// No answer arrived in time. The operation may or may not take effect.
-    Unknown,
-}
-
-/// Why the operation could not be sent.
-#[derive(Debug, thiserror::Error)]
-pub enum AskError {
-    /// The cluster cannot be used.
-    #[error(transparent)]
-    Cluster(#[from] Error),
-    /// The operation is not valid.
-    #[error("{reason}: expected an operation such as {example}")]
-    Operation {
-        /// The problem.
-        reason: String,
-        /// An example of a valid operation.
-        example: String,
-    },
-}
 
 /// Sends one operation, starting at the node `first`.
 pub(crate) fn ask<N: Node>(

@@ -1,16 +1,10 @@
-//! The code of this layer that depends on a scenario's node type, behind one object-safe trait.
+//! The object-safe trait through which this engine reaches a scenario's node type, and the types in
+//! its methods. `typed` implements it.
 
-use super::ask::{self, Answered, AskError};
-use super::deployment;
-use super::driver::{self, Tally};
 use super::error::Error;
-use super::serve::{self, Terms};
-use crate::case::erased::{AnyCase, test_runner, typed};
-use crate::case::value;
+use crate::case::erased::AnyCase;
 use crate::run::outcome::{Outcome, Record};
-use crate::run::scenario::{OpOf, Scenario};
 use node::NodeId;
-use proptest::strategy::{Strategy as _, ValueTree as _};
 use std::io;
 use std::net::SocketAddr;
 use std::path::Path;
@@ -39,64 +33,50 @@ pub trait Deployable {
     fn example(&self, file: &Path) -> Result<String, Error>;
 }
 
-impl<S: Scenario> Deployable for S {
-    fn run(
-        &self,
-        case: &AnyCase,
-        paths: (&Path, &Path),
-        recording: bool,
-    ) -> (Outcome, Record, Tally) {
-        driver::run(self, &typed::<S>(case), paths, recording)
-    }
+/// Counts of the faults that had an effect.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Tally {
+    /// Processes killed after they had handled an event.
+    pub kills: u64,
+    /// Partitions that dropped a frame.
+    pub cuts: u64,
+    /// Pauses during which a frame arrived.
+    pub stops: u64,
+}
 
-    fn deploy(&self, file: &Path, seed: Seed) -> Result<Vec<String>, Error> {
-        deployment::check_complete(file)?;
-        if !deployment::exists(file) {
-            deployment::generate(self, seed)?.write(file)?;
-        }
-        let nodes = deployment::load(self, file)?.nodes;
-        let roles = (0..nodes.len() as u16).map(|node| Scenario::role(self, &nodes, NodeId(node)));
-        Ok(roles.collect())
-    }
+/// Options for [`serve`](crate::engines::real::serve()).
+#[doc(alias = "options")]
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Terms<'a> {
+    /// A new file for this incarnation's journal, if an engine needs one.
+    pub journal: Option<&'a Path>,
+    /// Whether to exit when standard input closes, as it does when the parent exits.
+    pub leashed: bool,
+}
 
-    fn serve(
-        &self,
-        file: &Path,
-        node: NodeId,
-        terms: Terms<'_>,
-        ready: &mut dyn FnMut(SocketAddr, &Path) -> io::Result<()>,
-    ) -> Result<(), Error> {
-        serve::serve::<S::Node>(&deployment::load(self, file)?, node, terms, ready)
-    }
+/// A cluster's answer to an operation.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Answered {
+    /// The operation took effect, with this result.
+    Ok(String),
+    /// The operation did not take effect and never will, for this reason.
+    Fail(String),
+    /// No answer arrived in time. The operation may or may not take effect.
+    Unknown,
+}
 
-    fn ask(
-        &self,
-        file: &Path,
-        first: Option<NodeId>,
-        operation: Value,
-    ) -> Result<Answered, AskError> {
-        let deployment = deployment::load(self, file)?;
-        let op = match value::decode::<OpOf<S>>(operation) {
-            Ok(op) => op,
-            Err(error) => {
-                let (reason, example) = (error.message, Deployable::example(self, file)?);
-                return Err(AskError::Operation { reason, example });
-            }
-        };
-        let entry = Scenario::entries(self, &deployment.nodes, 0).first().copied();
-        let first = first.or(entry).unwrap_or(NodeId(0));
-        let deduplicated = Scenario::shape(self).deduplicated;
-        Ok(ask::ask::<S::Node>(&deployment, first, &op, deduplicated)?)
-    }
-
-    fn example(&self, file: &Path) -> Result<String, Error> {
-        let nodes = deployment::load(self, file)?.nodes;
-        let (mut runner, strategy) = (test_runner(0), self.op());
-        let examples = (0..32).filter_map(|_| {
-            let mut op = strategy.new_tree(&mut runner).ok()?.current();
-            self.fit(&mut op, &nodes);
-            Some(value::encode(&op).ok()?.to_string())
-        });
-        Ok(examples.min_by_key(String::len).unwrap_or_default())
-    }
+/// Why the operation could not be sent.
+#[derive(Debug, thiserror::Error)]
+pub enum AskError {
+    /// The cluster cannot be used.
+    #[error(transparent)]
+    Cluster(#[from] Error),
+    /// The operation is not valid.
+    #[error("{reason}: expected an operation such as {example}")]
+    Operation {
+        /// The problem.
+        reason: String,
+        /// An example of a valid operation.
+        example: String,
+    },
 }

@@ -3,6 +3,7 @@
 use super::clients::{Caller, Moments};
 use super::clock::RunClock;
 use super::cluster::{Cluster, STOP_TIMEOUT};
+use super::deployable::Tally;
 use super::deployment::{Deployment, DeploymentOf};
 use super::error::RunError;
 use super::journal;
@@ -10,9 +11,10 @@ use super::links::Links;
 use super::load::{self, GRACE, Stall};
 use super::proxy::Proxy;
 use super::reconstruct::{Mismatch, Moment, Replayer};
-use crate::engines::heap::{catch, conclude};
+use crate::engines::verdict::conclude;
 use crate::generate::time_to_end;
 use crate::run::outcome::{Outcome, Record};
+use crate::run::panic::catch;
 use crate::run::scenario::{CaseFor, Run, Scenario};
 use checkers::Verdict;
 use history::What;
@@ -33,17 +35,6 @@ use world::{CaseOf, ClusterView as _, FaultKind, Faults, Mutant, Place, Seed};
 
 /// How long the cluster must be idle before the run may end.
 const QUIET: Duration = Duration::from_millis(200);
-
-/// Counts of the faults that had an effect.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct Tally {
-    /// Processes killed after they had handled an event.
-    pub kills: u64,
-    /// Partitions that dropped a frame.
-    pub cuts: u64,
-    /// Pauses during which a frame arrived.
-    pub stops: u64,
-}
 
 /// The raw results of a run.
 struct RawRun<N: Node> {

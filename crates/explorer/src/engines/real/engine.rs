@@ -1,6 +1,6 @@
 //! The [`Engine`] that runs cases as processes.
 
-use super::driver::Tally;
+use super::deployable::Tally;
 use crate::any::AnyScenario;
 use crate::case::erased::{AnyCase, Erased};
 use crate::case::text;

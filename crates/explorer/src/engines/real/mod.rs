@@ -8,9 +8,9 @@
 //!
 //! Checkers see as much as on the heap engine. Each process records its node's events and effects
 //! (`journal`). The engine replays all nodes from these journals, ordered by the shared clock
-//! (`reconstruct`), and runs the scenario's `invariant`, `check` and `progress`. It also checks that
-//! each replayed node has the effects in its journal, and that each log holds what was written. A
-//! synced record that is missing after SIGKILL or at the end is a finding.
+//! (`reconstruct`), and runs the scenario's `invariant`, `check` and `progress`. It also checks
+//! that each replayed node has the effects in its journal, and that each log holds what was
+//! written. A synced record that is missing after SIGKILL or at the end is a finding.
 //!
 //! # Supported faults
 //!
@@ -52,15 +52,14 @@ mod process;
 mod proxy;
 mod reconstruct;
 mod serve;
+mod typed;
 
-pub use ask::{Answered, AskError};
 pub(crate) use deployable::Deployable;
-pub use driver::Tally;
+pub use deployable::{Answered, AskError, Tally, Terms};
 pub use engine::Real;
 pub use error::{Error, FileError};
 #[doc(hidden)]
 pub use process::{Process, StartError};
-pub use serve::Terms;
 
 use crate::any::AnyScenario;
 use node::NodeId;

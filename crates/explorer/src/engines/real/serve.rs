@@ -1,6 +1,7 @@
 //! Runs one node of a scenario as a process, with TCP, files and the machine's clocks.
 
 use super::clock::RunClock;
+use super::deployable::Terms;
 use super::deployment::DeploymentOf;
 use super::error::{Error, FileError};
 use super::join::{join, open_roster, watch};
@@ -11,16 +12,6 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::Path;
 use tokio::io::AsyncReadExt as _;
-
-/// Options for [`serve`](crate::engines::real::serve()).
-#[doc(alias = "options")]
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Terms<'a> {
-    /// A new file for this incarnation's journal, if an engine needs one.
-    pub journal: Option<&'a Path>,
-    /// Whether to exit when standard input closes, as it does when the parent exits.
-    pub leashed: bool,
-}
 
 /// Implements [`serve`](crate::engines::real::serve()) for a parsed cluster file.
 pub(crate) fn serve<N: Node>(

@@ -7,9 +7,10 @@ mod opaque;
 mod races;
 
 use super::exchanges::{self, Chosen, Placed};
-use super::{LINE_WIDTH, LOG_WIDTH, Line, Rank, TIME_WIDTH, clip, plural};
+use super::model::{LINE_WIDTH, LOG_WIDTH, Line, Rank, TIME_WIDTH};
+use super::words::{clip, plural};
 use crate::report::output::{is_error, is_uncaught, message_first};
-use crate::run::engine::{Meaning, Traced};
+use crate::run::traced::{Meaning, Traced};
 use history::sort::SortIndirectly as _;
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::BTreeMap;

@@ -5,8 +5,8 @@
 //! wait.
 
 use super::lines::about;
+use super::model::{Line, Rank};
 use super::terse::terse;
-use super::{Line, Rank};
 use node::NodeId;
 use rustc_hash::{FxHashMap, FxHashSet};
 use world::parts::Tag;

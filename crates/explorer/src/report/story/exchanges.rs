@@ -11,8 +11,9 @@
 //! 3. Where its reply goes ([`add_replies`]). It shares the request's line, unless that would hide
 //!    a wait or misstate the order of events.
 
-use super::{Line, Rank, clip, time};
-use crate::run::engine::{Exchange, Intent};
+use super::model::{Line, Rank};
+use super::words::{clip, servers, time};
+use crate::run::traced::{Exchange, Intent};
 use history::sort::SortIndirectly as _;
 use rustc_hash::{FxHashMap, FxHashSet};
 use world::{EventKind, TraceEvent};
@@ -130,7 +131,7 @@ pub(super) fn place<'a>(
     all.sort_dyn_by_key(|placed| placed.line.event);
 
     let operations = events.iter().filter(|event| event.what == EventKind::Invoke).count();
-    mark_idle(&mut all, operations, super::servers(names));
+    mark_idle(&mut all, operations, servers(names));
     all
 }
 

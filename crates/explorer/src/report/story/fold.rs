@@ -5,7 +5,7 @@
 //! hidden ones (`Err`). Summaries take space too, so their place decides how many lines fit.
 
 use super::merge::join;
-use super::{Line, Rank};
+use super::model::{Line, Rank};
 use history::sort::SortIndirectly as _;
 use std::ops::Range;
 

@@ -1,7 +1,8 @@
 //! Lays a story out: in a column for each machine, or as a list that names each line's machine.
 
 use super::legend::mentions;
-use super::{LINE_WIDTH, LOG_WIDTH, Line, TIME_WIDTH, clip, servers, time};
+use super::model::{LINE_WIDTH, LOG_WIDTH, Line, TIME_WIDTH};
+use super::words::{clip, servers, time};
 use history::sort::SortIndirectly as _;
 use world::{EventKind, TraceEvent};
 

@@ -1,7 +1,8 @@
 //! Explains the ids and the notation that a protocol's story uses.
 
 use super::layout::wrap;
-use super::{LINE_WIDTH, servers};
+use super::model::LINE_WIDTH;
+use super::words::servers;
 use crate::run::term::Term;
 
 /// The start of the legend's first line, aligned with the other labels of a report.

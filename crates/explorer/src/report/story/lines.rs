@@ -1,8 +1,9 @@
 //! Turns trace events into ranked story lines.
 
 use super::fates::Fates;
+use super::model::{Line, Rank, Style};
 use super::terse::{terse, terse_detail};
-use super::{Line, Rank, Style, has_programs};
+use super::words::has_programs;
 use crate::run::outcome::{Record, address};
 use history::sort::SortIndirectly as _;
 use node::{Map, NodeId};

@@ -3,7 +3,7 @@
 //! If `n0` and then `n1` each force the records A and B, those four lines become one line of `n0`:
 //! `force A, B (then n1)`.
 
-use super::{LINE_WIDTH, Line, Rank, TIME_WIDTH};
+use super::model::{LINE_WIDTH, Line, Rank, TIME_WIDTH};
 
 /// The maximum length of a merged line, which leaves space for its machine's name.
 const MAX_WIDTH: usize = LINE_WIDTH - TIME_WIDTH - 6;

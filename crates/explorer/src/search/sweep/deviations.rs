@@ -1,8 +1,9 @@
 //! Lists the deviations (faults or reordered deliveries) that can be added to a schedule after its
 //! last one.
 
-use super::places::{self, Places, Position, REPEATS, Silent, Site};
-use super::{MOST_DEVIATIONS, Schedule, Tree};
+use super::limits::{MOST_DEVIATIONS, MOST_OVERTAKERS, REPEATS};
+use super::places::{self, Places, Position, Silent, Site};
+use super::{Schedule, Tree};
 use crate::generate::MAX_DELAY;
 use crate::search::space::free_id;
 use node::{EffectKind, Map, NodeId, Set};
@@ -35,9 +36,6 @@ pub(super) const KINDS: [FaultKind; 15] = [
 /// The number of basic kinds at the start of [`KINDS`]. The remaining kinds are variations of the
 /// basic ones.
 pub(super) const BASIC_KINDS: usize = 9;
-
-/// The maximum number of later inputs that may overtake a delayed message at its receiver.
-pub(super) const MOST_OVERTAKERS: usize = 32;
 
 /// How many fault ids to try for each possible result of a power loss. The chance that a result is
 /// not drawn by any of them is below one in a million.

@@ -5,13 +5,14 @@
 //! `deviations`, always later in the run than its parent's last one, so no set of deviations is
 //! listed twice. The `plan` numbers the tree breadth first, and skips the children of a run if
 //! `equivalence` finds an equivalent run whose children are already listed. `swept` reports how
-//! much of the tree a campaign covered.
+//! much of the tree a campaign covered, within the `limits`.
 //!
 //! Every schedule is an ordinary case that runs from the start, so nodes are never copied or
 //! compared. The plan stores no cases either: a thread rebuilds one by running its ancestors.
 
 mod deviations;
 mod equivalence;
+mod limits;
 mod places;
 mod plan;
 mod swept;
@@ -26,13 +27,11 @@ use crate::case::erased::AnyCase;
 use crate::case::runner::Runner;
 use crate::generate::CaseOptions;
 use deviations::Deviation;
+use limits::MOST_DEVIATIONS;
 use places::Position;
 use plan::{Plan, Siblings};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use workloads::Workload;
-
-/// The maximum number of deviations in a schedule.
-const MOST_DEVIATIONS: usize = 3;
 
 /// The numbering of a sweep's cases. It is the same on every thread and shard, and is extended on
 /// demand.

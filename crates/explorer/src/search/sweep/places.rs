@@ -1,17 +1,11 @@
 //! The points in a run at which a deviation can be placed, and their order. The points are effects,
 //! messages, and the ends of handlers that have no effect.
 
+use super::limits::{MOST_EFFECTS, REPEATS};
 use node::{EffectKind, Map, NodeId, Set};
 use std::time::Duration;
 use world::fault::EffectPattern;
 use world::{Acted, Edge, Handled, Origin, Outline, Place, Sent};
-
-/// The maximum number of visible effects in a run at which deviations are placed.
-pub(super) const MOST_EFFECTS: usize = 256;
-
-/// The number of repetitions of a background event at which deviations are placed. Without this
-/// limit, heartbeats would yield an endless number of deviations.
-pub(super) const REPEATS: u32 = 2;
 
 /// A point in a run. A deviation changes nothing before its own position, so that position refers
 /// to the same point in every schedule that adds later deviations. The default position is before

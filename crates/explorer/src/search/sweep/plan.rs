@@ -7,7 +7,8 @@
 
 use super::deviations::{self, BASIC_KINDS, Deviation, KINDS};
 use super::equivalence::Expanded;
-use super::{Cursor, MOST_DEVIATIONS, Swept, Tree};
+use super::limits::MOST_DEVIATIONS;
+use super::{Cursor, Swept, Tree};
 use history::sort::SortIndirectly as _;
 use node::{Map, Set};
 use std::ops::Range;

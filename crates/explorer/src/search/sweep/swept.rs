@@ -1,9 +1,6 @@
 //! A summary of what a sweep covered, for reports and stored shard results.
 
-use super::MOST_DEVIATIONS;
-use super::deviations::MOST_OVERTAKERS;
-use super::places::{MOST_EFFECTS, REPEATS};
-use super::workloads::WORKLOADS;
+use super::limits::{MOST_DEVIATIONS, MOST_EFFECTS, MOST_OVERTAKERS, REPEATS, WORKLOADS};
 use serde::{Deserialize, Serialize};
 use world::Faults;
 

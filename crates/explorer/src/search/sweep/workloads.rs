@@ -1,6 +1,7 @@
 //! Chooses the sweep's fault-free workloads. Each has a few calls that conflict, followed by calls
 //! that observe the result.
 
+use super::limits::WORKLOADS;
 use crate::case::erased::AnyCase;
 use crate::case::runner::Runner;
 use crate::generate::seeds::seed_of;
@@ -40,8 +41,8 @@ const PATTERNS: [&[Start]; 6] = {
     ]
 };
 
-/// The number of workloads. They differ in operations, entry nodes, latencies and configuration.
-pub(super) const WORKLOADS: usize = 3 * PATTERNS.len();
+// Each pattern has three workloads.
+const _: () = assert!(WORKLOADS == 3 * PATTERNS.len());
 
 /// The number of candidates from which each workload is chosen.
 const CANDIDATES: usize = 8;

@@ -12,7 +12,7 @@
 
 use super::{Chooser, Reason, is_message, is_operation};
 use crate::report::story::exchanges::Placed;
-use crate::run::engine::Intent;
+use crate::run::traced::Intent;
 use rustc_hash::{FxHashMap, FxHashSet};
 use world::parts::Tag;
 use world::{EventKind, TraceEvent};

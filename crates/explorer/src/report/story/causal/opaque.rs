@@ -7,7 +7,7 @@
 use super::decoded::{Interest, is_final};
 use super::{Chooser, Reason, is_message, is_operation};
 use crate::report::story::exchanges::BURST_GAP;
-use crate::report::story::{clip, servers};
+use crate::report::story::words::{clip, servers};
 use rustc_hash::{FxHashMap, FxHashSet};
 use world::{EventKind, TraceEvent};
 

@@ -12,7 +12,7 @@
 use super::decoded::Interest;
 use super::{Chooser, Reason};
 use crate::report::story::exchanges::Placed;
-use crate::run::engine::Intent;
+use crate::run::traced::Intent;
 use history::sort::SortIndirectly as _;
 use std::collections::BTreeMap;
 use world::EventKind;

@@ -1,0 +1,226 @@
+//! Implements [`AnyScenario`]. Each method hands the erased scenario to the layer that does the
+//! work.
+//!
+//! These methods are compiled again for each scenario that is used without [`boxed`], so they must
+//! stay short.
+
+use super::interface::{AnyScenario, On};
+use crate::campaign::{self, Broken, Budget, Finding, Progress, Report, SeedToken};
+use crate::case::erased::{Erased, erase};
+use crate::case::repro::{self, ReproError};
+use crate::case::runner::Runner;
+use crate::case::text;
+use crate::generate::{CaseOptions, from_bytes};
+use crate::report::counterexample::{Counterexample, Rerun};
+use crate::report::describe::describe_single;
+use crate::report::replayed::Replay;
+use crate::report::why::Why;
+use crate::run::look::Seen;
+use crate::run::outcome::Outcome;
+use crate::run::scenario::{CaseFor, Expected, Scenario, Shape};
+use crate::search::case_of;
+use crate::shrink::Effort;
+use crate::triage::exhibit::{exhibit_case, exhibit_finding};
+use crate::triage::explain::explain;
+use crate::triage::refit::refit;
+use crate::triage::replay::replay;
+use std::path::Path;
+use std::sync::{Mutex, PoisonError};
+use world::{Mutant, Seed};
+
+/// A scenario, or something that holds an erased one.
+#[diagnostic::on_unimplemented(message = "`{Self}` does not implement `Scenario`")]
+pub trait AsErased: Send + Sync {
+    /// Returns the scenario without its types.
+    fn as_erased(&self) -> &dyn Erased;
+}
+
+impl<S: Scenario> AsErased for S {
+    fn as_erased(&self) -> &dyn Erased {
+        self
+    }
+}
+
+/// Lets lower layers pass an erased scenario to an [`Engine`](crate::Engine).
+impl AsErased for &dyn Erased {
+    fn as_erased(&self) -> &dyn Erased {
+        *self
+    }
+}
+
+impl<S: AsErased> AnyScenario for S {
+    fn name(&self) -> String {
+        self.erased().name()
+    }
+
+    fn about(&self) -> String {
+        self.erased().about()
+    }
+
+    fn shape(&self) -> Shape {
+        self.erased().shape()
+    }
+
+    fn mutants(&self) -> Vec<(&'static str, &str)> {
+        self.erased().mutants().iter().map(|planted| (planted.id, planted.about)).collect()
+    }
+
+    fn is_built(&self, mutant: &str) -> bool {
+        self.erased().mutant(mutant).is_some_and(|planted| planted.is_built)
+    }
+
+    fn expected(&self, mutant: Option<&Mutant>) -> Expected {
+        self.erased().expected(mutant)
+    }
+
+    fn explore(&self, budget: &Budget, progress: &Progress) -> Report {
+        campaign::run(self.erased(), budget, progress)
+    }
+
+    fn rerun(&self, seed: SeedToken, budget: &Budget) -> Result<Rerun, String> {
+        let single = campaign::run_seed(self.erased(), seed, budget)?;
+
+        let runner = budget.narrow.runner(self.erased());
+        Ok(describe_single(runner, single, &seed.flags(&budget.narrow)))
+    }
+
+    fn exhibit(&self, seed: Seed, narrow: &CaseOptions, shrinking: bool) -> Option<Counterexample> {
+        let runner = Runner::new(self.erased(), narrow.engine.as_ref());
+        let case = case_of(self.erased(), seed, narrow);
+        let exhibit =
+            exhibit_case(runner, case, shrinking.then(Effort::default).as_ref()).ok()??;
+        Some(exhibit.with_origin(&SeedToken::from(seed).flags(narrow)))
+    }
+
+    fn exhibit_finding(
+        &self,
+        finding: &Finding,
+        narrow: &CaseOptions,
+        effort: Option<&Effort>,
+    ) -> Option<Counterexample> {
+        exhibit_finding(self.erased(), finding, narrow, effort).ok()
+    }
+
+    fn try_exhibit(
+        &self,
+        report: &Report,
+        finding: &Finding,
+        narrow: &CaseOptions,
+        effort: Option<&Effort>,
+    ) -> Result<Counterexample, Broken> {
+        let exhibit = exhibit_finding(self.erased(), finding, narrow, effort)?;
+        Ok(exhibit.with_origin(&report.token(finding).flags(narrow)))
+    }
+
+    fn replay(&self, path: &Path, text: &str) -> Result<Replay, ReproError> {
+        self.replay_on(None, path, text)
+    }
+
+    fn replay_on(&self, engine: On<'_>, path: &Path, text: &str) -> Result<Replay, ReproError> {
+        replay(Runner::new(self.erased(), engine), path, text, true)
+    }
+
+    fn replay_once(&self, engine: On<'_>, path: &Path, text: &str) -> Result<Replay, ReproError> {
+        replay(Runner::new(self.erased(), engine), path, text, false)
+    }
+
+    fn replay_within(&self, path: &Path, text: &str, steps: u64) -> Result<Replay, ReproError> {
+        replay(Runner::new(self.erased(), None).with_step_limit(steps), path, text, false)
+    }
+
+    fn shrink(
+        &self,
+        engine: On<'_>,
+        path: &Path,
+        text: &str,
+    ) -> Result<Option<Counterexample>, ReproError> {
+        self.shrink_with(engine, path, text, &Effort::default())
+    }
+
+    fn shrink_with(
+        &self,
+        engine: On<'_>,
+        path: &Path,
+        text: &str,
+        effort: &Effort,
+    ) -> Result<Option<Counterexample>, ReproError> {
+        let saved = repro::parse_any(self.erased(), path, text)?;
+        let exhibit = exhibit_case(Runner::new(self.erased(), engine), saved.case, Some(effort));
+        let invalid = |why: Broken| ReproError::Text { path: path.into(), reason: why.to_string() };
+        Ok(exhibit.map_err(invalid)?.map(|exhibit| match repro::origin(text) {
+            // Keep the saved seed only if the run is unchanged. If the run has changed, the seed
+            // may no longer find the failure.
+            Some(flags) if repro::hex(exhibit.digest) == saved.digest => {
+                exhibit.with_origin(&flags)
+            }
+            _ => exhibit,
+        }))
+    }
+
+    fn refit(&self, engine: On<'_>, path: &Path, text: &str) -> Result<String, ReproError> {
+        refit(Runner::new(self.erased(), engine), path, text)
+    }
+
+    fn why(&self, path: &Path, text: &str) -> Result<Option<Why>, ReproError> {
+        Ok(explain(
+            Runner::new(self.erased(), None).with_logs(),
+            &repro::parse_any(self.erased(), path, text)?.case,
+        ))
+    }
+
+    fn look(&self, path: &Path, text: &str) -> Result<Vec<Seen>, ReproError> {
+        let seen = Mutex::new(Vec::new());
+        let case = repro::parse_any(self.erased(), path, text)?.case;
+        Runner::new(self.erased(), None).with_logs().collecting(&seen).record(&case);
+        Ok(seen.into_inner().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    fn fuzz(&self, bytes: &[u8], narrow: &CaseOptions) -> Outcome {
+        Runner::new(self.erased(), None).judge(&from_bytes(self.erased(), bytes, narrow))
+    }
+
+    fn exhibit_bytes(&self, bytes: &[u8], narrow: &CaseOptions) -> Option<Counterexample> {
+        let case = from_bytes(self.erased(), bytes, narrow);
+        exhibit_case(Runner::new(self.erased(), None), case, Some(&Effort::default())).ok()?
+    }
+
+    fn bytes_text(&self, bytes: &[u8], narrow: &CaseOptions) -> Result<String, String> {
+        let case = from_bytes(self.erased(), bytes, narrow);
+        case.check()?;
+        if !self.erased().valid(&case) {
+            return Err("the scenario does not accept this case".into());
+        }
+        text::to_toml(&case)
+    }
+
+    fn case_text(&self, seed: Seed, narrow: &CaseOptions) -> String {
+        text::to_toml(&case_of(self.erased(), seed, narrow))
+            .unwrap_or_else(|error| format!("# {error}"))
+    }
+
+    fn erased(&self) -> &dyn Erased {
+        self.as_erased()
+    }
+}
+
+/// Boxes a scenario. Unlike `Box::new`, this does not compile the trait's methods again for it.
+#[doc(hidden)]
+pub fn boxed(scenario: impl Scenario) -> Box<dyn AnyScenario> {
+    struct Boxed(Box<dyn Erased>);
+    impl AsErased for Boxed {
+        fn as_erased(&self) -> &dyn Erased {
+            &*self.0
+        }
+    }
+    Box::new(Boxed(Box::new(scenario)))
+}
+
+/// Shrinks and describes a failing case. `None` if it does not fail.
+pub fn exhibit<S: Scenario>(
+    scenario: &S,
+    case: CaseFor<S>,
+    shrinking: bool,
+) -> Option<Counterexample> {
+    let effort = shrinking.then(Effort::default);
+    exhibit_case(Runner::new(scenario, None), erase::<S::Node>(&case), effort.as_ref()).ok()?
+}

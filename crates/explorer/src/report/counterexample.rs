@@ -1,0 +1,125 @@
+//! A failure as it is shown and saved: its size, its story and its repro.
+
+use super::story::words;
+use crate::campaign::{Report, SeedToken};
+use crate::case::repro;
+use checkers::Anomaly;
+use serde::{Deserialize, Serialize};
+use std::path::Path;
+use world::parts::Tag;
+use world::{Seed, TraceEvent};
+
+/// A shrunk failing case, with its story and the text of its repro.
+#[doc(alias = "counterexample")]
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Counterexample {
+    /// The scenario's name.
+    pub scenario: String,
+    /// The planted bug, if any.
+    pub mutant: Option<String>,
+    /// The seed in the original case. To rerun that case, use [`Counterexample::token`].
+    pub seed: Seed,
+    /// The digest of the original case's run.
+    pub digest: u64,
+    /// The violation.
+    pub anomaly: Anomaly,
+    /// The number of nodes after shrinking.
+    pub nodes: usize,
+    /// The numbers of calls and of faults before shrinking. If the case was shrunk, the fault count
+    /// includes the random message faults of the original run.
+    pub before: (usize, usize),
+    /// The number of calls and faults after shrinking.
+    pub after: (usize, usize),
+    /// The number of runs that shrinking took.
+    pub runs: u64,
+    /// Whether shrinking stopped early, so that a smaller case may exist.
+    pub cut_short: bool,
+    /// The seed in the shrunk case. The shrinker changes it if another seed needs fewer faults.
+    pub small_seed: Seed,
+    /// The digest of the shrunk case's run.
+    pub small_digest: u64,
+    /// The lines of the story.
+    pub story: Vec<String>,
+    /// Every event of the shrunk case's run.
+    pub events: Vec<TraceEvent>,
+    /// The machines' names, for `events`.
+    pub names: Vec<String>,
+    /// The text of the repro file.
+    pub repro: String,
+}
+
+impl Counterexample {
+    /// Returns whether `path` is this case's repro, and not an older one with the same signature.
+    pub fn is_saved_as(&self, path: &Path) -> bool {
+        path.file_stem().is_some_and(|id| *id == *repro::id(&self.repro))
+            || repro::read(path).is_ok_and(|text| text == self.repro)
+    }
+
+    /// Records in the repro the flags that find this failure again, from [`SeedToken::flags`].
+    #[must_use]
+    pub fn with_origin(self, flags: &[String]) -> Self {
+        match repro::origin(&self.repro) {
+            Some(_) => self,
+            None => Self { repro: repro::with_origin(&self.repro, flags), ..self },
+        }
+    }
+
+    /// Undoes [`Counterexample::with_origin`], for a case that no seed generates.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn without_origin(self) -> Self {
+        let Some(flags) = repro::origin(&self.repro) else { return self };
+        Self { repro: self.repro.replacen(&repro::origin_lines(&flags), "", 1), ..self }
+    }
+
+    /// Returns the seed that finds this failure again. `None` if it has no [`repro::origin`].
+    pub fn token(&self) -> Option<SeedToken> {
+        repro::origin(&self.repro)?.get(1)?.parse().ok()
+    }
+
+    /// Formats the size of the shrunk case, as in `2 ops, 0 faults, 1 hold`.
+    #[doc(hidden)]
+    pub fn size(&self) -> String {
+        let count = |tag: Tag| {
+            self.events.iter().filter(|event| event.tag().as_ref() == Some(&tag)).count()
+        };
+
+        // A case does not list a stall among its faults, although it amounts to a pause.
+        let (calls, faults) = self.after;
+        let mut parts = vec![words::size((calls, faults + count(Tag::Stall)))];
+        for (number, noun) in [(count(Tag::Hold), "hold"), (count(Tag::Preemption), "preemption")] {
+            parts.extend((number > 0).then(|| words::plural(number, noun)));
+        }
+        parts.join(", ")
+    }
+
+    /// Returns the two lines that start the report of this failure.
+    pub fn headline(&self) -> String {
+        self.headline_as(&words::title(&self.scenario, self.mutant.as_deref()))
+    }
+
+    /// Like [`Counterexample::headline`], with another name for the test.
+    #[doc(hidden)]
+    pub fn headline_as(&self, title: &str) -> String {
+        let seed = self.token().map(|token| format!("seed {token} · ")).unwrap_or_default();
+        let shrunk = if self.runs == 0 { "not shrunk:" } else { "shrunk to" };
+        let nodes = words::plural(self.nodes, "node");
+        let size = self.size();
+        let (anomaly, digest) = (&self.anomaly, repro::hex(self.small_digest));
+        format!(
+            "{title}   VIOLATED   {anomaly}\n  {seed}{shrunk} {nodes}, {size} · digest {digest}"
+        )
+    }
+}
+
+/// The result of running one case once.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Rerun {
+    /// The report of a campaign with only this case.
+    pub report: Report,
+    /// The failure, not shrunk. `None` if the case passes, or its failure is a known one.
+    pub exhibit: Option<Counterexample>,
+    /// The lines of the story, whatever the verdict.
+    pub story: Vec<String>,
+}

@@ -1,0 +1,95 @@
+//! Turns a finished run into a [`Counterexample`] or a [`Rerun`]. Nothing here runs a case: the
+//! runner only tells about its scenario and its engine.
+
+use super::counterexample::{Counterexample, Rerun};
+use super::story;
+use crate::campaign::Single;
+use crate::case::erased::AnyCase;
+use crate::case::repro::Repro;
+use crate::case::runner::Runner;
+use crate::case::text;
+use crate::run::traced::Traced;
+use crate::shrink::Shrunk;
+use checkers::Anomaly;
+
+/// The line that takes the place of a story.
+const NO_STORY: &str =
+    "  note     the search was stopped before it could record this case; a replay shows its story";
+
+/// Describes a campaign of one case, whatever its verdict. `flags` run that case again.
+pub(crate) fn describe_single(runner: Runner<'_>, single: Single, flags: &[String]) -> Rerun {
+    let Single { case, run, report } = single;
+    let story = story::tell_run(runner, &run, &case);
+
+    let failure = describe(runner, unshrunk(runner, case), run);
+    let new_failure = failure.filter(|_| report.known.is_empty());
+    Rerun { report, story, exhibit: new_failure.map(|failure| failure.with_origin(flags)) }
+}
+
+/// Wraps a case that the shrinker has not seen.
+pub(crate) fn unshrunk(runner: Runner<'_>, case: AnyCase) -> Shrunk<AnyCase> {
+    let size = runner.size(&case);
+    Shrunk { case, runs: 0, steps: 0, before: size, after: size, cut_short: false }
+}
+
+/// Describes a recorded run of a case. Returns `None` if it did not fail.
+pub(crate) fn describe(
+    runner: Runner<'_>,
+    shrunk: Shrunk<AnyCase>,
+    run: Traced,
+) -> Option<Counterexample> {
+    let story = story::tell_run(runner, &run, &shrunk.case);
+    let repro = repro_of(runner, &shrunk.case, &run)?;
+    let Traced { outcome, record, .. } = run;
+
+    let bare = bare(runner, shrunk, outcome.verdict.anomaly()?, outcome.digest);
+    Some(Counterexample { story, events: record.events, repro, ..bare })
+}
+
+/// Describes a failing case whose recorded run was abandoned. Returns `None` if it cannot be saved.
+pub(crate) fn without_story(
+    runner: Runner<'_>,
+    shrunk: Shrunk<AnyCase>,
+    anomaly: &Anomaly,
+    digest: u64,
+) -> Option<Counterexample> {
+    let written = text::CaseFile::new(&shrunk.case).ok()?;
+    let repro = Repro::open(anomaly, digest, written).on(runner.engine_name()).to_text().ok()?;
+
+    let story = vec![NO_STORY.to_owned()];
+    Some(Counterexample { story, repro, cut_short: true, ..bare(runner, shrunk, anomaly, digest) })
+}
+
+/// Returns a counterexample without a story, events or a repro.
+fn bare(
+    runner: Runner<'_>,
+    Shrunk { case, runs, before, after, cut_short, .. }: Shrunk<AnyCase>,
+    anomaly: &Anomaly,
+    digest: u64,
+) -> Counterexample {
+    Counterexample {
+        scenario: runner.scenario().name(),
+        mutant: case.mutant.as_ref().map(ToString::to_string),
+        seed: case.seed,
+        digest,
+        anomaly: anomaly.clone(),
+        nodes: case.nodes.len(),
+        before,
+        after,
+        runs,
+        cut_short,
+        small_seed: case.seed,
+        small_digest: digest,
+        story: Vec::new(),
+        events: Vec::new(),
+        names: runner.scenario().machine_names(&case),
+        repro: String::new(),
+    }
+}
+
+/// Returns the text of an open repro for a run. Returns `None` if it did not fail.
+pub(crate) fn repro_of(runner: Runner<'_>, case: &AnyCase, run: &Traced) -> Option<String> {
+    let (anomaly, written) = (run.outcome.verdict.anomaly()?, text::CaseFile::new(case).ok()?);
+    let repro = Repro::open(anomaly, run.outcome.digest, written).on(runner.engine_name());
+    Some(repro.to_text().unwrap_or_default() + &runner.context(case, run).to_text())
+}

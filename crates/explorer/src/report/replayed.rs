@@ -1,0 +1,144 @@
+//! The result of a replay, and what it means for the status of its saved case.
+
+use crate::case::repro::{self, Repro, Status};
+use crate::run::outcome::Outcome;
+use checkers::Verdict;
+use serde::{Deserialize, Serialize};
+use std::path::Path;
+use world::TraceEvent;
+
+/// How a replay compares with its file.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum Replayed {
+    /// The case fails with the saved signature.
+    Reproduces,
+    /// The case passes, and every fault that it lists was injected.
+    Passes,
+    /// The case no longer tests what it did, for this reason.
+    Drifted(String),
+}
+
+/// The result of replaying a repro.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Replay {
+    /// The status in the file.
+    pub status: Status,
+    /// How the run compares with the file.
+    pub replayed: Replayed,
+    /// The outcome of the run.
+    pub outcome: Outcome,
+    /// The digest in the file.
+    pub expected_digest: String,
+    /// The lines of the story.
+    pub story: Vec<String>,
+    /// Every event.
+    pub events: Vec<TraceEvent>,
+    /// The machines' names, for `events`.
+    pub names: Vec<String>,
+}
+
+/// A replay, and the search among the case's neighbors that follows if it passes on changed code.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Checked {
+    /// The replay: of the neighbor that fails with the saved signature, or else of the case.
+    pub replay: Replay,
+    /// The number of neighbors that were run.
+    pub tried: usize,
+    /// The neighbor that fails, as an open repro.
+    pub neighbor: Option<String>,
+    /// How a fixed case that passes has drifted.
+    pub drift: Option<String>,
+    /// The tables that a repro of the case's own run would end with.
+    pub tables: String,
+    /// Why the case's pass shows nothing.
+    #[serde(default)]
+    pub unchecked: Option<String>,
+}
+
+impl From<Replay> for Checked {
+    fn from(replay: Replay) -> Self {
+        Self {
+            replay,
+            tried: 0,
+            neighbor: None,
+            drift: None,
+            tables: String::new(),
+            unchecked: None,
+        }
+    }
+}
+
+impl Replay {
+    /// Checks the replay against the repro's status. An open repro must fail with its signature. A
+    /// fixed one must pass with all of its faults injected, since passing would otherwise prove
+    /// nothing.
+    ///
+    /// # Errors
+    /// If the status does not match. The message says what to do.
+    pub fn stands(&self, path: &Path) -> Result<(), String> {
+        self.stands_for(path, "tribunal")
+    }
+
+    /// Like [`Replay::stands`], for a user who starts the command line with `program`.
+    #[doc(hidden)]
+    pub fn stands_for(&self, path: &Path, program: &str) -> Result<(), String> {
+        let shown = path.display();
+        let mark = format!("If you have fixed its bug, run `{program} mark-fixed {shown}`");
+        match (self.status, &self.replayed) {
+            (_, Replayed::Drifted(why)) if self.is_nondeterministic() => {
+                Err(format!("{shown}: {why}"))
+            }
+            (Status::Open, Replayed::Reproduces) | (Status::Fixed, Replayed::Passes) => Ok(()),
+            (Status::Open, Replayed::Passes) => {
+                Err(format!("{shown}: open, but it passes, which any change can cause. {mark}"))
+            }
+            (Status::Fixed, Replayed::Reproduces) => {
+                Err(format!("{shown}: fixed, but it fails: {}", self.outcome.verdict))
+            }
+            (_, Replayed::Drifted(why)) => Err(format!(
+                "{shown}: drifted: {why}; `{program} shrink --refit {shown}` refits its faults"
+            )),
+        }
+    }
+
+    /// Returns whether two runs of the case differed. [`Replayed::Drifted`] then says how.
+    pub fn is_nondeterministic(&self) -> bool {
+        matches!(&self.replayed, Replayed::Drifted(why) if why.starts_with(NONDETERMINISM))
+    }
+
+    /// Returns a note if the digest differs from the saved one. This is informational: only the
+    /// verdict decides.
+    pub fn note(&self) -> Option<String> {
+        let digest = repro::hex(self.outcome.digest);
+        (digest != self.expected_digest).then(|| {
+            format!("digest {digest}, saved as {}: this is a different run", self.expected_digest)
+        })
+    }
+}
+
+/// The start of the reason for a drift, if two runs of the case differ.
+pub(crate) const NONDETERMINISM: &str = "nondeterminism";
+
+impl Replayed {
+    /// Compares a verdict with the failure that a repro was saved for.
+    #[doc(hidden)]
+    pub fn of<C>(repro: &Repro<C>, verdict: &Verdict) -> Self {
+        match verdict {
+            Verdict::Violated(anomaly) if repro.matches(anomaly) => Self::Reproduces,
+            Verdict::Violated(anomaly) => Self::Drifted(format!(
+                "different signature: {}, expected {}",
+                anomaly.signature(),
+                repro.signature
+            )),
+            Verdict::Unknown(why) => Self::Drifted(format!("undecided: {why}")),
+            Verdict::Holds if repro.status == Status::Open && repro.predates_engine() => {
+                Self::Drifted(
+                    "it was saved under an earlier simulated kernel, so its pass does not show \
+                     that the bug is fixed"
+                        .into(),
+                )
+            }
+            Verdict::Holds => Self::Passes,
+        }
+    }
+}

@@ -1,0 +1,152 @@
+//! The explanation of a failure: which calls and faults it needs, which passing run is most
+//! similar, and at which step the failure becomes likely.
+
+use super::story::words::{operation, time};
+use checkers::Anomaly;
+use serde::{Deserialize, Serialize};
+use world::{EventKind, TraceEvent};
+
+/// The explanation of a failure.
+#[doc(alias = "explanation")]
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Why {
+    /// The violation.
+    pub anomaly: Anomaly,
+    /// Each operation and fault of the case, with the result of removing it.
+    pub parts: Vec<Part>,
+    /// The passing run that has the same operations as the failing run and shares the longest
+    /// prefix with it. If there is none, a passing run with one operation removed.
+    pub nearest: Option<Nearest>,
+    /// For selected steps of the run, in order: how many random continuations from that step fail
+    /// with the same signature.
+    pub futures: Vec<Futures>,
+    /// The step at which the share of failing continuations rises most, if it rises by at least a
+    /// fifth.
+    pub turning: Option<Turning>,
+    /// Every event of the failing run.
+    pub events: Vec<TraceEvent>,
+    /// The machines' names, for events.
+    pub names: Vec<String>,
+}
+
+/// An operation or a fault of a case.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Part {
+    /// A description.
+    pub what: String,
+    /// How the run ends without this part.
+    pub without: Without,
+}
+
+/// How the run ends when one part of its case is removed.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub enum Without {
+    /// The run passes, so the part is required.
+    Passes,
+    /// The run fails with the same signature, so the part is not required.
+    Same,
+    /// The run fails with another signature, or is undecided.
+    Otherwise(String),
+    /// The part cannot be removed on its own, so that was not tried.
+    Impossible,
+}
+
+/// A passing run that is close to the failing one.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Nearest {
+    /// How its case differs.
+    pub change: String,
+    /// The index of the first event that differs.
+    pub first: usize,
+    /// Every event of the run.
+    pub events: Vec<TraceEvent>,
+}
+
+/// Random continuations of a run from one step.
+#[doc(alias = "continuations")]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Futures {
+    /// The number of steps before they start.
+    pub step: u64,
+    /// How many events had happened by then.
+    pub events: usize,
+    /// How many fail with the same signature.
+    pub failed: u32,
+    /// How many were tried.
+    pub tried: u32,
+}
+
+/// The decisive step, after which the failure becomes much more likely.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Turning {
+    /// The continuations from before the step.
+    pub before: Futures,
+    /// The continuations from after the step.
+    pub after: Futures,
+}
+
+impl Futures {
+    /// Returns the share of the continuations that fail, from 0 to 1.
+    pub(crate) fn share(self) -> f64 {
+        f64::from(self.failed) / f64::from(self.tried.max(1))
+    }
+}
+
+impl Why {
+    /// Returns the lines that list the calls and faults that the failure needs.
+    #[doc(hidden)]
+    pub fn needs(&self) -> Vec<String> {
+        let needed = self.parts.iter().filter(|part| part.without == Without::Passes);
+        let mut lines: Vec<_> = needed.map(|part| format!("             {}", part.what)).collect();
+        if !lines.is_empty() {
+            lines.insert(
+                0,
+                "  needs    each of these: without any one of them the run passes".into(),
+            );
+        }
+        lines
+    }
+
+    /// Returns the lines that say when the failure became certain, and after which fault and call.
+    #[doc(hidden)]
+    pub fn certainty(&self) -> Vec<String> {
+        let Some(Turning { before, after }) = self.turning else {
+            let always = self.futures.iter().all(|it| it.failed == it.tried);
+            let line = "  certain  from the start: all continuations fail, with no generated fault";
+            return Vec::from_iter((always && !self.futures.is_empty()).then(|| line.to_owned()));
+        };
+        let past = &self.events[..after.events.min(self.events.len())];
+        let mut lines = vec![format!(
+            "  certain  at {}: {} of {} continuations without further faults fail, and {} of {} \
+             just before",
+            time(past.last().map_or(0, |event| event.at)),
+            after.failed,
+            after.tried,
+            before.failed,
+            before.tried
+        )];
+        let describe = |event: &TraceEvent, text: &str| {
+            let name = self.names.get(event.node.index()).map_or("", String::as_str);
+            format!("{}, {name}: {text}", time(event.at))
+        };
+        if let Some(fault) = last_fault(past) {
+            lines.push(format!("             after the fault  {}", describe(fault, &fault.text)));
+        }
+        if let Some(call) = past.iter().rfind(|event| event.what == EventKind::Invoke) {
+            let ends = [EventKind::Ok, EventKind::Fail, EventKind::Info];
+            let has_ended =
+                past.iter().any(|it| it.origin == call.origin && ends.contains(&it.what));
+            let relation = if has_ended { "after the call " } else { "during the call" };
+            let call = describe(call, &operation(&self.events, &call.text));
+            lines.push(format!("             {relation}  {call}"));
+        }
+        lines
+    }
+}
+
+/// Returns the event of the last fault. That is its first one: the others are its damage.
+pub(crate) fn last_fault(events: &[TraceEvent]) -> Option<&TraceEvent> {
+    let last = events.iter().rfind(|event| event.what == EventKind::Fault)?;
+    let is_same = |it: &&TraceEvent| it.what == last.what && it.origin == last.origin;
+    last.origin.and_then(|_| events.iter().find(is_same)).or(Some(last))
+}
