@@ -15,7 +15,8 @@ use crate::orders::is_open;
 use crate::output::CANCELED;
 use crate::sagas::Fate;
 use crate::{Finding, Oracle};
-use checkers::message::{differs_line, one_line};
+use checkers::difference::{self, Difference};
+use checkers::message::one_line;
 use checkers::{Anomaly, Verdict};
 use history::requests::{Damage, DamageKind, Entry, Outcome, Part, Reply};
 use std::collections::BTreeSet;
@@ -55,14 +56,14 @@ impl Oracle<'_> {
                         the wrong row";
         }
 
-        // Signatures of earlier releases are matched against this line.
-        let class = match wrong.part {
-            Part::State | Part::LateState => "state",
-            Part::Request(_) => "reply",
-            Part::Repeat(_) => "repeat",
+        // Signatures of earlier releases are matched against this field.
+        let kind = match wrong.part {
+            Part::State | Part::LateState => difference::Kind::State,
+            Part::Request(_) => difference::Kind::Reply,
+            Part::Repeat(_) => difference::Kind::Repeat,
         };
-        let blamed = if wrong.part.is_state() { &self.suspects(&log) } else { name };
-        message += &differs_line(class, blamed, &self.all_keys(nearest));
+        let requests = if wrong.part.is_state() { self.suspects(&log) } else { name.to_owned() };
+        message += &Difference { kind, requests, keys: self.all_keys(nearest) }.to_field();
 
         let damage = self.damage(&log, nearest);
         let mut anomaly = Anomaly::new(CHECKER, damage.class(), message);

@@ -3,9 +3,9 @@
 
 pub mod abandon;
 pub(crate) mod brief;
-mod differs;
 pub mod engine;
 pub(crate) mod focus;
+mod keyed;
 pub mod logs;
 pub mod look;
 pub mod measure;

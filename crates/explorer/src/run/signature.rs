@@ -3,15 +3,11 @@
 //! A panic's signature is its file and its message with the values masked, so it stays the same
 //! when the panicking code moves to another line. Earlier releases used the file and the line
 //! number. Signatures saved in that form still match. So do the first signatures of `[requests]`,
-//! whose rules are in `differs.rs`.
+//! whose rules are in `keyed.rs`.
 
-use super::differs::{self, Parts};
+use super::keyed::{self, Parts};
 use checkers::Anomaly;
-
-#[doc(hidden)]
-pub use super::differs::with_earlier_line;
-#[doc(hidden)]
-pub use checkers::message::differs_line;
+use checkers::difference::{self, Difference};
 
 const PREFIX: &str = "panic / panic / ";
 /// The signature that earlier releases gave to every exit of a service's process.
@@ -48,14 +44,16 @@ pub(crate) fn panic_location(anomaly: &Anomaly) -> Option<&str> {
 /// Returns whether an anomaly has this signature, in the current or the legacy form.
 pub fn matches(anomaly: &Anomaly, signature: &str) -> bool {
     matches_strictly(anomaly, signature)
-        || keyed(anomaly, signature).is_some_and(|parts| parts.matches(&anomaly.message))
+        || Parts::of_signature(signature).is_some_and(|parts| parts.matches(&differences(anomaly)))
 }
 
-/// Parses a signature that can also be compared with the anomaly's [`differs_line`].
-fn keyed<'a>(anomaly: &Anomaly, signature: &'a str) -> Option<Parts<'a>> {
-    // Another checker's message may quote such a line. A user's checker of the same name has none.
-    let has_line = anomaly.checker == differs::CHECKER && differs::has_line(&anomaly.message);
-    Parts::of_signature(signature).filter(|_| has_line)
+/// Returns the ways in which an anomaly's case differs from a serial run.
+fn differences(anomaly: &Anomaly) -> Vec<Difference> {
+    // Another checker's message may quote the field. A user's checker of the same name has none.
+    if anomaly.checker != keyed::CHECKER {
+        return Vec::new();
+    }
+    Difference::all_in(&anomaly.message)
 }
 
 /// Like [`matches()`], but without keyed signatures. Shrinking must not change a signature.
@@ -67,7 +65,9 @@ pub(crate) fn matches_strictly(anomaly: &Anomaly, signature: &str) -> bool {
 
 /// Returns whether an anomaly's signature starts with these whole parts.
 pub fn starts_with(anomaly: &Anomaly, parts: &str) -> bool {
-    if keyed(anomaly, parts).is_some_and(|parts| parts.matches_as_prefix(&anomaly.message)) {
+    if Parts::of_signature(parts)
+        .is_some_and(|parts| parts.matches_as_prefix(&differences(anomaly)))
+    {
         return true;
     }
 
@@ -92,13 +92,13 @@ pub fn matches_pattern(anomaly: &Anomaly, pattern: &str) -> bool {
 
 /// Returns whether a new repro shows the failure of a saved one, by their signatures and messages.
 pub(crate) fn is_duplicate(saved: &str, saved_message: &str, new: &str, new_message: &str) -> bool {
-    // Two repros that both have the line are named alike, so their signatures decide.
-    let predates_line = new.split(" / ").next() == Some(differs::CHECKER)
-        && differs::has_line(new_message)
-        && !differs::has_line(saved_message);
+    // Two repros that both have a difference are named alike, so their signatures decide.
+    let predates_field = new.split(" / ").next() == Some(keyed::CHECKER)
+        && difference::has_field(new_message)
+        && !difference::has_field(saved_message);
 
     match Parts::of_signature(saved) {
-        Some(parts) if predates_line => parts.matches(new_message),
+        Some(parts) if predates_field => parts.matches(&Difference::all_in(new_message)),
         _ => current(saved, saved_message) == current(new, new_message),
     }
 }

@@ -11,10 +11,11 @@ use crate::protocol::{Attempt, Course, Detail, Patience, Ran, Request, Snapshots
 use crate::scenario::config::Settings;
 use crate::scenario::sweep::{self, Insight};
 use crate::scenario::{Service, ServiceCase, scenes};
+use checkers::difference::with_earlier;
 use checkers::{Anomaly, Verdict};
 use explorer::campaign::Rank;
 use explorer::output::one_line;
-use explorer::signature::{matches_pattern, pattern, with_earlier_line};
+use explorer::signature::{matches_pattern, pattern};
 use explorer::{Finding, Outcome};
 use history::requests::{self, Damage, Entry, OTHER_START, OTHER_START_DELAY, Part, Reply, Serial};
 use std::cell::OnceCell;
@@ -117,7 +118,7 @@ impl<'a> CaseRuns<'a> {
         }
 
         let mut anomaly = later.anomaly.clone();
-        anomaly.message = with_earlier_line(&anomaly.message, &first.message);
+        anomaly.message = with_earlier(&anomaly.message, &first.message);
         ran.outcome.verdict = Verdict::Violated(anomaly);
         ran.horizon = Some(nanos(later.decided_at));
         Some(ran)

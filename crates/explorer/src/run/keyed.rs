@@ -4,49 +4,18 @@
 //! in `serial / state / buy / paid, sold`. A stricter comparison can find more keys for the same
 //! bug. So a keyed signature matches if its kind and its requests do, and its keys still differ.
 //!
-//! `Anomaly` is released and exhaustive, so a line of its message carries those facts. Only that
-//! line is read, which leaves the anomaly's class and place free to change.
+//! Those facts are the anomaly's [`Difference`], which leaves its class and place free to change.
 
-use checkers::message::{ESCAPED_SEPARATOR, KEY_SEPARATOR, LABEL, PART_SEPARATOR};
+use checkers::difference::{Difference, Kind};
 
 /// The checker that compares a case with serial runs.
 pub(super) const CHECKER: &str = "serial";
-const KINDS: [&str; 3] = ["state", "reply", "repeat"];
-/// Follows a `differs` line, if the case differed in another way with less time to settle.
-const EARLIER_LABEL: &str = "  earlier  ";
+const PART_SEPARATOR: &str = " / ";
+const KEY_SEPARATOR: &str = ", ";
 
-/// Adds to the message of a longer run what differed in the `first` run. Earlier releases reported
-/// only that, so their signatures must still match.
-#[doc(hidden)]
-pub fn with_earlier_line(message: &str, first: &str) -> String {
-    match (lines_of(message).next(), lines_of(first).next()) {
-        (Some(line), Some(earlier)) if line != earlier => {
-            let line = format!("{LABEL}{line}");
-            message.replacen(&line, &format!("{line}\n{EARLIER_LABEL}{earlier}"), 1)
-        }
-        _ => message.to_owned(),
-    }
-}
-
-/// Returns a message's `differs` line, and then any of its first run, without their labels.
-fn lines_of(message: &str) -> impl Iterator<Item = &str> {
-    // The checker writes one line, so a second one is a program's output. Trusting the wrong one
-    // could hide a new bug behind an ignored signature.
-    let rest = message.split_once(LABEL).map(|(_, rest)| rest).filter(|rest| !has_line(rest));
-
-    let mut lines = rest.unwrap_or_default().lines();
-    let own = lines.next();
-    own.into_iter().chain(lines.next().and_then(|line| line.strip_prefix(EARLIER_LABEL)))
-}
-
-/// Returns whether a message has a `differs` line.
-pub(super) fn has_line(message: &str) -> bool {
-    message.contains(LABEL)
-}
-
-/// The parts of a keyed signature, of a prefix of one, or of a `differs` line.
+/// The parts of a keyed signature, or of a prefix of one.
 pub(super) struct Parts<'a> {
-    kind: &'a str,
+    kind: Kind,
     requests: Option<&'a str>,
     keys: Option<&'a str>,
 }
@@ -54,33 +23,24 @@ pub(super) struct Parts<'a> {
 impl<'a> Parts<'a> {
     /// Parses a keyed signature or a prefix of one. Returns `None` for any other signature.
     pub(super) fn of_signature(signature: &'a str) -> Option<Self> {
-        Self::parse(signature.strip_prefix(CHECKER)?.strip_prefix(PART_SEPARATOR)?)
-    }
-
-    fn parse(text: &'a str) -> Option<Self> {
-        let mut parts = text.splitn(3, PART_SEPARATOR);
-        let kind = parts.next().filter(|kind| KINDS.contains(kind))?;
+        let rest = signature.strip_prefix(CHECKER)?.strip_prefix(PART_SEPARATOR)?;
+        let mut parts = rest.splitn(3, PART_SEPARATOR);
+        let kind = Kind::named(parts.next()?)?;
         Some(Self { kind, requests: parts.next(), keys: parts.next() })
     }
 
-    /// Returns whether these parts are a whole signature, and match a message's line.
-    pub(super) fn matches(&self, message: &str) -> bool {
-        self.requests.is_some() && self.matches_as_prefix(message)
+    /// Returns whether these parts are a whole signature, and match one of the differences.
+    pub(super) fn matches(&self, differences: &[Difference]) -> bool {
+        self.requests.is_some() && self.matches_as_prefix(differences)
     }
 
-    /// Returns whether the parts that are present match a message's line.
-    pub(super) fn matches_as_prefix(&self, message: &str) -> bool {
-        lines_of(message).filter_map(Parts::parse).any(|line| self.matches_line(&line))
-    }
-
-    fn matches_line(&self, line: &Parts<'_>) -> bool {
-        let escaped = line.keys.into_iter().flat_map(|keys| keys.split(KEY_SEPARATOR));
-        let differing: Vec<String> =
-            escaped.map(|key| key.replace(ESCAPED_SEPARATOR, KEY_SEPARATOR)).collect();
-
-        self.kind == line.kind
-            && (self.requests.is_none() || self.requests == line.requests)
-            && self.keys.is_none_or(|list| consists_of(list, &differing))
+    /// Returns whether the parts that are present match one of the differences.
+    pub(super) fn matches_as_prefix(&self, differences: &[Difference]) -> bool {
+        differences.iter().any(|difference| {
+            self.kind == difference.kind
+                && self.requests.is_none_or(|requests| requests == difference.requests)
+                && self.keys.is_none_or(|list| consists_of(list, &difference.keys))
+        })
     }
 }
 
@@ -98,14 +58,17 @@ mod tests {
     use super::*;
     use crate::run::signature::{is_duplicate, matches, matches_pattern, starts_with};
     use checkers::Anomaly;
-    use checkers::message::differs_line;
 
     const SAVED: &str = "serial / state / buy, pay / paid";
 
-    /// Returns an anomaly whose class and place disagree with its line.
+    fn field(keys: &[&str]) -> String {
+        let keys = keys.iter().map(ToString::to_string).collect();
+        Difference { kind: Kind::State, requests: "buy, pay".into(), keys }.to_field()
+    }
+
+    /// Returns an anomaly whose class and place disagree with its difference.
     fn differing(keys: &[&str]) -> Anomaly {
-        let keys: Vec<String> = keys.iter().map(ToString::to_string).collect();
-        let message = format!("wrong{}\n  hint     …", differs_line("state", "buy, pay", &keys));
+        let message = format!("wrong{}\n  hint     …", field(keys));
         Anomaly { place: "other".into(), ..Anomaly::new(CHECKER, "reply", message) }
     }
 
@@ -146,8 +109,8 @@ mod tests {
     }
 
     #[test]
-    fn quoted_output_does_not_count_as_the_line() {
-        let quoted = differs_line("state", "buy, pay", &["paid".into()]);
+    fn quoted_output_does_not_count_as_the_field() {
+        let quoted = field(&["paid"]);
         assert!(!matches(&differing(&[&quoted]), SAVED));
         assert!(!matches(&Anomaly::new("service", "ended", quoted.clone()), SAVED));
 
