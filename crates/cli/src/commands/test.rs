@@ -110,85 +110,124 @@ pub(crate) fn run(arguments: &Arguments) -> Result<u8, Failure> {
 /// Reports the test whose shards have these results.
 pub(super) fn merge(shards: Shards<SystemResult>, output: &Output) -> Result<u8, Failure> {
     shards.check_complete(|own| !own.is_empty())?;
-    let command = Arguments::augment_args(clap::Command::new("test").no_binary_name(true));
-    let asked = command.try_get_matches_from(&shards.arguments);
-    let asked = asked.and_then(|matches| Arguments::from_arg_matches(&matches));
-    let asked =
-        asked.map_err(|error| Failure::bad_input(format!("a shard's arguments: {error}")))?;
+    let original = Arguments::parse(&shards.arguments)
+        .map_err(|error| Failure::bad_input(format!("a shard's arguments: {error}")))?;
     if output.report.is_some() {
         return Err(Failure::usage("--report: only the search of a protocol has such a report"));
-    } else if asked.file.is_file() && fingerprint(&asked.file) != shards.results[0].fingerprint {
-        let file = asked.file.display();
+    }
+    if original.file.is_file() && fingerprint(&original.file) != shards.results[0].fingerprint {
+        let file = original.file.display();
         return Err(Failure::bad_input(format!("{file} has changed since the shards ran")));
     }
+
+    // The shards' arguments say what was searched, and those of `merge` where the output goes.
     let Output { json, out, repros, no_shrink, junit, .. } = output.clone();
-    let results = shards.results.into_iter().map(|it| it.result).collect();
-    Arguments { json, out, repros, no_shrink, junit, ..asked }.run(Part::Merge(results))
+    let arguments = Arguments { json, out, repros, no_shrink, junit, ..original };
+    let results = shards.results.into_iter().map(|shard| shard.result).collect();
+    arguments.run(Part::Merge(results))
 }
 
 impl Arguments {
+    /// Parses the words that [`Self::shard_arguments`] returned.
+    fn parse(words: &[String]) -> Result<Self, clap::Error> {
+        let command = Self::augment_args(clap::Command::new("test").no_binary_name(true));
+        Self::from_arg_matches(&command.try_get_matches_from(words)?)
+    }
+
+    /// Runs a part of the search of a system, reports it, and returns the exit code.
     #[expect(clippy::disallowed_methods, reason = "JUnit's format requires the elapsed time")]
     fn run(&self, part: Part) -> Result<u8, Failure> {
-        let Self { file, json, out, .. } = self;
-        let file = if file.is_dir() { &file.join(systems::FILE) } else { file };
+        let file = if self.file.is_dir() { &self.file.join(systems::FILE) } else { &self.file };
         let started = Instant::now();
         let write_junit = |result: Result<&Searched, String>| {
             let case = junit::Case::of_test(&file.to_string_lossy(), result, started.elapsed());
             junit::write(self.junit.as_deref(), &[case])
         };
-        let test = systems::open(file).inspect_err(|it| _ = write_junit(Err(it.message.clone())));
-        let (mut test, search) = (test?, Search { part, ..self.search(file)? });
-        let mut results = Results::open(*json, out.as_deref())?;
+
+        let mut test = match systems::open(file) {
+            Ok(test) => test,
+            Err(failure) => {
+                // If the report cannot be written either, the file's error matters more.
+                _ = write_junit(Err(failure.message.clone()));
+                return Err(failure);
+            }
+        };
+        let search = Search { part, ..self.search(file)? };
+        let mut results = Results::open(self.json, self.out.as_deref())?;
         self.hide_outputs(&mut test, &results, &search);
+
         let stop = progress::stop_on_interrupt()?;
         let searched = test.search(search, &stop);
-        let written = write_junit(searched.as_ref().map_err(Error::to_string));
-        written.unwrap_or_else(|error| results.defer_error(error));
-        let code = match searched {
-            Ok(mut searched) => {
-                if let Some((shard, result)) = self.shard.zip(searched.shard.take()) {
-                    let is_stopped = stop.load(Ordering::Relaxed);
-                    let fingerprint = fingerprint(file);
-                    let result =
-                        SystemResult { fingerprint, shard, is_interrupted: is_stopped, result };
-                    results.write_line(&result.to_line(&self.asked(file)))?;
-                    // Only `merge` can tell whether the cases have checked enough.
-                    if !searched.verdict.is_violated()
-                        && !searched.is_nondeterministic
-                        && !is_stopped
-                    {
-                        if !json {
-                            print_line(format!("{}: no failure in shard {shard}", file.display()))?;
-                        }
-                        return results.close().and(Ok(exit::HOLDS));
-                    }
-                }
-                let code = searched::report(&searched, &mut results, *json, Some(file))?;
-                Ok(if searched.passes { exit::HOLDS } else { code })
+        if let Err(failure) = write_junit(searched.as_ref().map_err(Error::to_string)) {
+            // The user should still see the verdict.
+            results.defer_error(failure);
+        }
+
+        match searched {
+            Ok(searched) => {
+                let is_interrupted = stop.load(Ordering::Relaxed);
+                let code = self.report(searched, file, is_interrupted, &mut results)?;
+                results.close()?;
+                Ok(code)
             }
+            // A reader of the JSON lines learns why no case ran.
             Err(error @ (Error::NotStarted(_) | Error::Interrupted)) => {
                 results.write_line(&serde_json::json!({
                     "version": explorer::json::VERSION, "kind": "report", "scenario": test.name,
                     "cases": 0, "verdict": "unknown", "undecided_reason": error.to_string(),
                 }))?;
+                results.close()?;
                 Err(error.into())
             }
-            Err(error) => return Err(error.into()),
-        };
-        results.close().and(code)
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Reports the result of a search or of one shard, and returns the exit code.
+    fn report(
+        &self,
+        mut searched: Searched,
+        file: &Path,
+        is_interrupted: bool,
+        results: &mut Results,
+    ) -> Result<u8, Failure> {
+        if let Some((shard, result)) = self.shard.zip(searched.shard.take()) {
+            let fingerprint = fingerprint(file);
+            let result = SystemResult { fingerprint, shard, is_interrupted, result };
+            results.write_line(&result.to_line(&self.shard_arguments(file)))?;
+
+            // A shard without a failure has no verdict of its own: only `merge` can tell whether
+            // the cases have checked enough.
+            let has_failure = searched.verdict.is_violated() || searched.is_nondeterministic;
+            if !has_failure && !is_interrupted {
+                if !self.json {
+                    print_line(format!("{}: no failure in shard {shard}", file.display()))?;
+                }
+                return Ok(exit::HOLDS);
+            }
+        }
+
+        let code = searched::report(&searched, results, self.json, Some(file))?;
+        Ok(if searched.passes { exit::HOLDS } else { code })
     }
 
     /// Hides the files that this command writes from the code under test.
     fn hide_outputs(&self, test: &mut TestProgram, results: &Results, search: &Search) {
         test.outputs.extend(results.outputs(search.repros.as_deref()));
-        // The directory for cases may be the project itself, which stays visible.
-        let folders =
-            search.repros.iter().map(|root| explorer::repro::folder(root, &test.name, None));
-        test.outputs.extend(folders.chain(self.junit.iter().flat_map(std::path::absolute)));
+        if let Some(root) = &search.repros {
+            // The directory for cases may be the project itself, which stays visible.
+            test.outputs.push(explorer::repro::folder(root, &test.name, None));
+        }
+        if let Some(junit) = &self.junit
+            && let Ok(path) = std::path::absolute(junit)
+        {
+            test.outputs.push(path);
+        }
     }
 
-    /// Returns the arguments on which the result of a search depends.
-    fn asked(&self, file: &Path) -> Vec<String> {
+    /// Returns the arguments on which the result of a search depends. A shard stores them for
+    /// `merge`.
+    fn shard_arguments(&self, file: &Path) -> Vec<String> {
         let mut words = vec![file.display().to_string()];
         words.extend(self.seeds.map(|seeds| format!("--seeds={seeds}")));
         words.extend(self.campaign.map(|campaign| format!("--campaign={campaign}")));
@@ -200,7 +239,9 @@ impl Arguments {
         words
     }
 
+    /// Returns the whole search that the flags ask for.
     fn search(&self, file: &Path) -> Result<Search, Failure> {
+        // The start of the commands that a report suggests.
         let mut arguments = "test".to_owned();
         if file != Path::new(systems::FILE) {
             arguments += &format!(" {}", paste::quote(&file.to_string_lossy()));
@@ -209,6 +250,8 @@ impl Arguments {
             arguments += &format!(" --faults {}", short_fault_list(kinds));
         }
         let directory = file.parent().unwrap_or(file).to_owned();
+        let typed = Typed { program: paste::line(&[]), arguments, directory, ..Typed::default() };
+
         Ok(Search {
             seeds: self.seeds.map(u64::from),
             time: self.budget,
@@ -224,12 +267,7 @@ impl Arguments {
             except: self.except.clone(),
             rerun: None,
             part: Part::Whole,
-            typed: Some(Typed {
-                program: paste::line(&[]),
-                arguments,
-                directory,
-                ..Typed::default()
-            }),
+            typed: Some(typed),
         })
     }
 }
