@@ -189,7 +189,7 @@ check_aimed() {
 
 # Usage: ci/check power [ARGUMENTS OF tribunal power]
 # Counts of cases are the same in every profile, so without arguments this reuses the build of
-# `mutants`. `--table crates/catalog/mutants/README.md` also times random cases, for that table.
+# `mutants`. `--table crates/catalog/mutants/results.tsv` also times random cases, for that table.
 # Arguments can select other bugs and strategies, so only a run without them has a floor.
 check_power() {
   export CI=true CARGO_INCREMENTAL=0

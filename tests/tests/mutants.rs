@@ -1,5 +1,5 @@
 //! The expected checkers and strategies find each planted bug, and harmless changes stay green.
-//! `crates/catalog/mutants/README.md` has the results of full campaigns.
+//! `crates/catalog/mutants/results.tsv` has the results of full campaigns.
 
 use explorer::{AnyScenario, Budget, Progress, Strategy};
 use mutants::{ALL, Bug, Class};

@@ -35,7 +35,7 @@
 //! - `compare bug D5`: a related planted bug.
 //! - `measured (2 faults)`: the fewest crashes, duplicates and timeouts with which the bug was
 //!   found, usually by a model checker. `tests/src/oracle.rs` parses this exact form.
-//! - `hit by 1 in 400 cases`: a one-off measurement. `crates/catalog/mutants/README.md` has the
+//! - `hit by 1 in 400 cases`: a one-off measurement. `crates/catalog/mutants/results.tsv` has the
 //!   current figures.
 
 #[macro_use]

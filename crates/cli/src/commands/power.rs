@@ -5,7 +5,6 @@ mod table;
 
 use crate::exit::{self, Failure};
 use crate::report::json::JSON_VERSION;
-use crate::report::results::OutputFile;
 use crate::resolve::rebuild::{Part, reexec_with};
 use crate::resolve::scenarios::{Registry, find};
 use crate::terminal::print::{note, print_line};
@@ -19,9 +18,10 @@ use measured::{Measured, SpeedUp, summary, total};
 use node::MutationKind;
 use serde_json::json;
 use std::num::NonZero;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
+use table::Table;
 use world::Mutant;
 
 /// Measure how soon each strategy finds planted bugs
@@ -47,7 +47,7 @@ pub(crate) struct Arguments {
     /// Print JSON lines instead of a table
     #[arg(long)]
     json: bool,
-    /// Update the table in this Markdown file, keeping its other rows and text
+    /// Update the table in this Markdown or .tsv file, keeping its other rows and text
     #[arg(long, value_name = "FILE")]
     table: Option<PathBuf>,
 }
@@ -89,10 +89,10 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
         reexec_with(Part::Copies, &chosen)?;
     }
     // Open the output now, so that a long run does not fail at its end.
-    let page = arguments
+    let table = arguments
         .table
         .as_deref()
-        .map(|path| open_table(path, &arguments.strategies))
+        .map(|path| Table::open(path, &arguments.strategies))
         .transpose()?;
     let stop = progress::stop_on_interrupt()?;
     let mut rows = Vec::new();
@@ -115,8 +115,8 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
             print_line(wrap(&line))?;
         }
     }
-    if let Some((text, out)) = page.filter(|_| !rows.is_empty()) {
-        out.write(&table::update(&text, &arguments.strategies, &rows))?;
+    if let Some(table) = table.filter(|_| !rows.is_empty()) {
+        table.update(&rows)?;
     }
     let all = rows.iter().flat_map(|row| &row.results).map(|(measured, _)| measured);
     let mut correct = all.filter(|one| one.expected == Expected::Holds);
@@ -127,20 +127,6 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
         (false, true) => exit::UNKNOWN,
         (false, false) => exit::HOLDS,
     })
-}
-
-/// Reads the `--table` file, checks its columns, and opens its replacement.
-fn open_table(path: &Path, strategies: &[Strategy]) -> Result<(String, OutputFile), Failure> {
-    let text = if path.is_file() { std::fs::read_to_string(path) } else { Ok(String::new()) };
-    let text = text.map_err(|error| Failure::unreadable(path, &error))?;
-    let requested: Vec<&str> = strategies.iter().map(|one| one.name()).collect();
-    if let Some(others) = table::strategies(&text).filter(|known| *known != requested) {
-        let (path, others) = (path.display(), others.join(","));
-        return Err(Failure::usage(format!(
-            "the table in {path} has other columns: use --strategies {others}, or another file"
-        )));
-    }
-    Ok((text, OutputFile::create(path)?))
 }
 
 fn measure_row(

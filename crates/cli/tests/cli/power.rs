@@ -1,6 +1,7 @@
-//! `tribunal power` finds planted bugs, raises no false alarm, and updates Markdown tables.
+//! `tribunal power` finds planted bugs, raises no false alarm, and updates its tables.
 
 use crate::{json, ran, shown};
+use std::path::Path;
 
 #[test]
 #[ignore = "slow"]
@@ -67,6 +68,67 @@ fn a_formatted_table_is_updated_and_one_of_other_strategies_is_left_alone() {
     let text = text();
     assert!(text.contains("kept") && !text.contains("| old"), "{text}");
     assert_eq!(text.matches("\r\n").count(), 5, "{text}");
+}
+
+/// Returns the lines of a TSV file, split into cells.
+fn read_tsv(path: &Path) -> Vec<Vec<String>> {
+    let text = std::fs::read_to_string(path).expect("the file");
+    text.lines().map(|line| line.split('\t').map(str::to_owned).collect()).collect()
+}
+
+#[test]
+fn a_data_file_is_created_and_its_rows_are_replaced() {
+    let file = crate::common::scratch_dir("power-new-tsv").join("bugs.tsv");
+    let arguments = ["power", "register", "--mutants=drop_force", "--strategies=aimed"];
+    let arguments = [&arguments[..], &["--table", shown(&file)]].concat();
+
+    ran(&[&arguments[..], &["--seeds=0"]].concat()).exits(2);
+    assert_eq!(read_tsv(&file)[1][5], "nothing proved");
+
+    ran(&[&arguments[..], &["--seeds=90"]].concat()).exits(0);
+    let rows = read_tsv(&file);
+    assert_eq!(rows.len(), 3, "{rows:?}");
+    assert!(rows.iter().all(|row| row.len() == 9), "{rows:?}");
+    assert_eq!(rows[0][..4], ["planted bug", "about", "aimed.found", "aimed.campaigns"]);
+    assert_eq!(
+        rows[1][..7],
+        ["register", "without a planted bug", "0", "1", "0-79", "holds, as expected", "-"]
+    );
+    assert!(rows[1][7].parse::<f64>().is_ok(), "{rows:?}");
+    assert_eq!(rows[2][0], "register + drop_force");
+}
+
+#[test]
+fn the_catalogs_results_keep_the_rows_that_were_not_measured() {
+    let published = Path::new(env!("CARGO_MANIFEST_DIR")).join("../catalog/mutants/results.tsv");
+    let file = crate::common::scratch_dir("power-catalog-tsv").join("results.tsv");
+    std::fs::copy(&published, &file).expect("a copy");
+    let before = read_tsv(&file);
+    let arguments =
+        ["power", "register", "--mutants=drop_force", "--seeds=0", "--table", shown(&file)];
+
+    let other = [&arguments[..], &["--strategies=aimed"]].concat();
+    ran(&other).exits(64).complains(&["--strategies random,portfolio"]);
+    assert_eq!(read_tsv(&file), before);
+
+    ran(&arguments).exits(2);
+    let after = read_tsv(&file);
+    assert!(after.iter().all(|row| row.len() == before[0].len()), "a row has other columns");
+    assert!(after.len() >= before.len(), "rows were lost");
+    for (old, new) in before.iter().zip(&after) {
+        let is_measured = ["register", "register + drop_force"].contains(&old[0].as_str());
+        assert_eq!(old != new, is_measured, "{old:?} became {new:?}");
+    }
+}
+
+#[test]
+fn a_data_file_of_something_else_is_left_alone() {
+    let file = crate::common::scratch_dir("power-other-tsv").join("prices.tsv");
+    std::fs::write(&file, "tea\t3\n").expect("a file");
+    ran(&["power", "register", "--mutants=drop_force", "--table", shown(&file)])
+        .exits(64)
+        .complains(&["not a table of planted bugs"]);
+    assert_eq!(read_tsv(&file), [["tea", "3"]]);
 }
 
 #[test]

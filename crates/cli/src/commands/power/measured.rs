@@ -72,20 +72,33 @@ impl Measured {
         ((scale * (middle - margin)).max(0.0), (scale * (middle + margin)).min(100.0))
     }
 
+    /// Returns the CPU seconds per failure found, or in total if there was none.
+    pub(super) fn seconds(&self) -> f64 {
+        self.cost().unwrap_or(self.time.as_secs_f64())
+    }
+
+    /// Describes the outcome of the campaigns.
+    pub(super) fn result(&self) -> &'static str {
+        match (self.expected, self.found.first(), self.median()) {
+            (Expected::Holds, None, _) if self.holds => "holds, as expected",
+            (Expected::Holds, None, _) => "nothing proved",
+            (Expected::Holds, Some(_), _) => "FALSE ALARM",
+            (Expected::Violated, None, _) => "not found",
+            (Expected::Violated, Some(_), None) => "mostly not found",
+            (Expected::Violated, Some(_), Some(_)) => "found",
+        }
+    }
+
     /// Formats the table cells: the campaigns that found the bug, the cases, and the CPU time.
     pub(super) fn cells(&self) -> [String; 3] {
-        let what = match (self.expected, self.found.first(), self.median()) {
-            (Expected::Holds, None, _) if self.holds => "holds, as expected".to_owned(),
-            (Expected::Holds, None, _) => "nothing proved".to_owned(),
-            (Expected::Holds, Some(_), _) => "FALSE ALARM".to_owned(),
-            (Expected::Violated, None, _) => "not found".to_owned(),
-            (Expected::Violated, Some(_), None) => "mostly not found".to_owned(),
-            (Expected::Violated, _, Some(1)) => "after 1 case".to_owned(),
-            (Expected::Violated, _, Some(cases)) => format!("after {cases} cases"),
+        let what = match (self.expected, self.median()) {
+            (Expected::Violated, Some(1)) => "after 1 case".to_owned(),
+            (Expected::Violated, Some(cases)) => format!("after {cases} cases"),
+            _ => self.result().to_owned(),
         };
         let (low, high) = self.interval();
         let share = format!("{} of {} ({low:.0}–{high:.0} %)", self.found.len(), self.campaigns);
-        [share, what, format!("{:.3} s", self.cost().unwrap_or(self.time.as_secs_f64()))]
+        [share, what, format!("{:.3} s", self.seconds())]
     }
 }
 
