@@ -105,19 +105,8 @@ fn world_is_layered() {
 #[test]
 fn explorer_is_layered() {
     let layers = [
-        "run",
-        "case",
-        "generate",
-        "search",
-        "shrink",
-        "campaign",
-        "report",
-        "triage",
-        "any",
-        "page",
-        "subject",
-        "engines",
-        "erasure",
+        "run", "case", "generate", "search", "shrink", "campaign", "report", "triage", "any",
+        "page", "subject", "engines", "erasure",
     ];
     let forced = [
         ("campaign/shard.rs", "any"),

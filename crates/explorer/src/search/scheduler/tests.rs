@@ -1,8 +1,8 @@
 //! Tests the scheduler on a small quorum protocol. `tests/tests/search.rs` tests how well it finds
 //! bugs.
 
+use crate::case::erased::erase;
 use crate::case::runner::Runner;
-use crate::engines::heap::judge;
 use crate::generate::seeds::scheduled_seed;
 use crate::generate::{CaseOptions, MAX_DELAY, SeededChoices, case_of_seed};
 use crate::run::scenario::{Run, Scenario};
@@ -221,9 +221,8 @@ fn a_seed_identifies_a_scheduled_case() {
     for seed in (120..140).map(|index| scheduled_seed(1, index)) {
         let (case, outcome, _) = search.run(seed, false, &|_| false);
         assert_eq!(case.seed, seed);
-        assert_eq!(
-            judge(&scenario, &case_of_seed(&scenario, seed, &narrow)).digest,
-            outcome.outcome.digest
-        );
+
+        let again = erase::<Paxos>(&case_of_seed(&scenario, seed, &narrow));
+        assert_eq!(Runner::new(&scenario, None).judge(&again).digest, outcome.outcome.digest);
     }
 }
