@@ -8,7 +8,7 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use service::wire::{Decoder, opaque};
+use wire::{Decoder, opaque};
 
 fuzz_target!(|bytes: &[u8]| {
     let Some((len, rest)) = bytes.split_first_chunk() else { return };

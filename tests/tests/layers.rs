@@ -70,7 +70,7 @@ fn service_is_layered() {
         "workload",
         "connections",
     ];
-    let cases = ["wire", "evidence", "scenario", "protocol", "job", "execution nowhere"];
+    let cases = ["evidence", "scenario", "protocol", "job", "execution nowhere"];
     let api = ["trial", "script", "commands", "driver", "engine", "report", "subject"];
     assert_layered("service", &[&base[..], &cases, &api].concat(), &[]);
 }

@@ -9,7 +9,7 @@ use toml::{Table, Value};
 /// The crate layers, lowest first. A crate may depend only on earlier rows.
 const ROWS: [&[&str]; 12] = [
     &["clocks", "codec", "history", "image", "node", "page", "placement", "probe"],
-    &["macros"],
+    &["macros", "wire"],
     &["checkers", "protocols", "world"],
     &["check", "kernel", "mutants", "oracle", "shell"],
     &["explorer", "observe"],

@@ -49,7 +49,6 @@ mod script;
 mod sequence;
 mod subject;
 pub mod trial;
-pub mod wire;
 mod workload;
 
 /// The type-erased form in which cases store a test's operations.
@@ -72,6 +71,7 @@ pub use sequence::sequence;
 pub use subject::Trials;
 pub use tokio::runtime::Builder as RuntimeBuilder;
 pub use trial::{Body, Client, Ending, Failure, Judgement, Machine, Trial};
+pub use wire;
 pub use workload::Request;
 pub use world::parts::DiskModel;
 

@@ -22,21 +22,8 @@ pub enum Meaning {
     Decoded,
 }
 
-/// What a decoded request does. One with several statements has the last of their variants.
 #[doc(hidden)]
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
-pub enum Intent {
-    /// It only sets up or ends its connection.
-    Session,
-    /// It begins a transaction.
-    Begin,
-    /// It ends one.
-    End,
-    /// It reads data.
-    Read,
-    /// It may change data.
-    Write,
-}
+pub use history::Intent;
 
 /// A decoded request and its reply, as a story shows them. Its times are those of its events.
 #[doc(hidden)]

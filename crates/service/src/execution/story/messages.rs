@@ -12,10 +12,10 @@
 use super::causes::Transfer;
 use super::secrets::SECRETS;
 use crate::execution::state::State;
-use crate::wire::{self, Decoder, HTTP2_PREFACE, Language, Message, opaque};
 use explorer::engine::{Exchange, Intent, Meaning};
 use std::collections::BTreeMap;
 use std::ops::Range;
+use wire::{Decoder, HTTP2_PREFACE, Language, Message, opaque};
 use world::EventKind;
 
 /// The most characters of a message that an event has.

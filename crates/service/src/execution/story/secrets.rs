@@ -9,13 +9,13 @@ mod escapes;
 use crate::evidence::Fact;
 use crate::options::{self, Options};
 use crate::protocol::Ran;
-use crate::wire::opaque;
 use checkers::{Anomaly, Verdict};
 use escapes::{Decoded, Reading};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
+use wire::opaque;
 use world::EventKind;
 use world::parts::Tag;
 

@@ -8,7 +8,7 @@
 use super::names::is_credential;
 use super::text::{self, MAX_REQUEST, MAX_VALUE, clip, quoted_len};
 use super::{Exchange, Language, Message, Reader};
-use explorer::engine::Intent;
+use history::Intent;
 use std::collections::BTreeMap;
 
 /// The deepest array that is decoded.

@@ -19,7 +19,7 @@ mod sql;
 mod tests;
 mod text;
 
-use explorer::engine::Intent;
+use history::Intent;
 use std::ops::Range;
 
 /// The first bytes of a client that speaks HTTP/2.

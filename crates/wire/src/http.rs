@@ -6,7 +6,7 @@
 //! lenient, because rejecting a sloppy request is up to the server under test.
 
 use super::{Exchange, Language, Reader, text};
-use explorer::engine::Intent;
+use history::Intent;
 use httparse::{EMPTY_HEADER, ParserConfig, Status};
 
 /// The most headers of a response. A request may have any number.

@@ -4,7 +4,7 @@
 //! types are decoded, so that a report is readable with any driver. All others are shown as text if
 //! they are text, or else by their length.
 
-use crate::wire::{Reader, signed, sql};
+use crate::{Reader, signed, sql};
 use std::time::{Duration, UNIX_EPOCH};
 
 /// The format code of a binary value. That of text is 0.
@@ -90,7 +90,7 @@ fn format_time(micros: u64) -> Option<String> {
     }
 
     let time = UNIX_EPOCH + EPOCH + Duration::from_micros(micros);
-    Some(humantime_serde::re::humantime::format_rfc3339_micros(time).to_string())
+    Some(humantime::format_rfc3339_micros(time).to_string())
 }
 
 /// Formats a decimal, which has digits in base 10,000. Its *weight* is the exponent of the first

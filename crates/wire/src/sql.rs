@@ -11,8 +11,7 @@
 use super::names::is_credential;
 use super::text::{self, MAX_REQUEST, MAX_VALUE, clip, quoted_len};
 use super::{Exchange, Language};
-use explorer::engine::Intent;
-use explorer::story::plural;
+use history::Intent;
 use std::ops::Range;
 
 const BEGIN_VERBS: &[&str] = &["BEGIN", "START", "SAVEPOINT", "RELEASE"];
@@ -259,10 +258,10 @@ fn classify(words: &[&str]) -> Intent {
 
 /// Formats a result as its number of rows. A single row is shown with its values.
 pub(super) fn rows(count: usize, first_row: &[String]) -> String {
-    if count == 1 && !first_row.is_empty() {
-        format!("1 row: {}", first_row.join(", "))
-    } else {
-        plural(count, "row")
+    match (count, first_row) {
+        (1, []) => "1 row".to_owned(),
+        (1, values) => format!("1 row: {}", values.join(", ")),
+        _ => format!("{count} rows"),
     }
 }
 

@@ -7,7 +7,7 @@
 //! nothing.
 
 use super::{Exchange, Reader, signed, sql, text};
-use explorer::engine::Intent;
+use history::Intent;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
