@@ -5,6 +5,8 @@
 //! all of it is there. `httparse` reads the *head*: the first line and the headers. Parsing is
 //! lenient, because rejecting a sloppy request is up to the server under test.
 
+pub use crate::reader::find;
+
 use super::{Exchange, Language, Reader, text};
 use history::Intent;
 use httparse::{EMPTY_HEADER, ParserConfig, Status};
@@ -31,11 +33,6 @@ pub struct Frame {
     pub status: u16,
     /// Whether only the end of the connection ends its body.
     pub is_unframed: bool,
-}
-
-/// Returns the position of some bytes within others.
-pub fn find(bytes: &[u8], part: &[u8]) -> Option<usize> {
-    bytes.windows(part.len()).position(|window| window == part)
 }
 
 impl Frame {

@@ -3,6 +3,9 @@
 //! A *story*, the report's account of a failing run, can then show `GET k → tea` in place of raw
 //! bytes. Servers may listen on any port, so a connection's first bytes decide its protocol.
 //!
+//! This crate has all that Tribunal knows of these protocols. [`preview`] describes single messages
+//! for the kernel's log, and [`http`] finds the requests that a test repeats or replays.
+//!
 //! Everything here is pure. A decoder stops at the first thing that it does not understand, and
 //! returns whole texts, so that secrets can be masked before [`Exchange::shorten`] cuts them.
 
@@ -13,6 +16,8 @@ mod mysql;
 pub mod names;
 pub mod opaque;
 mod postgres;
+pub mod preview;
+mod reader;
 mod redis;
 mod sql;
 #[cfg(test)]
@@ -20,6 +25,7 @@ mod tests;
 mod text;
 
 use history::Intent;
+use reader::{Reader, signed};
 use std::ops::Range;
 
 /// The first bytes of a client that speaks HTTP/2.
@@ -139,45 +145,4 @@ impl Exchange {
             _ => self.request.text.split(' ').nth(1).unwrap_or_default().to_owned(),
         }
     }
-}
-
-/// A cursor over bytes. Its methods return `None` if too few are left.
-#[derive(Clone, Copy)]
-struct Reader<'a> {
-    rest: &'a [u8],
-    /// The number of bytes taken so far.
-    at: usize,
-}
-
-impl<'a> Reader<'a> {
-    fn new(rest: &'a [u8]) -> Self {
-        Self { rest, at: 0 }
-    }
-
-    fn take(&mut self, count: usize) -> Option<&'a [u8]> {
-        let taken = self.rest.split_off(..count)?;
-        self.at += count;
-        Some(taken)
-    }
-
-    /// Takes the bytes before a terminator, and skips that.
-    fn until(&mut self, end: &[u8]) -> Option<&'a [u8]> {
-        let taken = self.take(http::find(self.rest, end)?)?;
-        self.take(end.len())?;
-        Some(taken)
-    }
-
-    fn big_endian(&mut self, count: usize) -> Option<u64> {
-        Some(self.take(count)?.iter().fold(0, |number, byte| number << 8 | u64::from(*byte)))
-    }
-
-    fn little_endian(&mut self, count: usize) -> Option<u64> {
-        Some(self.take(count)?.iter().rfold(0, |number, byte| number << 8 | u64::from(*byte)))
-    }
-}
-
-/// Interprets the lowest one to eight bytes of a number as signed.
-fn signed(number: u64, bytes: usize) -> i64 {
-    let unused_bits = 64 - 8 * bytes;
-    ((number << unused_bits) as i64) >> unused_bits
 }

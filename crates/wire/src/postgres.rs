@@ -6,9 +6,13 @@
 //! decoder tracks statements and portals as the server does, and merges such frames into one
 //! [`Exchange`]. An encrypted connection yields nothing.
 
+mod frames;
 mod values;
 
+pub(super) use frames::{first_rows, for_each_length, is_password};
+
 use super::{Exchange, Reader, sql, text};
+use frames::{Frame, read_frame};
 use std::collections::BTreeMap;
 
 const MAJOR_VERSION: u64 = 3;
@@ -99,23 +103,6 @@ struct Session<'a> {
     error: Option<String>,
     /// How often the server has asked for the data of a `COPY` that the decoder has yet to skip.
     pending_copies: usize,
-}
-
-struct Frame<'a> {
-    kind: u8,
-    body: Reader<'a>,
-}
-
-/// Reads a frame. If that is incomplete, the stream stays where it is.
-fn read_frame<'a>(stream: &mut Reader<'a>) -> Option<Frame<'a>> {
-    let mut ahead = *stream;
-    let kind = ahead.take(1)?[0];
-    // The length includes its own four bytes.
-    let len = ahead.big_endian(4)? as usize;
-    let body = Reader::new(ahead.take(len.checked_sub(4)?)?);
-
-    *stream = ahead;
-    Some(Frame { kind, body })
 }
 
 fn read_string<'a>(body: &mut Reader<'a>) -> Option<&'a [u8]> {

@@ -137,6 +137,21 @@ pub(super) fn is_spoken(requests: &[u8], replies: &[u8]) -> bool {
         || replies.starts_with(b"-NOAUTH ")
 }
 
+/// Returns whether a line gives the size of an array, a bulk string or a map.
+#[inline]
+pub(super) fn is_size(line: &[u8]) -> bool {
+    matches!(line, [b'*' | b'$' | b'%', b'0'..=b'9', ..])
+}
+
+/// Returns whether the start of some commands has the word `AUTH`, which a password follows.
+#[inline]
+pub(super) fn has_login(commands: &[u8]) -> bool {
+    const AUTH: &[u8] = b"$4\r\nAUTH\r\n";
+
+    commands.starts_with(b"*")
+        && commands.windows(AUTH.len()).any(|window| window.eq_ignore_ascii_case(AUTH))
+}
+
 /// Reads the words of a command, which is an array or else *inline*: a line as one would type it.
 fn read_command(requests: &mut Reader<'_>) -> Option<Vec<String>> {
     if requests.rest.starts_with(b"*") {

@@ -4,11 +4,12 @@ use super::Event;
 use super::tcp::Segment;
 use super::udp::Datagram;
 use crate::id::Id;
-use crate::log::{Activity, Message, PacketFault, preview_message};
+use crate::log::{Activity, Message, PacketFault};
 use crate::machine::Purpose;
 use crate::state::{self, Kernel};
 use node::{Rng, mix};
 use std::collections::BTreeMap;
+use wire::preview;
 use world::parts::nanos;
 
 /// The most bytes that are captured in one run, and of one stream.
@@ -203,7 +204,7 @@ impl Kernel {
             if let Some(position) = position.filter(|_| activity == Activity::Send) {
                 self.capture(position, bytes);
             }
-            let text = preview_message(bytes);
+            let text = preview::message(bytes);
             let text = if position.is_some() { text } else { format!("datagram {text}") };
             let record = self.record(machine, activity, peer, text, bytes);
             let (stream, start) = position.unwrap_or((record.payload, 0));

@@ -6,12 +6,13 @@ use super::options::{DEFAULT_BUFFER, Opt};
 use super::socket::{Address, Ancillary, Common, Read, Received, Shutdown};
 use crate::errno::{Errno, fail};
 use crate::id::Id;
-use crate::log::{Activity, preview_message};
+use crate::log::Activity;
 use crate::payload::Payload;
 use crate::readiness::{ANY, ERR, Events, READABLE, WRBAND, WRITABLE, when};
 use crate::state::Kernel;
 use std::collections::VecDeque;
 use std::net::{IpAddr, SocketAddr};
+use wire::preview;
 
 /// Roughly what Linux charges to a buffer for each datagram, besides its bytes.
 const OVERHEAD: usize = 832;
@@ -312,7 +313,7 @@ impl Kernel {
         for _ in 0..=u8::from(is_duplicated) {
             let at = self.now.saturating_add(self.latency(from, to, &mut rng));
             let drawn = (is_lost, if is_lost { 0 } else { self.delay(from, to, &mut rng) });
-            let describe = || format!("datagram {}", preview_message(&datagram.bytes));
+            let describe = || format!("datagram {}", preview::message(&datagram.bytes));
             if let (false, delay) = self.apply_faults((from, to), drawn, describe) {
                 self.schedule_arrival(at.saturating_add(delay), packet());
             }

@@ -4,6 +4,7 @@
 //! types are decoded, so that a report is readable with any driver. All others are shown as text if
 //! they are text, or else by their length.
 
+use super::frames::{Value, read_value};
 use crate::{Reader, signed, sql};
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -42,12 +43,10 @@ pub(super) fn read(body: &mut Reader<'_>, types: &[u64], formats: &[u64]) -> Opt
 
     let mut values = Vec::new();
     for index in 0..count {
-        // A null has the length -1.
-        let Ok(len) = usize::try_from(signed(body.big_endian(4)?, 4)) else {
+        let Value::Bytes(bytes) = read_value(body)? else {
             values.push("NULL".to_owned());
             continue;
         };
-        let bytes = body.take(len)?;
 
         let is_binary = formats.get(index).or(formats.first()) == Some(&BINARY_FORMAT);
         let decoded = match types.get(index) {

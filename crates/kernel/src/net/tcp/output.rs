@@ -7,10 +7,10 @@
 use super::timers::MIN_TIMEOUT;
 use super::{Sender, copy};
 use crate::id::Id;
-use crate::log::preview_message;
 use crate::net::link::{Body, Packet};
 use crate::state::Kernel;
 use std::net::SocketAddr;
+use wire::preview;
 use world::parts::Breakage;
 
 /// One in this many writes arrives in two parts, because a stream has no message boundaries.
@@ -67,7 +67,7 @@ pub(super) enum Content {
 impl Content {
     fn describe(&self) -> String {
         match self {
-            Self::Data { bytes, .. } if !bytes.is_empty() => return preview_message(bytes),
+            Self::Data { bytes, .. } if !bytes.is_empty() => return preview::message(bytes),
             Self::Data { .. } => "FIN",
             Self::Syn => "SYN",
             Self::SynAck => "SYN-ACK",

@@ -5,7 +5,7 @@ use super::control::{self, Writer};
 use super::{Open, netlink, with_socket};
 use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
 use crate::id::FileId;
-use crate::log::{leading_words, preview_frames};
+use crate::log::leading_words;
 use crate::memory::{Addr, Buffers, Plain, Timespec, plain};
 use crate::net::options::{DEFAULT_BUFFER, Opt};
 use crate::net::{Address, Ancillary, Read, Socket};
@@ -14,6 +14,7 @@ use crate::syscall::Call;
 use crate::syscall::io::{WOULD_BLOCK, Wait, write_all};
 use libc::{MSG_DONTWAIT, MSG_ERRQUEUE, MSG_PEEK, MSG_TRUNC, MSG_WAITALL};
 use std::mem::offset_of;
+use wire::preview::{self, Rules};
 use world::parts::Syscall;
 
 plain! {
@@ -99,8 +100,9 @@ fn fast_open(call: &mut Call<'_>, open: Open, to: &Address, wait: Wait) -> SysRe
 
 /// Describes a send for the label of its effect: its first words, and its destination.
 fn send_label(call: &Call<'_>, open: Open, payload: Payload<'_>, to: Option<&Address>) -> String {
-    let (start, config) = (payload.take(64).unwrap_or_default(), &call.kernel.config);
-    let words = leading_words(&call.masked(preview_frames(&start, config.is_old_case)));
+    let start = payload.take(64).unwrap_or_default();
+    let rules = if call.kernel.config.is_old_case { Rules::Older } else { Rules::Current };
+    let words = leading_words(&call.masked(preview::message_by(rules, &start)));
     // A word by itself is masked even if it is only a short piece of a secret.
     let words: Vec<_> = words.split(' ').map(|word| call.masked(word.to_owned())).collect();
     let words = words.join(" ");
