@@ -10,11 +10,8 @@
 
 #![no_main]
 
-#[path = "../../crates/system/src/workload/http.rs"]
-mod http;
-
-use http::Connection;
 use libfuzzer_sys::fuzz_target;
+use wire::http::Connection;
 
 /// Returns the requests of a connection, or the protocol that it was refused for.
 fn split(bytes: &[u8], size: usize) -> Result<Vec<Vec<u8>>, &'static str> {

@@ -71,7 +71,6 @@ pub use sequence::sequence;
 pub use subject::Trials;
 pub use tokio::runtime::Builder as RuntimeBuilder;
 pub use trial::{Body, Client, Ending, Failure, Judgement, Machine, Trial};
-pub use wire;
 pub use workload::Request;
 pub use world::parts::DiskModel;
 

@@ -5,9 +5,12 @@
 //! all of it is there. `httparse` reads the *head*: the first line and the headers. Parsing is
 //! lenient, because rejecting a sloppy request is up to the server under test.
 
-pub use crate::reader::find;
+mod connection;
+
+pub use connection::{Connection, Request};
 
 use super::{Exchange, Language, Reader, text};
+use crate::reader::find;
 use history::Intent;
 use httparse::{EMPTY_HEADER, ParserConfig, Status};
 
@@ -15,6 +18,9 @@ use httparse::{EMPTY_HEADER, ParserConfig, Status};
 const MAX_HEADERS: usize = 256;
 /// The headers that decide what a repeated request does. Others are noise, or have credentials.
 pub(super) const SHOWN_HEADERS: [&str; 3] = ["Idempotency-Key", "If-Match", "If-None-Match"];
+
+/// The empty line after the headers.
+const HEAD_END: &[u8] = b"\r\n\r\n";
 
 const SWITCHING_PROTOCOLS: u16 = 101;
 const NO_CONTENT: u16 = 204;
@@ -203,6 +209,20 @@ pub fn responses(mut sent: &[u8], mut read: &[u8]) -> Vec<Option<Frame>> {
     responses
 }
 
+/// Removes interim responses, such as `100 Continue`, from the start of what a client has read.
+/// Returns whether the whole head of another response follows.
+pub fn skip_to_final_head(read: &mut Vec<u8>) -> bool {
+    const STATUS_START: usize = "HTTP/1.1 ".len();
+
+    while let Some(head_len) = find(read, HEAD_END) {
+        if read.get(STATUS_START) != Some(&b'1') {
+            return true;
+        }
+        read.drain(..head_len + HEAD_END.len());
+    }
+    false
+}
+
 /// Formats a request, as in `POST /orders [Idempotency-Key: 7] item=tea`.
 fn describe(method: &str, request: &Frame) -> String {
     let mut headers = String::new();
@@ -245,4 +265,14 @@ pub(super) fn decode(
             return None;
         }
     }
+}
+
+#[test]
+fn only_a_whole_final_head_ends_the_wait_for_a_response() {
+    let mut read = b"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\n".to_vec();
+    assert!(!skip_to_final_head(&mut read));
+    assert_eq!(read, b"HTTP/1.1 200 OK\r\n");
+
+    read.extend(b"\r\n");
+    assert!(skip_to_final_head(&mut read));
 }

@@ -5,7 +5,8 @@
 //! hide are located in the whole stream, before any part of it is described.
 
 use super::names::is_credential;
-use super::{http, text};
+use super::reader::find;
+use super::text;
 use std::ops::Range;
 
 /// The fewest characters in a row that count as text among binary data.
@@ -126,7 +127,7 @@ pub(super) fn describe_body(bytes: &[u8]) -> String {
 
 /// Returns whether a client starts TLS, at once or after a short request for it.
 pub fn is_encrypted(requests: &[u8]) -> bool {
-    http::find(&requests[..requests.len().min(64)], &[0x16, 3, 1]).is_some()
+    find(&requests[..requests.len().min(64)], &[0x16, 3, 1]).is_some()
 }
 
 fn overlap(first: &Range<usize>, second: &Range<usize>) -> bool {

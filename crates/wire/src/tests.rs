@@ -260,7 +260,7 @@ fn other_protocols_show_their_text_or_hex() {
 #[test]
 fn no_byte_of_a_brokers_password_is_shown() {
     for Recording { name, requests, .. } in recordings("broker-") {
-        let start = http::find(&requests, b"sesame").expect("a password");
+        let start = reader::find(&requests, b"sesame").expect("a password");
         let end = start + "sesame".len();
         let mut stream = opaque::Stream::new(&requests);
         stream.hide_logins(&[0..end, end..requests.len()]);

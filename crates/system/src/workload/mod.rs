@@ -8,7 +8,6 @@
 //! reports from tapped links. A script's calls and faults belong to the body, not to the case.
 
 mod client;
-pub(crate) mod http;
 mod proxy;
 mod recovery;
 mod script;

@@ -4,14 +4,12 @@
 //! answered, so that both attempts lie within its operation.
 
 use super::Run;
-use super::http::{Connection, Request};
 use super::turns::Turns;
 use crate::config::file::Duplicate;
 use crate::machines::{Member, until};
 use futures_util::FutureExt as _;
 use node::{NodeId, mix};
 use service::driver::{CallFault, Driver, Fact, Sent};
-use service::wire::http::find;
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
@@ -20,6 +18,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 use toml::Spanned;
+use wire::http::{Connection, Request, skip_to_final_head};
 use world::Kind;
 
 /// How long each step of a copy may take, unless the first attempt was slow too.
@@ -165,13 +164,7 @@ impl Run<'_> {
             }
             // An interim response, such as `100 Continue`, does not end the request.
             let mut reply = Vec::new();
-            while find(&reply, b"\r\n\r\n").is_none() || reply.get(9) == Some(&b'1') {
-                match find(&reply, b"\r\n\r\n") {
-                    Some(end) => _ = reply.drain(..end + 4),
-                    None if stream.read_buf(&mut reply).await? == 0 => break,
-                    None => {}
-                }
-            }
+            while !skip_to_final_head(&mut reply) && stream.read_buf(&mut reply).await? > 0 {}
             Ok(())
         };
         timeout(limit, answer).await?

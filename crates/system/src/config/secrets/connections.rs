@@ -2,7 +2,7 @@
 //!
 //! The dialect is not known, so the punctuation around a key decides where its value ends.
 
-use service::wire::names::is_credential;
+use wire::names::is_credential;
 
 /// The length from which a URL's user without a password is a token, as in Sentry's DSN.
 const MIN_TOKEN_LEN: usize = 16;

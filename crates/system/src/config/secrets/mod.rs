@@ -19,9 +19,9 @@
 mod connections;
 mod sources;
 
-use service::wire::names::suggests_secret;
 use std::collections::BTreeMap;
 use std::path::Path;
+use wire::names::suggests_secret;
 
 pub(crate) use sources::{of_environment, search, unlisted};
 

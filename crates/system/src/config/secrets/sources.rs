@@ -6,10 +6,10 @@ use super::{MIN_MASKED_LEN, assignments, connections, dotenv, of_variable, text_
 use crate::config::file::File;
 use crate::shell::{self, PROJECT};
 use serde_json::Value;
-use service::wire::names::is_credential;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
+use wire::names::is_credential;
 
 /// Endings of names that describe a secret, as in `TOKEN_URL` and `KEY_PREFIX`.
 const SETTING_ENDS: [&str; 7] =

@@ -7,8 +7,8 @@
 use super::Exchange;
 use super::message::{Field, Request, Response, json_fields};
 use super::rewrite::Replacements;
-use service::wire::names::is_credential;
 use std::collections::BTreeSet;
+use wire::names::is_credential;
 
 /// A shorter value occurs by chance. Stories still hide it where it follows a key for a password.
 const MIN_LEN: usize = 6;

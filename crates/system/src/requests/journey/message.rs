@@ -8,9 +8,9 @@ use base64::prelude::BASE64_STANDARD;
 use percent_encoding::percent_decode_str;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use service::wire::http::Frame;
 use std::hash::Hasher as _;
 use std::io::Read;
+use wire::http::Frame;
 use world::Digest;
 
 /// The longest body that is compared as text. A longer one is compared by its hash.

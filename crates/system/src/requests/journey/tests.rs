@@ -3,9 +3,9 @@
 use super::message::{Destination, Request, Response};
 use super::rewrite::Replacements;
 use super::{Exchange, Journey};
-use service::wire::http::Frame;
 use std::io::Write as _;
 use std::time::Duration;
+use wire::http::Frame;
 
 /// Builds a message from its first line, its headers and its body, separated by ` | `.
 fn frame(first_line: &str, rest: &str) -> Vec<u8> {

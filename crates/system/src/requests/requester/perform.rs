@@ -12,9 +12,9 @@ use history::requests::{Entry, Outcome, Part, Reply, STATE, section};
 use oracle::shape_id;
 use service::Failure;
 use service::driver::{Asked, Recorded, Response, Turn, masked};
-use service::wire::http::{self, Frame};
 use std::process::Output;
 use tokio::time::sleep;
+use wire::http::{self, Frame};
 
 /// More characters of a reply than a story shows. Masking the rest would only take time.
 const MAX_SHOWN: usize = 16 << 10;

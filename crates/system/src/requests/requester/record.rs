@@ -8,15 +8,14 @@ use super::Requester;
 use crate::requests::journey::message::{Destination, MAX_BYTES, Request, Response};
 use crate::requests::journey::{Exchange, Journey, credentials};
 use crate::workload::Run;
-use crate::workload::http::Connection;
 use explorer::output::describe_output;
 use service::driver::{Recorded, Sent, Transcript, masked};
-use service::wire::http::Frame;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::process::Output;
 use std::time::Duration;
 use tokio::time::sleep;
+use wire::http::{Connection, Frame};
 
 /// The most requests of a script. This also ends one that polls forever.
 const MAX_REQUESTS: usize = 1000;

@@ -2,7 +2,6 @@
 
 use crate::requests::journey::message::{MAX_BYTES, Request, Response};
 use service::driver::Driver;
-use service::wire::http::Frame;
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -10,6 +9,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
+use wire::http::Frame;
 
 /// The time after which a command's outcome is unknown.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(60);

@@ -4,23 +4,26 @@
 //! are errors, because they carry requests that would silently go unrepeated. A connection with any
 //! other protocol, such as a database's, is ignored.
 
-use service::wire::http::{Frame, find};
+use super::{Frame, HEAD_END};
+use crate::reader::find;
 
 /// The longest head of a request.
 const MAX_HEAD: usize = 64 << 10;
 
 /// What a client has sent on one connection since its last complete request.
 #[derive(Default)]
-pub(crate) struct Connection {
+pub struct Connection {
     bytes: Vec<u8>,
     /// Whether it speaks another protocol.
     is_foreign: bool,
 }
 
 /// A complete request, both as it was sent and parsed.
-pub(crate) struct Request {
-    pub(crate) bytes: Vec<u8>,
-    pub(crate) frame: Frame,
+pub struct Request {
+    /// What the client has sent.
+    pub bytes: Vec<u8>,
+    /// Its head and its body.
+    pub frame: Frame,
 }
 
 impl Connection {
@@ -28,7 +31,7 @@ impl Connection {
     ///
     /// # Errors
     /// Names a protocol that carries requests which cannot be repeated.
-    pub(crate) fn add(&mut self, bytes: &[u8]) -> Result<Vec<Request>, &'static str> {
+    pub fn add(&mut self, bytes: &[u8]) -> Result<Vec<Request>, &'static str> {
         let mut requests = Vec::new();
         if !self.is_foreign {
             self.bytes.extend(bytes);
@@ -61,7 +64,7 @@ impl Connection {
 
 /// Returns whether bytes that are no complete request may still become one.
 fn may_be_http(bytes: &[u8]) -> bool {
-    match find(bytes, b"\r\n\r\n") {
+    match find(bytes, HEAD_END) {
         Some(head_end) => find(&bytes[..head_end], b" HTTP/1.").is_some(),
         None => bytes.len() <= MAX_HEAD,
     }
