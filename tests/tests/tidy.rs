@@ -119,7 +119,7 @@ fn leftovers(file: &File) -> Vec<String> {
 fn printing(file: &File) -> Vec<String> {
     let place: Vec<&str> = file.path.splitn(4, '/').collect();
     // Loading an image can take minutes, in a process that has no other way to show progress.
-    if file.path == "crates/service/src/execution/machines/images.rs"
+    if file.path == "crates/service/src/execution/images.rs"
         || !matches!(place[..], ["crates", name, "src", _] if !PRINTERS.contains(&name))
     {
         return Vec::new();

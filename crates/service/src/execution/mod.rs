@@ -4,7 +4,7 @@
 //! `State`, defined in `state`. Each folder adds the methods for one job to it:
 //!
 //! - `machines`: starts the machines under test, and handles their exits
-//! - `timeline`: decides when faults and calls happen
+//! - `planning`: decides when faults and calls happen
 //! - `scheduler`: chooses the calls and faults of a scheduled case while it runs
 //! - `calls`: makes the calls, and records the history
 //! - `faults`: injects the faults, and ends them at the heal
@@ -18,17 +18,18 @@ mod calls;
 pub(crate) mod driver;
 mod faults;
 mod findings;
+mod images;
 mod machines;
+mod planning;
 mod run;
 mod scheduler;
 mod solo;
 mod state;
 mod story;
-mod timeline;
 
+pub(crate) use images::{export_images, image_inputs, import_images};
 pub use kernel::exit;
 pub(crate) use kernel::{disable_aslr, fork_each, gaps, hide_outputs};
-pub(crate) use machines::images::{export_images, image_inputs, import_images};
 pub(crate) use machines::jobs::exec_here;
 pub(crate) use machines::setup::{disk_hashes, export_disks, import_disks, map_disks, store_disks};
 pub(crate) use run::{declare, run};

@@ -3,8 +3,8 @@
 use super::attempts::{Attempts, Stragglers};
 use crate::connections;
 use crate::execution::block_on;
+use crate::execution::state::agenda::Due;
 use crate::execution::state::{HEALS_FIRST, SharedRun, State};
-use crate::execution::timeline::agenda::Due;
 use crate::workload::{Answered, Failure, Lines, Workload};
 use checkers::Verdict;
 use explorer::Data;

@@ -6,8 +6,8 @@
 //! heals the network, so that the command can reach other machines.
 
 use super::Driver;
+use crate::execution::state::agenda::Due;
 use crate::execution::state::{SharedRun, State};
-use crate::execution::timeline::agenda::Due;
 use explorer::story::time;
 use kernel::control;
 use node::NodeId;

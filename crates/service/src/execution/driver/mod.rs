@@ -15,7 +15,7 @@
 //! - `requests`: the commands of `[requests]`, and their log
 //! - `network`: addresses, and the links between clients and machines
 //! - `faults`: limiting, injecting and ending faults
-//! - `recovery`: checking that a system recovers after the heal
+//! - `recovery_phase`: checking that a system recovers after the heal
 //! - `evidence`: violations, and the evidence that a case has checked something
 //! - `story`: a run's story, and the campaign's statistics
 //! - `inspection`: stopping a case for `tribunal exec`
@@ -37,7 +37,7 @@ mod machines;
 mod network;
 mod preparation;
 mod readiness;
-pub(super) mod recovery;
+pub(super) mod recovery_phase;
 mod reports;
 mod requests;
 mod services;
@@ -46,7 +46,7 @@ mod story;
 pub use crate::evidence::Fact;
 pub use crate::evidence::judge::{Actor, Event, Parts, Role};
 pub use crate::evidence::recovery::{Asked, LIMIT, Response, WELL};
-pub use crate::execution::machines::images::{Image, find_image, load_image};
+pub use crate::execution::images::{Image, find_image, load_image};
 pub use crate::execution::story::secrets::masked;
 pub use crate::kinds::LATENCY;
 pub use calls::{CallsHandle, Operation, PLAN, Turn};
@@ -62,7 +62,7 @@ pub use machines::MachinesHandle;
 pub use network::{NetworkHandle, Sent};
 pub use preparation::PreparationHandle;
 pub use readiness::ReadinessHandle;
-pub use recovery::RecoveryHandle;
+pub use recovery_phase::RecoveryHandle;
 pub use reports::{ReportsHandle, Written};
 pub use requests::RequestsHandle;
 pub use services::ServicesHandle;

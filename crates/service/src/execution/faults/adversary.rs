@@ -7,10 +7,10 @@
 
 use super::service_faults::FIRST_STOP;
 use crate::execution::machines::machine::Code;
+use crate::execution::planning::anchors::FIRST_CALL_STOP;
 use crate::execution::scheduler::{self, Scheduling};
+use crate::execution::state::agenda::Due;
 use crate::execution::state::{SharedRun, State};
-use crate::execution::timeline::agenda::Due;
-use crate::execution::timeline::anchors::FIRST_CALL_STOP;
 use crate::scenario::ServiceCase;
 use crate::scenario::starts::is_wrong_clock;
 use crate::scenario::timing::length;

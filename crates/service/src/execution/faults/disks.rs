@@ -2,8 +2,8 @@
 //! case's power losses.
 
 use crate::execution::state::State;
+use crate::execution::story::records::RunEvent;
 use crate::execution::story::secrets::SECRETS;
-use crate::execution::story::trace::RunEvent;
 use crate::scenario::anchors;
 use crate::scenario::config::{Config, LostWrite, PlacedError};
 use crate::scenario::event::EventData;

@@ -3,8 +3,8 @@
 use super::exposure::ClockErrors;
 use crate::evidence::Fact;
 use crate::evidence::recovery::{Asked, RequiredCall, Response};
+use crate::execution::state::agenda::Due;
 use crate::execution::state::{SharedRun, State, ip};
-use crate::execution::timeline::agenda::Due;
 use crate::scenario::anchors;
 use crate::scenario::event::EventData;
 use crate::scenario::faults::{self, Effect, ServiceFault};

@@ -3,7 +3,7 @@
 use crate::evidence::Fact;
 use crate::evidence::strays::stray_warning;
 use crate::execution::state::State;
-use crate::execution::story::trace::RunEvent;
+use crate::execution::story::records::RunEvent;
 use checkers::Verdict;
 use kernel::control;
 use world::TraceEvent;

@@ -1,8 +1,8 @@
 //! Machines that are containers: their programs, their health and their first start.
 
-use super::images::{Image, await_image};
 use crate::container::{Container, Mount};
 use crate::evidence::Fact;
+use crate::execution::images::{Image, await_image};
 use crate::execution::state::{SharedRun, State};
 use crate::lifecycle::HealthTimes;
 use checkers::Verdict;

@@ -1,13 +1,13 @@
 //! A node's machine, and the start of its process.
 
 use super::containers::Contained;
+use super::executables::Stopping;
 use super::exits::Exit;
-use super::programs::Stopping;
 use crate::evidence::Fact;
 use crate::execution::block_on;
+use crate::execution::planning::script::Scripted;
+use crate::execution::state::agenda::Due;
 use crate::execution::state::{SharedRun, State, ip};
-use crate::execution::timeline::agenda::Due;
-use crate::execution::timeline::script::Scripted;
 use crate::lifecycle::{Lifecycle, Status};
 use crate::scenario::role;
 use crate::workload::Life;

@@ -3,10 +3,9 @@
 //! A machine runs a Rust closure, a program of the host, or a container.
 //!
 //! - `machine`: a node's machine, and the start of its process
-//! - `programs`: unmodified executables as nodes
-//! - `images`: the trial's container images
-//! - `containers`: the machines that run in those images
-//! - `services`: planned stops, kills, and the end of a one-off task
+//! - `executables`: unmodified executables as nodes
+//! - `containers`: the machines that run in container images
+//! - `stops`: planned stops, kills, and the end of a one-off task
 //! - `readiness`: waits for a port, a command or a line of output
 //! - `exits`: the end of a node's process
 //! - `restarts`: when a Rust test's node has recovered from its exits
@@ -16,12 +15,11 @@
 
 pub(super) mod containers;
 mod dependencies;
+pub(super) mod executables;
 pub(super) mod exits;
-pub(super) mod images;
 pub(super) mod jobs;
 pub(super) mod machine;
-pub(super) mod programs;
 pub(super) mod readiness;
 mod restarts;
-pub(super) mod services;
 pub(super) mod setup;
+pub(super) mod stops;

@@ -3,8 +3,8 @@
 use super::jobs::show;
 use super::machine::Code;
 use crate::evidence::recovery::LIMIT;
+use crate::execution::planning::script::Watcher;
 use crate::execution::state::SharedRun;
-use crate::execution::timeline::script::Watcher;
 use crate::lifecycle::HealthTimes;
 use crate::options::Options;
 use checkers::Verdict;

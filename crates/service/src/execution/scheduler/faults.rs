@@ -3,7 +3,7 @@
 use super::calls::AddedCall;
 use super::{MILLISECOND, Scheduler, odds};
 use crate::execution::state::State;
-use crate::execution::timeline::agenda::Due;
+use crate::execution::state::agenda::Due;
 use crate::kinds::AIMED_KINDS;
 use crate::scenario::timing::length;
 use kernel::control;

@@ -30,8 +30,8 @@ mod tests;
 
 pub(super) use draft::{Decisions, Draft};
 
+use super::state::agenda::Due;
 use super::state::{SharedRun, State};
-use super::timeline::agenda::Due;
 use crate::job::CUT_SHORT;
 use crate::scenario::timing::races_idle_timers;
 use checkers::Verdict;

@@ -8,7 +8,7 @@ use super::style::Style;
 use super::{Decisions, Draft, MILLISECOND};
 use crate::execution::faults::adversary::Adversary;
 use crate::execution::story::causes::Transfer;
-use crate::execution::story::trace::Trace;
+use crate::execution::story::records::Trace;
 use crate::kinds::{AIMED_KINDS, KINDS};
 use crate::options::{ClientKind, Options};
 use crate::scenario::ServiceCase;

@@ -1,6 +1,6 @@
 //! Adds to a finished run's events what only its report needs.
 
-use super::trace::RunEvent;
+use super::records::RunEvent;
 use crate::evidence::judge::Role;
 use crate::execution::state::State;
 use checkers::Verdict;

@@ -4,7 +4,7 @@
 //! The kernel cannot see a cause inside a process. So an event gets the cause of its machine's
 //! previous event, if that was a moment ago. Otherwise a timer must have caused it.
 
-use super::trace::RunEvent;
+use super::records::RunEvent;
 use crate::scenario::event::EventData;
 use explorer::engine::Meaning;
 use explorer::story::time;

@@ -4,7 +4,7 @@
 //! turn that off needs its word in `faults`, which is `reset`. Events' texts are part of the
 //! digest, so the word is added only after the run.
 
-use super::trace::RunEvent;
+use super::records::RunEvent;
 use crate::execution::faults::exposure::is_stall;
 use crate::execution::state::State;
 use crate::scenario::event::EventData;

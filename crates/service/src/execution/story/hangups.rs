@@ -2,7 +2,7 @@
 //! again after that. Only stories use this.
 
 use super::causes::Transfer;
-use super::trace::RunEvent;
+use super::records::RunEvent;
 use crate::execution::state::State;
 use crate::scenario::event::EventData;
 use explorer::engine::Meaning;

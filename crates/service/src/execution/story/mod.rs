@@ -1,8 +1,8 @@
 //! Records the events of a run, and prepares them for a reader.
 //!
-//! `trace` does the recording. The other modules explain, shorten or mask the events.
+//! `records` does the recording. The other modules explain, shorten or mask the events.
 //!
-//! - `trace`: the events and the digest
+//! - `records`: the events and the digest
 //! - `causes`: the call or fault that each event stems from
 //! - `messages`: decodes the bytes that were sent
 //! - `hangups`: requests that lose their connection
@@ -19,7 +19,7 @@ pub(super) mod fault_names;
 pub(super) mod hangups;
 pub(super) mod logs;
 pub(super) mod messages;
+pub(super) mod records;
 pub(super) mod repeats;
 pub(super) mod secrets;
 pub(super) mod start_logs;
-pub(super) mod trace;

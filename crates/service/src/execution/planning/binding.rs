@@ -7,8 +7,8 @@
 //!
 //! [`Start`]: crate::scenario::config::Start
 
-use super::agenda::{CALL_RANKS, Due, FAULT_RANKS};
 use crate::execution::scheduler::Draft;
+use crate::execution::state::agenda::{CALL_RANKS, Due, FAULT_RANKS};
 use crate::execution::state::{SharedRun, State};
 use crate::job::Job;
 use crate::protocol::Snapshots;

@@ -3,13 +3,11 @@
 //! A case places them at fixed times or after events, and the test's body can add its own. Cases
 //! that begin alike share a frozen run, so a run may learn its case only after the start.
 //!
-//! - `agenda`: the actions that are due at fixed times
 //! - `anchors`: faults, calls and preemptions that follow an event
 //! - `binding`: when a run learns its case, and which other cases it could still become
 //! - `snapshots`: serves further cases from a frozen run
 //! - `script`: the faults and calls that the test's body asks for
 
-pub(super) mod agenda;
 pub(super) mod anchors;
 pub(super) mod binding;
 pub(super) mod script;

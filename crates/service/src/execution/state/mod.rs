@@ -1,26 +1,28 @@
 //! The state of a run: its case, its machines and its events.
 
+pub(super) mod agenda;
+
 use super::calls::clients::Clients;
 use super::driver::Driven;
-use super::driver::recovery::Recovery;
+use super::driver::recovery_phase::Recovery;
 use super::faults::adversary::Adversary;
 use super::faults::service_faults::ServiceFaults;
 use super::findings::evidence::Collector;
 use super::machines::machine::Machine;
 use super::machines::setup::Setups;
+use super::planning::anchors::Anchored;
+use super::planning::binding::Binding;
+use super::planning::script::Script;
 use super::scheduler::Decisions;
 use super::solo::Solo;
-use super::story::trace::Trace;
-use super::timeline::agenda::Agenda;
-use super::timeline::anchors::Anchored;
-use super::timeline::binding::Binding;
-use super::timeline::script::Script;
+use super::story::records::Trace;
 use crate::evidence::Fact;
 use crate::options::Options;
 use crate::scenario::config::Settings;
 use crate::scenario::starts::{self, is_wrong_clock};
 use crate::scenario::timing::recovery_time;
 use crate::scenario::{Group, Name, ServiceCase, names, role};
+use agenda::Agenda;
 use checkers::Verdict;
 use explorer::engine::Disk;
 use kernel::{Image, control};

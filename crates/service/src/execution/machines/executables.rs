@@ -2,7 +2,7 @@
 
 use super::machine::Code;
 use crate::execution::state::{SharedRun, State};
-use crate::execution::story::trace::RunEvent;
+use crate::execution::story::records::RunEvent;
 use crate::scenario::role;
 use checkers::Verdict;
 use kernel::{Program, ProgramCall, control};
