@@ -23,6 +23,7 @@ mod machines;
 mod planning;
 mod run;
 mod scheduler;
+mod secrets;
 mod solo;
 mod state;
 mod story;
@@ -33,9 +34,9 @@ pub(crate) use kernel::{disable_aslr, fork_each, gaps, hide_outputs};
 pub(crate) use machines::jobs::exec_here;
 pub(crate) use machines::setup::{disk_hashes, export_disks, import_disks, map_disks, store_disks};
 pub(crate) use run::{declare, run};
+pub use secrets::mask_signature;
 pub(crate) use state::SharedRun;
 pub(crate) use story::logs::capture_logs;
-pub use story::secrets::mask_signature;
 pub(crate) use tokio::time::sleep;
 
 use checkers::Verdict;

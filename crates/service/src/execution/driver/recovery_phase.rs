@@ -24,8 +24,8 @@ use crate::evidence::recovery::{
     shows_recovery,
 };
 use crate::execution::calls::clients::OperationCounts;
+use crate::execution::secrets::SECRETS;
 use crate::execution::state::{SharedRun, State};
-use crate::execution::story::secrets::SECRETS;
 use crate::protocol::Patience;
 use kernel::control;
 use std::time::Duration;

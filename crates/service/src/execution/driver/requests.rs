@@ -8,8 +8,8 @@
 //! Nothing is judged here. The log leaves the run, so secrets are masked on their way into it.
 
 use super::{Driver, Turn};
+use crate::execution::secrets::{SECRETS, add_credential};
 use crate::execution::state::{SharedRun, State};
-use crate::execution::story::secrets::{SECRETS, add_credential};
 use crate::protocol::Patience;
 use crate::scenario::sweep;
 use explorer::output::one_line;

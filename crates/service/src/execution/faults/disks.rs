@@ -1,9 +1,9 @@
 //! Tells the kernel which system calls and packets trigger a case's faults, and carries out the
 //! case's power losses.
 
+use crate::execution::secrets::SECRETS;
 use crate::execution::state::State;
 use crate::execution::story::records::RunEvent;
-use crate::execution::story::secrets::SECRETS;
 use crate::scenario::anchors;
 use crate::scenario::config::{Config, LostWrite, PlacedError};
 use crate::scenario::event::EventData;

@@ -1,9 +1,9 @@
 //! Lets anchored faults, calls and preemptions happen once their events have.
 
 use crate::execution::faults::service_faults::FIRST_STOP;
+use crate::execution::secrets::SECRETS;
 use crate::execution::state::State;
 use crate::execution::state::agenda::Due;
-use crate::execution::story::secrets::SECRETS;
 use crate::scenario::anchors::{
     self, Anchor, Effect, Insight, Invocation, LONGEST_WAIT, Transmission,
 };

@@ -10,7 +10,7 @@
 //! then is it complete. In a protocol without a decoder, each transfer is described by itself.
 
 use super::causes::Transfer;
-use super::secrets::SECRETS;
+use crate::execution::secrets::SECRETS;
 use crate::execution::state::State;
 use explorer::engine::{Exchange, Intent, Meaning};
 use std::collections::BTreeMap;

@@ -11,7 +11,6 @@
 //! - `fault_names`: names faults as the test does, and tells them from holds
 //! - `logs`: the service's own `tracing` events
 //! - `start_logs`: explains a first run that has failed
-//! - `secrets`: masks secrets
 
 pub(super) mod annotations;
 pub(super) mod causes;
@@ -21,5 +20,4 @@ pub(super) mod logs;
 pub(super) mod messages;
 pub(super) mod records;
 pub(super) mod repeats;
-pub(super) mod secrets;
 pub(super) mod start_logs;

@@ -4,8 +4,8 @@
 //! saved case that the user could replay to get the logs. So they are written at once, and the
 //! error names their directory, after any likely causes that the run has noticed.
 
-use super::secrets::SECRETS;
 use crate::evidence::suspects;
+use crate::execution::secrets::SECRETS;
 use crate::execution::state::State;
 use node::NodeId;
 use std::path::{Path, PathBuf};
