@@ -5,23 +5,36 @@ use std::path::Path;
 
 /// Checks every file of a crate. `layers` are its top-level modules, lowest first; modules that
 /// share a layer are separated by spaces. `forced` lists the upward imports that the public API
-/// requires, as file and module.
+/// requires, as file and module. A name such as `service::execution` stands for that one module.
 fn assert_layered(name: &str, layers: &[&str], forced: &[(&str, &str)]) {
-    let src = Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates").join(name).join("src");
+    let (package, module) = name.split_once("::").unwrap_or((name, ""));
+    let src = Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates").join(package).join("src");
+    let src = src.join(module);
     let (mut pending, mut upward) = (vec![src.clone()], Vec::new());
     while let Some(path) = pending.pop() {
         if let Ok(entries) = fs::read_dir(&path) {
             pending.extend(entries.map(|entry| entry.expect("a readable directory").path()));
-        } else if path != src.join("lib.rs") {
+        } else if path != src.join("lib.rs") && path != src.join("mod.rs") {
             let file = path.strip_prefix(&src).expect("below src").to_string_lossy();
             let (file, text) = (file.replace('\\', "/"), fs::read_to_string(&path).expect("text"));
-            let found = upward_imports(layers, &file, &text);
+            let found = upward_imports(layers, &file, &rooted_at(module, &text));
             upward.extend(found.into_iter().map(|layer| format!("{file} imports {layer}")));
         }
     }
     upward.sort();
     let forced: Vec<_> = forced.iter().map(|(file, to)| format!("{file} imports {to}")).collect();
     assert_eq!(upward, forced, "the layers of {name} are {layers:?}");
+}
+
+/// Rewrites a file's paths as if a top-level module were the whole crate.
+fn rooted_at(module: &str, text: &str) -> String {
+    if module.is_empty() {
+        return text.to_owned();
+    }
+
+    let inside = format!("crate::{module}::");
+    let pieces = text.split(&inside).map(|text| text.replace("crate::", ""));
+    pieces.collect::<Vec<_>>().join("crate::")
 }
 
 /// Returns what a file names in the crate root, through `crate::` or `super::`, that is not in its
@@ -73,6 +86,14 @@ fn service_is_layered() {
     let cases = ["evidence", "scenario", "protocol", "job", "execution nowhere"];
     let api = ["trial", "script", "commands", "driver", "engine", "report", "subject"];
     assert_layered("service", &[&base[..], &cases, &api].concat(), &[]);
+}
+
+#[test]
+fn the_execution_of_a_service_is_layered() {
+    let base = ["images", "secrets", "state", "findings"];
+    let jobs = ["machines", "calls", "scheduler", "faults", "planning", "story"];
+    let entrances = ["driver", "solo", "run"];
+    assert_layered("service::execution", &[&base[..], &jobs, &entrances].concat(), &[]);
 }
 
 /// The oracle gets its logs as arguments, so it may name nothing that runs. `tidy` checks its

@@ -1,16 +1,14 @@
 //! One run, from the first event to the verdict.
 
-use super::Body;
-use super::block_on;
 use super::faults::adversary::drive;
 use super::faults::probes;
-use super::findings::panics;
+use super::findings::panics::{self, block_on};
 use super::images;
 use super::machines::setup;
-use super::planning::binding::{Order, SharedOrder};
 use super::planning::snapshots;
 use super::secrets::{SECRETS, Secrets};
-use super::state::{SharedRun, State};
+use super::state::order::{Order, SharedOrder};
+use super::state::{Body, SharedRun, State};
 use super::story::logs;
 use super::story::messages::{Decoded, commit_times};
 use crate::evidence::Fact;

@@ -248,7 +248,7 @@ impl Secrets {
     }
 
     /// Hides the secrets in a stream, whose bytes may be shown in pieces or in hex.
-    pub(super) fn mask_stream(&self, stream: &mut opaque::Stream<'_>) {
+    pub(in crate::execution) fn mask_stream(&self, stream: &mut opaque::Stream<'_>) {
         for secrets in [self].into_iter().chain(&*credentials()) {
             let all = [Reading::Quoted, Reading::Encoded]
                 .map(|reading| secrets.find(&stream.text, reading));

@@ -7,9 +7,8 @@
 //! Only the first run shows that a body starts no clients. That run therefore has the body on the
 //! harness's machine, and serves only to learn its machines and its length.
 
-use super::findings::panics;
-use super::state::{HEALS_FIRST, SharedRun, State};
-use super::{Body, block_on};
+use super::findings::panics::{self, block_on};
+use super::state::{Body, HEALS_FIRST, SharedRun, State};
 use crate::evidence::Fact;
 use crate::evidence::judge::Event;
 use crate::scenario::solo::{TESTER, USUAL_PREEMPTION};
@@ -33,16 +32,6 @@ const START_POLL: Duration = Duration::from_millis(1);
 
 /// How long the machines run while the first run waits in `heal` for clients that may never come.
 const HEAL_GRACE: Duration = Duration::from_secs(60);
-
-/// The state of a test that is, or may turn out to be, solo.
-#[derive(Default)]
-pub(super) struct Solo {
-    pub(super) tester: Option<NodeId>,
-    /// The result of the test's thread.
-    verdict: Option<Verdict>,
-    /// When the first run's body has asked for the heal, or has ended well.
-    pub(super) ended_at: Option<u64>,
-}
 
 impl SharedRun {
     /// Returns the tester.

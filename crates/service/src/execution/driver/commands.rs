@@ -11,9 +11,9 @@
 use super::Driver;
 use crate::container::Container;
 use crate::evidence::judge::Role;
-use crate::execution::block_on;
-use crate::execution::machines::containers::Contained;
+use crate::execution::findings::panics::block_on;
 use crate::execution::state::SharedRun;
+use crate::execution::state::contained::Contained;
 use kernel::{Program, control};
 use node::NodeId;
 use std::os::fd::{AsRawFd as _, OwnedFd};

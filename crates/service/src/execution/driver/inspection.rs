@@ -7,6 +7,7 @@
 
 use super::Driver;
 use crate::execution::state::agenda::Due;
+use crate::execution::state::driven::Inspection;
 use crate::execution::state::{SharedRun, State};
 use explorer::story::time;
 use kernel::control;
@@ -24,14 +25,6 @@ const STANDSTILL: Duration = Duration::from_millis(500);
 
 /// The time of an inspection that begins only when the case has ended.
 const AT_END: u64 = u64::MAX;
-
-/// The state of a run that is inspected.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(in crate::execution) enum Inspection {
-    /// The inspection begins at this time, in nanoseconds.
-    At(u64),
-    Begun,
-}
 
 impl State {
     /// Begins the inspection if its time has come. No further fault or call then starts.

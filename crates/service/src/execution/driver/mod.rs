@@ -68,64 +68,15 @@ pub use requests::RequestsHandle;
 pub use services::ServicesHandle;
 pub use story::StoryHandle;
 
-use crate::execution::machines::containers::Contained;
 use crate::execution::state::SharedRun;
 use crate::scenario::programs::OPERATION;
 use crate::sequence::sequence;
 use crate::workload::Workload;
-use checkers::Anomaly;
-use explorer::Sample;
-use history::requests::Entry;
-use inspection::Inspection;
 use kernel::control;
 use node::NodeId;
 use proptest::strategy::Just;
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
-
-/// The settings and observations that a [`Driver`] has recorded in its run.
-#[derive(Default)]
-pub(in crate::execution) struct Driven {
-    /// The machines whose programs may exit: with any status, or with those listed.
-    pub(in crate::execution) supervised: BTreeMap<NodeId, Option<Vec<i32>>>,
-    /// Those of them that must not exit with status 0.
-    pub(in crate::execution) never_succeed: BTreeSet<NodeId>,
-    /// While a case without a recovery phase watches exits, the machines that have failed.
-    pub(in crate::execution) watched: Option<BTreeSet<NodeId>>,
-    /// How long the clients have taken in the first run.
-    pub(in crate::execution) calm_length: Duration,
-    /// The clients whose commands have not ended.
-    pub(in crate::execution) running: Vec<Option<u16>>,
-    /// For each machine, when a packet to or from it was last lost or delayed.
-    pub(in crate::execution) packet_fault_at: BTreeMap<NodeId, u64>,
-    /// The failures of the first run, which goes on after them.
-    pub(in crate::execution) failures: Vec<Anomaly>,
-    /// When the clients start, if they are programs.
-    pub(in crate::execution) setup_end: Option<u64>,
-    /// How long the machines can idle at an acceptable cost, as measured in the first run.
-    pub(in crate::execution) idle_limit: Duration,
-    /// Whether the system's start has a random choice, so that fewer cases should share one.
-    pub(in crate::execution) varies_starts: bool,
-    /// Whether any call can be removed without changing the others, as when clients read [`PLAN`].
-    pub(in crate::execution) reads_plan: bool,
-    /// The text of [`Tag::History`](world::parts::Tag::History).
-    pub(in crate::execution) history: Option<String>,
-    /// The calls that a history's checker has cited.
-    pub(in crate::execution) cited: Vec<u32>,
-    /// Whether the clients do nothing, because the test has only a script.
-    pub(in crate::execution) hides_clients: bool,
-    /// The container in which all commands of the workload run.
-    pub(in crate::execution) container: Option<Contained>,
-    /// The number of messages to report instead of the nodes' sends.
-    pub(in crate::execution) messages: Option<u64>,
-    pub(in crate::execution) samples: Vec<Sample>,
-    /// The results of `[requests]` and `state`.
-    pub(in crate::execution) log: Vec<Entry>,
-    /// When clients have sent requests that `duplicate` selects.
-    pub(in crate::execution) repeatable: Vec<u64>,
-    pub(in crate::execution) inspection: Option<Inspection>,
-}
 
 /// A handle to one run. Clients are numbered from 0, and `None` stands for the body's machine,
 /// which no fault affects.

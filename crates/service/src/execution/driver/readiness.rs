@@ -6,9 +6,9 @@
 //! continue.
 
 use super::Driver;
-use crate::execution::planning::script::Watcher;
 use crate::execution::state::SharedRun;
 use crate::execution::state::agenda::Due;
+use crate::execution::state::machine::Watcher;
 use crate::scenario::faults::ROLLOUT_PAUSE;
 use kernel::control;
 use node::NodeId;

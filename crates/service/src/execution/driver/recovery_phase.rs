@@ -20,10 +20,8 @@
 use super::Driver;
 use crate::evidence::judge::{Event, Role};
 use crate::evidence::recovery::{
-    Asked, Controls, DRAIN_LIMIT, Health, LateExit, Observed, Response, WELL, Watch, end_of_watch,
-    shows_recovery,
+    Asked, Controls, DRAIN_LIMIT, Health, Response, WELL, Watch, end_of_watch, shows_recovery,
 };
-use crate::execution::calls::clients::OperationCounts;
 use crate::execution::secrets::SECRETS;
 use crate::execution::state::{SharedRun, State};
 use crate::protocol::Patience;
@@ -47,29 +45,6 @@ const BRIEF_THROTTLE: u32 = 2;
 /// The `throttle` of a run with controls. The delay doubles only with every second exit, which
 /// gives a machine more attempts to start.
 const PATIENT_THROTTLE: u32 = 8;
-
-/// The state of a run's recovery.
-#[derive(Default)]
-pub(in crate::execution) struct Recovery {
-    /// The observations that are judged after the run.
-    pub(in crate::execution) observed: Observed,
-    /// The exits that a watch considers.
-    pub(in crate::execution) exits: Vec<LateExit>,
-    /// The operation that is about to end.
-    pub(in crate::execution) ending: Option<Asked>,
-    /// When the machines were ready again after the heal.
-    ready_at: Duration,
-    /// The connections that they held then. Each may be dead, and make one request fail.
-    held_connections: usize,
-    /// When the latest round began.
-    round_began: Duration,
-    is_in_round: bool,
-    /// During a watch: the number of exits over which a machine's minimum restart delay doubles
-    /// four times. A smaller number backs off faster. The growth stops at 128 times the base delay.
-    pub(in crate::execution) throttle: Option<u32>,
-    /// Once added requests have begun: the counts of operations before them, for the report.
-    pub(in crate::execution) counted: Option<OperationCounts>,
-}
 
 /// The controls for checking that a system recovers after the heal.
 #[derive(Clone, Copy)]

@@ -5,23 +5,20 @@
 //! a call had started during that process's lifetime, or if the fault was placed at a system call.
 //! A disk fault is effective if it affected a system call.
 
-use super::service_faults::FIRST_STOP;
-use crate::execution::machines::machine::Code;
-use crate::execution::planning::anchors::FIRST_CALL_STOP;
 use crate::execution::scheduler::{self, Scheduling};
-use crate::execution::state::agenda::Due;
+use crate::execution::state::agenda::{Due, FIRST_CALL_STOP, FIRST_STOP};
+use crate::execution::state::faults::MachineAction;
+use crate::execution::state::machine::Code;
 use crate::execution::state::{SharedRun, State};
-use crate::scenario::ServiceCase;
 use crate::scenario::starts::is_wrong_clock;
 use crate::scenario::timing::length;
 use checkers::Verdict;
 use kernel::{Loss, control};
 use node::NodeId;
-use std::collections::BTreeMap;
 use std::task::{Context, Waker};
 use std::time::Duration;
 use world::parts::{
-    Act, Change, Cluster, Ending, Host, Links, OriginId, Origins, Plan, STOPPING, act, nanos,
+    Act, Change, Cluster, Ending, Host, Links, OriginId, Plan, STOPPING, act, nanos,
 };
 use world::{EventKind, Fault, FaultKind, Faults, Kind, Origin};
 
@@ -31,64 +28,6 @@ const OVERTIME: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// How often an overdue heal checks whether a stall has ended.
 const STALL_POLL: Duration = Duration::from_millis(500);
-
-/// The state of a run's faults.
-pub(in crate::execution) struct Adversary {
-    pub(in crate::execution) plan: Plan,
-    pub(in crate::execution) origins: Origins,
-    heal_origin: OriginId,
-    pub(in crate::execution) links: Links,
-    deferred: Vec<MachineAction>,
-    /// When each fault was injected, by its index.
-    pub(in crate::execution) injected_at: BTreeMap<usize, u64>,
-    pub(in crate::execution) healed: bool,
-    /// The time until which `Trial::heal` waits. The body's time limit does not run before.
-    pub(in crate::execution) recovered_at: u64,
-    /// The time from which the run goes on without faults, and its new seed.
-    pub(in crate::execution) branch: Option<(u64, u64)>,
-    /// Whether that time has come.
-    pub(in crate::execution) has_branched: bool,
-}
-
-impl Adversary {
-    pub(in crate::execution) fn new(case: Option<&ServiceCase>) -> Self {
-        let nodes = case.map_or(0, |case| case.nodes.len());
-        let mut origins = Origins::new(nodes, nodes + 1);
-        for node in 0..nodes {
-            origins.add(Origin::Boot(node as u16));
-        }
-        let heal_origin = origins.add(Origin::Heal);
-        let network = case.map(|case| case.network.clone()).unwrap_or_default();
-        let machines = nodes + case.map_or(0, |case| case.clients.count.into());
-        Self {
-            plan: Plan::new(case.map_or(&[], |case| &case.faults), &mut origins),
-            origins,
-            heal_origin,
-            links: Links::new(&network, 0, machines),
-            deferred: Vec::new(),
-            injected_at: BTreeMap::new(),
-            healed: false,
-            recovered_at: 0,
-            branch: None,
-            has_branched: false,
-        }
-    }
-
-    /// Returns whether no further fault may be injected.
-    pub(in crate::execution) fn are_over(&self) -> bool {
-        self.healed || self.has_branched
-    }
-}
-
-/// An action on a machine. It is deferred until the run's state is unlocked, because the machine's
-/// threads also lock that state.
-#[derive(Clone, Debug)]
-enum MachineAction {
-    Boot(NodeId),
-    Crash(kernel::Id),
-    Terminate { node: NodeId, grace: Duration },
-    LosePower { node: NodeId, machine: kernel::Id, cause: Origin, loss: Loss },
-}
 
 /// Performs the scheduled actions in order. Between actions, a thread may stop at a system call
 /// that has a fault placed on it. This function then injects that fault. It also polls the

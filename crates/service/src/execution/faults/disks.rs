@@ -3,7 +3,7 @@
 
 use crate::execution::secrets::SECRETS;
 use crate::execution::state::State;
-use crate::execution::story::records::RunEvent;
+use crate::execution::state::trace::{LostEvent, RunEvent};
 use crate::scenario::anchors;
 use crate::scenario::config::{Config, LostWrite, PlacedError};
 use crate::scenario::event::EventData;
@@ -12,17 +12,6 @@ use node::{NodeId, mix};
 use std::collections::BTreeMap;
 use world::parts::{Lost, Syscall, Tag, nanos};
 use world::{Address, EventKind, Kind, Origin, Place};
-
-/// An event that shows a lost write.
-pub(in crate::execution) struct LostEvent {
-    /// Its index in the trace.
-    index: usize,
-    node: NodeId,
-    at: u64,
-    write: Unsynced,
-    /// The indices of the events with the evidence for the rules that it is the first to use.
-    evidence: Vec<usize>,
-}
 
 impl State {
     /// Sets up the disks.

@@ -6,6 +6,7 @@
 
 use crate::evidence::Fact;
 use crate::execution::state::State;
+use crate::execution::state::faults::ClockErrors;
 use crate::scenario::anchors::{self, Anchor};
 use crate::scenario::event::EventData;
 use explorer::engine::Meaning;
@@ -16,13 +17,6 @@ use std::time::Duration;
 /// A longer hold is a *stall*. The sweep uses one in place of a pause, to make timeouts and leases
 /// expire, and only if the test allows pauses. So a stall is a fault.
 const LONGEST_HOLD: Duration = Duration::from_secs(1);
-
-/// The largest errors that any machine's wall clock has had.
-#[derive(Default)]
-pub(in crate::execution) struct ClockErrors {
-    offset_nanos: u64,
-    drift_ppm: u64,
-}
 
 pub(in crate::execution) fn is_stall(anchor: &Anchor) -> bool {
     anchor.places.is_none() && anchor.delay > LONGEST_HOLD

@@ -1,7 +1,7 @@
 //! Passes a case's preemptions to the kernel, and describes those that have happened.
 
 use crate::execution::state::State;
-use crate::execution::story::records::RunEvent;
+use crate::execution::state::trace::RunEvent;
 use crate::scenario::config::{Choices, Preemption};
 use crate::scenario::event::EventData;
 use crate::scenario::solo::USUAL_PREEMPTION;

@@ -1,9 +1,9 @@
 //! Injects the faults that only services have, for a case or for a script.
 
-use super::exposure::ClockErrors;
 use crate::evidence::Fact;
 use crate::evidence::recovery::{Asked, RequiredCall, Response};
-use crate::execution::state::agenda::Due;
+use crate::execution::state::agenda::{Due, FIRST_STOP};
+use crate::execution::state::faults::{ServiceFaults, Started};
 use crate::execution::state::{SharedRun, State, ip};
 use crate::scenario::anchors;
 use crate::scenario::event::EventData;
@@ -11,50 +11,12 @@ use crate::scenario::faults::{self, Effect, ServiceFault};
 use checkers::Verdict;
 use kernel::{Action, ConnectionFault, Loss, NameFault, Trigger, control};
 use node::NodeId;
-use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 use world::parts::{Cluster as _, ServiceKind, Syscall, boot_later, nanos};
-use world::{Edge, EventKind, Faults, Origin};
+use world::{Edge, EventKind, Origin};
 
-/// A stop at a system call has this plus the id of such a fault, or else the index of another.
-pub(in crate::execution) const FIRST_STOP: usize = 1 << 40;
 /// The number of the first address that a machine moves to.
 const FIRST_NEW_ADDRESS: usize = 100 << 8 | 1;
-
-/// The state of these faults in a run.
-#[derive(Default)]
-pub(in crate::execution) struct ServiceFaults {
-    /// Those that were armed or injected, by id.
-    started: BTreeMap<u32, Started>,
-    /// The deployments that wait for their turn.
-    rollout: VecDeque<(NodeId, u32, bool)>,
-    /// The machine whose deployment is in progress, and its incarnation before that.
-    pub(in crate::execution) deploying: Option<(NodeId, u32)>,
-    /// Whether that machine is ready, and the rollout only pauses before the next one.
-    pub(in crate::execution) is_settling: bool,
-    moves: usize,
-    /// The kinds of all faults that have been injected, of either type.
-    pub(in crate::execution) injected: Faults,
-    pub(super) clock_errors: ClockErrors,
-}
-
-struct Started {
-    kind: ServiceKind,
-    is_scripted: bool,
-    has_hit: bool,
-}
-
-impl ServiceFaults {
-    pub(in crate::execution) fn is_rolling_out(&self) -> bool {
-        self.deploying.is_some()
-    }
-
-    /// Returns the generated kinds that have had an effect.
-    pub(in crate::execution) fn effects(&self) -> Faults {
-        let hits = self.started.values().filter(|it| it.has_hit && !it.is_scripted);
-        hits.fold(Faults::NONE, |kinds, it| kinds.with(it.kind))
-    }
-}
 
 impl SharedRun {
     /// Injects a scripted fault. For one on a connection, `peer` is the other end, if that matters.

@@ -3,7 +3,7 @@
 use crate::evidence::Fact;
 use crate::evidence::strays::stray_warning;
 use crate::execution::state::State;
-use crate::execution::story::records::RunEvent;
+use crate::execution::state::trace::RunEvent;
 use checkers::Verdict;
 use kernel::control;
 use world::TraceEvent;

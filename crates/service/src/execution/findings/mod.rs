@@ -3,7 +3,7 @@
 //! They show whether the run has checked anything, has panicked, or cannot be trusted.
 //!
 //! - `evidence`: the events from which a case's evidence is derived
-//! - `panics`: the panic hook
+//! - `panics`: the panic hook, and the main futures that it watches
 //! - `limits`: shared statics, and writes outside the disks
 
 pub(super) mod evidence;

@@ -19,6 +19,7 @@ use std::pin::pin;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::task::{Poll, Waker};
+use tokio::runtime::Builder;
 
 type Hook = Box<dyn Fn(&PanicHookInfo<'_>) + Send + Sync>;
 
@@ -125,6 +126,17 @@ fn fail(panic: Panic) {
     let body = panics.body.clone();
     drop(panics);
     body.into_iter().for_each(Waker::wake);
+}
+
+/// Like [`supervise`], on a new runtime.
+pub(in crate::execution) fn block_on<T>(
+    runtime: &mut Builder,
+    main: impl Future<Output = T>,
+) -> Option<T> {
+    match runtime.enable_all().on_thread_park(install).build() {
+        Ok(runtime) => runtime.block_on(supervise(main)),
+        Err(error) => panic!("tokio's runtime cannot be created: {error}"),
+    }
 }
 
 /// Runs the main future of a node, a client or the body. Returns `None` if it panics.

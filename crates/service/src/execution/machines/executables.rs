@@ -1,8 +1,8 @@
 //! Nodes that are unmodified programs: how they start and stop.
 
-use super::machine::Code;
+use crate::execution::state::machine::{Code, Stopping};
+use crate::execution::state::trace::RunEvent;
 use crate::execution::state::{SharedRun, State};
-use crate::execution::story::records::RunEvent;
 use crate::scenario::role;
 use checkers::Verdict;
 use kernel::{Program, ProgramCall, control};
@@ -11,13 +11,6 @@ use std::process::Command;
 use std::time::Duration;
 use world::parts::nanos;
 use world::{EventKind, TraceEvent};
-
-/// A program that has been sent `SIGTERM`, and has not ended yet.
-#[derive(Clone, Copy)]
-pub(in crate::execution) struct Stopping {
-    /// Whether a restart became due while it was stopping. If so, it restarts as soon as it ends.
-    pub(in crate::execution) restart: bool,
-}
 
 impl SharedRun {
     pub(crate) fn run(&self, id: NodeId, command: &Command) {

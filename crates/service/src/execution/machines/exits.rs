@@ -1,9 +1,9 @@
 //! Handles the end of a node's process: a failure, or else a restart.
 
-use super::machine::Code;
 use super::readiness::ready_timeout;
 use crate::evidence::Fact;
 use crate::evidence::recovery::LateExit;
+use crate::execution::state::machine::Code;
 use crate::execution::state::{SharedRun, State};
 use crate::lifecycle::Status;
 use checkers::{Anomaly, Verdict};

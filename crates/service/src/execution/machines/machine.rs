@@ -1,141 +1,19 @@
 //! A node's machine, and the start of its process.
 
-use super::containers::Contained;
-use super::executables::Stopping;
 use super::exits::Exit;
 use crate::evidence::Fact;
-use crate::execution::block_on;
-use crate::execution::planning::script::Scripted;
+use crate::execution::findings::panics::block_on;
 use crate::execution::state::agenda::Due;
+use crate::execution::state::machine::{Code, Machine, Scripted};
 use crate::execution::state::{SharedRun, State, ip};
-use crate::lifecycle::{Lifecycle, Status};
 use crate::scenario::role;
 use crate::workload::Life;
-use kernel::{Loss, Program, control};
+use kernel::control;
 use node::NodeId;
 use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
-use std::path::PathBuf;
-use std::time::Duration;
 use tokio::runtime::Builder;
 use world::parts::{Host, OriginId, Tag, nanos};
 use world::{EventKind, Origin};
-
-/// The code that a node runs: a closure or a program.
-#[derive(Clone)]
-pub(in crate::execution) enum Code {
-    Closure(Life),
-    Program(Program),
-}
-
-/// A node's machine, and the state of its process.
-pub(in crate::execution) struct Machine {
-    pub(in crate::execution) id: kernel::Id,
-    pub(in crate::execution) ip: Ipv4Addr,
-    /// The address at which it starts next, if that is another.
-    pub(in crate::execution) next_ip: Option<Ipv4Addr>,
-    pub(in crate::execution) folder: PathBuf,
-    pub(in crate::execution) container: Option<Contained>,
-    pub(in crate::execution) life: Option<Lifecycle>,
-    /// Whether a stop begins with its signal, if the fault decides that.
-    pub(in crate::execution) is_stop_planned: Option<bool>,
-    pub(in crate::execution) code: Option<Code>,
-    /// Whether that is its container's entrypoint, so that only PID 1 is asked to stop.
-    pub(in crate::execution) runs_entrypoint: bool,
-    /// The new version of its code, if it has two.
-    pub(in crate::execution) upgrade: Option<Code>,
-    /// Whether it starts with the new version. If `None`, the versions alternate.
-    pub(in crate::execution) is_upgraded: Option<bool>,
-    /// The number of its closures that have begun to run.
-    lives: u32,
-    /// Whether its first start is over.
-    pub(in crate::execution) was_ready: bool,
-    /// Whether it gets its first disk back when it starts next.
-    pub(in crate::execution) is_wiped: bool,
-    /// How long its program has to exit after `SIGTERM`. If `None`, the program is killed at once.
-    pub(in crate::execution) grace: Option<Duration>,
-    pub(in crate::execution) stopping: Option<Stopping>,
-    /// Whether a generated crash waits until its latest restart is over.
-    pub(in crate::execution) is_sheltered: bool,
-    /// Whether its job is running, once one has started.
-    pub(in crate::execution) is_job_running: Option<bool>,
-    pub(in crate::execution) up: bool,
-    pub(in crate::execution) incarnation: u32,
-    /// When its latest process has started.
-    pub(in crate::execution) started_at: u64,
-    /// Whether its program, which may exit, last did so with an error soon after its start.
-    pub(in crate::execution) has_failed: bool,
-    /// The number of its latest processes that have all failed soon after their start.
-    pub(in crate::execution) quick_failures: u32,
-    /// The number of its processes that have failed since all faults ended.
-    pub(in crate::execution) late_failures: u32,
-    /// The number of its exits during the recovery phase's watch.
-    pub(in crate::execution) watched_exits: u32,
-    /// When its processes began to fail soon after each start, without a fault, and how many have.
-    pub(in crate::execution) crash_loop: Option<(u64, u32)>,
-    /// How long its process must run to count as recovered, once `restart_on_exit` has applied.
-    pub(in crate::execution) stable_time: Option<u64>,
-    /// When its process should have recovered from its last restart, pause or disk fault.
-    pub(in crate::execution) ready_at: u64,
-    /// The time that it gets for that.
-    startup_time: u64,
-    /// The extra time that its syncs take.
-    pub(in crate::execution) sync_delay: u64,
-    pub(in crate::execution) host: Host,
-    /// The data that its disk will lose, if the process is about to end in a power loss.
-    pub(in crate::execution) power: Option<Loss>,
-    /// The number of calls of each `buggify` site, over all incarnations.
-    pub(in crate::execution) sites: BTreeMap<String, u32>,
-    pub(in crate::execution) scripted: Scripted,
-    /// The number of steps that have prepared its disk.
-    pub(in crate::execution) setup_steps: u32,
-    /// The name of the last of them.
-    pub(in crate::execution) last_step: Option<String>,
-}
-
-impl Machine {
-    fn starts_new_version(&self) -> bool {
-        self.upgrade.is_some() && self.is_upgraded.unwrap_or(self.lives % 2 == 1)
-    }
-
-    fn next_code(&self) -> Option<Code> {
-        if self.starts_new_version() { self.upgrade.clone() } else { self.code.clone() }
-    }
-
-    /// Gives the process time to start or recover before the trial counts as healed.
-    pub(in crate::execution) fn allow_startup(&mut self) {
-        self.ready_at = self.ready_at.max(kernel::now() + self.startup_time);
-    }
-
-    /// Returns the time until which no generated crash may hit it, if that lies ahead.
-    pub(in crate::execution) fn sheltered_until(&self) -> Option<u64> {
-        let end = self.started_at + self.startup_time;
-        (self.is_sheltered && self.up && self.incarnation > 1 && kernel::now() < end).then_some(end)
-    }
-
-    pub(in crate::execution) fn note_start(&mut self) {
-        self.started_at = kernel::now();
-        if let Some(life) = &mut self.life {
-            life.start();
-            control::hide_name_while_down(self.id);
-        }
-    }
-
-    /// Tells its life cycle of an exit, and returns what follows.
-    pub(in crate::execution) fn note_exit(&mut self, is_success: bool) -> Option<Status> {
-        self.life.as_mut()?.exit(Duration::from_nanos(kernel::now() - self.started_at), is_success)
-    }
-
-    pub(in crate::execution) fn is_finished(&self) -> bool {
-        self.code.is_none()
-            && self.life.as_ref().is_some_and(|life| life.status == Status::Finished)
-    }
-
-    /// Returns whether the process is running, or the machine has no code to run.
-    pub(in crate::execution) fn is_started(&self) -> bool {
-        self.up || self.code.is_none()
-    }
-}
 
 impl SharedRun {
     pub(crate) fn serve(&self, id: NodeId, life: Life) {

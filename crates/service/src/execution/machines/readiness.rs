@@ -1,10 +1,9 @@
 //! Waits until a machine is ready, and explains why it never is.
 
 use super::jobs::show;
-use super::machine::Code;
 use crate::evidence::recovery::LIMIT;
-use crate::execution::planning::script::Watcher;
 use crate::execution::state::SharedRun;
+use crate::execution::state::machine::{Code, Watcher};
 use crate::lifecycle::HealthTimes;
 use crate::options::Options;
 use checkers::Verdict;

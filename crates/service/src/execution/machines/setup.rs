@@ -29,23 +29,6 @@ const UNPREPARED: &str =
 /// A step's limit in real time, as a multiple of a case's. It runs only once, so it may be slow.
 const DEADLINES_PER_STEP: u32 = 15;
 
-/// What the first run has done to prepare the disks.
-#[derive(Default)]
-pub(in crate::execution) struct Setups {
-    pub(in crate::execution) images: BTreeMap<String, Image>,
-    /// The time during which a setup command ran. Cases do not spend it.
-    pub(in crate::execution) time: u64,
-    /// See [`FirstRun`](crate::scenario::FirstRun).
-    pub(in crate::execution) host_reads: Vec<(std::ffi::OsString, u8)>,
-    pub(in crate::execution) date: Option<u64>,
-    /// When the latest such command ended.
-    until: u64,
-    /// The state of the volumes that each running step must not change.
-    omitted: BTreeMap<kernel::Id, Vec<(String, u64)>>,
-    /// A description of each step that is running.
-    running: BTreeMap<NodeId, String>,
-}
-
 /// A guard that restores the first run's usual deadline when a step ends or is cancelled.
 pub(super) struct RunningStep<'a> {
     shared: &'a SharedRun,

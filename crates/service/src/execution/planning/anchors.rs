@@ -1,9 +1,8 @@
 //! Lets anchored faults, calls and preemptions happen once their events have.
 
-use crate::execution::faults::service_faults::FIRST_STOP;
 use crate::execution::secrets::SECRETS;
 use crate::execution::state::State;
-use crate::execution::state::agenda::Due;
+use crate::execution::state::agenda::{Due, FIRST_CALL_STOP, FIRST_STOP};
 use crate::scenario::anchors::{
     self, Anchor, Effect, Insight, Invocation, LONGEST_WAIT, Transmission,
 };
@@ -11,21 +10,8 @@ use crate::scenario::faults;
 use checkers::Verdict;
 use explorer::Data;
 use kernel::{Cue, Response, Stall, control};
-use std::collections::BTreeSet;
 use world::parts::{Act, nanos};
 use world::{Call, Edge, EventKind, Origin};
-
-/// The stop that releases a call has this plus the call's id.
-pub(in crate::execution) const FIRST_CALL_STOP: usize = 1 << 41;
-
-/// The progress of a run's anchors.
-#[derive(Default)]
-pub(in crate::execution) struct Anchored {
-    /// The calls that have begun or ended, and the faults that have struck.
-    reached: BTreeSet<(Origin, bool)>,
-    /// The calls that need not wait any longer.
-    released: BTreeSet<u32>,
-}
 
 impl State {
     /// Starts the anchors that count from a fault, or from the start or the end of a call.

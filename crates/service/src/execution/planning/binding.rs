@@ -7,29 +7,20 @@
 //!
 //! [`Start`]: crate::scenario::config::Start
 
-use crate::execution::scheduler::Draft;
 use crate::execution::state::agenda::{CALL_RANKS, Due, FAULT_RANKS};
+use crate::execution::state::order::{Draft, Order, SharedOrder};
 use crate::execution::state::{SharedRun, State};
 use crate::job::Job;
-use crate::protocol::Snapshots;
-use crate::protocol::{Attempt, Course, Patience};
+use crate::protocol::{Attempt, Course, Patience, Snapshots};
 use crate::scenario::anchors::{self, Anchor};
 use crate::scenario::timing::recovery_time;
 use crate::scenario::{ServiceCase, faults, scenes, starts, sweep};
 use history::requests::Serial;
 use kernel::control;
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use world::parts::{Act, Links, nanos};
 use world::{Fault, Faults, Origin, Place};
-
-/// A job, with the draft that the scheduler needs for it.
-#[derive(Clone)]
-pub(in crate::execution) struct Order {
-    pub(in crate::execution) job: Job,
-    pub(in crate::execution) draft: Option<Draft>,
-}
 
 impl Order {
     pub(in crate::execution) fn new(mut job: Job) -> Self {
@@ -52,47 +43,6 @@ impl Order {
         let quota = |client| if self.draft.is_some() { most } else { count(client).min(most) };
         (0..case.clients.count).map(quota).collect()
     }
-}
-
-/// The order that a process serves. A fork of a snapshot replaces it.
-#[derive(Clone)]
-pub(in crate::execution) struct SharedOrder(Arc<Mutex<Order>>);
-
-impl SharedOrder {
-    pub(in crate::execution) fn new(order: Order) -> Self {
-        Self(Arc::new(Mutex::new(order)))
-    }
-
-    pub(in crate::execution) fn lock(&self) -> MutexGuard<'_, Order> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-/// What a run has learned of its order.
-#[derive(Default)]
-pub(in crate::execution) struct Binding {
-    /// `None` in the run that only collects declarations.
-    order: Option<SharedOrder>,
-    /// Whether the run knows only the prefix of its case.
-    pub(in crate::execution) is_pending: bool,
-    has_loaded: bool,
-    /// The limit and the numbers of operations that client programs have been told.
-    quotas: Option<(u16, Vec<u16>)>,
-    /// The scene up to which the body has replayed a journey.
-    scene: Option<String>,
-    /// What the body has been told about its [`Attempt`].
-    omitted: Option<Faults>,
-    patience: Option<Patience>,
-    error_shapes: Option<Vec<u64>>,
-    has_late_clients: Option<bool>,
-    /// The clients whose programs have started during the shared start.
-    pub(in crate::execution) loading: Vec<u16>,
-    /// Whether one of them has done more than load, which abandons the run.
-    pub(in crate::execution) needs_late_clients: bool,
-    /// The draft for a scheduler that has not started yet.
-    pub(in crate::execution) draft: Option<Draft>,
-    /// Whether the case has chosen the writes that a power loss discards.
-    pub(in crate::execution) has_lost_power: bool,
 }
 
 impl SharedRun {

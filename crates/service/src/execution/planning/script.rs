@@ -4,12 +4,10 @@
 use crate::evidence::Fact;
 use crate::execution::calls::attempts::Attempts;
 use crate::execution::calls::clients::NO_ANSWER;
-use crate::execution::machines::machine::Machine;
+use crate::execution::state::machine::{Machine, Watcher};
 use crate::execution::state::{SharedRun, State};
 use crate::scenario::timing::CALL_TIMEOUT;
-use crate::scenario::{ServiceCase, starts};
-use crate::workload::{Answered, Failure, Workload};
-use crate::workload::{LinkAction, MachineAction};
+use crate::workload::{Answered, Failure, LinkAction, MachineAction, Workload};
 use explorer::Data;
 use kernel::{Loss, control};
 use node::NodeId;
@@ -18,55 +16,6 @@ use std::time::Duration;
 use tokio::time::timeout;
 use world::parts::{Cluster as _, OriginId, nanos};
 use world::{Call, EventKind, FaultKind, Origin};
-
-/// The ids of scripted calls and faults start at a multiple of this, above those of the case.
-const ID_BLOCK: u32 = 1000;
-
-#[derive(Default)]
-pub(in crate::execution) struct Script {
-    /// The client code for scripted calls, once the body has declared it.
-    pub(in crate::execution) workload: Option<Workload>,
-    next_id: u32,
-    /// The history's processes that have no call in progress.
-    idle: Vec<u32>,
-    pub(in crate::execution) cuts: BTreeSet<(NodeId, NodeId)>,
-    pub(in crate::execution) held: BTreeSet<(NodeId, NodeId)>,
-    /// The marks that the body has waited for. Each becomes `None` when it is reached.
-    marks: Vec<Option<(NodeId, String)>>,
-    pub(in crate::execution) awaits_output: bool,
-}
-
-/// What the script has done to one machine.
-#[derive(Default)]
-pub(in crate::execution) struct Scripted {
-    pub(in crate::execution) is_stopped: bool,
-    pub(in crate::execution) is_paused: bool,
-    /// For each [`Watcher`], the index of the first event in which to look for output.
-    pub(in crate::execution) output_from: [usize; 2],
-}
-
-/// Who waits for a machine's output. Each sees every line.
-#[derive(Clone, Copy, PartialEq)]
-pub(in crate::execution) enum Watcher {
-    Script,
-    Readiness,
-}
-
-impl Script {
-    pub(in crate::execution) fn new(case: Option<&ServiceCase>) -> Self {
-        let calls = case.iter().flat_map(|case| &case.calls).map(|call| call.id);
-        let faults = case.iter().flat_map(|case| &case.faults).map(|fault| fault.id);
-        // A shared start cannot depend on the case's calls and faults.
-        let least = if case.and_then(starts::of).is_some() { u16::MAX.into() } else { 0 };
-        let highest = calls.chain(faults).fold(least, u32::max);
-        Self { next_id: (highest / ID_BLOCK + 1).saturating_mul(ID_BLOCK), ..Self::default() }
-    }
-
-    pub(in crate::execution) fn take_id(&mut self) -> u32 {
-        self.next_id = self.next_id.wrapping_add(1);
-        self.next_id
-    }
-}
 
 /// A scripted call in progress. If the body drops it, its outcome is unknown.
 struct OpenCall<'a> {

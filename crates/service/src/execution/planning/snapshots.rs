@@ -4,8 +4,8 @@
 //! so a fork server's snapshots form a stack. The top one ends at the first request that does not
 //! fit it, and the engine then asks again.
 
-use super::binding::{Order, SharedOrder};
 use crate::execution::state::SharedRun;
+use crate::execution::state::order::{Order, SharedOrder};
 use crate::job::Server;
 use crate::protocol::{Reply, Snapshots};
 use kernel::{Forked, Paused};

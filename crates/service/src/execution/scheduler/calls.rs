@@ -3,7 +3,7 @@
 use super::sample::Sample;
 use super::{MILLISECOND, Scheduler, odds};
 use crate::execution::state::State;
-use crate::execution::story::causes::Transfer;
+use crate::execution::state::trace::Transfer;
 use node::NodeId;
 use world::parts::nanos;
 use world::{Address, Call};

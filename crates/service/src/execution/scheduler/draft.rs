@@ -1,46 +1,20 @@
 //! The case that the scheduler starts from, and the case that its decisions amount to.
 
 use super::{KEY, MILLISECOND, odds};
-use crate::execution::faults::adversary::Adversary;
 use crate::execution::state::State;
-use crate::options::{ClientKind, Options};
+use crate::execution::state::faults::Adversary;
+use crate::execution::state::order::{Decisions, Draft};
+use crate::options::Options;
 use crate::scenario::ServiceCase;
 use crate::scenario::starts::is_wrong_clock;
 use explorer::Data;
 use explorer::engine::{Brief, Scheduled};
 use node::{NodeId, Rng, mix};
-use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::Duration;
-use world::{Call, Fault, Faults, Place};
+use world::{Call, Fault, Place};
 
 /// The longest period of faults, unless the test sets one.
 const FAULT_PERIOD: Duration = Duration::from_secs(20);
-
-/// The scheduler's input.
-#[derive(Clone)]
-pub(in crate::execution) struct Draft {
-    pub(super) bounds: Brief,
-    pub(super) ops: Arc<[Data]>,
-    pub(super) client_kind: ClientKind,
-    /// The longest period of faults.
-    pub(super) period: Duration,
-    /// How long the machines can idle at an acceptable cost, if the clients are programs.
-    pub(super) idle_limit: Duration,
-    /// The number of decisions after which the run ends.
-    pub(super) decisions_left: u32,
-    /// The only kinds of faults on the machines that have no list of their own.
-    pub(in crate::execution) unlisted_faults: Option<Faults>,
-}
-
-/// The scheduler's decisions, as far as the run's case does not show them.
-#[derive(Default)]
-pub(in crate::execution) struct Decisions {
-    /// For each call that it has added, the index of its operation.
-    pub(super) chosen_ops: Vec<usize>,
-    /// The indices of the faults that it has taken back.
-    pub(super) withdrawn: BTreeSet<usize>,
-}
 
 impl Draft {
     /// Takes the operations out of a case, and removes all faults but wrong clocks.

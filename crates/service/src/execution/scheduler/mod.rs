@@ -28,9 +28,8 @@ mod style;
 #[cfg(test)]
 mod tests;
 
-pub(super) use draft::{Decisions, Draft};
-
 use super::state::agenda::Due;
+use super::state::order::Draft;
 use super::state::{SharedRun, State};
 use crate::job::CUT_SHORT;
 use crate::scenario::timing::races_idle_timers;

@@ -1,7 +1,7 @@
 //! What the nodes do for one update. The next update will probably be much the same, so this says
 //! which node leads, and at which system calls a fault can hit.
 
-use crate::execution::story::records::Trace;
+use crate::execution::state::trace::Trace;
 use crate::kinds::pick;
 use crate::scenario::event::EventData;
 use node::{NodeId, Rng};

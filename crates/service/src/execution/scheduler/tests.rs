@@ -1,14 +1,14 @@
 //! Tests the parts of the scheduler that need no simulation.
 
+use super::MILLISECOND;
 use super::calls::heartbeats;
 use super::faults::swap;
 use super::odds::Percent;
 use super::sample::Sample;
 use super::style::Style;
-use super::{Decisions, Draft, MILLISECOND};
-use crate::execution::faults::adversary::Adversary;
-use crate::execution::story::causes::Transfer;
-use crate::execution::story::records::Trace;
+use crate::execution::state::faults::Adversary;
+use crate::execution::state::order::{Decisions, Draft};
+use crate::execution::state::trace::{Trace, Transfer};
 use crate::kinds::{AIMED_KINDS, KINDS};
 use crate::options::{ClientKind, Options};
 use crate::scenario::ServiceCase;

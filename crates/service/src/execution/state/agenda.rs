@@ -1,6 +1,7 @@
-//! The actions of a run that are due at fixed times.
+//! The actions of a run that are due: at fixed times, at system calls, or after their anchors.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use world::Origin;
 use world::parts::Act;
 
 /// The ranks of a bound case's faults and calls among simultaneous actions. They come before all
@@ -8,6 +9,13 @@ use world::parts::Act;
 pub(in crate::execution) const FAULT_RANKS: u64 = 0;
 pub(in crate::execution) const CALL_RANKS: u64 = 1 << 32;
 const LATER_RANKS: u64 = 2 << 32;
+
+/// A stop at a system call has this plus the id of a fault that only services have, or else the
+/// index of another fault.
+pub(in crate::execution) const FIRST_STOP: usize = 1 << 40;
+
+/// The stop that releases a call has this plus the call's id.
+pub(in crate::execution) const FIRST_CALL_STOP: usize = 1 << 41;
 
 /// A scheduled action.
 #[derive(Clone, Copy, Debug)]
@@ -68,4 +76,13 @@ impl Agenda {
     pub(in crate::execution) fn pop(&mut self, now: u64) -> Option<Due> {
         Some(self.actions.first_entry().filter(|it| it.key().0 <= now)?.remove())
     }
+}
+
+/// The progress of a run's anchors.
+#[derive(Default)]
+pub(in crate::execution) struct Anchored {
+    /// The calls that have begun or ended, and the faults that have struck.
+    pub(in crate::execution) reached: BTreeSet<(Origin, bool)>,
+    /// The calls that need not wait any longer.
+    pub(in crate::execution) released: BTreeSet<u32>,
 }

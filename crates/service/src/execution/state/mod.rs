@@ -1,40 +1,57 @@
 //! The state of a run: its case, its machines and its events.
+//!
+//! [`State`] consists of plain parts, which know nothing of it or of the code that changes them.
+//!
+//! - `order`: the job that the run serves, and the scheduler's input and decisions
+//! - `agenda`: the actions that are due
+//! - `machine`: a node's machine and its process
+//! - `contained`: a container
+//! - `clients`: their calls and their history
+//! - `faults`: the planned and the injected faults
+//! - `body`: the script, the setup steps, and a solo test's result
+//! - `driven`: what a trial from a `tribunal.toml` has recorded
+//! - `trace`: the events and the digest
+//! - `collector`: the facts from which the evidence is derived
 
 pub(super) mod agenda;
+pub(super) mod body;
+pub(super) mod clients;
+pub(super) mod collector;
+pub(super) mod contained;
+pub(super) mod driven;
+pub(super) mod faults;
+pub(super) mod machine;
+pub(super) mod order;
+pub(super) mod trace;
 
-use super::calls::clients::Clients;
-use super::driver::Driven;
-use super::driver::recovery_phase::Recovery;
-use super::faults::adversary::Adversary;
-use super::faults::service_faults::ServiceFaults;
-use super::findings::evidence::Collector;
-use super::machines::machine::Machine;
-use super::machines::setup::Setups;
-use super::planning::anchors::Anchored;
-use super::planning::binding::Binding;
-use super::planning::script::Script;
-use super::scheduler::Decisions;
-use super::solo::Solo;
-use super::story::records::Trace;
 use crate::evidence::Fact;
 use crate::options::Options;
 use crate::scenario::config::Settings;
 use crate::scenario::starts::{self, is_wrong_clock};
 use crate::scenario::timing::recovery_time;
 use crate::scenario::{Group, Name, ServiceCase, names, role};
-use agenda::Agenda;
+use agenda::{Agenda, Anchored};
+use body::{Script, Setups, Solo};
 use checkers::Verdict;
+use clients::Clients;
+use collector::Collector;
+use driven::{Driven, Recovery};
 use explorer::engine::Disk;
+use faults::{Adversary, ServiceFaults};
 use kernel::{Image, control};
+use machine::Machine;
 use node::NodeId;
+use order::{Binding, Decisions};
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
+use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
+use trace::Trace;
 use world::Faults;
 use world::case::MAX_NODES;
 use world::parts::nanos;
@@ -89,6 +106,10 @@ pub(super) struct State {
 /// The state that a run's tasks share.
 #[derive(Clone)]
 pub(crate) struct SharedRun(Arc<(Options, Mutex<State>)>);
+
+/// A test's body, which takes its run.
+pub(crate) type Body<'a> =
+    &'a (dyn Fn(SharedRun) -> Pin<Box<dyn Future<Output = Verdict> + 'a>> + Sync);
 
 /// The run in progress, for the panic hook, `mark` and `buggify`.
 static CURRENT: Mutex<Option<SharedRun>> = Mutex::new(None);

@@ -1,8 +1,8 @@
 //! Adds to a finished run's events what only its report needs.
 
-use super::records::RunEvent;
 use crate::evidence::judge::Role;
 use crate::execution::state::State;
+use crate::execution::state::trace::RunEvent;
 use checkers::Verdict;
 use kernel::Lookup;
 use node::NodeId;

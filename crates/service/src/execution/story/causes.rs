@@ -4,7 +4,7 @@
 //! The kernel cannot see a cause inside a process. So an event gets the cause of its machine's
 //! previous event, if that was a moment ago. Otherwise a timer must have caused it.
 
-use super::records::RunEvent;
+use crate::execution::state::trace::{RunEvent, Transfer};
 use crate::scenario::event::EventData;
 use explorer::engine::Meaning;
 use explorer::story::time;
@@ -15,32 +15,6 @@ use world::{Address, EventKind, Origin, TraceEvent};
 
 /// The time within which a machine reacts to an event, in nanoseconds.
 const REACTION_TIME: u64 = 2_000_000;
-
-/// A send or a receive between two machines.
-pub(in crate::execution) struct Transfer {
-    /// The index of its event, or of the next event if it has none.
-    pub(in crate::execution) index: usize,
-    pub(in crate::execution) at: u64,
-    pub(in crate::execution) is_send: bool,
-    pub(in crate::execution) is_traced: bool,
-    pub(in crate::execution) message: Message,
-    /// The description of its bytes, if it has no event.
-    pub(in crate::execution) text: String,
-    /// Its machine and the peer. For a send, this is the address of its packet.
-    pub(in crate::execution) address: Address,
-    /// What it means to a story, if it has no event.
-    pub(in crate::execution) meaning: Option<Meaning>,
-}
-
-impl Transfer {
-    /// Records what it means to a story, unless it has a meaning already.
-    pub(in crate::execution) fn mean(&mut self, events: &mut [RunEvent], meaning: Meaning) {
-        let meaning = *self.meaning.get_or_insert(meaning);
-        if self.is_traced {
-            events[self.index].data = Some(EventData::Story(meaning));
-        }
-    }
-}
 
 /// Gives each event of a node an origin, numbers the receives, and turns sends to clients into
 /// replies. `delay` is how much longer than usual a reaction may take.

@@ -4,9 +4,9 @@
 //! turn that off needs its word in `faults`, which is `reset`. Events' texts are part of the
 //! digest, so the word is added only after the run.
 
-use super::records::RunEvent;
 use crate::execution::faults::exposure::is_stall;
 use crate::execution::state::State;
+use crate::execution::state::trace::RunEvent;
 use crate::scenario::event::EventData;
 use crate::scenario::{anchors, faults};
 use explorer::engine::Meaning;

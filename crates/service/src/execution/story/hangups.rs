@@ -1,9 +1,8 @@
 //! Finds the connections that have ended with a request unanswered, and the requests that were sent
 //! again after that. Only stories use this.
 
-use super::causes::Transfer;
-use super::records::RunEvent;
 use crate::execution::state::State;
+use crate::execution::state::trace::{RunEvent, Transfer};
 use crate::scenario::event::EventData;
 use explorer::engine::Meaning;
 use kernel::Closing;

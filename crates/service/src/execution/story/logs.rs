@@ -3,7 +3,7 @@
 //! The capturing subscriber is installed as each simulated thread's default, so the service can
 //! still install its own global subscriber.
 
-use super::records::RunEvent;
+use crate::execution::state::trace::RunEvent;
 use explorer::logs::Capture;
 use node::NodeId;
 use std::sync::{Mutex, OnceLock, PoisonError};

@@ -9,9 +9,9 @@
 //! ranges. A message gets the time and the line of the transfer with its last byte, because only
 //! then is it complete. In a protocol without a decoder, each transfer is described by itself.
 
-use super::causes::Transfer;
 use crate::execution::secrets::SECRETS;
 use crate::execution::state::State;
+use crate::execution::state::trace::Transfer;
 use explorer::engine::{Exchange, Intent, Meaning};
 use std::collections::BTreeMap;
 use std::ops::Range;

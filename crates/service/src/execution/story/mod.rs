@@ -1,8 +1,8 @@
 //! Records the events of a run, and prepares them for a reader.
 //!
-//! `records` does the recording. The other modules explain, shorten or mask the events.
+//! `records` does the recording. The other modules explain or shorten the events.
 //!
-//! - `records`: the events and the digest
+//! - `records`: turns the kernel's records into events
 //! - `causes`: the call or fault that each event stems from
 //! - `messages`: decodes the bytes that were sent
 //! - `hangups`: requests that lose their connection

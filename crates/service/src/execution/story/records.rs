@@ -1,24 +1,18 @@
-//! The trace of a run, and its digest.
-//!
-//! Every run builds the whole trace, even if nobody asks for it. Otherwise a run that records its
-//! trace would allocate differently from one that does not, and code that hashes addresses would
-//! behave differently in the two.
+//! Adds events and the kernel's records to a run's trace, and takes them out after the run.
 
-use super::causes::{Transfer, attribute, mark_late};
+use super::causes::{attribute, mark_late};
 use super::hangups::mark_resent;
 use super::repeats::{Site, merge_repeats};
 use crate::evidence::Fact;
-use crate::execution::faults::disks::LostEvent;
-use crate::execution::machines::machine::Code;
 use crate::execution::state::State;
+use crate::execution::state::machine::Code;
+use crate::execution::state::trace::{RunEvent, Transfer};
 use crate::scenario::event::EventData;
 use explorer::engine::Meaning;
 use kernel::{Activity, PacketFault, Record, control};
 use node::NodeId;
-use std::collections::BTreeMap;
 use std::hash::Hash;
 use std::iter::from_fn;
-use std::ops::{Deref, DerefMut};
 use std::path::Path;
 use std::time::Duration;
 use world::parts::{Syscall, Tag, nanos};
@@ -26,90 +20,6 @@ use world::{Address, Drawn, EventKind, Kind, Origin, TraceEvent};
 
 /// The time after which a story points out that a message is still unread, in nanoseconds.
 const SLOW_READ: u64 = 50_000_000;
-
-/// An event with its payload.
-#[derive(Clone)]
-pub(in crate::execution) struct RunEvent {
-    pub(in crate::execution) trace: TraceEvent,
-    pub(in crate::execution) data: Option<EventData>,
-}
-
-impl From<TraceEvent> for RunEvent {
-    fn from(trace: TraceEvent) -> Self {
-        Self { trace, data: None }
-    }
-}
-
-impl Deref for RunEvent {
-    type Target = TraceEvent;
-
-    fn deref(&self) -> &TraceEvent {
-        &self.trace
-    }
-}
-
-impl DerefMut for RunEvent {
-    fn deref_mut(&mut self) -> &mut TraceEvent {
-        &mut self.trace
-    }
-}
-
-/// The events of a run, and what is known about them.
-#[derive(Default)]
-pub(in crate::execution) struct Trace {
-    /// Computes the digest, and records no events of its own.
-    hasher: world::parts::Trace,
-    /// The events so far, without the kernel's pending records.
-    pub(in crate::execution) events: Vec<RunEvent>,
-    /// The number of sends by nodes.
-    pub(in crate::execution) sent: u64,
-    /// For each event that came from a kernel record: its index, the record's number, and the file
-    /// that it wrote or synced.
-    pub(in crate::execution) records: Vec<(usize, u64, Option<String>)>,
-    /// The index of each preemption's event.
-    pub(in crate::execution) preempted: Vec<usize>,
-    /// The kernel's list of those preemptions, once the run has ended.
-    pub(in crate::execution) preemptions: Vec<(kernel::Id, kernel::Preemption)>,
-    /// The name of the system call of each.
-    pub(in crate::execution) preempted_calls: Vec<Option<String>>,
-    /// The ends of connections, once the run has ended.
-    pub(in crate::execution) closings: Vec<kernel::Closing>,
-    /// What was sent on each stream, once the run has ended.
-    pub(in crate::execution) captured: node::Map<u64, Vec<u8>>,
-    pub(in crate::execution) lost: Vec<LostEvent>,
-    /// The sends and receives between machines, including those of clients.
-    pub(in crate::execution) transfers: Vec<Transfer>,
-    /// When a fault has last broken a connection between two machines of a system.
-    pub(in crate::execution) broken_at: BTreeMap<[NodeId; 2], u64>,
-    /// The random delays and losses of packets.
-    pub(in crate::execution) drawn: Vec<Drawn>,
-    /// The id of the call that started last. Packets are counted from its start.
-    pub(in crate::execution) latest_call: Option<u32>,
-}
-
-impl Trace {
-    /// Records what the last event means.
-    pub(in crate::execution) fn tag(&mut self, data: EventData) {
-        if let Some(event) = self.events.last_mut() {
-            event.data = Some(data);
-        }
-    }
-
-    pub(in crate::execution) fn digest(&self) -> u64 {
-        self.hasher.digest.value()
-    }
-
-    /// Adds something that has no event to the digest.
-    pub(in crate::execution) fn hash(&mut self, about: &impl Hash) {
-        about.hash(&mut self.hasher.digest);
-    }
-
-    /// Appends an event, and adds it to the digest.
-    pub(in crate::execution) fn push(&mut self, event: TraceEvent, about: &impl Hash) {
-        self.hasher.hash(event.at, event.what, event.node, about);
-        self.events.push(TraceEvent { digest: self.digest(), ..event }.into());
-    }
-}
 
 impl State {
     /// Adds an event to the digest and to the trace.

@@ -1,7 +1,7 @@
 //! Shortens a trace by merging repeated file events. A single source line can make a database write
 //! to a file many times.
 
-use super::records::RunEvent;
+use crate::execution::state::trace::RunEvent;
 use world::{EventKind, TraceEvent};
 
 /// Where a write or a sync happened.

@@ -1,0 +1,85 @@
+//! What the `driver` of a trial from a `tribunal.toml` has recorded in its run.
+
+use super::clients::OperationCounts;
+use super::contained::Contained;
+use crate::evidence::recovery::{Asked, LateExit, Observed};
+use checkers::Anomaly;
+use explorer::Sample;
+use history::requests::Entry;
+use node::NodeId;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// The settings and observations that a `Driver` has recorded in its run.
+#[derive(Default)]
+pub(in crate::execution) struct Driven {
+    /// The machines whose programs may exit: with any status, or with those listed.
+    pub(in crate::execution) supervised: BTreeMap<NodeId, Option<Vec<i32>>>,
+    /// Those of them that must not exit with status 0.
+    pub(in crate::execution) never_succeed: BTreeSet<NodeId>,
+    /// While a case without a recovery phase watches exits, the machines that have failed.
+    pub(in crate::execution) watched: Option<BTreeSet<NodeId>>,
+    /// How long the clients have taken in the first run.
+    pub(in crate::execution) calm_length: Duration,
+    /// The clients whose commands have not ended.
+    pub(in crate::execution) running: Vec<Option<u16>>,
+    /// For each machine, when a packet to or from it was last lost or delayed.
+    pub(in crate::execution) packet_fault_at: BTreeMap<NodeId, u64>,
+    /// The failures of the first run, which goes on after them.
+    pub(in crate::execution) failures: Vec<Anomaly>,
+    /// When the clients start, if they are programs.
+    pub(in crate::execution) setup_end: Option<u64>,
+    /// How long the machines can idle at an acceptable cost, as measured in the first run.
+    pub(in crate::execution) idle_limit: Duration,
+    /// Whether the system's start has a random choice, so that fewer cases should share one.
+    pub(in crate::execution) varies_starts: bool,
+    /// Whether any call can be removed without changing the others, as when clients read `PLAN`.
+    pub(in crate::execution) reads_plan: bool,
+    /// The text of [`Tag::History`](world::parts::Tag::History).
+    pub(in crate::execution) history: Option<String>,
+    /// The calls that a history's checker has cited.
+    pub(in crate::execution) cited: Vec<u32>,
+    /// Whether the clients do nothing, because the test has only a script.
+    pub(in crate::execution) hides_clients: bool,
+    /// The container in which all commands of the workload run.
+    pub(in crate::execution) container: Option<Contained>,
+    /// The number of messages to report instead of the nodes' sends.
+    pub(in crate::execution) messages: Option<u64>,
+    pub(in crate::execution) samples: Vec<Sample>,
+    /// The results of `[requests]` and `state`.
+    pub(in crate::execution) log: Vec<Entry>,
+    /// When clients have sent requests that `duplicate` selects.
+    pub(in crate::execution) repeatable: Vec<u64>,
+    pub(in crate::execution) inspection: Option<Inspection>,
+}
+
+/// The state of a run's recovery.
+#[derive(Default)]
+pub(in crate::execution) struct Recovery {
+    /// The observations that are judged after the run.
+    pub(in crate::execution) observed: Observed,
+    /// The exits that a watch considers.
+    pub(in crate::execution) exits: Vec<LateExit>,
+    /// The operation that is about to end.
+    pub(in crate::execution) ending: Option<Asked>,
+    /// When the machines were ready again after the heal.
+    pub(in crate::execution) ready_at: Duration,
+    /// The connections that they held then. Each may be dead, and make one request fail.
+    pub(in crate::execution) held_connections: usize,
+    /// When the latest round began.
+    pub(in crate::execution) round_began: Duration,
+    pub(in crate::execution) is_in_round: bool,
+    /// During a watch: the number of exits over which a machine's minimum restart delay doubles
+    /// four times. A smaller number backs off faster. The growth stops at 128 times the base delay.
+    pub(in crate::execution) throttle: Option<u32>,
+    /// Once added requests have begun: the counts of operations before them, for the report.
+    pub(in crate::execution) counted: Option<OperationCounts>,
+}
+
+/// The state of a run that is inspected.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::execution) enum Inspection {
+    /// The inspection begins at this time, in nanoseconds.
+    At(u64),
+    Begun,
+}

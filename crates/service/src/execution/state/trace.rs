@@ -1,0 +1,135 @@
+//! The trace of a run, and its digest.
+//!
+//! Every run builds the whole trace, even if nobody asks for it. Otherwise a run that records its
+//! trace would allocate differently from one that does not, and code that hashes addresses would
+//! behave differently in the two.
+
+use crate::scenario::event::EventData;
+use explorer::engine::Meaning;
+use kernel::{Message, Unsynced};
+use node::NodeId;
+use std::collections::BTreeMap;
+use std::hash::Hash;
+use std::ops::{Deref, DerefMut};
+use world::{Address, Drawn, TraceEvent};
+
+/// An event with its payload.
+#[derive(Clone)]
+pub(in crate::execution) struct RunEvent {
+    pub(in crate::execution) trace: TraceEvent,
+    pub(in crate::execution) data: Option<EventData>,
+}
+
+impl From<TraceEvent> for RunEvent {
+    fn from(trace: TraceEvent) -> Self {
+        Self { trace, data: None }
+    }
+}
+
+impl Deref for RunEvent {
+    type Target = TraceEvent;
+
+    fn deref(&self) -> &TraceEvent {
+        &self.trace
+    }
+}
+
+impl DerefMut for RunEvent {
+    fn deref_mut(&mut self) -> &mut TraceEvent {
+        &mut self.trace
+    }
+}
+
+/// The events of a run, and what is known about them.
+#[derive(Default)]
+pub(in crate::execution) struct Trace {
+    /// Computes the digest, and records no events of its own.
+    hasher: world::parts::Trace,
+    /// The events so far, without the kernel's pending records.
+    pub(in crate::execution) events: Vec<RunEvent>,
+    /// The number of sends by nodes.
+    pub(in crate::execution) sent: u64,
+    /// For each event that came from a kernel record: its index, the record's number, and the file
+    /// that it wrote or synced.
+    pub(in crate::execution) records: Vec<(usize, u64, Option<String>)>,
+    /// The index of each preemption's event.
+    pub(in crate::execution) preempted: Vec<usize>,
+    /// The kernel's list of those preemptions, once the run has ended.
+    pub(in crate::execution) preemptions: Vec<(kernel::Id, kernel::Preemption)>,
+    /// The name of the system call of each.
+    pub(in crate::execution) preempted_calls: Vec<Option<String>>,
+    /// The ends of connections, once the run has ended.
+    pub(in crate::execution) closings: Vec<kernel::Closing>,
+    /// What was sent on each stream, once the run has ended.
+    pub(in crate::execution) captured: node::Map<u64, Vec<u8>>,
+    pub(in crate::execution) lost: Vec<LostEvent>,
+    /// The sends and receives between machines, including those of clients.
+    pub(in crate::execution) transfers: Vec<Transfer>,
+    /// When a fault has last broken a connection between two machines of a system.
+    pub(in crate::execution) broken_at: BTreeMap<[NodeId; 2], u64>,
+    /// The random delays and losses of packets.
+    pub(in crate::execution) drawn: Vec<Drawn>,
+    /// The id of the call that started last. Packets are counted from its start.
+    pub(in crate::execution) latest_call: Option<u32>,
+}
+
+impl Trace {
+    /// Records what the last event means.
+    pub(in crate::execution) fn tag(&mut self, data: EventData) {
+        if let Some(event) = self.events.last_mut() {
+            event.data = Some(data);
+        }
+    }
+
+    pub(in crate::execution) fn digest(&self) -> u64 {
+        self.hasher.digest.value()
+    }
+
+    /// Adds something that has no event to the digest.
+    pub(in crate::execution) fn hash(&mut self, about: &impl Hash) {
+        about.hash(&mut self.hasher.digest);
+    }
+
+    /// Appends an event, and adds it to the digest.
+    pub(in crate::execution) fn push(&mut self, event: TraceEvent, about: &impl Hash) {
+        self.hasher.hash(event.at, event.what, event.node, about);
+        self.events.push(TraceEvent { digest: self.digest(), ..event }.into());
+    }
+}
+
+/// A send or a receive between two machines.
+pub(in crate::execution) struct Transfer {
+    /// The index of its event, or of the next event if it has none.
+    pub(in crate::execution) index: usize,
+    pub(in crate::execution) at: u64,
+    pub(in crate::execution) is_send: bool,
+    pub(in crate::execution) is_traced: bool,
+    pub(in crate::execution) message: Message,
+    /// The description of its bytes, if it has no event.
+    pub(in crate::execution) text: String,
+    /// Its machine and the peer. For a send, this is the address of its packet.
+    pub(in crate::execution) address: Address,
+    /// What it means to a story, if it has no event.
+    pub(in crate::execution) meaning: Option<Meaning>,
+}
+
+impl Transfer {
+    /// Records what it means to a story, unless it has a meaning already.
+    pub(in crate::execution) fn mean(&mut self, events: &mut [RunEvent], meaning: Meaning) {
+        let meaning = *self.meaning.get_or_insert(meaning);
+        if self.is_traced {
+            events[self.index].data = Some(EventData::Story(meaning));
+        }
+    }
+}
+
+/// An event that shows a lost write.
+pub(in crate::execution) struct LostEvent {
+    /// Its index in the trace.
+    pub(in crate::execution) index: usize,
+    pub(in crate::execution) node: NodeId,
+    pub(in crate::execution) at: u64,
+    pub(in crate::execution) write: Unsynced,
+    /// The indices of the events with the evidence for the rules that it is the first to use.
+    pub(in crate::execution) evidence: Vec<usize>,
+}
