@@ -39,7 +39,7 @@ const OLD_WATCH: Duration = Duration::from_secs(30);
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 /// A watch that ends within this time has not let the machines run.
 const EMPTY_WATCH: Duration = Duration::from_millis(1);
-/// The [`Recovery::throttle`] of a run without controls. Restarts are costly to simulate, so it
+/// The `Recovery::throttle` of a run without controls. Restarts are costly to simulate, so it
 /// backs off fast: 4 times the base delay after the first exit, and 16 times after the second.
 const BRIEF_THROTTLE: u32 = 2;
 /// The `throttle` of a run with controls. The delay doubles only with every second exit, which

@@ -1,4 +1,4 @@
-//! A node's machine, and the start of its process.
+//! Creates a node's machine, and starts its process.
 
 use super::exits::Exit;
 use crate::evidence::Fact;

@@ -2,7 +2,7 @@
 //!
 //! A machine runs a Rust closure, a program of the host, or a container.
 //!
-//! - `machine`: a node's machine, and the start of its process
+//! - `machine`: creates a node's machine, and starts its process
 //! - `executables`: unmodified executables as nodes
 //! - `containers`: the machines that run in container images
 //! - `stops`: planned stops, kills, and the end of a one-off task
