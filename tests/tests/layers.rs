@@ -84,7 +84,7 @@ fn service_is_layered() {
         "connections",
     ];
     let cases = ["evidence", "scenario", "protocol", "job", "execution nowhere"];
-    let api = ["trial", "script", "commands", "driver", "engine", "report", "subject"];
+    let api = ["trial", "scripted", "real_servers", "driver", "engine", "report", "subject"];
     assert_layered("service", &[&base[..], &cases, &api].concat(), &[]);
 }
 

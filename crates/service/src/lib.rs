@@ -20,7 +20,6 @@
     expect(dead_code, unused_imports, reason = "no case can run on this platform")
 )]
 
-mod commands;
 mod connections;
 mod container;
 #[cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64", not(madsim)))]
@@ -42,10 +41,11 @@ mod kinds;
 pub mod lifecycle;
 mod options;
 mod protocol;
+mod real_servers;
 pub mod recording;
 mod report;
 pub mod scenario;
-mod script;
+mod scripted;
 mod sequence;
 mod subject;
 pub mod trial;
@@ -66,7 +66,7 @@ pub use execution::exit;
 pub use kinds::{ALL_KINDS, KINDS, NAME, NAME_FAULTS, NOT_EXERCISED, REPEATS, kinds};
 pub use options::{ClientKind, Options, configure};
 pub use protocol::Prepared;
-pub use script::Script;
+pub use scripted::Script;
 pub use sequence::sequence;
 pub use subject::Trials;
 pub use tokio::runtime::Builder as RuntimeBuilder;

@@ -4,7 +4,7 @@ use crate::evidence::rules::{Campaign, Reason};
 use crate::evidence::{Count, Entries, Fact, Totals};
 use crate::execution::mask_signature;
 use crate::report;
-use crate::scenario::solo::OWN_KINDS;
+use crate::scenario::solo_cases::OWN_KINDS;
 use crate::scenario::sweep::{Account, Size, Tallies};
 use crate::scenario::{SHARED_KINDS, Service};
 use explorer::abandon::unless_abandoned;

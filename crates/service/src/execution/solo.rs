@@ -1,4 +1,4 @@
-//! Runs a [solo test](crate::scenario::solo), which is its own single client.
+//! Runs a [solo test](crate::scenario::solo_cases), which is its own single client.
 //!
 //! Other bodies run on the harness's machine, which no partition or preemption reaches. A solo test
 //! gets a thread on the tester instead, and the harness only waits for it. So the harness can still
@@ -11,7 +11,7 @@ use super::findings::panics::{self, block_on};
 use super::state::{Body, HEALS_FIRST, SharedRun, State};
 use crate::evidence::Fact;
 use crate::evidence::judge::Event;
-use crate::scenario::solo::{TESTER, USUAL_PREEMPTION};
+use crate::scenario::solo_cases::{TESTER, USUAL_PREEMPTION};
 use crate::scenario::timing::{FAULT_PERIOD, FINISH_TIMEOUT};
 use crate::scenario::{Group, Name};
 use crate::workload::{Failure, Workload};

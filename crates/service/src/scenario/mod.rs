@@ -9,7 +9,7 @@ pub(crate) mod places;
 pub(crate) mod programs;
 pub mod scenes;
 mod shrink;
-pub(crate) mod solo;
+pub(crate) mod solo_cases;
 mod spared;
 pub(crate) mod starts;
 pub mod sweep;
@@ -248,7 +248,7 @@ impl Scenario for Service {
         config::draw_disks(case, self);
         faults::draw(case, &kinds, self);
         if self.is_solo {
-            solo::vary(case, self);
+            solo_cases::vary(case, self);
         }
         self.sweep.iter().for_each(|sweep| sweep.adapt(self, case));
     }

@@ -4,7 +4,7 @@ use crate::execution::state::State;
 use crate::execution::state::trace::RunEvent;
 use crate::scenario::config::{Choices, Preemption};
 use crate::scenario::event::EventData;
-use crate::scenario::solo::USUAL_PREEMPTION;
+use crate::scenario::solo_cases::USUAL_PREEMPTION;
 use kernel::{Load, Schedule, control};
 use node::NodeId;
 use std::time::Duration;
