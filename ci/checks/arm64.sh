@@ -19,7 +19,7 @@ fetch_guest() (
   for package in busybox*.deb lib*.deb; do dpkg-deb --extract "$package" guest; done
 )
 
-# Usage: ci/check arm64 [VERSION_OF_LINUX], by default 6.12. The guest runs tests/arm64/init.sh.
+# Usage: ci/check arm64 [VERSION_OF_LINUX], by default 6.12. The guest runs tests/conformance/arm64/init.sh.
 check_arm64() {
   local triple=aarch64-unknown-linux-gnu name path
   provision apt-get install qemu-system-arm gcc-aarch64-linux-gnu libc6-dev-arm64-cross cpio jq
@@ -37,8 +37,8 @@ check_arm64() {
     while read -r name path; do install -D "$path" "$work/guest/tests/$name"; done
   # The tests have these paths built in.
   mkdir -p "$work/guest$root" "$work/guest$target/$triple/tmp"
-  cp -R --parents crates/{kernel,tribunal} "$work/guest$root"
-  install tests/arm64/init.sh "$work/guest/init"
+  cp -R --parents crates/{linux/kernel,tribunal} "$work/guest$root"
+  install tests/conformance/arm64/init.sh "$work/guest/init"
   (cd "$work/guest" && find . | cpio --quiet --create --format newc) >"$work/initrd"
 
   timeout 2h qemu-system-aarch64 -machine virt -cpu cortex-a72 -smp 2 -m 4G -nic none -nographic \

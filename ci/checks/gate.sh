@@ -4,58 +4,60 @@
 install_linters() {
   [ -x "$target/python/bin/pip" ] || python3 -m venv "$target/python"
   "$target/python/bin/pip" install --quiet ruff==0.17.8 mypy==2.5.0 \
-    -r examples/python-workers/requirements.txt
-  (cd crates/page/web && npm ci --silent)
+    -r examples/systems/python-workers/requirements.txt
+  (cd crates/search/html-report/web && npm ci --silent)
 }
 
 # Fastest first. Any warning fails.
 check_lint() {
   cargo fmt --all --check
   cargo fmt --manifest-path fuzz/Cargo.toml --check
-  rustfmt --edition 2024 --check tests/search/{src/main,fuzz/fuzzer,{tuning,unseen}/src/lib}.rs \
-    tests/{stateright,antithesis}/src/main.rs crates/kernel/loader/main.rs tests/programs/packaged.rs \
-    examples/{redis-payments,postgres-transfers}/*/*.rs tests/service-search/tests/*/main.rs \
-    examples/job-queues/apalis/adapter.rs examples/sagas/*/{main,faults}.rs tests/coverage/trials.rs
-  shellcheck .ci/run ci/check ci/*.sh tests/images/{,*/}*.sh crates/image/tests/tool.sh \
-    examples/{workflows,deposits,python-workers,recipes,sagas,findings,job-queues/kit}/*.sh tests/{arm64,like-docker}/*.sh
-  shellcheck --severity error --shell bash tests/verdicts/*/*.sh tests/outages/*.sh
+  rustfmt --edition 2024 --check tests/benchmarks/search/{src/main,fuzz/fuzzer,{tuning,unseen}/src/lib}.rs \
+    tests/{benchmarks/stateright,systems/antithesis}/src/main.rs crates/linux/kernel/loader/main.rs tests/systems/programs/packaged.rs \
+    examples/services/{redis-payments,postgres-transfers}/*/*.rs tests/benchmarks/service-search/tests/*/main.rs \
+    examples/job-queues/apalis/adapter.rs examples/systems/sagas/*/{main,faults}.rs tests/systems/coverage/trials.rs
+  shellcheck .ci/run ci/check ci/*/*.sh tests/systems/images/{,*/}*.sh crates/linux/image/tests/tool.sh \
+    examples/{workflows,deposits,recipes,findings,job-queues/kit}/*.sh \
+    examples/systems/{python-workers,sagas}/*.sh tests/conformance/{arm64,like-docker}/*.sh
+  shellcheck --severity error --shell bash tests/systems/verdicts/*/*.sh tests/systems/outages/*.sh
   # The older directories cannot be reformatted, because their saved cases depend on their text.
   local saved=(tests/saved-systems/{journeys,no-recovery,requests,reset,statement})
   shellcheck --shell bash tests/saved-systems/{.,compose,dotenv,image,journeys,no-recovery,reset}/*.sh
 
   # The Python programs, against the types of their packages.
-  local programs=(examples/{own-programs,deposits,python-workers,maelstrom} tests/{antithesis,etcd,requests,syscalls} ci/*.py)
-  programs+=(.github/scripts tests/workflows.py examples/workflows/file_issues.py)
+  local programs=(examples/{templates/{own-programs,maelstrom},deposits,systems/python-workers})
+  programs+=(tests/systems/{antithesis,etcd,requests} tests/conformance/syscalls)
+  programs+=(.github/scripts ci/cpu.py ci/tools examples/workflows/file_issues.py)
   # The adapters' types need their libraries, so the check `libraries` covers those.
   local tools=$target/python others=(examples/{recipes,job-queues,locks,findings,orders}) directory
-  others+=(tests/{images,like-docker} crates/system/src/config/compose "${saved[@]}")
+  others+=(tests/{systems/images,conformance/like-docker} crates/linux/system/src/config/compose "${saved[@]}")
   install_linters
   "$tools/bin/ruff" check --no-cache --config ci/ruff.toml "${programs[@]}" "${others[@]}"
   "$tools/bin/ruff" format --no-cache --config ci/ruff.toml --check "${programs[@]}" "${others[@]}"
   "$tools/bin/mypy" --strict --follow-untyped-imports --cache-dir "$tools/mypy" "${programs[@]}"
-  "$tools/bin/ruff" check --no-cache --config ci/ruff.toml tests/{verdicts,outages}
-  "$tools/bin/ruff" format --no-cache --config ci/ruff.toml --check tests/{verdicts,outages}
-  grep -l '^from web import' tests/verdicts/*/*.py |
-    xargs "$tools/bin/mypy" --strict --cache-dir "$tools/mypy" tests/verdicts/web.py
-  for directory in examples/{job-queues/kit,locks/kit,findings,orders} tests/{like-docker,outages} \
-    tests/images/{systems,python} crates/system/src/config/compose "${saved[@]}"; do
+  "$tools/bin/ruff" check --no-cache --config ci/ruff.toml tests/systems/{verdicts,outages}
+  "$tools/bin/ruff" format --no-cache --config ci/ruff.toml --check tests/systems/{verdicts,outages}
+  grep -l '^from web import' tests/systems/verdicts/*/*.py |
+    xargs "$tools/bin/mypy" --strict --cache-dir "$tools/mypy" tests/systems/verdicts/web.py
+  for directory in examples/{job-queues/kit,locks/kit,findings,orders} tests/{conformance/like-docker,systems/outages} \
+    tests/systems/images/{systems,python} crates/linux/system/src/config/compose "${saved[@]}"; do
     "$tools/bin/mypy" --strict --cache-dir "$tools/mypy" "$directory"
   done
 
   # The page's TypeScript: types, lints, and whether the committed bundle matches its source.
-  (cd crates/page/web && npm run --silent check)
-  crates/page/web/node_modules/.bin/eslint --config crates/page/web/eslint.config.js \
-    --rule 'no-undef: off' --max-warnings 0 examples/{job-queues,locks}/*/*.mjs tests/images/node/*.mjs
+  (cd crates/search/html-report/web && npm run --silent check)
+  crates/search/html-report/web/node_modules/.bin/eslint --config crates/search/html-report/web/eslint.config.js \
+    --rule 'no-undef: off' --max-warnings 0 examples/{job-queues,locks}/*/*.mjs tests/systems/images/node/*.mjs
 
   # The fuzz targets are a workspace of their own, with their own lock file.
   cargo metadata --manifest-path fuzz/Cargo.toml --locked --format-version 1 >/dev/null
   for file in fuzz/{fuzz_targets,parsers}/*.rs; do
-    grep -qF "../../$file" tests/typecheck/Cargo.toml || fail "add $file to tests/typecheck"
+    grep -qF "../../../$file" tests/support/typecheck/Cargo.toml || fail "add $file to tests/support/typecheck"
   done
 
   # The loader is compiled by the kernel's build script, so cargo does not lint it.
   [ "$(uname -m)" != x86_64 ] || clippy-driver --edition 2024 --emit metadata \
-    -o "$work/loader.rmeta" -C panic=abort -D warnings crates/kernel/loader/main.rs
+    -o "$work/loader.rmeta" -C panic=abort -D warnings crates/linux/kernel/loader/main.rs
 
   # One run also covers the benchmarks, the planted bugs, the fuzz targets, the templates' sources
   # and the released signatures.
@@ -73,7 +75,7 @@ check_lint() {
 
 # `lint` has all of Tribunal's features on. This is the build that most users start with.
 check_template() {
-  enter_copy examples/own-service
+  enter_copy examples/templates/own-service
   cargo check --all-targets --config profile.dev.debug=false
 }
 
@@ -122,11 +124,11 @@ check_seccomp() {
   [ "$(uname -m)" = x86_64 ] || skip 'needs x86-64'
   local programs=(processes:: container:: containers:: ::observed:: after_a_program with_loopback
     wait_for_output a_program_that_keeps_exiting)
-  python3 ci/without.py dispatch cargo test --workspace --no-fail-fast \
+  python3 ci/tools/without.py dispatch cargo test --workspace --no-fail-fast \
     --test={simulation,conformance,service,store,store_template,readme} -- "${programs[@]/#/--skip=}"
 
   # Without any trap, a test has no verdict unless it opts in.
-  local untrapped=(python3 ci/without.py 'dispatch,seccomp' cargo test --workspace) name
+  local untrapped=(python3 ci/tools/without.py 'dispatch,seccomp' cargo test --workspace) name
   untrapped+=(--test={readme,store_template})
   for name in tickets_count_up{,_without_crashes} example::synced_records_survive; do
     ! "${untrapped[@]}" -- --exact "$name" &>"$work/report" || fail "$name passes without a trap"
@@ -164,7 +166,7 @@ has_compose() { { docker compose version || docker-compose version; } 2>&1 | gre
 find_compose() {
   if ! has_compose && type -P micromamba >/dev/null; then
     # shellcheck source=/dev/null
-    source ci/programs.sh
+    source ci/checks/programs.sh
     PATH=$(release docker-compose):$PATH # Debian 12 has only version 1
   fi
 }
@@ -219,10 +221,10 @@ check_like_docker() {
   find_compose
   has_compose >/dev/null || skip 'needs Docker Compose 2 or micromamba'
   cargo build --bin tribunal
-  python3 -B tests/like-docker/run.py simulate --tribunal "$target/debug/tribunal" "$@"
+  python3 -B tests/conformance/like-docker/run.py simulate --tribunal "$target/debug/tribunal" "$@"
 }
 
-check_workflows() { python3 -B tests/workflows.py; }
+check_workflows() { python3 -B ci/tools/test_workflows.py; }
 
 # Uses the program that `cargo test` has built, which `cargo run` must reuse. `cargo test` itself has
 # samples of documents, power-cut, programs and search.
@@ -234,7 +236,7 @@ check_samples() {
   fi
   # The tour may compile nothing but itself.
   cargo build --bin tour --message-format json >"$work/built"
-  if grep '"fresh":false' "$work/built" | cut -d '"' -f 8 | grep -v '/crates/tour#'; then
+  if grep '"fresh":false' "$work/built" | cut -d '"' -f 8 | grep -v '/crates/catalog/tour#'; then
     fail 'the tour does not share its build of these with the tests'
   fi
   step cargo run --bin tour
@@ -250,7 +252,7 @@ check_samples() {
     --out "$work/results.jsonl"
   step "$tribunal" power register --mutants drop_force --seeds 2000 --campaigns 1
   step "$tribunal" view c5538e8b --out "$work/case.html" </dev/null
-  finds "$tribunal" check crates/check/tests/histories/overwritten.edn --model cas-register \
+  finds "$tribunal" check crates/checking/check/tests/histories/overwritten.edn --model cas-register \
     --html "$work/history.html"
   [[ -s $work/case.html && -s $work/history.html ]] || fail 'a page is missing'
 }

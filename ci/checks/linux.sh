@@ -4,7 +4,7 @@
 # Runs tokio's own tests of files, sockets and the multi-thread runtime, on Linux and inside a trial,
 # and fails if one passes only on Linux. They come from the published crate, and use only loopback.
 check_tokio() {
-  enter_copy tests/tokio "$(realpath "${1:-.}")"
+  enter_copy tests/conformance/tokio "$(realpath "${1:-.}")"
   CARGO_PROFILE_DEV_DEBUG=false python3 -B run.py
 }
 
@@ -26,8 +26,8 @@ nix_result() {
 }
 
 # Runs the tests of the crate `nix` on Linux and as simulated programs, and fails if a result is not
-# the one in tests/syscalls/expected.tsv. Only the tests in that file run: they need no privileges,
-# and use only local files and loopback. Then tests/syscalls/cpython.py does the same for CPython.
+# the one in tests/conformance/syscalls/expected.tsv. Only the tests in that file run: they need no privileges,
+# and use only local files and loopback. Then tests/conformance/syscalls/cpython.py does the same for CPython.
 check_syscalls() {
   provision apt-get install jq iproute2
   # The recorded results are those of Debian 12's Python.
@@ -37,7 +37,7 @@ check_syscalls() {
   need jq
   export CARGO_TARGET_DIR=$target CARGO_PROFILE_DEV_DEBUG=false
   version=0.31.3
-  list=$PWD/tests/syscalls/expected.tsv
+  list=$PWD/tests/conformance/syscalls/expected.tsv
   run=$target/debug/examples/run
 
   cargo build --package kernel --example run --locked
@@ -68,7 +68,7 @@ check_syscalls() {
   diff expected actual
 
   if [ -e /usr/lib/python3.11/test/test_os.py ]; then
-    python3 -B "$root/tests/syscalls/cpython.py" --run "$run" --cache "$work/cpython"
+    python3 -B "$root/tests/conformance/syscalls/cpython.py" --run "$run" --cache "$work/cpython"
   else
     skip_part "CPython's tests need libpython3.11-testsuite"
   fi
@@ -86,7 +86,7 @@ check_like_linux() {
     finds_trust_in_thread_order::real finds_check_then_act::real finds_trust_in_task_order::real
   )
   cargo test --workspace --test linux
-  enter_copy tests/like-linux/crates
+  enter_copy tests/conformance/like-linux/crates
   CARGO_PROFILE_DEV_DEBUG=false cargo test -- --include-ignored "${aside[@]/#/--skip=}"
 }
 
@@ -123,7 +123,7 @@ check_power_cut() {
   [ "$(id -u)" = 0 ] || skip 'loop mounts need root'
   provision apt-get install e2fsprogs xfsprogs btrfs-progs
   need cc
-  cd crates/kernel/tests/power-cut
+  cd crates/linux/kernel/tests/power-cut
   observed=$PWD/observed.tsv disk=$work/mount PATH=$PATH:/usr/sbin:/sbin
 
   # Unmounting also detaches the loop device.

@@ -12,11 +12,11 @@ build() (
   cp "$CARGO_TARGET_DIR/debug/$2" "$work/$3"
 )
 
-# Builds the fuzz target of tests/search as users build theirs, and keeps it as `fuzzer`.
+# Builds the fuzz target of tests/benchmarks/search as users build theirs, and keeps it as `fuzzer`.
 build_fuzzer() (
   cargo fuzz --version >/dev/null 2>&1 || provision cargo install cargo-fuzz --locked
   need cargo-fuzz
-  enter_copy tests/search
+  enter_copy tests/benchmarks/search
   cp Cargo.lock fuzz
   cargo fuzz build -O --sanitizer none --no-trace-compares --target-dir "$CARGO_TARGET_DIR"
   cp "$CARGO_TARGET_DIR"/*/release/fuzzer "$work"
@@ -106,19 +106,19 @@ check_search() {
   # Lists the bugs as lines of a label, a program and a scenario.
   case $subjects in
     tuning | unseen)
-      build tests/search subjects subjects
-      for protocol in tests/search/"$subjects"/repros/*; do
+      build tests/benchmarks/search subjects subjects
+      for protocol in tests/benchmarks/search/"$subjects"/repros/*; do
         (cd "$work" && ./subjects explore "${protocol##*/}" --seeds 20000 >holds) ||
           { cat "$work/holds" >&2 && exit 1; }
       done
-      for folder in tests/search/"$subjects"/repros/*/*; do
+      for folder in tests/benchmarks/search/"$subjects"/repros/*/*; do
         scenario=$(sed -n 's/^scenario = "\(.*\)"$/\1/p' "$(find "$folder" -name '*.toml' | head -1)")
         echo "$scenario subjects $scenario"
       done >"$work/bugs"
       ;;
     caspaxos)
       for bug in stale-promise accept-is-no-promise; do
-        build tests/search/caspaxos caspaxos "$bug" --features "$bug"
+        build tests/benchmarks/search/caspaxos caspaxos "$bug" --features "$bug"
         echo "$bug $bug caspaxos" >>"$work/bugs"
       done
       ;;
@@ -165,13 +165,13 @@ service_campaign() {
 }
 
 # Usage: ci/check aimed [tuning | unseen] [CAMPAIGNS]
-# Counts the campaigns that find each bug in tests/service-search. A campaign gets one core for 10
+# Counts the campaigns that find each bug in tests/benchmarks/service-search. A campaign gets one core for 10
 # seconds, so leave the machine idle. The correct versions then run TRIBUNAL_SEEDS cases, by default
 # 5,000.
 check_aimed() {
   need jq taskset
   half=${1:-tuning} campaigns=${2:-10} limit=10
-  enter_copy tests/service-search
+  enter_copy tests/benchmarks/service-search
   program=$(cargo test --no-run --test "$half" --message-format json | jq -r '.executable // empty')
   cp "$program" "$work/tests.bin"
 
@@ -227,8 +227,8 @@ seconds() {
 # case with the same digest in that profile and in the default one.
 check_turmoil() {
   export CASES=${1:-2000}
-  enter_copy examples/own-service
-  cp "$root/tests/turmoil/turmoil.rs" tests
+  enter_copy examples/templates/own-service
+  cp "$root/tests/benchmarks/turmoil/turmoil.rs" tests
   cargo add --quiet --dev turmoil@0.7.2 --features unstable-fs
   sed -i '/^kernel = { debug-assertions/a turmoil = { debug-assertions = false }' Cargo.toml
   # A file handle of turmoil does not follow a rename, so the port opens the log again.
@@ -257,7 +257,7 @@ check_turmoil() {
 
 # Searches one small protocol for one bug with both tools, and prints their CPU times.
 check_stateright() {
-  enter_copy tests/stateright
+  enter_copy tests/benchmarks/stateright
   cargo run
 }
 
@@ -321,7 +321,7 @@ compare_release() {
 
 compare_service() {
   # shellcheck source=/dev/null
-  source ci/users.sh
+  source ci/checks/users.sh
   guide_block 'install.md' '[dev-dependencies' >"$work/manifest"
   pair "the README's service test" readme_test
 }

@@ -11,12 +11,12 @@ build_trials() {
   printf '#!/bin/bash\nexec %q "$@" --features servers --locked\n' "$(type -P cargo)" \
     >"$work/bin/cargo"
   chmod +x "$work/bin/cargo"
-  (cd tests/programs && CARGO_TARGET_DIR=$target "$work/bin/cargo" test --no-run)
+  (cd tests/systems/programs && CARGO_TARGET_DIR=$target "$work/bin/cargo" test --no-run)
 }
 
 # Runs the command line in the trials' package.
 tribunal() (
-  cd tests/programs
+  cd tests/systems/programs
   CARGO_TARGET_DIR=$target PATH=$work/bin:$PATH "$target/debug/tribunal" "$@"
 )
 
@@ -109,7 +109,7 @@ check_programs() {
   done
 
   cargo clippy --package programs --features servers --all-targets --locked -- -D warnings
-  (cd examples/redis-payments && cargo test && cargo test fencing -- --nocapture)
+  (cd examples/services/redis-payments && cargo test && cargo test fencing -- --nocapture)
 }
 
 # Usage: ci/check stack [postgres | durability | zookeeper | others | example]...
@@ -134,7 +134,7 @@ check_stack() {
         ;;
       others) for it in memcached nginx mariadb; do holds_and_repeats stack::others::$it 20; done ;;
       example) (
-        enter_copy examples/postgres-transfers
+        enter_copy examples/services/postgres-transfers
         cargo test -- --skip without_recovery --nocapture
         cargo test without_recovery -- --nocapture
       ) ;;

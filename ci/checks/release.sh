@@ -2,7 +2,9 @@
 
 workspace_version() { sed -n 's/^version = "\(.*\)"$/\1/p' Cargo.toml | head -1; }
 
-crate_names() { grep -hm1 '^name = ' crates/{.,catalog}/*/Cargo.toml | cut -d'"' -f2; }
+manifests() { find crates -maxdepth 3 -name Cargo.toml | sort; }
+
+crate_names() { manifests | xargs grep -hm1 '^name = ' | cut -d'"' -f2; }
 
 # Usage: ci/check stage FOLDER [REGISTRY]
 # Writes the crates to a new folder, with names that are free on the registry (default: crates.io),
@@ -16,16 +18,16 @@ check_stage() {
   cd "$folder"
 
   # Nobody depends on these.
-  rm -rf crates/{benches,tour}
-  sed -i -E '/"crates\/(benches|tour)",|^tour\./d' Cargo.toml
-  sed -i 's/^publish.workspace = true$/publish = false/' tests/Cargo.toml
+  rm -rf crates/catalog/tour
+  sed -i -E '/"crates\/catalog\/tour",|^tour\./d' Cargo.toml
+  sed -i 's/^publish.workspace = true$/publish = false/' tests/{.,benchmarks/benches}/Cargo.toml
   sed -i 's/^publish = false$/publish = true/' Cargo.toml
   # The crates share hidden APIs, so they must have exactly the same version.
   version="=$(workspace_version)"
   other=${registry:+, registry = \"$registry\"}
   sed -i -E "s/^([a-z-]+) = \{ path = (\"crates\/[a-z\/-]+\")/\1 = { package = \"tribunal-\1\", version = \"$version\"$other, path = \2/" Cargo.toml
 
-  for manifest in crates/*/Cargo.toml crates/catalog/*/Cargo.toml; do
+  for manifest in $(manifests); do
     cp LICENSE-* "${manifest%/*}"
     [ -z "${GITHUB_REPOSITORY:-}" ] ||
       sed -i "/^publish\./a repository = \"$GITHUB_SERVER_URL/$GITHUB_REPOSITORY\"" "$manifest"
@@ -35,7 +37,7 @@ check_stage() {
       sed -i "0,/^name = /s/^name = .*/name = \"tribunal-$name\"/" "$manifest"
       sed -i "s/^$name\.opt-level/tribunal-&/" Cargo.toml
       grep -q '^\[lib\]$' "$manifest" || printf '\n[lib]\n' >> "$manifest"
-      grep -A1 '^\[lib\]$' "$manifest" | grep -q '^name' || sed -i "s/^\[lib\]$/[lib]\nname = \"$name\"/" "$manifest"
+      grep -A1 '^\[lib\]$' "$manifest" | grep -q '^name' || sed -i "s/^\[lib\]$/[lib]\nname = \"${name//-/_}\"/" "$manifest"
     fi
   done
 
@@ -43,7 +45,7 @@ check_stage() {
   sed -n '/^\[profile\.release\]$/,/^$/p' Cargo.toml >> crates/cli/Cargo.toml
 
   # Cargo leaves out folders that have their own Cargo.toml, so the templates are copied as .txt.
-  for example in own-programs own-protocol own-service own-store workflows; do
+  for example in templates/own-{programs,protocol,service,store} workflows; do
     find "examples/$example" -type f | while read -r file; do
       mkdir -p "crates/cli/templates/$(dirname "${file#examples/}")"
       cp "$file" "crates/cli/templates/${file#examples/}.txt"
@@ -68,7 +70,7 @@ check_publish() {
 # Adds a trial of `machine.run` to a package, which needs the loader to be built from its dependency.
 add_program_trial() {
   sed -i -E '/^tribunal = /s/features = \[/&"services", /' "$1/Cargo.toml"
-  cp tests/programs/packaged.rs "$1/tests/program.rs"
+  cp tests/systems/programs/packaged.rs "$1/tests/program.rs"
 }
 
 # Requires an installed program to find the bug of a new system, without Rust on the PATH.
@@ -150,7 +152,7 @@ check_wheel() {
   rm -rf "$work/stage"
   install -D --strip -t "$out/bin" "$target"/{release/tribunal,madsim/release/engine-madsim}
   python3 -m venv "$work/venv"
-  "$work/venv/bin/pip" install --quiet --no-index "$(python3 ci/wheel.py "$out"/bin/* "$out")"
+  "$work/venv/bin/pip" install --quiet --no-index "$(python3 ci/tools/wheel.py "$out"/bin/* "$out")"
 
   cd "$work"
   tests_a_system "$tribunal"

@@ -1,6 +1,6 @@
 # Checks of `tribunal test` that need published packages and real servers.
 
-# Runs the program $1 of tests/antithesis so that each kind of assertion fails once. $2 has further
+# Runs the program $1 of tests/systems/antithesis so that each kind of assertion fails once. $2 has further
 # keys of the file.
 try_sdk() {
   local mode status
@@ -28,12 +28,12 @@ check_systems() {
   install -D "$target/debug/tribunal" "$work/bin/tribunal"
   PATH=$work/bin:$PATH
 
-  enter_copy tests/antithesis
+  enter_copy tests/systems/antithesis
   cargo build
   install -D "$CARGO_TARGET_DIR/debug/asserts" bin/asserts
   try_sdk asserts 'path = ["bin"]'
 
-  cp "$root"/examples/python-workers/*.* .
+  cp "$root"/examples/systems/python-workers/*.* .
   python3 -m venv .venv
   .venv/bin/pip install -r requirements.txt
   # Without a catalog, Python does not declare the assertions that it never reaches.
@@ -46,13 +46,13 @@ check_systems() {
   done
   for fixed in lock-fenced idempotency-atomic api-atomic; do time tribunal test $fixed.toml --seeds "${1:-100}"; done
 
-  cp "$root"/examples/comments/*.* .
+  cp "$root"/examples/systems/comments/*.* .
   .venv/bin/pip install -r requirements.txt
   finds tribunal test --repros "$work/repros"
 }
 
 # Usage: ci/check sagas [CASES]
-# Lints examples/sagas. Its saga and its TCC must hold for this many cases, by default 150, and each
+# Lints examples/systems/sagas. Its saga and its TCC must hold for this many cases, by default 150, and each
 # of its flaws must be found.
 check_sagas() {
   local planted flaw tribunal=$target/debug/tribunal
@@ -60,7 +60,7 @@ check_sagas() {
   need curl /usr/lib/postgresql
   cargo build --bin tribunal --locked
 
-  enter_copy examples/sagas
+  enter_copy examples/systems/sagas
   cargo clippy --all-targets -- -D warnings
   time step env PATH="$target/debug:$PATH" TRIBUNAL_SEEDS="${1:-150}" cargo test
 
@@ -85,26 +85,26 @@ start_docker() {
   provision apt-get install iproute2 iptables procps
   need apt-get ip iptables micromamba pkill
   # shellcheck source=/dev/null
-  source ci/programs.sh
+  source ci/checks/programs.sh
   PATH=$(release docker-compose):$PATH # Debian 12 has only version 1
-  trap '"$root/ci/docker.sh" stop "$work/docker"; rm -rf "$work"' EXIT
-  ci/docker.sh start "$work/docker" "$1"
+  trap '"$root/ci/tools/docker.sh" stop "$work/docker"; rm -rf "$work"' EXIT
+  ci/tools/docker.sh start "$work/docker" "$1"
   # shellcheck source=/dev/null
   source "$work/docker/env"
 }
 
 # Usage: ci/check docker [PROJECT]...
-# Runs the projects of tests/like-docker on a real engine.
+# Runs the projects of tests/conformance/like-docker on a real engine.
 check_docker() {
   provision apt-get install busybox-static python3
   need busybox python3
   start_docker classic
-  python3 -B tests/like-docker/run.py docker "$@"
+  python3 -B tests/conformance/like-docker/run.py docker "$@"
 }
 
 # Usage: ci/check compose [classic|containerd]
 # Follows docs/tutorials/compose.md on a private Docker engine with this image store. The public
-# images are stand-ins from tests/images.
+# images are stand-ins from tests/systems/images.
 check_compose() {
   local image
   provision apt-get install buildah curl mmdebstrap python3-pip skopeo
@@ -119,15 +119,15 @@ check_compose() {
   echo 'options.overlay.skip_mount_home = "true"' >>"$CONTAINERS_STORAGE_CONF"
   # A name without a stand-in must fail instead of being pulled.
   printf '[[registry]]\nprefix = "*.io"\nblocked = true\n' >"$CONTAINERS_REGISTRIES_CONF"
-  tests/images/build.sh "$work/images" pip postgres redis
+  tests/systems/images/build.sh "$work/images" pip postgres redis
   for image in pip=python:3.12-slim postgres=postgres:17 redis=redis:7; do
-    ci/docker.sh load "$work/docker" "containers-storage:localhost/tribunal-test-${image%=*}" "${image#*=}"
+    ci/tools/docker.sh load "$work/docker" "containers-storage:localhost/tribunal-test-${image%=*}" "${image#*=}"
   done
   TUTORIALS_WITH_IMAGES=1 cargo test --locked --test documents -- --ignored tutorials_print
 }
 
 # Usage: ci/check images [CASES]
-# Builds the images of tests/images, which needs root. Each system there must hold for this many
+# Builds the images of tests/systems/images, which needs root. Each system there must hold for this many
 # cases, by default 10, and repeat its digest. The Go server must fail once it does not sync.
 check_images() {
   provision apt-get install buildah docker-registry golang jq mmdebstrap podman python3-pip skopeo unzip
@@ -135,12 +135,12 @@ check_images() {
   [ "$(id -u)" = 0 ] || skip "building the images needs root"
   cargo build --bin tribunal --locked
   # shellcheck source=/dev/null
-  source ci/programs.sh
+  source ci/checks/programs.sh
   local file jobs seconds tribunal=$target/debug/tribunal
   export TRIBUNAL_CACHE=$work/cache
-  tests/images/build.sh "$work/images"
-  tests/images/tools.sh "$work/images/redis.tar"
-  cp tests/images/systems/* "$work/images"
+  tests/systems/images/build.sh "$work/images"
+  tests/systems/images/tools.sh "$work/images/redis.tar"
+  cp tests/systems/images/systems/* "$work/images"
   cd "$work/images" || return
   for file in *.toml; do
     for jobs in 1 2; do
@@ -184,7 +184,7 @@ recipe_repeats() {
 check_recipes() {
   local name broken=()
   # shellcheck source=/dev/null
-  source ci/programs.sh
+  source ci/checks/programs.sh
   if [ $# = 0 ]; then
     # shellcheck disable=SC2046 # The names have no spaces.
     set -- $(basename --suffix .toml examples/recipes/*.toml)
@@ -210,7 +210,7 @@ check_snapshots() {
   provision apt-get install python3-venv redis-server postgresql etcd-server
   need python3 redis-server /usr/lib/postgresql etcd
   cargo build --bin tribunal --locked
-  cp -r examples/{own-programs,python-workers,maelstrom} tests/etcd "$work"
+  cp -r examples/{templates/{own-programs,maelstrom},systems/python-workers} tests/systems/etcd "$work"
   cd "$work" || return
   sed -i 's/# sync_directory()/sync_directory()/' own-programs/server.py
   python3 -m venv python-workers/.venv
@@ -230,7 +230,7 @@ typecheck_adapter() (
     MYPYPATH=../kit "$target/python/bin/mypy" --strict --follow-untyped-imports \
       --cache-dir "$work/mypy" --python-executable .venv/bin/python ./*.py
   elif [ -f package.json ]; then
-    "$root/crates/page/web/node_modules/.bin/tsc" --noEmit --allowJs --checkJs --strict \
+    "$root/crates/search/html-report/web/node_modules/.bin/tsc" --noEmit --allowJs --checkJs --strict \
       --skipLibCheck --module nodenext --target es2022 --types node ./*.mjs
   elif [ -f Cargo.toml ]; then
     cargo clippy --locked --target-dir target -- -D warnings
@@ -241,7 +241,7 @@ typecheck_adapter() (
 # because the other steps have installed the library.
 try_queue_guide() (
   # shellcheck source=/dev/null
-  source "$root/ci/users.sh"
+  source "$root/ci/checks/users.sh"
   mkdir "$work/guide" && cd "$work/guide" &&
     git -C "$root" ls-files -z examples/job-queues | tar -C "$root" -c --null -T - | tar -x &&
     guide_block '../../examples/job-queues/README.md' 'mkdir queue-test' >setup.sh &&
@@ -280,7 +280,7 @@ check_libraries() {
   need /usr/bin/python3 redis-server /usr/lib/postgresql etcd /usr/share/java/zookeeper.jar socat \
     micromamba npm
   # shellcheck source=/dev/null
-  source ci/gate.sh
+  source ci/checks/gate.sh
   install_linters
   cargo build --bin tribunal --locked
   git ls-files -z examples/{job-queues,locks,findings} | tar -c --null -T - | tar -x -C "$work"

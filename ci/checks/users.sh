@@ -34,11 +34,11 @@ check_packages() {
   (cd "$work/my-protocol" && fix_planted_bug)
   (cd "$work/my-protocol" && time cargo run -- explore --engine madsim --seeds 300 transfers)
 
-  for service in own-service own-store own-service-axum payments bore sqlite; do
+  for service in templates/own-{service,store,service-axum} services/{payments,bore,sqlite}; do
     (cd "examples/$service" && time cargo test)
   done
-  (enter_copy tests/tonic && time cargo test)
-  (cd examples/own-store && cargo test torn -- --nocapture)
+  (enter_copy tests/conformance/tonic && time cargo test)
+  (cd examples/templates/own-store && cargo test torn -- --nocapture)
 
   # A store with a bug saves a case, which the command line replays, draws and exports.
   "$tribunal" init --tribunal "$root" --store "$work/my-store"
@@ -74,7 +74,7 @@ check_documents() {
   "$work/installed/bin/tribunal" init --programs "$work/my-system"
   time finds env PATH=/usr/bin:/bin "$work/installed/bin/tribunal" test "$work/my-system"
   DIFFERENTIAL_HISTORIES=10000 step cargo test --release -p checkers --features long-tests --test differential
-  finds cargo run -p check -- crates/check/tests/histories/overwritten.edn --model cas-register
+  finds cargo run -p check -- crates/checking/check/tests/histories/overwritten.edn --model cas-register
   step cargo run -p observe --features trial --example own_server -- --time 10s || [ $? = 1 ]
   step cargo test --workspace --test systems -- --include-ignored faults::
   step cargo test -p clocks -- --include-ignored
@@ -135,8 +135,8 @@ check_documents() {
     finds cargo fuzz run -O --sanitizer none --no-trace-compares transfers "$saved"
   )
   (cd "$work/my-service" && step cargo test early -- --nocapture)
-  (cd examples/own-service-axum && step cargo test lost_update -- --nocapture)
-  (cd examples/payments && step cargo test check_then_act -- --nocapture)
+  (cd examples/templates/own-service-axum && step cargo test lost_update -- --nocapture)
+  (cd examples/services/payments && step cargo test check_then_act -- --nocapture)
 
   # Published crates: the results page, then the guide with its own manifest.
   (
@@ -168,9 +168,9 @@ check_coverage() {
   [ -n "${LLVM_COV:-}" ] || provision rustup component add llvm-tools
   cargo llvm-cov --version >/dev/null 2>&1 || provision cargo install cargo-llvm-cov --locked
   need cargo-llvm-cov "${LLVM_COV:-$(rustc --print target-libdir)/../bin/llvm-cov}"
-  enter_copy examples/own-service
+  enter_copy examples/templates/own-service
   step cargo llvm-cov --show-missing-lines
-  grep -v '^//!' "$root/tests/coverage/trials.rs" >>tests/trial.rs
+  grep -v '^//!' "$root/tests/systems/coverage/trials.rs" >>tests/trial.rs
 
   # Prints how often the line with the text $2 has run in the test $1.
   count() {

@@ -8,7 +8,7 @@ check_engines() {
   cargo run -- explore register --engine real --seeds 4
 
   # Selecting the same packages and features each time lets these share one build.
-  local all=tests/engines,shell/tls
+  local all=tests/engines,node-runtime/tls
   cargo test --workspace --features real,$all --no-fail-fast --test madsim --test repros --test real \
     --test members --test engines --test documents --test explorer --test tls \
     -- --include-ignored --skip '[unavailable'
@@ -57,7 +57,7 @@ check_page() {
   has_browser || provision apt-get install chromium
   has_browser || skip 'needs Chromium'
   need node npm
-  (cd crates/page/web && npm ci --silent)
+  (cd crates/search/html-report/web && npm ci --silent)
   # The build of `mutants`, because many saved cases have a planted bug.
   cargo test --features tests/copies --locked --no-run --test cli
   find tests/repros -name '*.toml' -printf '%P\n' | sort | while read -r case; do
@@ -67,9 +67,9 @@ check_page() {
 
   # These commands find violations, so exit code 1 is expected.
   found() { "$@" >/dev/null || [[ $? == 1 ]]; }
-  found "$target/debug/tribunal" check crates/check/tests/histories/write-skew.json \
+  found "$target/debug/tribunal" check crates/checking/check/tests/histories/write-skew.json \
     --txn list-append --isolation serializable --html "$pages/history.html"
-  found "$target/debug/tribunal" check crates/check/tests/histories/overwritten.edn \
+  found "$target/debug/tribunal" check crates/checking/check/tests/histories/overwritten.edn \
     --model cas-register --html "$pages/nemesis.html"
   found "$target/debug/tribunal" explore naive::queue_pop_then_process naive::snapshot_isolation \
     --seeds 2000 --repros "$pages/repros" --report "$pages/report"
@@ -78,13 +78,13 @@ check_page() {
   if [[ $OSTYPE == linux* ]]; then
     need curl
     mkdir -p "$pages/system"
-    cp tests/verdicts/slow-then-wrong/* tests/verdicts/web.py "$pages/system"
+    cp tests/systems/verdicts/slow-then-wrong/* tests/systems/verdicts/web.py "$pages/system"
     (cd "$pages/system" && found env -u CARGO_TARGET_DIR "$target/debug/tribunal" test --no-shrink)
     find "$pages/system" -name page.html -exec cp {} "$pages/system.html" \;
     [[ -s $pages/system.html ]] || fail 'the system has no page'
   fi
 
-  node crates/page/web/test.mjs "$pages"/*.html "$pages"/report/*.html
+  node crates/search/html-report/web/test.mjs "$pages"/*.html "$pages"/report/*.html
 }
 
 # Without rustup, conda-forge has the standard libraries as rust-std-<target>, for its own package
@@ -109,7 +109,7 @@ check_platforms() {
         --config "target.$triple.$ring.rustc-link-lib=[]")
     cargo check --locked --target "$triple" "${flags[@]}"
     for template in own-protocol own-service own-store; do
-      cargo check --target "$triple" --all-targets --manifest-path "examples/$template/Cargo.toml"
+      cargo check --target "$triple" --all-targets --manifest-path "examples/templates/$template/Cargo.toml"
     done
   done
 }

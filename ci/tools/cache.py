@@ -1,6 +1,6 @@
 """Packs the compiled dependencies below `target` for GitHub's cache.
 
-    python3 ci/cache.py ARCHIVE [MEGABYTES]
+    python3 ci/tools/cache.py ARCHIVE [MEGABYTES]
 
 The repository's own packages are left out: a checkout gives their sources new times, so cargo would
 compile them again anyway. Packing stops once the archive has reached its limit, and cargo then

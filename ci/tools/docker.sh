@@ -5,9 +5,9 @@ set -euo pipefail
 
 usage() {
   cat >&2 <<'END'
-Usage: ci/docker.sh start DIRECTORY [classic|containerd]  start an engine with this image store
-       ci/docker.sh load DIRECTORY SOURCE NAME            copy an image into it, with skopeo
-       ci/docker.sh stop DIRECTORY                        stop it and its containers
+Usage: ci/tools/docker.sh start DIRECTORY [classic|containerd]  start an engine with this image store
+       ci/tools/docker.sh load DIRECTORY SOURCE NAME            copy an image into it, with skopeo
+       ci/tools/docker.sh stop DIRECTORY                        stop it and its containers
 
 `source DIRECTORY/env` selects the engine. Its programs are unpacked once, into
 $TRIBUNAL_RELEASES/docker or target/releases/docker.
@@ -15,7 +15,7 @@ END
   exit 64
 }
 
-fail() { echo "ci/docker.sh: $1" >&2 && exit 1; }
+fail() { echo "ci/tools/docker.sh: $1" >&2 && exit 1; }
 
 # Unpacks packages without changing the host's lists. Usage: unpack DIRECTORY SUITE PACKAGE...
 unpack() (
@@ -124,7 +124,7 @@ stop() {
 
 [ $# -ge 2 ] || usage
 directory=$(realpath -m "$2")
-target=${CARGO_TARGET_DIR:-$(dirname "$0")/../target}
+target=${CARGO_TARGET_DIR:-$(dirname "$0")/../../target}
 programs=$(realpath -m "${TRIBUNAL_RELEASES:-$target/releases}/docker")
 case $#:$1:${3:-} in
   2:start: | 3:start:classic) start false ;;

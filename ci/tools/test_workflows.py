@@ -12,7 +12,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parent.parent
+ROOT = Path(__file__).resolve().parents[2]
 SCRIPTS = ROOT / "examples/workflows"
 WORKFLOWS = ROOT / ".github/workflows"
 OPTIMIZED = '--config profile.dev.package."*".opt-level=3'
@@ -237,9 +237,9 @@ class Report(WithMocks):
 
 class Cache(WithMocks):
     def pack(self, *limit: str) -> set[str]:
-        self.write("crates/node/Cargo.toml", '[package]\nname = "node"\n')
+        self.write("crates/protocol/node/Cargo.toml", '[package]\nname = "node"\n')
         self.assertEqual(self.execute("sh", "-c", "git init && git add crates"), 0)
-        self.assertEqual(self.execute(sys.executable, ROOT / "ci/cache.py", "out.tgz", *limit), 0)
+        self.assertEqual(self.execute(sys.executable, ROOT / "ci/tools/cache.py", "out.tgz", *limit), 0)
         with tarfile.open(self.directory / "out.tgz") as tar:
             return {member.name for member in tar if member.isfile()}
 
@@ -291,7 +291,7 @@ class LastRelease(WithMocks):
         """Returns the release that `semver` compares with, or why there is none."""
         self.write("CHANGELOG.md", "".join(f"## {name}\n\n### Added\n" for name in headings))
         script = 'set -euo pipefail; fail() { echo "error: $1"; exit 1; }; . "$0"; last_release'
-        command = ["bash", "-c", script, str(ROOT / "ci/release.sh")]
+        command = ["bash", "-c", script, str(ROOT / "ci/checks/release.sh")]
         done = subprocess.run(command, cwd=self.directory, capture_output=True, text=True)
         return (done.stdout + done.stderr).strip()
 
@@ -342,7 +342,7 @@ class Check(unittest.TestCase):
         (root / "ci/.gitignore").write_text("*")
         names = (it.replace("-", "_") for it in checks("gate"))
         functions = (f"check_{it}() {{ {bodies.get(it, 'true')}; }}\n" for it in names)
-        (root / "ci/gate.sh").write_text("".join(functions))
+        (root / "ci/checks/gate.sh").write_text("".join(functions))
         done = check(*arguments, root=root)
         return done.returncode, dict(re.findall(r"^([\w-]+) +\d+ s  (.*)$", done.stderr, re.M))
 
@@ -373,7 +373,7 @@ class Check(unittest.TestCase):
         self.assertEqual(self.gate("--install", "--strict", "test", **bodies)[0], 1)
 
     def test_each_allowed_skip_is_one_that_a_check_reports(self) -> None:
-        scripts = "".join(file.read_text() for file in ROOT.glob("ci/*.sh"))
+        scripts = "".join(file.read_text() for file in ROOT.glob("ci/checks/*.sh"))
         reasons = re.findall(r"^  '[\w-]+: (.*)'$", (ROOT / "ci/check").read_text(), re.M)
         self.assertTrue(reasons)
         for reason in reasons:
@@ -385,15 +385,15 @@ class Check(unittest.TestCase):
             self.assertEqual(self.gate(*arguments), (64, {}))
 
     def test_every_check_is_listed(self) -> None:
-        text = "".join(file.read_text() for file in ROOT.glob("ci/*.sh"))
+        text = "".join(file.read_text() for file in ROOT.glob("ci/checks/*.sh"))
         functions = re.findall(r"^check_(\w+)\(\)", text, re.M)
         self.assertCountEqual([name.replace("_", "-") for name in functions], checks())
 
 
 class Floors(unittest.TestCase):
     def error(self, call: str, *lines: str) -> str:
-        """Calls a function of `ci/measure.sh` on these lines, and returns why it has failed."""
-        script = f'set -euo pipefail; fail() {{ echo "$1"; exit 1; }}; . ci/measure.sh; {call}'
+        """Calls a function of `ci/checks/measure.sh` on these lines, and returns why it has failed."""
+        script = f'set -euo pipefail; fail() {{ echo "$1"; exit 1; }}; . ci/checks/measure.sh; {call}'
         text = "".join(f"{line}\n" for line in lines)
         done = subprocess.run(
             ["bash", "-c", script], cwd=ROOT, input=text, capture_output=True, text=True
@@ -470,7 +470,7 @@ class Workflows(WithMocks):
             self.assertIn("uses: ./.github/workflows/issues.yml", issues)
 
     def test_the_caches_fit_into_ten_gigabytes(self) -> None:
-        (limit,) = re.findall(r"^MEGABYTES = (\d+)$", (ROOT / "ci/cache.py").read_text(), re.M)
+        (limit,) = re.findall(r"^MEGABYTES = (\d+)$", (ROOT / "ci/tools/cache.py").read_text(), re.M)
         jobs_of_ci = 3
         caches = jobs_of_ci + len(checks("fuzz")) + len(checks("nightly"))
         # The rest is for the corpora and the installed tools.
@@ -504,7 +504,7 @@ class Workflows(WithMocks):
         self.assertIn("docker exec build ci/check --strict wheel", job)
 
         # Without one of these variables, the checks would pass with other manifests.
-        script = (ROOT / "ci/release.sh").read_text()
+        script = (ROOT / "ci/checks/release.sh").read_text()
         for variable in re.findall(r"GITHUB_\w+", script):
             self.assertIn(f"--env {variable} ", start)
 

@@ -1,6 +1,6 @@
 """Packs Tribunal's binaries into a wheel, so that `pip install` needs no Rust.
 
-python3 ci/wheel.py BINARY... DIRECTORY
+python3 ci/tools/wheel.py BINARY... DIRECTORY
 """
 
 import base64
@@ -11,7 +11,7 @@ import sys
 import zipfile
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parent.parent
+ROOT = Path(__file__).resolve().parents[2]
 
 
 def record_line(path: str, data: bytes) -> str:

@@ -1,6 +1,6 @@
 """Runs a command as on an x86-64 host that lacks some ways to trap system calls.
 
-python3 ci/without.py dispatch[,seccomp] COMMAND [ARGUMENT]...
+python3 ci/tools/without.py dispatch[,seccomp] COMMAND [ARGUMENT]...
 """
 
 import ctypes

@@ -7,7 +7,7 @@
 
 #![no_main]
 
-#[path = "../../crates/checkers/tests/common/brute.rs"]
+#[path = "../../crates/checking/checkers/tests/common/brute.rs"]
 mod brute;
 
 use brute::brute_force;

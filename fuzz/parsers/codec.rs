@@ -12,9 +12,9 @@
 
 use libfuzzer_sys::fuzz_target;
 use node::NodeId;
+use node_runtime::log::format::{self, Damage, Head};
+use node_runtime::{Identity, WireOf};
 use protocols::two_phase_commit::TwoPhaseCommit;
-use shell::log::format::{self, Damage, Head};
-use shell::{Identity, WireOf};
 
 type Frame = WireOf<TwoPhaseCommit>;
 

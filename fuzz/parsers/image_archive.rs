@@ -10,7 +10,7 @@
 
 #![no_main]
 
-#[path = "../../crates/image/tests/common/mod.rs"]
+#[path = "../../crates/linux/image/tests/common/mod.rs"]
 mod common;
 
 use common::{Builder, Layer};

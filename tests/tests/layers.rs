@@ -5,7 +5,8 @@ use std::path::Path;
 
 /// Checks every file of a crate. `layers` are its top-level modules, lowest first; modules that
 /// share a layer are separated by spaces. `forced` lists the upward imports that the public API
-/// requires, as file and module. A name such as `service::execution` stands for that one module.
+/// requires, as file and module. `name` is the crate's directory below `crates`, and may go on to
+/// one module, as in `linux/service::execution`.
 fn assert_layered(name: &str, layers: &[&str], forced: &[(&str, &str)]) {
     let (package, module) = name.split_once("::").unwrap_or((name, ""));
     let src = Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates").join(package).join("src");
@@ -68,7 +69,7 @@ fn kernel_is_layered() {
     let storage = ["disk", "watch", "progress", "file", "space", "elf"];
     let model = "clock descriptor epoll fs net pipe program scheduler state timerfd transcript";
     let layers = [&base[..], &machines, &storage, &[model, "syscall", "host", "control"]].concat();
-    assert_layered("kernel", &layers, &[]);
+    assert_layered("linux/kernel", &layers, &[]);
 }
 
 #[test]
@@ -85,7 +86,7 @@ fn service_is_layered() {
     ];
     let cases = ["evidence", "scenario", "protocol", "job", "execution nowhere"];
     let api = ["trial", "scripted", "real_servers", "driver", "engine", "report", "subject"];
-    assert_layered("service", &[&base[..], &cases, &api].concat(), &[]);
+    assert_layered("linux/service", &[&base[..], &cases, &api].concat(), &[]);
 }
 
 #[test]
@@ -93,7 +94,7 @@ fn the_execution_of_a_service_is_layered() {
     let base = ["images", "secrets", "state", "findings"];
     let jobs = ["machines", "calls", "scheduler", "faults", "planning", "story"];
     let entrances = ["driver", "solo", "run"];
-    assert_layered("service::execution", &[&base[..], &jobs, &entrances].concat(), &[]);
+    assert_layered("linux/service::execution", &[&base[..], &jobs, &entrances].concat(), &[]);
 }
 
 /// The oracle gets its logs as arguments, so it may name nothing that runs. `tidy` checks its
@@ -102,7 +103,8 @@ fn the_execution_of_a_service_is_layered() {
 fn the_oracle_is_pure() {
     let impure =
         ["explorer::", "kernel::", "service::", "std::fs", "std::env", "std::process", "std::net"];
-    let mut pending = vec![Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates/oracle/src")];
+    let mut pending =
+        vec![Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates/checking/serial-oracle/src")];
 
     while let Some(path) = pending.pop() {
         if let Ok(entries) = fs::read_dir(&path) {
@@ -120,7 +122,11 @@ fn the_oracle_is_pure() {
 
 #[test]
 fn world_is_layered() {
-    assert_layered("world", &["fault", "case", "trace", "model", "cluster_view", "heap"], &[]);
+    assert_layered(
+        "protocol/world",
+        &["fault", "case", "trace", "model", "cluster_view", "heap"],
+        &[],
+    );
 }
 
 #[test]
@@ -135,7 +141,7 @@ fn explorer_is_layered() {
         ("generate/mod.rs", "search"),
         ("run/engine.rs", "any"),
     ];
-    assert_layered("explorer", &layers, &forced);
+    assert_layered("search/explorer", &layers, &forced);
 }
 
 #[test]

@@ -173,8 +173,8 @@ fn passes(verb: &str, arguments: &[&str]) -> Result<(), Failed> {
         "--package",
         "explorer",
     ]);
-    let target = worker::build::target_directory().ok_or("no target directory")?;
-    worker::build::with_madsim(&mut cargo, &target)?;
+    let target = process_pool::build::target_directory().ok_or("no target directory")?;
+    process_pool::build::with_madsim(&mut cargo, &target)?;
     let output = cargo.args(arguments).output()?;
     if output.status.success() {
         return Ok(());
@@ -219,7 +219,7 @@ fn impostor(name: &str, says: &str, then: &str) -> Result<PathBuf, Failed> {
 }
 
 fn hello() -> String {
-    let (release, number) = (env!("CARGO_PKG_VERSION"), worker::protocol::VERSION);
+    let (release, number) = (env!("CARGO_PKG_VERSION"), process_pool::protocol::VERSION);
     format!(
         r#"{{"worker":"engine-madsim","protocol":{number},"tribunal":"{release}","madsim":true}}"#
     )

@@ -7,9 +7,9 @@ mod search;
 mod tidy;
 
 // The protocol that `search` tests. Its files expect to be at the crate root.
-#[path = "../search/tuning/src/ledger.rs"]
+#[path = "../benchmarks/search/tuning/src/ledger.rs"]
 mod ledger;
-#[path = "../search/tuning/src/scenario.rs"]
+#[path = "../benchmarks/search/tuning/src/scenario.rs"]
 mod scenario;
-#[path = "../search/tuning/src/store.rs"]
+#[path = "../benchmarks/search/tuning/src/store.rs"]
 mod store;

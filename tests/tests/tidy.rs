@@ -8,14 +8,14 @@ use toml::{Table, Value};
 
 /// The crate layers, lowest first. A crate may depend only on earlier rows.
 const ROWS: [&[&str]; 12] = [
-    &["clocks", "codec", "history", "image", "node", "page", "placement", "probe"],
+    &["clocks", "codec", "history", "image", "node", "html-report", "placement", "probe"],
     &["macros", "wire"],
     &["checkers", "protocols", "world"],
-    &["check", "kernel", "mutants", "oracle", "shell"],
+    &["check", "kernel", "mutants", "serial-oracle", "node-runtime"],
     &["explorer", "observe"],
-    &["scenarios", "worker"],
+    &["scenarios", "process-pool"],
     &["registry-base"],
-    &["registry", "runner"],
+    &["registry", "test-runner"],
     &["engine-madsim", "service", "store"],
     &["system"],
     &["benches", "cli", "tour"],
@@ -26,14 +26,14 @@ const ROWS: [&[&str]; 12] = [
 /// protocols and their mutants, and the explorer depends on no protocol.
 const ONLY: [(&str, &[&str]); 6] = [
     ("checkers", &["history"]),
-    ("explorer", &["checkers", "codec", "history", "node", "page", "shell", "world"]),
+    ("explorer", &["checkers", "codec", "history", "node", "html-report", "node-runtime", "world"]),
     ("mutants", &["clocks", "macros", "node", "protocols"]),
-    ("oracle", &["checkers", "history", "node"]),
+    ("serial-oracle", &["checkers", "history", "node"]),
     ("protocols", &["clocks", "macros", "node"]),
-    ("shell", &["codec", "node"]),
+    ("node-runtime", &["codec", "node"]),
 ];
 
-/// The code under test, in `crates/catalog`. No harness library may depend on it.
+/// The built-in protocols and their tests. No harness library may depend on them.
 const CATALOG: [&str; 5] = ["registry-base", "mutants", "protocols", "registry", "scenarios"];
 /// Packages that may use the catalog freely.
 const CATALOG_USERS: [&str; 5] = ["benches", "fuzz", "tests", "tour", "typecheck"];
@@ -43,15 +43,17 @@ const CATALOG_BINARIES: [&str; 3] = ["cli", "engine-madsim", "observe"];
 
 /// Third-party simulators. Only the crates in [`PEERS_NAMED_BY`] may depend on them.
 const PEERS: [&str; 2] = ["madsim", "turmoil"];
-const PEERS_NAMED_BY: [&str; 3] = ["benches", "explorer", "shell"];
+const PEERS_NAMED_BY: [&str; 3] = ["benches", "explorer", "node-runtime"];
 
 /// The crates that may print: the command lines, the benchmarks, and the library that reports
 /// results in a user's test.
-const PRINTERS: [&str; 7] = ["check", "cli", "benches", "observe", "runner", "tour", "tribunal"];
+const PRINTERS: [&str; 7] =
+    ["check", "cli", "benches", "observe", "test-runner", "tour", "tribunal"];
 
 /// Packages that stand for users' code. They are kept as their authors wrote them, because an edit
 /// could hide the incompatibility or the bug that they exist to show.
-const FROZEN: [&str; 3] = ["tests/like-linux/", "tests/search/caspaxos/", "tests/surface/"];
+const FROZEN: [&str; 3] =
+    ["tests/conformance/like-linux/", "tests/benchmarks/search/caspaxos/", "tests/surface/"];
 
 const COLUMNS: usize = 100;
 const LINES: usize = 600;
@@ -87,6 +89,12 @@ impl File {
     fn new(path: &str, text: &str) -> Self {
         Self { path: path.to_owned(), text: text.to_owned() }
     }
+
+    /// Returns the name of the harness's crate whose `src` has this file.
+    fn harness_crate(&self) -> Option<&str> {
+        let (directory, _) = self.path.strip_prefix("crates/")?.split_once("/src/")?;
+        directory.rsplit('/').next().filter(|name| !CATALOG.contains(name))
+    }
 }
 
 fn module_doc(file: &File) -> Vec<String> {
@@ -117,10 +125,9 @@ fn leftovers(file: &File) -> Vec<String> {
 }
 
 fn printing(file: &File) -> Vec<String> {
-    let place: Vec<&str> = file.path.splitn(4, '/').collect();
     // Loading an image can take minutes, in a process that has no other way to show progress.
-    if file.path == "crates/service/src/execution/images.rs"
-        || !matches!(place[..], ["crates", name, "src", _] if !PRINTERS.contains(&name))
+    if file.path == "crates/linux/service/src/execution/images.rs"
+        || file.harness_crate().is_none_or(|name| PRINTERS.contains(&name))
     {
         return Vec::new();
     }
@@ -134,7 +141,7 @@ fn printing(file: &File) -> Vec<String> {
 
 /// Looks for private words in the harness's strings. Paths, placeholders and JSON keys are exempt.
 fn private_words(file: &File) -> Vec<String> {
-    if !matches!(file.path.split('/').collect::<Vec<_>>()[..], ["crates", _, "src", ..]) {
+    if file.harness_crate().is_none() {
         return Vec::new();
     }
     let (mut found, mut is_continued) = (Vec::new(), false);
@@ -156,7 +163,7 @@ fn private_words(file: &File) -> Vec<String> {
 }
 
 fn isolation(file: &File) -> Vec<String> {
-    if file.path.starts_with("crates/kernel/tests/") && file.text.contains("#[test]") {
+    if file.path.starts_with("crates/linux/kernel/tests/") && file.text.contains("#[test]") {
         return vec![format!("{}: a simulation needs #[isolated::test]", file.path)];
     }
     Vec::new()
@@ -227,6 +234,9 @@ fn layering(file: &File) -> Vec<String> {
     if file.path.starts_with("crates/") && row.is_none() {
         complaints.push(format!("{name}: give it a row in tests/tests/tidy.rs"));
     }
+    if file.path.starts_with("crates/") && !file.path.ends_with(&format!("/{name}/Cargo.toml")) {
+        complaints.push(format!("{}: give the directory its package's name", file.path));
+    }
     for used in dependencies(&manifest) {
         if PEERS.iter().any(|peer| used.starts_with(peer)) && !PEERS_NAMED_BY.contains(&name) {
             let who = PEERS_NAMED_BY.join(" and ");
@@ -295,14 +305,19 @@ fn crates_keep_to_their_layer_and_lints() {
 fn the_index_lists_every_directory_of_tests() {
     let tests = Path::new(env!("CARGO_MANIFEST_DIR"));
     let index = fs::read_to_string(tests.join("README.md")).expect("the index");
+    let groups = ["benchmarks/", "conformance/", "support/", "systems/"];
 
     let mut complaints = Vec::new();
-    for entry in fs::read_dir(tests).expect("the tree can be read") {
-        let entry = entry.expect("the tree can be read");
-        let name = entry.file_name().to_string_lossy().into_owned();
-        let is_generated = name.starts_with('.') || name == "target" || name == "__pycache__";
-        if entry.path().is_dir() && !is_generated && !index.contains(&format!("\n| [`{name}`](")) {
-            complaints.push(format!("tests/{name}: give it a row in tests/README.md"));
+    for group in [""].into_iter().chain(groups) {
+        for entry in fs::read_dir(tests.join(group)).expect("the tree can be read") {
+            let entry = entry.expect("the tree can be read");
+            let name = entry.file_name().to_string_lossy().into_owned();
+            let is_generated = name.starts_with('.') || name == "target" || name == "__pycache__";
+            let is_group = groups.contains(&&*format!("{name}/"));
+            let is_listed = index.contains(&format!("\n| [`{name}`]({group}{name})"));
+            if entry.path().is_dir() && !is_generated && !is_group && !is_listed {
+                complaints.push(format!("tests/{group}{name}: give it a row in tests/README.md"));
+            }
         }
     }
     hold(complaints);
@@ -314,23 +329,23 @@ fn bad_sources_are_caught() {
     let bad = |rule: Rule, path: &str, text: &str| {
         assert_eq!(rule(&File::new(path, text)).len(), 1, "{path}: {text}");
     };
-    bad(module_doc, "crates/node/src/a.rs", "use std::fs;\n//! Too late.\n");
-    bad(columns, "crates/node/src/a.rs", &format!("//! {}\n", "é".repeat(COLUMNS)));
-    bad(printing, "crates/world/src/a.rs", "//! A.\nfn f() { eprintln!(\"!\"); }\n");
-    bad(printing, "crates/world/src/a.rs", "//! A.\nfn f() { print!(\"!\"); }\n");
-    bad(private_words, "crates/node/src/a.rs", "let stage = \"vacuous: {stage}\";");
-    bad(private_words, "crates/node/src/a.rs", "f(\"it is \\\n an exhibit\", exhibit );");
-    bad(isolation, "crates/kernel/tests/a.rs", "#[test]\nfn f() {}\n");
+    bad(module_doc, "crates/protocol/node/src/a.rs", "use std::fs;\n//! Too late.\n");
+    bad(columns, "crates/protocol/node/src/a.rs", &format!("//! {}\n", "é".repeat(COLUMNS)));
+    bad(printing, "crates/protocol/world/src/a.rs", "//! A.\nfn f() { eprintln!(\"!\"); }\n");
+    bad(printing, "crates/protocol/world/src/a.rs", "//! A.\nfn f() { print!(\"!\"); }\n");
+    bad(private_words, "crates/protocol/node/src/a.rs", "let stage = \"vacuous: {stage}\";");
+    bad(private_words, "crates/protocol/node/src/a.rs", "f(\"it is \\\n an exhibit\", exhibit );");
+    bad(isolation, "crates/linux/kernel/tests/a.rs", "#[test]\nfn f() {}\n");
     bad(excuses, "crates/cli/tests/a.rs", "return eprintln!(\"skipped: needs Redis\");");
-    bad(length, "crates/node/src/a.rs", &"//\n".repeat(LINES + 1));
+    bad(length, "crates/protocol/node/src/a.rs", &"//\n".repeat(LINES + 1));
     for (word, _) in LEFTOVERS {
-        bad(leftovers, "crates/node/src/a.rs", &format!("//! A.\n{word}\n"));
+        bad(leftovers, "crates/protocol/node/src/a.rs", &format!("//! A.\n{word}\n"));
     }
     let text = format!("//! {}\n/// println!(\"in a comment\")\n", "é".repeat(COLUMNS - 4));
-    let good = File::new("crates/node/src/a.rs", &text);
+    let good = File::new("crates/protocol/node/src/a.rs", &text);
     let wide = format!("//! | a | {} |\nlet expected = \"{}\";\n", "é".repeat(99), "é".repeat(99));
-    hold(columns(&File::new("crates/node/tests/a.rs", &wide)));
-    assert_eq!(columns(&File::new("crates/node/src/a.rs", &wide)).len(), 1);
+    hold(columns(&File::new("crates/protocol/node/tests/a.rs", &wide)));
+    assert_eq!(columns(&File::new("crates/protocol/node/src/a.rs", &wide)).len(), 1);
     let printer = File::new("crates/cli/src/a.rs", "//! A.\nfn f() { println!(\"!\"); }\n");
     for rule in SOURCE_RULES {
         hold(rule(&good).into_iter().chain(rule(&printer)));
@@ -360,6 +375,8 @@ fn bad_manifests_are_caught() {
     assert_eq!(complaints("newcomer", ""), 1);
     assert_eq!(complaints("world", "[target.'cfg(madsim)'.dependencies]\nmadsim = \"0.2\""), 1);
     assert_eq!(complaints("benches", "[dependencies]\nturmoil = \"0.7\""), 0);
+    let misplaced = File::new("crates/linux/os/Cargo.toml", "[package]\nname = \"kernel\"\n");
+    assert_eq!(layering(&misplaced).len(), 1);
     let root = File::new("Cargo.toml", "[workspace.dependencies]\nmadsim-tokio = \"0.2\"\n");
     assert_eq!(layering(&root).len(), 1);
     let bare = |text: &str| lints(&File::new("crates/a/Cargo.toml", text)).len();

@@ -82,7 +82,7 @@ runs:
       if: inputs.cache != '' && steps.cache.outputs.cache-hit != 'true' && github.ref == 'refs/heads/main'
       continue-on-error: true # the command has passed
       shell: bash
-      run: python3 ci/cache.py ~/dependencies.tar.gz
+      run: python3 ci/tools/cache.py ~/dependencies.tar.gz
     - name: Save the cache
       if: steps.pack.outcome == 'success'
       uses: actions/cache/save@cdf6c1fa76f9f475f3d7449005a359c84ca0f306 # v5.0.3

@@ -109,7 +109,10 @@ fn documents() -> Vec<(PathBuf, String)> {
     names::walk(&root.join("docs"), &mut docs);
     docs.sort();
     let docs = docs.into_iter().map(PathBuf::from);
-    let examples = fs::read_dir(root.join("examples")).expect("examples");
+    let directories = ["", "templates", "services", "systems"];
+    let examples = directories.into_iter().flat_map(|group| {
+        fs::read_dir(root.join("examples").join(group)).expect("a directory of examples")
+    });
     let examples = examples.map(|entry| entry.expect("an example").path().join("README.md"));
     let examples = examples.filter(|path| path.exists());
     let all = pages.into_iter().chain(docs).chain(examples);

@@ -1,5 +1,5 @@
-//! One test for each system in `tests/verdicts` and `tests/outages`. The former's README describes
-//! the format.
+//! One test for each system in `tests/systems/verdicts` and `tests/systems/outages`. The former's
+//! README describes the format.
 
 #[expect(dead_code, reason = "the other tests use the rest")]
 mod common;
@@ -34,7 +34,7 @@ fn ignored(trial: Trial, reason: &str) -> Trial {
 }
 
 fn directory(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests").join(name)
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/systems").join(name)
 }
 
 fn entries(folder: &Path) -> impl Iterator<Item = PathBuf> {

@@ -3,11 +3,11 @@
 use crate::profile::Profile;
 use crate::request::{Request, WORKER};
 use explorer::{Engine, Outcome, Record};
+use process_pool::build::Program;
+use process_pool::{Answer, Exit, Hello, Pool, Worker};
 use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
-use worker::build::Program;
-use worker::{Answer, Exit, Hello, Pool, Worker};
 use world::Faults;
 
 /// How long a case may take in real time. Most take a few milliseconds.

@@ -31,17 +31,18 @@
 //! - `failed_sync` can also hit the sync at startup. The data is lost in the next power loss,
 //!   unless the shell writes it again.
 //! - `bit_rot` corrupts only bytes that the log can prove were synced, because it promises no more:
-//!   see `shell::log`.
+//!   see `node_runtime::log`.
 //!
 //! `corrupt` flips a bit of a frame, which the shell's codec must reject.
 //!
 //! # madsim's TCP
 //!
-//! [`Profile::Tcp`] also tests `shell::tcp`, over madsim's streams and with madsim's time: framing,
-//! reconnects, keep-alives and outboxes. It lacks the faults on single frames (`delay`, `loss`,
-//! `duplicate`, `reorder`, `corrupt`), and `slow_link`, because all links are alike. A `cut` blocks
-//! segments when they are sent, not when they arrive. Messages have no known origin, so faults
-//! placed by one may miss. Peers notice a killed process at once, unlike on a real network.
+//! [`Profile::Tcp`] also tests `node_runtime::tcp`, over madsim's streams and with madsim's time:
+//! framing, reconnects, keep-alives and outboxes. It lacks the faults on single frames (`delay`,
+//! `loss`, `duplicate`, `reorder`, `corrupt`), and `slow_link`, because all links are alike. A
+//! `cut` blocks segments when they are sent, not when they arrive. Messages have no known origin,
+//! so faults placed by one may miss. Peers notice a killed process at once, unlike on a real
+//! network.
 //!
 //! # Checks of the shell
 //!

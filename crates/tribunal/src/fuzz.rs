@@ -10,13 +10,13 @@ use explorer::{
     AnyScenario, Broken, Budget, CaseOptions, Drafts, Effort, Outcome, Replayed, Report, Scenario,
     repro, signature,
 };
-use runner::{Failures, SavedFailure};
 use std::borrow::Cow;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
+use test_runner::{Failures, SavedFailure};
 
 /// The settings of [`fuzz_with`].
 #[derive(Clone, Debug, Default)]

@@ -72,7 +72,7 @@ pub use service::{DiskModel, Options, Request, Script, keep_connection, sequence
 
 use explorer::subject::{Error, Subject};
 use explorer::{Budget, CaseOptions, Engine, Expected, Verdict, signature};
-use runner::Settings;
+use process_pool::test_program::Role;
 use service::{Body, Limits, Service, Trials};
 use std::future::Future;
 use std::io;
@@ -80,7 +80,7 @@ use std::path::Path;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
-use worker::test_program::Role;
+use test_runner::Settings;
 use world::Faults;
 
 /// The names that the test of a service or a program usually needs.
@@ -175,7 +175,7 @@ where
     F: Fn(Trial) -> Fut + Sync,
     Fut: Future<Output: Judgement>,
 {
-    runner::conclude(tell_with(test, options, body));
+    test_runner::conclude(tell_with(test, options, body));
 }
 
 /// Like [`test()`], but returns the report as text.
@@ -214,7 +214,7 @@ fn run<'a>(test: &'a Test, options: &'a Options, body: Body<'a>) -> Result<Strin
     }
     let checked = service::supported().and_then(|()| service::kinds(test.faults));
     checked.map_err(|why| format!("{}: {why}", test.name))?;
-    runner::run(&ServiceTest { test, options, body })
+    test_runner::run(&ServiceTest { test, options, body })
 }
 
 struct ServiceTest<'a> {
@@ -232,7 +232,7 @@ impl ServiceTest<'_> {
         chosen: Option<Faults>,
     ) -> Result<(Service, Arc<dyn Engine>), Error> {
         let Self { test, body, .. } = *self;
-        let strace = runner::overrides::strace();
+        let strace = test_runner::overrides::strace();
         let deadline = Duration::from_secs(test.deadline_s);
         let limits = Limits { deadline, loud, strace, unlisted_faults: None };
         let (mut service, engine) = service::campaign(test.name, body, limits)?;
@@ -248,7 +248,7 @@ impl ServiceTest<'_> {
     }
 }
 
-impl runner::Test for ServiceTest<'_> {
+impl test_runner::Test for ServiceTest<'_> {
     fn name(&self) -> &str {
         self.test.name
     }
@@ -259,7 +259,7 @@ impl runner::Test for ServiceTest<'_> {
         let except = self.options.ignore.iter().map(|(it, text)| signature::pattern(it, text));
         let budget = Budget { except: except.collect(), ..Budget::seeds(seeds) };
         Settings {
-            budget: runner::overrides::apply(budget, !violated),
+            budget: test_runner::overrides::apply(budget, !violated),
             expects_pass: !violated,
             expected: self.options.expected.map(str::to_owned),
             shrinks: shrink,
@@ -307,7 +307,8 @@ impl runner::Test for ServiceTest<'_> {
         }
         let Command { words, here } = serde_json::from_str(command).map_err(|it| it.to_string())?;
         let (service, engine) = self.declare(false, None).map_err(|error| error.to_string())?;
-        let ready = std::env::set_current_dir(here).and_then(|()| worker::child::print_to_stdin());
+        let ready =
+            std::env::set_current_dir(here).and_then(|()| process_pool::child::print_to_stdin());
         ready.map_err(|error| error.to_string())?;
         Ok(cli::run_on(engine, &vec![Box::new(service)], words.into_iter().map(Into::into)))
     }

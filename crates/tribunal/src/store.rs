@@ -48,11 +48,11 @@ use explorer::page::{Inside, Run};
 use explorer::serde::Deserialize;
 use explorer::subject::{Cases, Error, Export, SavedCase, Subject};
 use explorer::{Budget, Replayed, Verdict, repro};
-use runner::overrides::{self, UNLIMITED};
-use runner::{Settings, print};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::result::Result as StdResult;
+use test_runner::overrides::{self, UNLIMITED};
+use test_runner::{Settings, print};
 
 /// Runs the sweep of the test `name`, in the package at `manifest`. `#[tribunal::test]` calls this.
 ///
@@ -61,7 +61,7 @@ use std::result::Result as StdResult;
 #[doc(hidden)]
 #[track_caller]
 pub fn test(name: &'static str, manifest: &str, sweep: Sweep) {
-    runner::conclude(report(name, Path::new(manifest), &sweep));
+    test_runner::conclude(report(name, Path::new(manifest), &sweep));
 }
 
 /// Like [`test()`], but returns the report.
@@ -70,7 +70,7 @@ pub fn test(name: &'static str, manifest: &str, sweep: Sweep) {
 /// The report, if the test fails.
 #[doc(hidden)]
 pub fn report(name: &'static str, manifest: &Path, sweep: &Sweep) -> StdResult<String, String> {
-    runner::run(&StoreTest { name, manifest, sweep })
+    test_runner::run(&StoreTest { name, manifest, sweep })
 }
 
 struct StoreTest<'a> {
@@ -79,7 +79,7 @@ struct StoreTest<'a> {
     sweep: &'a Sweep,
 }
 
-impl runner::Test for StoreTest<'_> {
+impl test_runner::Test for StoreTest<'_> {
     fn name(&self) -> &str {
         self.name
     }
@@ -115,7 +115,7 @@ impl runner::Test for StoreTest<'_> {
 
     #[expect(clippy::disallowed_methods, reason = "a test entry point may read the environment")]
     fn debug(&self, path: &Path) -> StdResult<Verdict, String> {
-        let crash = std::env::var(worker::test_program::CRASH).ok();
+        let crash = std::env::var(process_pool::test_program::CRASH).ok();
         store::debug(self.name, self.sweep, path, crash.and_then(|it| it.parse().ok()))
     }
 

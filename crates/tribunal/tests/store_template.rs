@@ -4,8 +4,8 @@
 
 extern crate self as own_store;
 
-#[path = "../../../examples/own-store/tests/crashes.rs"]
+#[path = "../../../examples/templates/own-store/tests/crashes.rs"]
 mod example;
-#[path = "../../../examples/own-store/src/lib.rs"]
+#[path = "../../../examples/templates/own-store/src/lib.rs"]
 mod wal;
 pub use wal::*;

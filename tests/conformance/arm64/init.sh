@@ -15,12 +15,12 @@ echo '127.0.0.1 localhost' >/etc/hosts
 uname -srm
 
 status=0
-cd "$CHECKOUT/crates/kernel"
+cd "$CHECKOUT/crates/linux/kernel"
 /tests/simulation || status=1
 /tests/conformance || status=1
 
 # Both templates and a service on rustix hold without their bugs.
-cd ../tribunal
+cd "$CHECKOUT/crates/tribunal"
 /tests/service --include-ignored --test-threads 1 what_is_acknowledged a_synced_counter || status=1
 /tests/store_template --include-ignored synced_records_survive || status=1
 

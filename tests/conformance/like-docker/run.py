@@ -178,7 +178,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("mode", choices=["simulate", "docker", "record"])
     parser.add_argument("projects", nargs="*", help="their names (default: all)")
-    parser.add_argument("--tribunal", type=Path, default=HERE / "../../target/debug/tribunal")
+    parser.add_argument("--tribunal", type=Path, default=HERE / "../../../target/debug/tribunal")
     parser.add_argument("--seed", default="1", help="the case to simulate")
     parser.add_argument("--jobs", type=int, default=6, help="how many projects run at once")
     parser.add_argument("--keep", type=Path, help="a new directory in which to leave the projects")
@@ -192,7 +192,7 @@ def main() -> int:
         work = Path(options.keep or temporary).resolve()
         work.mkdir(parents=True, exist_ok=True)
         os.environ["TRIBUNAL_CACHE"] = str(work / "cache")
-        require(HERE / "../saved-systems/image.sh", work / "busybox.tar")
+        require(HERE / "../../saved-systems/image.sh", work / "busybox.tar")
         image = "docker-archive:../busybox.tar"
         if options.mode != "simulate":
             image = require("docker", "load", "-q", "--input", work / "busybox.tar").split()[-1]

@@ -39,7 +39,7 @@ add_inputs() {
   pip)
     # pip evaluates the packages' markers for the host's Python, so name those of Debian 12's too.
     pip download --quiet --only-binary :all: --python-version 3.11 --dest "$context/wheels" \
-      -r "$sources/../../examples/orders/requirements.txt" async-timeout typing-extensions
+      -r "$sources/../../../examples/orders/requirements.txt" async-timeout typing-extensions
     ;;
   esac
 }

@@ -9,7 +9,7 @@
 set -euo pipefail
 
 archive=docker-archive:$(realpath "${1:?usage: tools.sh ARCHIVE}")
-cd "$(dirname "$0")/../.."
+cd "$(dirname "$0")/../../.."
 cargo build --quiet --package image --example files
 target=$(realpath "${CARGO_TARGET_DIR:-target}")
 work=$(mktemp -d -p "$target")

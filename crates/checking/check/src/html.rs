@@ -21,7 +21,7 @@ const QUERIES: [&str; 4] = ["read", "txn", "dequeue", "get"];
 /// The maximum number of isolation anomalies to show.
 const WITNESSES: usize = 3;
 
-/// Returns the page's data, in the format that the `page` crate reads.
+/// Returns the page's data, in the format that `html_report` reads.
 pub(super) fn data(checked: &Checked, finding: &Finding, command: &str, text: &str) -> Value {
     let (verdict, message) = match &finding.verdict {
         Verdict::Holds => ("holds", format!("no violation of {}", checked.against)),

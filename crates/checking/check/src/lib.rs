@@ -12,10 +12,10 @@ mod plan;
 pub mod recorded;
 mod store;
 
-#[doc(hidden)]
-pub use ::page::printable;
 pub use embedded::{Check, Judgement, UsedLine};
 pub use flags::{Against, Arguments};
+#[doc(hidden)]
+pub use html_report::printable;
 
 use crate::memory::Limit;
 use crate::plan::Checked;
@@ -117,7 +117,7 @@ pub fn run(arguments: &Arguments) -> Result<Said, Refused> {
         false => page::page(&checked, &finding),
     };
     if let Some((out, page)) = html.as_ref().zip(page) {
-        match ::page::write(out, &page) {
+        match html_report::write(out, &page) {
             Ok(()) if *json => {}
             Ok(()) => text.push_str(&format!("  view     {}\n", out.display())),
             // Still print the verdict if the page cannot be written.
@@ -168,7 +168,7 @@ fn shown_as_html(checked: &Checked, finding: &Finding, text: &str) -> String {
     let Checked { file, against, settings, .. } = checked;
     let file = if *file == STANDARD_INPUT { "-" } else { &quoted(file) };
     let command = format!("tribunal check {file}{format} {against}{settings}");
-    ::page::html(&html::data(checked, finding, &command, text))
+    html_report::html(&html::data(checked, finding, &command, text))
 }
 
 fn code(verdict: &Verdict) -> u8 {

@@ -8,11 +8,11 @@ use crate::resolve::{cases, rebuild, repros, systems, tests};
 use crate::terminal::progress;
 use clap::Args;
 use explorer::{invocation, unclaimed};
+use process_pool::build::cargo;
+use process_pool::test_program::{ARGUMENT, CRASH, Role};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use worker::build::cargo;
-use worker::test_program::{ARGUMENT, CRASH, Role};
 
 /// The debuggers to look for, in order. The wrappers add Rust's pretty-printers.
 const DEBUGGERS: [(&str, &str); 2] = [("gdb", "rust-gdb"), ("lldb", "rust-lldb")];

@@ -11,8 +11,8 @@ use crate::exit::Failure;
 use crate::resolve::{cases, rebuild};
 use clap::Args;
 use explorer::unclaimed;
+use process_pool::test_program::{ARGUMENT, Exec, Role};
 use std::time::Duration;
-use worker::test_program::{ARGUMENT, Exec, Role};
 
 /// The bound on `--at`, about 136 years. Virtual time must fit in 64 bits of nanoseconds.
 const MAX_SECONDS: u64 = 1 << 32;

@@ -25,10 +25,10 @@ use explorer::{
     Focus, Report, SeedToken, Share, Strategy, Verdict, repro, signature, story,
 };
 use node::MutationKind;
-use runner::{Failures, SavedFailure};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use test_runner::{Failures, SavedFailure};
 use world::Faults;
 use world::Mutant;
 
@@ -397,7 +397,7 @@ fn budget(scenario: &dyn AnyScenario, arguments: &Arguments, engine: On<'_>) -> 
     let expects_failure =
         arguments.mutant.is_some() || scenario.shape().expected == Expected::Violated;
     let budget = Budget {
-        seeds: arguments.seeds.unwrap_or(runner::overrides::UNLIMITED),
+        seeds: arguments.seeds.unwrap_or(test_runner::overrides::UNLIMITED),
         time: arguments.budget,
         only: None,
         campaign: arguments.campaign.map(|campaign| campaign.0),

@@ -7,8 +7,8 @@ use crate::terminal::paste::{self, quote};
 use crate::terminal::print::{note, print_line};
 use clap::Args;
 use explorer::repro::write;
+use process_pool::build::Source;
 use std::path::{Path, PathBuf};
-use worker::build::Source;
 
 /// Create a first test of a Compose file, programs, a service, a store or a protocol
 #[derive(Args)]
@@ -46,7 +46,7 @@ pub(crate) struct Arguments {
 /// The templates' dependency on Tribunal, in the package and in its fuzz targets. It is replaced
 /// with the chosen source.
 const TEMPLATE_SOURCES: [&str; 2] =
-    ["path = \"../../crates/tribunal\"", "path = \"../../../crates/tribunal\""];
+    ["path = \"../../../crates/tribunal\"", "path = \"../../../../crates/tribunal\""];
 
 /// Files to write: each one's path in the new package, and its text.
 type Files = &'static [(&'static str, &'static str)];
@@ -79,7 +79,7 @@ const PROTOCOL: Template = Template {
     name: "own-protocol",
     about: "a protocol, its scenario, its first test and a fuzz target",
     ignored: "/target\n/fuzz/artifacts\n/fuzz/corpus\n/fuzz/coverage\n",
-    files: files!("own-protocol":
+    files: files!("templates/own-protocol":
         "Cargo.toml" "README.md" "src/lib.rs" "src/main.rs" "tests/trial.rs"
         "fuzz/Cargo.toml" "fuzz/fuzz_targets/transfers.rs"),
 };
@@ -88,17 +88,18 @@ const SERVICE: Template = Template {
     name: "own-service",
     about: "a service, and its first test",
     ignored: "/target\n",
-    files: files!("own-service": "Cargo.toml" "README.md" "src/lib.rs" "tests/trial.rs"),
+    files: files!("templates/own-service": "Cargo.toml" "README.md" "src/lib.rs" "tests/trial.rs"),
 };
 
 const STORE: Template = Template {
     name: "own-store",
     about: "a log on disk, and its first sweep",
     ignored: "/target\n",
-    files: files!("own-store": "Cargo.toml" "README.md" "src/lib.rs" "tests/crashes.rs"),
+    files: files!("templates/own-store": "Cargo.toml" "README.md" "src/lib.rs" "tests/crashes.rs"),
 };
 
-const PROGRAMS: Files = files!("own-programs": "README.md" "tribunal.toml" "server.py" "client.py");
+const PROGRAMS: Files =
+    files!("templates/own-programs": "README.md" "tribunal.toml" "server.py" "client.py");
 
 /// The CI workflows of every new package. The templates are kept out of `.github`, because
 /// `cargo package` omits hidden directories.

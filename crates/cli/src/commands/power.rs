@@ -204,7 +204,8 @@ fn measure(
         }
     };
     let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
-    let done = ticking(progress::TICK, forward_stop, || worker::parallel_map(cores, &tasks, run));
+    let done =
+        ticking(progress::TICK, forward_stop, || process_pool::parallel_map(cores, &tasks, run));
     let summarize = |own: &[Option<(Report, Duration)>]| {
         let reports = || own.iter().flatten().map(|(report, _)| report);
         let found = reports().filter(|report| report.verdict().is_violated());

@@ -17,13 +17,13 @@ use crate::terminal::{paste, progress};
 use clap::{Args, FromArgMatches as _};
 use explorer::subject::Error;
 use explorer::{SeedToken, Shard};
+use process_pool::test_program::{Part, Search, Searched, TestProgram, Typed};
 use shards::{SystemResult, fingerprint};
 use std::ffi::OsString;
 use std::num::NonZero;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
-use worker::test_program::{Part, Search, Searched, TestProgram, Typed};
 use world::{Faults, Seed};
 
 /// Test the Compose services or the programs of a tribunal.toml, or any command
@@ -89,7 +89,7 @@ pub(crate) struct Arguments {
     repros: Option<PathBuf>,
     /// The real time that one case of a command may take [default: 30s]
     #[arg(long, value_name = "TIME", requires = "command", conflicts_with = "file")]
-    #[arg(value_parser = runner::overrides::parse_time)]
+    #[arg(value_parser = test_runner::overrides::parse_time)]
     deadline: Option<Duration>,
     /// Print the command's program and environment, for the `replay` that has started cargo
     #[arg(long, hide = true, requires = "command")]

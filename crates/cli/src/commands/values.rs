@@ -5,7 +5,7 @@ use explorer::Strategy;
 use world::Faults;
 use world::parts::{SERVICE_DEFAULT, SYSTEM_DEFAULT, parse_kinds};
 
-pub(crate) use runner::overrides::parse_duration as duration;
+pub(crate) use test_runner::overrides::parse_duration as duration;
 
 pub(crate) fn strategy(name: &str) -> Result<Strategy, String> {
     name.parse().map_err(|_: String| {

@@ -95,7 +95,7 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
     let name = path.file_stem().unwrap_or_default().to_string_lossy();
     let name = format!("{name}.{}", arguments.output_format.extension());
     let out = arguments.out.clone().unwrap_or_else(|| target.join(cases::PAGES).join(name));
-    page::write(&out, &text).map_err(|error| Failure::file(error.to_string()))?;
+    html_report::write(&out, &text).map_err(|error| Failure::file(error.to_string()))?;
     print_line(out.display().to_string())?;
     Ok(exit::HOLDS)
 }

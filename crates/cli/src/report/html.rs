@@ -75,7 +75,8 @@ impl Pages {
             "scenarios": self.scenarios,
         });
         let path = self.directory.join(INDEX);
-        page::write(&path, &page::html(&data)).map_err(|error| Failure::file(error.to_string()))?;
+        html_report::write(&path, &html_report::html(&data))
+            .map_err(|error| Failure::file(error.to_string()))?;
         Ok(path)
     }
 }

@@ -2,9 +2,9 @@
 
 use crate::exit::Failure;
 use explorer::Verdict;
+use process_pool::test_program::Searched;
 use std::path::Path;
 use std::time::Duration;
-use worker::test_program::Searched;
 
 /// The result of one test or scenario.
 pub(crate) struct Case {
@@ -60,7 +60,7 @@ pub(crate) fn write(path: Option<&Path>, cases: &[Case]) -> Result<(), Failure> 
 </testsuites>
 "#
     );
-    page::write(path, &xml).map_err(|error| Failure::file(error.to_string()))
+    html_report::write(path, &xml).map_err(|error| Failure::file(error.to_string()))
 }
 
 /// XML has no way to write most control characters, so they become visible escapes.

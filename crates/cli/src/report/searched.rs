@@ -5,7 +5,7 @@ use super::results::Results;
 use crate::exit::{self, Failure};
 use crate::terminal::print::print_line;
 use explorer::Verdict;
-use worker::test_program::Searched;
+use process_pool::test_program::Searched;
 
 /// Writes the results, prints the text unless `is_json`, and returns the exit code.
 pub(crate) fn report(

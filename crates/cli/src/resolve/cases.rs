@@ -11,9 +11,9 @@ use explorer::page::folder::Folder;
 use explorer::repro::{self, Header};
 use explorer::subject::{Cases, Checked, MAX_NEIGHBORS, OnEngine, SavedCase};
 use explorer::{CaseOptions, Replay, unclaimed};
+use process_pool::test_program::TestProgram;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use worker::test_program::TestProgram;
 
 /// The directory for pages, relative to the target directory.
 pub(crate) const PAGES: &str = "tribunal/view";

@@ -11,8 +11,8 @@ use explorer::engine::{REAL, REAL_KINDS};
 use explorer::real::Real;
 use explorer::repro::Header;
 use explorer::{AnyScenario, Engine, Outcome, Record};
+use process_pool::build::{OwnProgram, Source};
 use std::sync::{Arc, Mutex, PoisonError};
-use worker::build::{OwnProgram, Source};
 use world::{Faults, Mutant};
 
 /// The engine for scenarios that cannot run on the heap engine, such as services.
@@ -194,10 +194,10 @@ fn madsim_worker(only: &[&dyn AnyScenario]) -> Result<std::path::PathBuf, Failur
     }
     match rebuild::build(&program, ABOUT) {
         Ok(built) => Ok(built),
-        Err(_) if installed.is_file() && worker::build::target_directory().is_none() => {
+        Err(_) if installed.is_file() && process_pool::build::target_directory().is_none() => {
             Ok(installed)
         }
-        Err(error @ worker::build::Error::Failed(_)) => Err(rebuild::failure(ABOUT, &error)),
+        Err(error @ process_pool::build::Error::Failed(_)) => Err(rebuild::failure(ABOUT, &error)),
         Err(error) => Err(Failure::file(format!(
             "cannot build {ABOUT}: {error}. To install one as {}, run this in a clone of version \
              {}: RUSTFLAGS='--cfg madsim' cargo install --locked --path crates/engine-madsim",

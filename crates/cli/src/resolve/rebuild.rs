@@ -7,11 +7,11 @@
 use crate::exit::Failure;
 use crate::terminal::progress;
 use explorer::AnyScenario;
+use process_pool::build::{self, Program};
 #[cfg(unix)]
 use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::process::Command;
-use worker::build::{self, Program};
 
 /// A part that an ordinary build leaves out.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

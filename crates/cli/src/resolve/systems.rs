@@ -1,8 +1,8 @@
 //! Finds a `tribunal.toml`. Its test program is this program.
 
 use crate::exit::Failure;
+use process_pool::test_program::TestProgram;
 use std::path::Path;
-use worker::test_program::TestProgram;
 
 /// The default name of a system's file.
 pub(crate) const FILE: &str = "tribunal.toml";

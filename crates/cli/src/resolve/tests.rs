@@ -2,10 +2,10 @@
 
 use crate::exit::Failure;
 use crate::terminal::progress;
+use process_pool::build::{Error, cargo};
+use process_pool::test_program::{Role, TestProgram};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use worker::build::{Error, cargo};
-use worker::test_program::{Role, TestProgram};
 
 /// Returns whether the saved cases of this engine belong to a test.
 pub(crate) fn is_test_engine(engine: Option<&str>) -> bool {

@@ -63,7 +63,9 @@ pub(crate) fn target() -> PathBuf {
         }
         _ => target.parent().is_some_and(|workspace| here.starts_with(workspace)),
     };
-    worker::build::target_directory().filter(is_home).map_or("target".into(), |it| relative(&it))
+    process_pool::build::target_directory()
+        .filter(is_home)
+        .map_or("target".into(), |it| relative(&it))
 }
 
 /// Returns a path relative to the current directory, if it is inside that.

@@ -7,14 +7,14 @@ use std::io::{self, Write as _};
 /// Like `eprintln!`, but escapes control characters.
 macro_rules! note {
     ($($format:tt)*) => {
-        eprintln!("{}", ::page::printable(&format!($($format)*)))
+        eprintln!("{}", html_report::printable(&format!($($format)*)))
     };
 }
 pub(crate) use note;
 
 /// Prints `text`, adding a final newline if it has none.
 pub(crate) fn print_line(text: impl AsRef<str>) -> Result<(), Failure> {
-    let text = page::printable(text.as_ref());
+    let text = html_report::printable(text.as_ref());
     let end = if text.ends_with('\n') { "" } else { "\n" };
     let mut out = io::stdout().lock();
     let written = out.write_all(text.as_bytes()).and_then(|()| out.write_all(end.as_bytes()));

@@ -39,7 +39,7 @@ pub(crate) fn stop_on_interrupt() -> Result<Arc<AtomicBool>, Failure> {
     ctrlc::set_handler(move || {
         seen.store(true, Ordering::Relaxed);
         if INTERRUPTED_AT.get_or_init(Instant::now).elapsed() > SIGNAL_DEBOUNCE {
-            worker::descendants::kill_and_exit(130);
+            process_pool::descendants::kill_and_exit(130);
         }
     })
     .map_err(|error| Failure::internal(format!("cannot handle Ctrl-C: {error}")))?;
@@ -139,7 +139,7 @@ fn update(
             note!("{}", line());
         }
     } else if ticks > BAR_DELAY {
-        bar.set_message(page::printable(message).into_owned());
+        bar.set_message(html_report::printable(message).into_owned());
         match position {
             Some(position) => bar.set_position(position),
             None => bar.tick(),

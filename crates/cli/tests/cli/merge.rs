@@ -103,7 +103,8 @@ fn a_shard_that_stopped_at_a_failure_which_is_now_ignored_does_not_hold() {
     assert!(!merged.err.contains("no case failed"), "{}", merged.err);
 }
 
-/// Runs the commands of each file in `examples/many-machines` locally, one shard at a time.
+/// Runs the commands of each file in `examples/templates/many-machines` locally, one shard at a
+/// time.
 #[cfg(unix)]
 #[test]
 #[expect(clippy::disallowed_methods, reason = "the scripts look for `tribunal` where a shell does")]
@@ -111,7 +112,8 @@ fn a_shard_that_stopped_at_a_failure_which_is_now_ignored_does_not_hold() {
 fn the_files_for_clusters_divide_a_campaign() {
     use std::process::Command;
 
-    let examples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples/many-machines");
+    let examples =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples/templates/many-machines");
     let dir = scratch_dir("clusters");
     let program = Path::new(env!("CARGO_BIN_EXE_tribunal")).parent().expect("a directory");
     let path = format!("{}:{}", program.display(), std::env::var("PATH").expect("a path"));

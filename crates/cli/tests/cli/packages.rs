@@ -29,7 +29,8 @@ fn what_init_writes_is_the_example() {
         ("own-service", &["--service"], &["tests/trial.rs"]),
         ("own-store", &["--store"], &["tests/crashes.rs"]),
     ] {
-        let (example, made) = (root().join("examples").join(name), scratch_dir("own").join(name));
+        let (example, made) =
+            (root().join("examples/templates").join(name), scratch_dir("own").join(name));
         let next = init(&made, flags);
         assert!(next.out.contains(&format!("{name} && cargo test")), "{}", next.out);
         next.complains(&["local path", "other machines cannot build", "--tribunal URL#COMMIT"]);
@@ -38,7 +39,7 @@ fn what_init_writes_is_the_example() {
             assert_eq!(read(&made, file), read(&example, file), "{name}/{file}");
         }
         let tribunal = format!("{}/crates/tribunal", root().display());
-        let manifest = read(&example, "Cargo.toml").replace("../../crates/tribunal", &tribunal);
+        let manifest = read(&example, "Cargo.toml").replace("../../../crates/tribunal", &tribunal);
         assert_eq!(read(&made, "Cargo.toml"), manifest, "only the path to Tribunal differs");
 
         assert!(made.join(".github/workflows/test.yml").is_file());

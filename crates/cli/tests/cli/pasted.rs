@@ -112,7 +112,7 @@ fn an_id_works_in_any_directory_of_a_package() {
 #[test]
 fn the_command_on_a_page_has_the_flags_of_its_verdict() {
     let dir = scratch_dir("flags");
-    let history = include_str!("../../../check/tests/histories/overwritten.edn");
+    let history = include_str!("../../../checking/check/tests/histories/overwritten.edn");
     fs::write(dir.join("a b.edn"), history).expect("a file");
     let check = ["check", "a b.edn", "--model=cas-register", "--initial=0", "--html=page.html"];
     run(tribunal(&check).current_dir(&dir)).exits(1);

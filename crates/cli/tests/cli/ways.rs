@@ -1,7 +1,7 @@
 //! One test from end to end for each way to use `tribunal test`. Each must find a planted bug, and
 //! replay its case. The test program `systems` has the details, and `verdicts` has client programs.
 
-#[path = "../../../image/tests/common/mod.rs"]
+#[path = "../../../linux/image/tests/common/mod.rs"]
 mod builder;
 
 use crate::common::{files, run, scratch_dir, shown, tribunal};
@@ -37,7 +37,7 @@ fn counter(name: &str, workload: &str) -> PathBuf {
         "faults = 'none'\n[machines.web]\nrun = 'python3 -S $TRIBUNAL_PROJECT/counter.py'\n\
          ready = 8000\n{workload}"
     );
-    let kit = include_str!("../../../../tests/verdicts/web.py");
+    let kit = include_str!("../../../../tests/systems/verdicts/web.py");
     project(name, &[("tribunal.toml", &file), ("counter.py", COUNTER), ("web.py", kit)])
 }
 
@@ -79,7 +79,7 @@ fn a_journey() {
 fn maelstrom_nodes() {
     let file = "[maelstrom]\nnodes = 1\nworkload = 'echo'\n\
                 run = 'python3 -S $TRIBUNAL_PROJECT/node.py --broken'";
-    let node = include_str!("../../../../examples/maelstrom/node.py");
+    let node = include_str!("../../../../examples/templates/maelstrom/node.py");
     let directory = project("maelstrom", &[("tribunal.toml", file), ("node.py", node)]);
     assert_finds(&directory, &[], "wrong reply");
 }

@@ -136,8 +136,8 @@ impl Reader {
     /// Writes the files that the documents assume a reader has.
     fn prepare(&self, words: &[&str]) {
         let history = match words.contains(&"--txn") {
-            true => include_str!("../../../check/tests/histories/write-skew.json"),
-            false => include_str!("../../../check/tests/histories/overwritten.edn"),
+            true => include_str!("../../../checking/check/tests/histories/write-skew.json"),
+            false => include_str!("../../../checking/check/tests/histories/overwritten.edn"),
         };
         let log = "\
             INFO [2021-02-21 11:41:50,100] jepsen test runner - jepsen.core {:workload :lin-kv}\n\
@@ -244,8 +244,9 @@ fn every_command_runs() {
 
 /// The scripts and workflows of continuous integration, without their comments.
 pub(crate) fn scripts() -> String {
-    let dirs = ["ci", ".github/workflows"].map(|name| root().join(name));
+    let dirs = ["ci", "ci/checks", "ci/tools", ".github/workflows"].map(|name| root().join(name));
     let files = dirs.iter().flat_map(|dir| fs::read_dir(dir).expect("scripts")).flatten();
+    let files = files.filter(|file| file.path().is_file());
     let text: String = files.map(|file| fs::read_to_string(file.path()).expect("a text")).collect();
     let code = text.lines().filter(|line| !line.trim_start().starts_with('#'));
     let code = code.collect::<Vec<_>>().join("\n").replace("\\\n", "");
@@ -277,5 +278,5 @@ fn a_script_runs_every_other_command() {
             }
         }
     }
-    assert!(wrong.is_empty(), "add these to ci/users.sh:\n{}", wrong.join("\n"));
+    assert!(wrong.is_empty(), "add these to ci/checks/users.sh:\n{}", wrong.join("\n"));
 }

@@ -23,7 +23,7 @@ const QUOTABLE: [&str; 5] = [
     "crates/tribunal/tests",
     "docs/tutorials",
     "examples",
-    "tests/programs",
+    "tests/systems/programs",
 ];
 
 /// Returns the texts of the files that are at or below these paths, and have this extension.

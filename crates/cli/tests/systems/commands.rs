@@ -174,8 +174,8 @@ fn only_cargo_run_and_tribunals_own_tests_run_natively() {
     let writes = "fn main() { std::fs::write(\"written\", \"\").unwrap() }";
     let declines = format!(
         "#[test] fn own() {{ assert!(std::env::var({:?}).is_err(), {:?}) }}",
-        runner::nested::SIMULATED,
-        runner::nested::DECLINED
+        test_runner::nested::SIMULATED,
+        test_runner::nested::DECLINED
     );
     let project = package(&declines)
         .with("Cargo.toml", format!("{MANIFEST}\n[[test]]\nname = 'custom'\nharness = false"))

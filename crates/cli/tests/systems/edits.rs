@@ -320,7 +320,7 @@ fn a_delay_ends_with_room_on_both_sides() {
 #[ignore = "slow"]
 fn a_reset_is_shrunk_in_few_runs() {
     let (project, root) = (Project::empty(), Path::new(env!("CARGO_MANIFEST_DIR")));
-    copy(&root.join("../../tests/outages"), &project.path(""));
+    copy(&root.join("../../tests/systems/outages"), &project.path(""));
     fs::rename(project.path("reset.toml"), project.path("tribunal.toml")).expect("a rename");
     project.edit("tribunal.toml", "pass_env = [\"FIXED\"]", "");
     project.edit("tribunal.toml", "operations = 4", "operations = 12");

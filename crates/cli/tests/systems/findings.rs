@@ -84,5 +84,6 @@ fn a_lost_update_is_listed_before_a_stale_reply() {
 }
 
 pub(super) fn verdicts_file(name: &str) -> Vec<u8> {
-    fs::read(format!("{}/../../tests/verdicts/{name}", env!("CARGO_MANIFEST_DIR"))).expect("a file")
+    fs::read(format!("{}/../../tests/systems/verdicts/{name}", env!("CARGO_MANIFEST_DIR")))
+        .expect("a file")
 }

@@ -1,5 +1,5 @@
-//! Journeys: their saved cases, shards, credentials and limits. `tests/verdicts/journey*` has their
-//! verdicts.
+//! Journeys: their saved cases, shards, credentials and limits. `tests/systems/verdicts/journey*`
+//! has their verdicts.
 
 use super::builder::Layer;
 use super::findings::verdicts_file;

@@ -1,4 +1,5 @@
-//! The verdicts on a Compose service's life. `tests/like-docker` checks what the service observes.
+//! The verdicts on a Compose service's life. `tests/conformance/like-docker` checks what the
+//! service observes.
 
 use super::Project;
 use super::compose::{project, service};

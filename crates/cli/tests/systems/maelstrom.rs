@@ -2,7 +2,7 @@
 
 use super::Project;
 
-const NODE: &str = include_str!("../../../../examples/maelstrom/node.py");
+const NODE: &str = include_str!("../../../../examples/templates/maelstrom/node.py");
 
 fn project(workload: &str, flag: &str) -> Project {
     let run = format!("run = 'python3 -S $TRIBUNAL_PROJECT/node.py {flag}'");

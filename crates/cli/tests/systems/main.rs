@@ -5,7 +5,7 @@
 
 #[path = "../common/blocks.rs"]
 mod blocks;
-#[path = "../../../image/tests/common/mod.rs"]
+#[path = "../../../linux/image/tests/common/mod.rs"]
 mod builder;
 mod builds;
 mod checks;

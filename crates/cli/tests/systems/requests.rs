@@ -7,7 +7,7 @@ use crate::common::{files, json, run};
 use serde_json::json;
 use std::fs;
 
-const SHOP: &str = include_str!("../../../../tests/requests/shop.py");
+const SHOP: &str = include_str!("../../../../tests/systems/requests/shop.py");
 /// Prints the body of a reply.
 const GET: &str = r#"exec 3<>/dev/tcp/shop/80 || exit
 printf 'GET %s HTTP/1.0\r\n\r\n' $1 >&3

@@ -3,7 +3,7 @@
 use super::images::saved_case;
 use super::{IDLE, Project};
 
-const BOOKING: &str = include_str!("../../../../tests/requests/booking.py");
+const BOOKING: &str = include_str!("../../../../tests/systems/requests/booking.py");
 /// Sends a line to a machine, and prints the reply. Fails unless that is a whole line.
 const ASK: &str = r#"exec 3<>/dev/tcp/$1/80 && echo "${*:2}" >&3 && read -r <&3 && echo $REPLY"#;
 

@@ -7,9 +7,9 @@ pub use explorer::engines::madsim::{Wire, carry, serve};
 
 use crate::request::{Request, WORKER};
 use explorer::{AnyScenario, Outcome, Record, engines};
+use process_pool::Answer;
+use process_pool::child::{Host, on_hangup};
 use std::io;
-use worker::Answer;
-use worker::child::{Host, on_hangup};
 
 /// Runs cases of these scenarios until the input ends.
 ///

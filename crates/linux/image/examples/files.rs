@@ -1,5 +1,6 @@
 //! Loads an image into the user's cache, and prints its identity and its files.
-//! `tests/images/tools.sh` compares them across real tools, and with `find` in a real container.
+//! `tests/systems/images/tools.sh` compares them across real tools, and with `find` in a real
+//! container.
 
 use image::{Cache, Error, Kind, Source};
 use std::path::Path;

@@ -4,9 +4,9 @@ use crate::options::Options;
 use crate::protocol::{Attempt, Course, Detail, Patience, Ran, Reply, Request, Snapshots};
 use crate::scenario::ServiceCase;
 use explorer::Outcome;
+use process_pool::child::Host;
 use std::io;
 use std::time::Duration;
-use worker::child::Host;
 
 /// How long a case's process may take after its deadline, to collect stacks or source lines.
 pub(crate) const REPORT_TIME: Duration = Duration::from_secs(60);

@@ -6,11 +6,11 @@
 //!
 //! # Processes
 //!
-//! The test program is started again in the roles of [`worker::test_program`]. As the subject, it
-//! runs the body without faults until the clients start, to learn which nodes and operations the
-//! body declares. Those become a [`scenario`], whose cases `engine` sends to fork servers. A fork
-//! server runs each case in a child process (`execution`), so statics, hasher seeds and heap
-//! addresses start out the same in every run.
+//! The test program is started again in the roles of [`process_pool::test_program`]. As the
+//! subject, it runs the body without faults until the clients start, to learn which nodes and
+//! operations the body declares. Those become a [`scenario`], whose cases `engine` sends to fork
+//! servers. A fork server runs each case in a child process (`execution`), so statics, hasher seeds
+//! and heap addresses start out the same in every run.
 //!
 //! The body uses the API in [`trial`]. There, operations have the test's own type; cases store them
 //! in a type-erased form.

@@ -1,5 +1,5 @@
-//! The life cycle of a Compose service's container, as Docker runs it. `tests/like-docker` compares
-//! the two.
+//! The life cycle of a Compose service's container, as Docker runs it.
+//! `tests/conformance/like-docker` compares the two.
 //!
 //! This decides when a container is healthy, and whether and when it restarts after an exit. The
 //! rules are Docker's, so that a system gets the same help to recover as when it is deployed. A

@@ -10,6 +10,7 @@ use crate::config::containers;
 use crate::config::file::{File, Group};
 use crate::{machines, prepared, shell, test};
 use explorer::Verdict;
+use process_pool::test_program::Exec;
 use service::driver::Driver;
 use service::{Limits, Trial};
 use std::io::{self, ErrorKind, IsTerminal as _};
@@ -18,7 +19,6 @@ use std::pin::pin;
 use std::process::{Command, ExitStatus};
 use std::sync::OnceLock;
 use std::time::Duration;
-use worker::test_program::Exec;
 
 /// The exit code if the case does not run.
 const CANNOT_RUN: i32 = 2;

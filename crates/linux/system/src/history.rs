@@ -6,8 +6,8 @@
 use check::{Check, Judgement};
 use explorer::Verdict;
 use explorer::output::one_line;
-use oracle::json;
 use serde_json::Value;
+use serial_oracle::json;
 use service::driver::{Driver, Event, Fact, Role};
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,7 +1,8 @@
 //! Tests a system in any language, as `tribunal test` does.
 //!
 //! A `tribunal.toml` becomes the body of an ordinary service trial, and the `tribunal` binary is
-//! its test program. So searching, shrinking and saved cases are those of `runner` and `service`.
+//! its test program. So searching, shrinking and saved cases are those of `test_runner` and
+//! `service`.
 //!
 //! - `config`: reads and checks the file, with its Compose file and its secrets
 //! - `shell`: commands and their environment

@@ -136,7 +136,7 @@ pub(crate) fn obtain(
         return Ok(Some(cached));
     }
 
-    runner::print(&format!("{name}: preparing the disks"));
+    test_runner::print(&format!("{name}: preparing the disks"));
     let began = UNIX_EPOCH.elapsed().unwrap_or_default();
     let (prepared, disks) = service::prepare(name, Some(limits)).map_err(|why| {
         let needs_others =
@@ -149,7 +149,9 @@ pub(crate) fn obtain(
     {
         let label = shell::project().join(name).display().to_string();
         if let Err(error) = cache.put(&key, &label, &[line.as_bytes(), &disks]) {
-            runner::print(&format!("warning: {name}: the prepared disks were not cached: {error}"));
+            test_runner::print(&format!(
+                "warning: {name}: the prepared disks were not cached: {error}"
+            ));
         }
     }
     Ok(Some((prepared, disks)))

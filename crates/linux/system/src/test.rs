@@ -11,7 +11,8 @@ use crate::sweep::SystemSweep;
 use crate::{command, exec, maelstrom, prepared, reach, requests, shell, workload};
 use explorer::subject::{Error, Subject, ticking};
 use explorer::{Budget, CaseOptions, Verdict, signature};
-use runner::{Outlook, Settings};
+use process_pool::command::TestCommand;
+use process_pool::test_program::{ARGUMENT, Role};
 use service::driver::{Driver, Fact, mask_signature, masked, set_project_root};
 use service::{ClientKind, Limits, Options, Trial, Trials};
 use std::collections::BTreeSet;
@@ -20,8 +21,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-use worker::command::TestCommand;
-use worker::test_program::{ARGUMENT, Role};
+use test_runner::{Outlook, Settings};
 
 /// The files through which programs report.
 pub(crate) const REPORT_FILES: [&str; 3] =
@@ -34,7 +34,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 /// first argument is then the name of a file in the current directory, unless it tests a command.
 pub fn play_role() {
     if let Some(given) = Role::current().and_then(|_| TestCommand::current()) {
-        runner::conclude(runner::run(&command::Test::configure(given)));
+        test_runner::conclude(test_runner::run(&command::Test::configure(given)));
     }
     if let Some(name) = Role::current().and_then(|_| std::env::args().nth(1)) {
         shell::project();
@@ -49,11 +49,11 @@ pub fn play_role() {
                 file.map_err(|error| exec::Error { code: exec::BAD_INPUT, why: error.to_string() });
             let ended = file.and_then(|file| exec::run(&name, &file, &exec));
             service::exit(ended.unwrap_or_else(|exec::Error { code, why }| {
-                runner::print(&masked(&format!("tribunal: {why}")));
+                test_runner::print(&masked(&format!("tribunal: {why}")));
                 code
             }));
         }
-        runner::conclude(runner::run(&Test { name, file, outlook: Arc::default() }));
+        test_runner::conclude(test_runner::run(&Test { name, file, outlook: Arc::default() }));
     }
 }
 
@@ -147,7 +147,7 @@ fn show_start(name: &str, file: &File, tick: u64) {
         if names.is_empty() { String::new() } else { format!(" · {label}: {}", names.join(", ")) }
     };
     let lists = [(true, "ready"), (false, "starting")].map(list).concat();
-    runner::print(&format!(
+    test_runner::print(&format!(
         "{name}: first run, {} s so far{lists}",
         tick * PROGRESS_INTERVAL.as_secs()
     ));
@@ -184,7 +184,7 @@ pub(crate) async fn play(
     }
 }
 
-impl runner::Test for Test {
+impl test_runner::Test for Test {
     fn name(&self) -> &str {
         &self.name
     }
@@ -227,7 +227,8 @@ impl runner::Test for Test {
 
     fn build(&self, is_optional: bool) -> Result<(), Error> {
         let Ok(file) = &self.file else { return Ok(()) };
-        let progress = &mut |line: &str| runner::print(&format!("  build    {}", masked(line)));
+        let progress =
+            &mut |line: &str| test_runner::print(&format!("  build    {}", masked(line)));
         let built = file.composed.builds.run(&file.passed, is_optional, progress);
         built.map_err(|error| Error::Invalid(masked(&format!("{}: {error}", self.name))))
     }
@@ -240,7 +241,7 @@ impl runner::Test for Test {
     ) -> Result<(), Error> {
         let file = self.file.as_ref().map_err(Error::clone)?;
         for warning in validate::warnings(file) {
-            runner::print(&format!("warning: {}: {warning}", self.name));
+            test_runner::print(&format!("warning: {}: {warning}", self.name));
         }
         containers::load(file).map_err(|why| Error::Invalid(format!("{}: {why}", self.name)))?;
         let chosen = budget.narrow.faults.map(|kinds| file.supports(kinds)).transpose();
@@ -249,9 +250,9 @@ impl runner::Test for Test {
         // The test has the kinds of all machines, which must not spread to those without a list.
         let unlisted_faults = file.unlisted_faults().filter(|_| chosen.is_none());
         let limits =
-            Limits { deadline, loud, strace: runner::overrides::strace(), unlisted_faults };
+            Limits { deadline, loud, strace: test_runner::overrides::strace(), unlisted_faults };
         let progress = |tick| {
-            runner::print(&format!(
+            test_runner::print(&format!(
                 "{}: preparing, {} s so far",
                 self.name,
                 tick * PROGRESS_INTERVAL.as_secs()

@@ -12,7 +12,8 @@ struct Recording {
 
 /// Returns each recording whose name has a prefix.
 fn recordings(prefix: &str) -> Vec<Recording> {
-    let entries = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../fuzz/corpus/wire"));
+    let entries =
+        std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../../fuzz/corpus/wire"));
     let read = |entry: std::fs::DirEntry| {
         // The fuzzer names its own files by their hashes.
         let name = entry

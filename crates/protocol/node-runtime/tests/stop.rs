@@ -5,9 +5,9 @@ mod common;
 
 use common::{Ledger, Sum, TestDirs, identity};
 use node::{MutationKind, NodeId, RequestId};
-use shell::log::Log;
-use shell::tcp::{Limits, Tcp};
-use shell::{End, Files, Server, SystemClock, Wire, terminated};
+use node_runtime::log::Log;
+use node_runtime::tcp::{Limits, Tcp};
+use node_runtime::{End, Files, Server, SystemClock, Wire, terminated};
 use std::process::Command;
 use tokio::time::{Duration, sleep};
 
@@ -36,11 +36,11 @@ async fn sigterm_stops_a_node_gracefully() {
     let mut net = Tcp::client(identity(request.client.0), Limits::default(), 1);
     net.call(NodeId(0), address.to_string());
     let add = Wire::<(), _, ()>::Request { call: request.call, op: common::Op::Add(3) };
-    shell::Transport::send(&mut net, NodeId(0), add.encode());
-    let log = dirs.of(0).join(shell::log::LOG);
+    node_runtime::Transport::send(&mut net, NodeId(0), add.encode());
+    let log = dirs.of(0).join(node_runtime::log::LOG);
     let written = || {
         let bytes = std::fs::read(&log).unwrap_or_default();
-        shell::log::format::recover(&bytes).is_ok_and(|found| found.records.len() == 1)
+        node_runtime::log::format::recover(&bytes).is_ok_and(|found| found.records.len() == 1)
     };
     while !written() {
         sleep(Duration::from_millis(5)).await;

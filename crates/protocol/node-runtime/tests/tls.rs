@@ -3,8 +3,8 @@
 
 use bytes::Bytes;
 use node::NodeId;
-use shell::tcp::{Admission, Limits, Tcp, Tls};
-use shell::{Identity, Transport};
+use node_runtime::tcp::{Admission, Limits, Tcp, Tls};
+use node_runtime::{Identity, Transport};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;

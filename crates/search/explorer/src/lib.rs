@@ -46,11 +46,11 @@ pub mod shrink;
 pub mod subject;
 mod triage;
 
-#[doc(hidden)]
-pub use ::page::printable;
 pub use case::repro;
 #[doc(hidden)]
 pub use case::value::Data;
+#[doc(hidden)]
+pub use html_report::printable;
 #[doc(hidden)]
 pub use report::{invocation, json, output, unclaimed};
 pub use report::{story, why};

@@ -10,7 +10,7 @@ use std::fmt::Write as _;
 /// the start of a line, even an indented one.
 ///
 /// ```
-/// assert_eq!(page::printable("\x1b[2Jcleared\n"), "\\u001b[2Jcleared\n");
+/// assert_eq!(html_report::printable("\x1b[2Jcleared\n"), "\\u001b[2Jcleared\n");
 /// ```
 pub fn printable(text: &str) -> Cow<'_, str> {
     let text = escape_controls(text);

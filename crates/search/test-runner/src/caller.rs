@@ -13,7 +13,7 @@ pub(crate) enum Caller {
     /// A `#[tribunal::test]`, by libtest's name for it. `rerun` is the command that has started it,
     /// if `cargo test` would run other cases.
     Test { name: String, rerun: Option<String> },
-    /// `tribunal test`, as the user has typed it. The fields are those of `worker`'s `Typed`.
+    /// `tribunal test`, as the user has typed it. The fields are those of `process_pool`'s `Typed`.
     Command {
         program: String,
         arguments: String,

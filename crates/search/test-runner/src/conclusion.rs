@@ -11,9 +11,9 @@ use explorer::page::folder::Folder;
 use explorer::story::plural;
 use explorer::subject::{Error, Summary, UNKNOWN_HELP};
 use explorer::{Anomaly, Broken, Budget, Counterexample, Replay, Verdict, signature};
+use process_pool::test_program::Searched;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use worker::test_program::Searched;
 
 /// The line below the overview of a system's findings.
 const ACCEPT_HELP: &str = "  help     to accept one, add `{ signature = \"…\" }` to the list \

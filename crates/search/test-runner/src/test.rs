@@ -2,7 +2,7 @@
 //!
 //! The test that cargo runs only starts its program again, and prints the report. That second
 //! process replays the saved cases, searches, shrinks and saves. It also answers the command line.
-//! [`worker::test_program`] defines the roles and the requests.
+//! [`process_pool::test_program`] defines the roles and the requests.
 
 use crate::caller::Caller;
 use crate::conclusion::Conclusion;
@@ -12,16 +12,16 @@ use crate::watch::{Outlook, TICK, print};
 use explorer::abandon::{GRACE_PERIOD, abandon_runs, unless_abandoned};
 use explorer::subject::{Error, Export, SavedCase, Subject, ticking};
 use explorer::{Budget, Effort, Verdict, repro};
+use process_pool::child::{Host, on_hangup};
+use process_pool::test_program::{
+    ARGUMENT, Part, Request, Response, Role, Search, Searched, TestProgram, Typed, libtest_name,
+};
 use std::io::{self, Write as _};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use worker::child::{Host, on_hangup};
-use worker::test_program::{
-    ARGUMENT, Part, Request, Response, Role, Search, Searched, TestProgram, Typed, libtest_name,
-};
 
 /// How long a process may take to save and report its results, after its host has hung up.
 const STOP_TIME: Duration = Duration::from_secs(120);

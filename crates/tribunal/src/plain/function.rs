@@ -3,9 +3,9 @@
 use super::Returned;
 use crate::service::{Judgement, Options, Target, Test, Trial, tell_with};
 use explorer::Verdict;
+use process_pool::test_program::libtest_name;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::ExitCode;
-use worker::test_program::libtest_name;
 
 /// Returns the default options of a function without arguments.
 pub fn options() -> Options {
@@ -26,7 +26,7 @@ pub fn test<T: Judgement>(
     options: &Options,
     function: impl FnOnce() -> T + Copy + Send + Sync + 'static,
 ) {
-    runner::conclude(report(test, options, function));
+    test_runner::conclude(report(test, options, function));
 }
 
 /// Like [`test()`], but returns the report as text.

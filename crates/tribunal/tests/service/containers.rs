@@ -1,6 +1,6 @@
 //! Machines that are container images.
 
-#[path = "../../../image/tests/common/mod.rs"]
+#[path = "../../../linux/image/tests/common/mod.rs"]
 mod builder;
 
 use crate::{forget, named};

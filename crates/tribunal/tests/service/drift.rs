@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 
 /// A repro from the last release.
 const SAVED: &str = include_str!(
-    "../../../../examples/own-service/tests/repros/trial/an_early_answer_is_found_out/b0a5196a.toml"
+    "../../../../examples/templates/own-service/tests/repros/trial/an_early_answer_is_found_out/b0a5196a.toml"
 );
 
 /// Runs a command on the template's broken server, and returns its exit code and output.

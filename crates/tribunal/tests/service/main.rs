@@ -7,11 +7,11 @@
 
 extern crate self as own_service;
 
-#[path = "../../../../examples/own-service/src/lib.rs"]
+#[path = "../../../../examples/templates/own-service/src/lib.rs"]
 mod server;
 pub use server::*;
 
-#[path = "../../../../examples/own-service/tests/trial.rs"]
+#[path = "../../../../examples/templates/own-service/tests/trial.rs"]
 mod trial;
 
 mod attribute;

@@ -4,7 +4,7 @@
 
 extern crate self as own_store;
 
-#[path = "../../../../examples/own-store/src/lib.rs"]
+#[path = "../../../../examples/templates/own-store/src/lib.rs"]
 mod wal;
 pub use wal::*;
 

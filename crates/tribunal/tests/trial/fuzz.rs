@@ -254,8 +254,11 @@ fn the_printed_command_replays_the_repro() {
         fs::create_dir_all(path.parent().expect("a directory")).expect("a directory");
         fs::write(path, content).expect("a file");
     };
-    write("Cargo.toml", include_bytes!("../../../../examples/own-protocol/Cargo.toml"));
-    write("fuzz/Cargo.toml", include_bytes!("../../../../examples/own-protocol/fuzz/Cargo.toml"));
+    write("Cargo.toml", include_bytes!("../../../../examples/templates/own-protocol/Cargo.toml"));
+    write(
+        "fuzz/Cargo.toml",
+        include_bytes!("../../../../examples/templates/own-protocol/fuzz/Cargo.toml"),
+    );
     write("crash", &first_failing(&CARELESS));
     let command = |report: &str| {
         let command = report.lines().find_map(|line| line.strip_prefix("  replay   "));
@@ -282,7 +285,7 @@ fn the_printed_command_replays_the_repro() {
     assert!(other.contains("not a saved case"), "{other}");
 
     // In CI the repro is printed, and saved outside the source tree.
-    write("src/main.rs", include_bytes!("../../../../examples/own-protocol/src/main.rs"));
+    write("src/main.rs", include_bytes!("../../../../examples/templates/own-protocol/src/main.rs"));
     let found = run_target(&package, "crash", "true").expect("a find");
     let (path, text) = only_repro(&package.join("target/tribunal/repros"));
     let printed = command(&found);

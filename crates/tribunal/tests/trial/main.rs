@@ -3,7 +3,7 @@
 
 extern crate self as protocol;
 
-#[path = "../../../../examples/own-protocol/src/lib.rs"]
+#[path = "../../../../examples/templates/own-protocol/src/lib.rs"]
 mod bank;
 pub use bank::*;
 
@@ -14,7 +14,7 @@ mod fuzz;
 #[expect(dead_code, reason = "only its tests run here, because the library has none")]
 mod fuzz_evidence;
 mod known;
-#[path = "../../../../examples/own-protocol/tests/trial.rs"]
+#[path = "../../../../examples/templates/own-protocol/tests/trial.rs"]
 mod own_protocol;
 mod reboot;
 mod rolling;

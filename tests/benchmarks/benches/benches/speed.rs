@@ -4,7 +4,7 @@
 
 #[path = "common/etcd.rs"]
 mod etcd;
-#[path = "../../checkers/tests/common/shapes.rs"]
+#[path = "../../../../crates/checking/checkers/tests/common/shapes.rs"]
 mod shapes;
 #[path = "common/transactions.rs"]
 mod transactions;

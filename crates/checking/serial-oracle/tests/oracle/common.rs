@@ -7,7 +7,7 @@
 use checkers::Verdict;
 use history::requests::{Entry, OTHER_START, Outcome, Part, Reply, Request, Requests};
 use node::{Rng, mix};
-use oracle::{Case, Finding, Oracle, Position, Survey};
+use serial_oracle::{Case, Finding, Oracle, Position, Survey};
 use std::ops::Range;
 use std::time::Duration;
 

@@ -4,7 +4,7 @@ use crate::common::{MONTH, START, System, entry, judge_state, log, ok, pick};
 use checkers::Verdict;
 use history::requests::Part;
 use node::Rng;
-use oracle::{Case, Finding, Oracle, Position, Survey};
+use serial_oracle::{Case, Finding, Oracle, Position, Survey};
 use std::time::Duration;
 
 #[test]

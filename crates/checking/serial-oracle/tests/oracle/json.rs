@@ -1,10 +1,10 @@
 //! JSON that keeps every number exact.
 
-use oracle::json::{parse, show};
 use proptest::prelude::*;
 use proptest::strategy::ValueTree as _;
 use proptest::test_runner::TestRunner;
 use serde_json::Value;
+use serial_oracle::json::{parse, show};
 
 /// Generates JSON in the layout of [`show`].
 fn json() -> impl Strategy<Value = String> {

@@ -8,7 +8,7 @@ use crate::common::{entry, ok, pick};
 use checkers::Verdict;
 use history::requests::{Entry, Outcome, Part, Reply, Request, Requests};
 use node::Rng;
-use oracle::{Case, Finding, Oracle, Position, Runs, Survey};
+use serial_oracle::{Case, Finding, Oracle, Position, Runs, Survey};
 use std::time::Duration;
 
 const ADD: usize = 0;

@@ -1,7 +1,7 @@
 //! Serial runs say what success looks like.
 
 use crate::common::{System, log};
-use oracle::Finding;
+use serial_oracle::Finding;
 
 fn counter(replies: &[&str]) -> System {
     System::new(&["0", "1", "2"]).replying(replies)

@@ -3,7 +3,7 @@
 use crate::common::{System, entry, log, ok, pick};
 use history::requests::{Entry, Outcome, Part, Pattern, Reply};
 use node::Rng;
-use oracle::Finding;
+use serial_oracle::Finding;
 
 const STOCK: usize = 9;
 

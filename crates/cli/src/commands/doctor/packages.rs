@@ -3,9 +3,9 @@
 use super::Finding;
 use crate::exit::Failure;
 use cargo_metadata::{DependencyKind, Metadata, MetadataCommand, PackageId};
+use process_pool::build::cargo;
 use std::collections::BTreeMap;
 use std::path::Path;
-use worker::build::cargo;
 
 /// A known problematic package: its name, whether using it makes a trial fail, and the advice to
 /// print.

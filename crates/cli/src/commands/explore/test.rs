@@ -10,10 +10,10 @@ use crate::resolve::{repros, tests};
 use crate::terminal::{paste, progress};
 use explorer::subject::Error;
 use explorer::unclaimed;
+use process_pool::test_program::{Search, TestProgram};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::time::Instant;
-use worker::test_program::{Search, TestProgram};
 
 /// Returns the current package, if every name is not a scenario and could be one of its tests.
 pub(super) fn package(registry: &Registry, arguments: &Arguments) -> Option<PathBuf> {

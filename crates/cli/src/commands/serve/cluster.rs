@@ -114,7 +114,7 @@ impl Cluster {
             let directory = self.sibling(&NodeId(*node).to_string());
             directory.is_dir()
                 && TcpStream::connect_timeout(address, CONNECT_TIMEOUT).is_ok()
-                && !shell::Files::is_in_use(&directory)
+                && !node_runtime::Files::is_in_use(&directory)
         });
         other.map_or(Ok(()), |(_, address)| {
             Err(Failure::file(format!(
@@ -129,7 +129,8 @@ impl Cluster {
     /// Returns the path of each node's log, or nothing if the data is elsewhere.
     fn logs(&self) -> impl Iterator<Item = PathBuf> {
         let nodes = if self.is_local { self.addresses.len() } else { 0 };
-        (0..nodes as u16).map(|node| self.sibling(&NodeId(node).to_string()).join(shell::log::LOG))
+        (0..nodes as u16)
+            .map(|node| self.sibling(&NodeId(node).to_string()).join(node_runtime::log::LOG))
     }
 
     /// Returns each log's inode. It changes at every start, because the node replaces its log.

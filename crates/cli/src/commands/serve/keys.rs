@@ -3,7 +3,7 @@
 use crate::exit::{self, Failure};
 use crate::terminal::print::print_line;
 use explorer::AnyScenario;
-use shell::tcp::Tls;
+use node_runtime::tcp::Tls;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};

@@ -22,11 +22,13 @@ impl From<Error> for Failure {
         let code = match &error {
             Error::Deployment(FileError::Text { .. }) | Error::Scenario { .. } => exit::BAD_INPUT,
             Error::NoNode { .. } => exit::USAGE,
-            Error::Server(shell::Error::Log(error)) => match error {
-                shell::log::Error::Full { .. } | shell::log::Error::Io { .. } => exit::FILE,
+            Error::Server(node_runtime::Error::Log(error)) => match error {
+                node_runtime::log::Error::Full { .. } | node_runtime::log::Error::Io { .. } => {
+                    exit::FILE
+                }
                 _ => exit::BAD_INPUT,
             },
-            Error::Server(shell::Error::Misuse(_)) => exit::INTERNAL,
+            Error::Server(node_runtime::Error::Misuse(_)) => exit::INTERNAL,
             _ => exit::FILE,
         };
         Self { code, message: error.to_string() }

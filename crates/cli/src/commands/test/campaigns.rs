@@ -10,13 +10,13 @@ use crate::terminal::{paste, progress};
 use explorer::story::plural;
 use explorer::subject::Error;
 use explorer::{SeedToken, Verdict, repro};
-use runner::nested::DECLINED;
+use process_pool::test_program::{Search, Searched, Typed};
 use std::num::NonZero;
 use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
-use worker::test_program::{Search, Searched, Typed};
+use test_runner::nested::DECLINED;
 
 /// The seed of the run that shows the output of a test that passes.
 const SHOWN_SEED: &str = "0x1";
@@ -46,7 +46,7 @@ pub(super) struct Ended {
 
 impl<'a> Campaigns<'a> {
     pub(super) fn new(flags: &'a Arguments) -> Result<Self, Failure> {
-        runner::overrides::check().map_err(Failure::usage)?;
+        test_runner::overrides::check().map_err(Failure::usage)?;
         let mut search = flags.search(&flags.file)?;
         if let Some(text) = std::env::var_os("TRIBUNAL_SEED").filter(|_| search.seed.is_none()) {
             let seed = text.to_string_lossy().parse::<SeedToken>();

@@ -7,8 +7,8 @@ use super::Arguments;
 use crate::commands::values::fault_list;
 use crate::resolve::command::{Subject, cargo, quote};
 use explorer::Counterexample;
+use process_pool::test_program::Typed;
 use std::path::{Path, PathBuf};
-use worker::test_program::Typed;
 
 /// Describes how the user runs a subject.
 pub(super) fn typed(flags: &Arguments, subject: &Subject<'_>) -> Typed {

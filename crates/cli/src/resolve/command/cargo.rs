@@ -71,7 +71,7 @@ impl Target {
         let runner = format!("/proc/{}/exe test --describe --", std::process::id());
         let mut cargo = Command::new("cargo");
         cargo.arg("test").args(flags).args(self.flags()).current_dir(package).env(RUNNER, runner);
-        worker::build::cargo::remove_package_variables(&mut cargo);
+        process_pool::build::cargo::remove_package_variables(&mut cargo);
 
         let output = cargo.stderr(Stdio::inherit()).output();
         let output = output.map_err(|error| Failure::io("cargo".as_ref(), &error))?;

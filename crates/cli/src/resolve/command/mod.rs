@@ -17,11 +17,11 @@ pub(crate) mod notes;
 use crate::exit::Failure;
 use crate::terminal::paste;
 use explorer::{invocation, repro};
+use process_pool::command::TestCommand;
+use process_pool::test_program::TestProgram;
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use worker::command::TestCommand;
-use worker::test_program::TestProgram;
 
 /// The real time that one case may take without `--deadline`.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(30);

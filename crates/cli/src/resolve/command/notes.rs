@@ -10,11 +10,11 @@ use super::{ARGUMENTS, DEADLINE, Program, Subject, check_platform, libtest};
 use crate::exit::Failure;
 use crate::resolve::tests::package_of;
 use explorer::repro;
+use process_pool::test_program::TestProgram;
 use serde::{Deserialize, Serialize};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use worker::test_program::TestProgram;
 
 #[derive(Default, Serialize, Deserialize)]
 struct Note {

@@ -8,7 +8,7 @@
 //! The real process has only memory and registers. Descriptors, signals, timers, process ids and
 //! addresses are all modelled here. So `exec` simply starts another real process.
 //!
-//! That process starts as `crates/kernel/loader`, a static executable that the build script
+//! That process starts as `crates/linux/kernel/loader`, a static executable that the build script
 //! compiles and this crate embeds. It traps every call, and passes it on through shared memory.
 
 mod exec;

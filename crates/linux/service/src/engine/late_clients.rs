@@ -12,10 +12,10 @@ use super::processes::{Processes, ask, hash};
 use crate::job::Job;
 use crate::protocol::{Attempt, Course, Ran, Request, Shown};
 use crate::scenario::{ServiceCase, starts};
+use process_pool::Pool;
+use process_pool::test_program::TestProgram;
 use std::process::Stdio;
 use std::time::Duration;
-use worker::Pool;
-use worker::test_program::TestProgram;
 
 /// The real-time limit of the run in [`are_needed`], whose job has none.
 const PROBE_DEADLINE: Duration = Duration::from_secs(600);

@@ -25,6 +25,8 @@ use checkers::Verdict;
 use explorer::engine::{Brief, Counted, Disk, Judged, Purpose, Scheduled, Traced};
 use explorer::subject::Error;
 use explorer::{AnyScenario, Engine, Outcome, Record};
+use process_pool::Pool;
+use process_pool::test_program::{Role, TestProgram, outputs};
 use processes::{Mode, Pools, Processes};
 use requests::judging::{Judge, Rehearsals};
 use std::any::Any;
@@ -37,8 +39,6 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-use worker::Pool;
-use worker::test_program::{Role, TestProgram, outputs};
 use world::{Digest, Faults, Place};
 
 pub use crate::scenario::Service;

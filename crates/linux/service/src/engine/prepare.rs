@@ -7,10 +7,10 @@
 use super::Limits;
 use crate::execution;
 use crate::protocol::{Opening, Prepared};
+use process_pool::test_program::{Role, TestProgram};
 use serde::de::DeserializeOwned;
 use std::process::Stdio;
 use std::time::Duration;
-use worker::test_program::{Role, TestProgram};
 
 /// The longest wait for the helper, which has a deadline of its own.
 const SETUP_TIME: Duration = Duration::from_secs(24 * 60 * 60);

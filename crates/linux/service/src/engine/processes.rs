@@ -23,12 +23,12 @@ use checkers::{Anomaly, Verdict};
 use explorer::Outcome;
 use explorer::output::one_line;
 use history::requests::{Damage, Serial};
+use process_pool::Pool;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::Hasher as _;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::Duration;
-use worker::Pool;
 use world::Digest;
 use world::parts::nanos;
 

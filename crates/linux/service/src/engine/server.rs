@@ -6,10 +6,10 @@ use crate::options::{self, Options};
 use crate::protocol::{Opening, Prepared, Reply, Request};
 use crate::recording;
 use crate::trial::{Body, Trial};
+use process_pool::Exit;
+use process_pool::child::on_hangup;
+use process_pool::test_program::{Role, outputs};
 use std::io;
-use worker::Exit;
-use worker::child::on_hangup;
-use worker::test_program::{Role, outputs};
 
 /// Reads cases from the parent process until it hangs up, and runs each in a forked process.
 ///

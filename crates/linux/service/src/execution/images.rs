@@ -143,7 +143,7 @@ mod cache {
 
     /// Returns what the pinned case's inputs say about an image.
     fn pinned(source: &str) -> Result<Option<String>, String> {
-        let Some(path) = worker::test_program::pinned() else { return Ok(None) };
+        let Some(path) = process_pool::test_program::pinned() else { return Ok(None) };
         let text = explorer::repro::read(&path).map_err(|error| error.to_string())?;
         let missing = || format!("{}: this case has not recorded {source}", path.display());
         explorer::repro::recorded_image(&text, source).ok_or_else(missing).map(Some)

@@ -11,10 +11,10 @@ mod values;
 
 use crate::Sweep;
 use kernel::Image;
+use process_pool::Exit;
+use process_pool::test_program::Role;
 use protocol::{Reply, Request, StepResult};
 use std::io;
-use worker::Exit;
-use worker::test_program::Role;
 
 /// Answers the test's requests, each in a new process, until the test hangs up.
 ///

@@ -32,6 +32,7 @@ use explorer::{
     Verdict, invocation,
 };
 use pool::Pool;
+use process_pool::test_program::libtest_name;
 use replay::{Finding, Start, Stop};
 use search::Search;
 use std::path::Path;
@@ -39,7 +40,6 @@ use std::sync::atomic::Ordering;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use story::{LANES, Story};
-use worker::test_program::libtest_name;
 use world::Seed;
 
 /// A sweep as the subject of a test.

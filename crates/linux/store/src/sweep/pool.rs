@@ -2,17 +2,17 @@
 
 use crate::run::protocol::{Reply, Request, StepResult};
 use kernel::Image;
+use process_pool::test_program::{Role, TestProgram};
 use std::num::NonZero;
 use std::process::Stdio;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
-use worker::test_program::{Role, TestProgram};
 
 /// How long a process may take beyond its deadline, to derive images or resolve symbols.
 const REPORT_TIME: Duration = Duration::from_secs(600);
 
 pub(super) struct Pool {
-    servers: worker::Pool,
+    servers: process_pool::Pool,
     timeout: Duration,
     threads: usize,
     runs: AtomicU64,
@@ -22,7 +22,7 @@ impl Pool {
     /// Creates the pool of the test with this path.
     pub(super) fn new(name: &str, deadline: Duration, jobs: Option<NonZero<usize>>) -> Self {
         let test = TestProgram::own(name);
-        let servers = worker::Pool::new(move || {
+        let servers = process_pool::Pool::new(move || {
             test.start(Role::ForkServer, |it| kernel::disable_aslr(it.stderr(Stdio::null())))
         });
         let threads = jobs.or(std::thread::available_parallelism().ok()).map_or(1, NonZero::get);
@@ -40,7 +40,7 @@ impl Pool {
         self.runs.fetch_add(1, Ordering::Relaxed);
         let image = Image::encode(std::slice::from_ref(image));
         let answer = self.servers.ask(request, &image, self.timeout).and_then(|(reply, images)| {
-            let invalid = || worker::Exit::Protocol("its disk images".to_owned());
+            let invalid = || process_pool::Exit::Protocol("its disk images".to_owned());
             Ok((reply, Image::decode(&images).ok_or_else(invalid)?))
         });
         answer.unwrap_or_else(|exit| {
@@ -54,6 +54,6 @@ impl Pool {
         items: &[T],
         job: impl Fn(&T) -> R + Sync,
     ) -> Vec<R> {
-        worker::parallel_map(self.threads, items, job)
+        process_pool::parallel_map(self.threads, items, job)
     }
 }

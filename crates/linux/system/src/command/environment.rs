@@ -5,11 +5,11 @@
 //! opens the file that `TERM` names, and with `RUST_BACKTRACE` a panic reads debug information.
 
 use crate::shell;
-use runner::nested::SIMULATED;
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
+use test_runner::nested::SIMULATED;
 
 const VOLATILE: &[&str] = &[
     "_",

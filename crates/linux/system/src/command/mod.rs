@@ -12,8 +12,7 @@ use explorer::output::describe_output;
 use explorer::signature::panic_anomaly;
 use explorer::subject::{Error, Subject};
 use explorer::{Anomaly, Budget, CaseOptions, Verdict};
-use runner::Settings;
-use runner::nested::DECLINED;
+use process_pool::command::TestCommand;
 use service::driver::use_host_paths;
 use service::{Limits, Machine, Options, Service, Trial, Trials};
 use std::io;
@@ -21,7 +20,8 @@ use std::os::unix::process::ExitStatusExt as _;
 use std::path::Path;
 use std::process::{Command, Output};
 use std::time::Duration;
-use worker::command::TestCommand;
+use test_runner::Settings;
+use test_runner::nested::DECLINED;
 use world::Faults;
 
 /// The default number of cases. It is below a system's, because a package has hundreds of tests.
@@ -109,14 +109,14 @@ fn last_panic(errors: &str) -> Option<Anomaly> {
     Some(panic_anomaly("", location, &Vec::from_iter(message).join("\n")))
 }
 
-impl runner::Test for Test {
+impl test_runner::Test for Test {
     fn name(&self) -> &str {
         &self.name
     }
 
     fn settings(&self) -> Settings {
         Settings {
-            budget: runner::overrides::apply(Budget::seeds(SEEDS), true),
+            budget: test_runner::overrides::apply(Budget::seeds(SEEDS), true),
             expects_pass: true,
             expected: None,
             shrinks: true,
@@ -132,7 +132,7 @@ impl runner::Test for Test {
         loud: bool,
         work: &mut dyn FnMut(&dyn Subject, Budget),
     ) -> Result<(), Error> {
-        let strace = runner::overrides::strace();
+        let strace = test_runner::overrides::strace();
         let limits = Limits { deadline: self.deadline, loud, strace, unlisted_faults: None };
         let (mut service, engine) =
             service::campaign(&self.name, &|trial| Box::pin(self.body(trial)), limits)?;

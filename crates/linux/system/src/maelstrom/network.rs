@@ -2,8 +2,8 @@
 
 use super::{lock, services};
 use node::NodeId;
-use oracle::json;
 use serde_json::Value;
+use serial_oracle::json;
 use service::Machine;
 use service::driver::Driver;
 use std::collections::{BTreeMap, BTreeSet};

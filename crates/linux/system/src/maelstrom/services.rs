@@ -2,8 +2,8 @@
 
 use super::network::{Message, Network};
 use node::Rng;
-use oracle::json;
 use serde_json::{Value, json};
+use serial_oracle::json;
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;

@@ -8,7 +8,7 @@
 use checkers::{Anomaly, Verdict};
 use explorer::output::one_line;
 use history::requests::{Entry, Outcome, Part, Requests, Serial};
-use oracle::{Case, Finding, Oracle, Position, Survey, shape_id};
+use serial_oracle::{Case, Finding, Oracle, Position, Survey, shape_id};
 use service::driver::Fact;
 use service::judging::{Judge, LaterFailure, Ruling, Run, Runs};
 use std::collections::{BTreeMap, BTreeSet};
@@ -135,7 +135,7 @@ impl SerialJudge {
                 request.run = String::new();
             }
         }
-        requests.mask.extend(oracle::changed_by_reading(&requests, &observe)?);
+        requests.mask.extend(serial_oracle::changed_by_reading(&requests, &observe)?);
         Ok(Study { survey: Survey::of_scene(&requests, &observe, cast)?, requests })
     }
 

@@ -14,8 +14,8 @@ use super::turns::Turns;
 use explorer::Verdict;
 use explorer::output::one_line;
 use history::recorded::{Format, read};
-use oracle::json;
 use serde_json::Value;
+use serial_oracle::json;
 use service::driver::{Asked, Fact, Response, Role, WELL};
 use std::time::Duration;
 

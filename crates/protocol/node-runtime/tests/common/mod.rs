@@ -2,9 +2,9 @@
 #![allow(dead_code)]
 
 use node::{Cx, Mutation, Node, NodeId, RequestId};
+use node_runtime::tcp::{Limits, Tcp};
+use node_runtime::{End, Error, Files, Identity, Server, SystemClock};
 use serde::{Deserialize, Serialize};
-use shell::tcp::{Limits, Tcp};
-use shell::{End, Error, Files, Identity, Server, SystemClock};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -186,7 +186,7 @@ pub struct DynamicPeers {
     peers: mpsc::UnboundedReceiver<(NodeId, SocketAddr)>,
 }
 
-impl shell::Transport for DynamicPeers {
+impl node_runtime::Transport for DynamicPeers {
     fn send(&mut self, to: NodeId, frame: bytes::Bytes) {
         self.net.send(to, frame);
     }

@@ -2,7 +2,7 @@
 
 use crate::script::{Do, Frame, Puppet, Script, VirtualClock, answer};
 use node::{Answer, NodeId};
-use shell::{Backoff, Client, Outcome, Policy, Resend};
+use node_runtime::{Backoff, Client, Outcome, Policy, Resend};
 use std::time::Duration;
 
 const MS: fn(u64) -> Duration = Duration::from_millis;
@@ -14,7 +14,7 @@ fn client(net: &Script, resend: Resend) -> Client<Puppet, Script, VirtualClock> 
 
 fn call(net: &Script, mut client: Client<Puppet, Script, VirtualClock>) -> (Outcome<u8>, u64) {
     let outcome = net.clock.run(client.call(7, NodeId(1), &vec![Do::Reply(1)]));
-    (outcome, shell::Clock::now(&net.clock).as_millis() as u64)
+    (outcome, node_runtime::Clock::now(&net.clock).as_millis() as u64)
 }
 
 /// Returns the time and the receiver of each request.

@@ -3,10 +3,10 @@
 
 use crate::memory::{Failure, Memory, now};
 use node::{Answer, NodeId, Rng};
+use node_runtime::log::format::{self, Damage};
+use node_runtime::log::{BESIDE, Boot, Error, LOG, Log};
+use node_runtime::{Identity, Wire};
 use proptest::prelude::*;
-use shell::log::format::{self, Damage};
-use shell::log::{BESIDE, Boot, Error, LOG, Log};
-use shell::{Identity, Wire};
 use std::collections::{BTreeMap, BTreeSet};
 
 fn identity() -> Identity {

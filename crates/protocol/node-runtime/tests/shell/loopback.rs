@@ -2,9 +2,9 @@
 
 use crate::common::{Ledger, Op, Sum, TestDirs, identity, start, start_mutant};
 use node::{MutationKind, NodeId};
-use shell::log::{self, BESIDE, LOG, Log};
-use shell::tcp::{Limits, Tcp};
-use shell::{Client, Error, Files, OpenError, Outcome, Policy, SystemClock};
+use node_runtime::log::{self, BESIDE, LOG, Log};
+use node_runtime::tcp::{Limits, Tcp};
+use node_runtime::{Client, Error, Files, OpenError, Outcome, Policy, SystemClock};
 use std::fs;
 
 #[tokio::test]

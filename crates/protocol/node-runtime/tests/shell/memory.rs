@@ -2,7 +2,7 @@
 
 use crate::script::VirtualClock;
 use node::Rng;
-use shell::{Clock as _, Disk};
+use node_runtime::{Clock as _, Disk};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::io;

@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 use node::{Answer, Cx, Node, NodeId, RequestId, Step};
+use node_runtime::{Clock, Transport, Wire, WireOf};
 use serde::{Deserialize, Serialize};
-use shell::{Clock, Transport, Wire, WireOf};
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::rc::Rc;

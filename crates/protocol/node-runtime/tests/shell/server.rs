@@ -3,9 +3,9 @@
 use crate::memory::{Failure, Memory, now};
 use crate::script::{Do, Frame, Puppet, Script, Timer, VirtualClock};
 use node::{Answer, Context, Effect, Incarnation, MutationKind, NodeId, RequestId, Step, StepId};
+use node_runtime::log::{self, Log};
+use node_runtime::{Clock, Edge, End, Error, Event, Identity, Observer, Refused, Server};
 use proptest::prelude::*;
-use shell::log::{self, Log};
-use shell::{Clock, Edge, End, Error, Event, Identity, Observer, Refused, Server};
 use std::cell::RefCell;
 use std::ops::ControlFlow;
 use std::panic::Location;

@@ -2,11 +2,11 @@
 
 use bytes::Bytes;
 use node::NodeId;
+use node_runtime::roster::Sighting;
+use node_runtime::tcp::{Limits, Refusal, Stats, Tcp, VERSION};
+use node_runtime::{Backoff, Identity, Transport};
 use proptest::prelude::*;
 use proptest::test_runner::TestRunner;
-use shell::roster::Sighting;
-use shell::tcp::{Limits, Refusal, Stats, Tcp, VERSION};
-use shell::{Backoff, Identity, Transport};
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;

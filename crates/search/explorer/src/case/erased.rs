@@ -324,7 +324,7 @@ pub trait Erased: Send + Sync {
     fn read_nodes(&self, nodes: Vec<Value>) -> Result<Vec<AnyConfig>, (usize, value::Error)>;
     /// Creates a cluster of `count` nodes, if the configuration type holds no data, like `()`.
     fn unit_nodes(&self, count: usize) -> Option<Vec<AnyConfig>>;
-    /// Runs and checks a case on madsim, with the servers and clients of the `shell` crate.
+    /// Runs and checks a case on madsim, with the servers and clients of `node_runtime`.
     #[cfg(all(feature = "madsim", madsim))]
     fn run_on_madsim(&self, case: &AnyCase, streams: bool, recording: bool) -> (Outcome, Record);
     /// Returns the scenario's interface for running as real processes.

@@ -4,8 +4,8 @@ use super::{Inside, Run};
 use crate::case::repro;
 use crate::report::counterexample::Counterexample;
 use crate::report::replayed::Replay;
-use ::page::write;
 use checkers::Verdict;
+use html_report::write;
 use std::io;
 use std::path::{Path, PathBuf};
 use world::parts::split_history;
@@ -121,7 +121,7 @@ fn messages(run: &Run<'_>) -> String {
     };
     let sends =
         run.events.iter().filter(|it| matches!(it.what, EventKind::Send | EventKind::Reply));
-    ::page::printable(&sends.filter_map(line).collect::<String>()).into_owned()
+    html_report::printable(&sends.filter_map(line).collect::<String>()).into_owned()
 }
 
 /// Returns a machine's output with virtual times in seconds. Lines in brackets are its starts, its
@@ -138,5 +138,5 @@ pub fn log(events: &[TraceEvent], node: usize) -> String {
     };
     let text: String =
         events.iter().filter(|it| it.node.index() == node).filter_map(line).collect();
-    ::page::printable(&text).into_owned()
+    html_report::printable(&text).into_owned()
 }

@@ -13,9 +13,9 @@ use crate::report::counterexample::Counterexample;
 use crate::report::story;
 use crate::report::why::{Futures, Why, Without};
 use crate::run::look::Seen;
-use ::page::write;
 use checkers::Verdict;
 use cut::Cut;
+use html_report::write;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 use witness::Proof;
@@ -83,7 +83,7 @@ impl Inside {
 }
 
 impl Run<'_> {
-    /// Returns the page's data, in the format that the `page` crate reads.
+    /// Returns the page's data, in the format that `html_report` reads.
     pub fn data(&self) -> Value {
         let (verdict, message) = match self.verdict {
             Verdict::Holds => ("holds", "every property holds".to_owned()),
@@ -139,7 +139,7 @@ impl Run<'_> {
 
     /// Renders the page.
     pub fn html(&self) -> String {
-        ::page::html(&self.data())
+        html_report::html(&self.data())
     }
 }
 

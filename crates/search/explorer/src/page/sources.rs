@@ -41,7 +41,7 @@ mod tests {
     fn the_line_of_a_place_is_found_where_it_still_is() {
         let at = Location::caller();
         let text = std::fs::read_to_string(
-            Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(at.file()),
+            Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..").join(at.file()),
         );
         let text = text.expect("this file");
         assert_eq!(line(&text, at).as_deref(), Some("let at = Location::caller();"));

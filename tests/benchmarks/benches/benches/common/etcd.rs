@@ -13,7 +13,7 @@ type Log = History<RegisterOp<Option<u64>>, RegisterRet<Option<u64>>>;
 pub fn all() -> Measured {
     #[expect(clippy::disallowed_methods, reason = "the environment locates the data")]
     let root = std::env::var("HISTORIES").map_or_else(
-        |_| PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../../../shared/histories")),
+        |_| PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../../../../shared/histories")),
         PathBuf::from,
     );
     let folder = root.join("porcupine/jepsen");

@@ -15,7 +15,7 @@ pub struct Worker(PathBuf);
 impl Worker {
     /// Builds the worker of a peer, which is a feature of this package.
     pub fn build(peer: &str, rustflags: &[&str]) -> anyhow::Result<Self> {
-        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").canonicalize()?;
+        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..").canonicalize()?;
         eprintln!("building the worker of {peer} in target/{peer} …");
         let built = Command::new(env!("CARGO"))
             .current_dir(&root)

@@ -33,7 +33,7 @@ mod simulated {
     use madsim::net::{Endpoint, TcpListener, TcpStream};
     use madsim::runtime::{Handle, Runtime};
     use node::NodeId;
-    use shell::Transport as _;
+    use node_runtime::Transport as _;
     use std::io;
     use std::net::{IpAddr, Ipv4Addr, SocketAddr};
     use std::sync::Arc;

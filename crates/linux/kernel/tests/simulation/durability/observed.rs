@@ -13,7 +13,7 @@ use world::parts::{DiskModel, IoError, Lost, Syscall};
 
 const EXPERIMENTS: &str = include_str!("../../power-cut/experiments.c");
 const OBSERVED: &str = include_str!("../../power-cut/observed.tsv");
-const MANUAL: &str = include_str!("../../../../../docs/reference/disk.md");
+const MANUAL: &str = include_str!("../../../../../../docs/reference/disk.md");
 
 const FILE_SYSTEMS: [DiskModel; 3] = [DiskModel::Ext4, DiskModel::Xfs, DiskModel::Btrfs];
 

@@ -66,7 +66,7 @@ fn inherit(services: &mut Value, name: &str) {
         for (index, mut entry) in entries(&services[other]).into_iter().enumerate() {
             // An anonymous volume needs a name in both services, such as `/data of app`.
             if entry["type"] == "volume" && entry["source"].is_null() {
-                let target = oracle::json::word(&entry["target"]);
+                let target = serial_oracle::json::word(&entry["target"]);
                 entry["source"] = format!("{target} of {other}").into();
                 services[other]["volumes"][index] = entry.clone();
             }

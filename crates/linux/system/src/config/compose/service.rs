@@ -120,7 +120,7 @@ fn policy(text: &str) -> Policy {
 
 /// Returns the container's ports in an entry of `ports` or `expose`, if they are for TCP.
 fn tcp_ports(entry: &Value) -> Option<RangeInclusive<u16>> {
-    let text = oracle::json::word(entry.get("target").unwrap_or(entry));
+    let text = serial_oracle::json::word(entry.get("target").unwrap_or(entry));
     let text = text.trim_end_matches("/tcp");
     let (first, last) = text.split_once('-').unwrap_or((text, text));
     (entry["protocol"] != "udp").then_some(first.parse().ok()?..=last.parse().ok()?)
@@ -232,7 +232,9 @@ impl Reader<'_> {
             }
             "group_add" => {
                 let groups = typed::<Vec<Value>>(value)?;
-                self.set(|container| container.groups(groups.iter().map(oracle::json::word)));
+                self.set(|container| {
+                    container.groups(groups.iter().map(serial_oracle::json::word))
+                });
             }
             "extra_hosts" => {
                 for entry in typed::<Vec<String>>(value)? {

@@ -250,12 +250,12 @@ pub(super) fn json_fields(text: &str) -> Vec<Field> {
         match value {
             Value::Object(all) => all.iter().for_each(|(key, inner)| collect(key, inner, fields)),
             Value::Array(items) => items.iter().for_each(|item| collect(key, item, fields)),
-            single => fields.push(Field::new(key, &oracle::json::word(single))),
+            single => fields.push(Field::new(key, &serial_oracle::json::word(single))),
         }
     }
 
     let mut fields = Vec::new();
-    if let Ok(document) = oracle::json::parse(text) {
+    if let Ok(document) = serial_oracle::json::parse(text) {
         collect("", &document, &mut fields);
     }
     fields

@@ -10,9 +10,9 @@
 
 use super::Step;
 use super::message::Response;
-use oracle::json;
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
+use serial_oracle::json;
 use similar::{Algorithm, capture_diff_slices};
 use std::collections::BTreeSet;
 

@@ -23,13 +23,13 @@ use crate::sweep::most_similar;
 use explorer::{Data, Finding};
 use node::Rng;
 use passes::{Pairs, PlannedCase};
-use runner::Outlook;
 use scenes::{Meeting, Scenes};
 use service::Service;
 use service::judging::Rehearsals;
 use service::scenario::sweep::{Account, Size, Sweep, Tallies, position, seed_at};
 use service::scenario::{ServiceCase, scenes::calls_of, scenes::scene_of};
 use std::sync::{Arc, OnceLock};
+use test_runner::Outlook;
 use world::Seed;
 
 pub(crate) struct JourneySweep {

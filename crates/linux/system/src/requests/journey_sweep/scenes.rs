@@ -15,7 +15,6 @@ use crate::sweep::targets::{Rehearsal, Target};
 use checkers::Verdict;
 use explorer::output::one_line;
 use history::requests::{Outcome, Requests};
-use runner::Outlook;
 use service::Service;
 use service::judging::Rehearsals;
 use service::scenario::scenes::set_scene;
@@ -23,6 +22,7 @@ use service::scenario::sweep::setup_time;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+use test_runner::Outlook;
 
 /// A write that succeeds in some scene.
 pub(super) struct Probed {
@@ -225,6 +225,6 @@ impl Scenes {
         };
 
         let writes = Vec::from_iter(0..count);
-        worker::parallel_map(self.jobs, &writes, visit).into_iter().flatten().collect()
+        process_pool::parallel_map(self.jobs, &writes, visit).into_iter().flatten().collect()
     }
 }

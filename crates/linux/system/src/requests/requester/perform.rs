@@ -9,7 +9,7 @@ use super::{Requester, Scene};
 use crate::workload::Run;
 use explorer::output::{describe_output, one_line};
 use history::requests::{Entry, Outcome, Part, Reply, STATE, section};
-use oracle::shape_id;
+use serial_oracle::shape_id;
 use service::Failure;
 use service::driver::{Asked, Recorded, Response, Turn, masked};
 use std::process::Output;

@@ -1,11 +1,11 @@
-//! Runs the calls of a case, using the clients of the `shell` crate.
+//! Runs the calls of a case, using the clients of `node_runtime`.
 
 use super::sim::{ActiveCall, Shared, Sim};
 use super::tcp::connect;
 use super::wire::{LocalClock, Wire, sleep_until};
 use history::What;
 use node::{Node, NodeId, RequestId};
-use shell::{Client, Outcome, Policy, Resend};
+use node_runtime::{Client, Outcome, Policy, Resend};
 use std::future::{Future, poll_fn};
 use std::pin::pin;
 use std::task::Poll;

@@ -181,7 +181,7 @@ impl Files {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use shell::log::LOG;
+    use node_runtime::log::LOG;
 
     /// A log of these synced and unsynced bytes, as the shell would have written it.
     fn log(synced: &[u8], unsynced: &[u8]) -> Files {

@@ -1,5 +1,6 @@
 //! The engines `madsim` and `madsim-tcp`, which run a case on madsim's executor, through the
-//! `shell` crate (the runtime that real nodes use). They are compiled only with `--cfg madsim`.
+//! `node_runtime` crate (the runtime that real nodes use). They are compiled only with `--cfg
+//! madsim`.
 //!
 //! The worker process of the `engine-madsim` crate runs this code. Like `real`, it lives in this
 //! crate because it is generic over the node type, which only this crate can recover from an erased

@@ -4,7 +4,7 @@ use super::port::FrameKind;
 use super::sim::{Shared, ShellNode, Sim};
 use checkers::Verdict;
 use node::{Context, Effect, Incarnation, Node, NodeId};
-use shell::{Event, Observer, Refused};
+use node_runtime::{Event, Observer, Refused};
 use std::future::poll_fn;
 use std::ops::ControlFlow;
 use std::panic::Location;
@@ -72,11 +72,11 @@ impl<N: Node> Observer<N> for NodeObserver<N> {
 
     async fn effect(
         &mut self,
-        edge: shell::Edge,
+        edge: node_runtime::Edge,
         effect: &Effect<N>,
         place: &'static Location<'static>,
     ) -> ControlFlow<()> {
-        if edge != shell::Edge::Before {
+        if edge != node_runtime::Edge::Before {
             self.sim.borrow_mut().done(self.me, edge, effect);
             return self.wait_while_paused().await;
         }
@@ -253,10 +253,10 @@ impl<N: Node> Sim<N> {
     }
 
     /// Handles an effect that is in progress (`During`) or has completed (`After`).
-    fn done(&mut self, id: NodeId, edge: shell::Edge, effect: &Effect<N>) {
+    fn done(&mut self, id: NodeId, edge: node_runtime::Edge, effect: &Effect<N>) {
         let machine = &mut self.machines[id.index()];
         let synced = matches!(effect, Effect::Force(_) | Effect::Snapshot(_));
-        if edge == shell::Edge::During {
+        if edge == node_runtime::Edge::During {
             match effect {
                 Effect::Force(record) => machine.log.push(record.clone()),
                 Effect::Snapshot(records) => machine.beside = Some(records.clone()),

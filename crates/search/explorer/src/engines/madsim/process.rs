@@ -11,7 +11,7 @@ use checkers::Verdict;
 use madsim::runtime::Handle;
 use madsim::task::NodeId as Task;
 use node::{Node, NodeId};
-use shell::{End, Error, Identity, Server};
+use node_runtime::{End, Error, Identity, Server};
 use std::cell::Cell;
 use std::future::{Future, pending, poll_fn};
 use std::net::IpAddr;

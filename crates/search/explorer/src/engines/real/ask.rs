@@ -4,8 +4,8 @@ use super::deployable::Answered;
 use super::deployment::DeploymentOf;
 use super::error::Error;
 use node::{Node, NodeId};
-use shell::tcp::{Admission, Limits, Tcp};
-use shell::{Client, Clock as _, Outcome, Policy, Resend, SystemClock};
+use node_runtime::tcp::{Admission, Limits, Tcp};
+use node_runtime::{Client, Clock as _, Outcome, Policy, Resend, SystemClock};
 use std::io;
 use std::time::Duration;
 

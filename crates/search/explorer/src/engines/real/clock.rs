@@ -1,6 +1,6 @@
 //! The machine's clocks, measured from the start of a run. All processes of a run share them.
 
-use shell::{Clock, SystemClock};
+use node_runtime::{Clock, SystemClock};
 use std::time::Duration;
 
 /// A clock with the machine's wall time, and with monotonic time measured from the start of the

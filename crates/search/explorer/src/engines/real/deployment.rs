@@ -6,9 +6,9 @@ use crate::case::value;
 use crate::generate::{CaseOptions, case_of_seed};
 use crate::run::scenario::{ConfigOf, Scenario};
 use node::{Mutation, Node, NodeId};
+use node_runtime::Identity;
+use node_runtime::tcp::Tls;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
-use shell::Identity;
-use shell::tcp::Tls;
 use std::fmt::Debug;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::ops::Range;
@@ -228,7 +228,8 @@ pub(crate) fn generate<S: Scenario>(
     let nodes = case_of_seed(scenario, seed, &calm).nodes;
     let addresses = free_addresses(nodes.len())
         .map_err(|source| Error::System { doing: "find a free port on 127.0.0.1", source })?;
-    let id = shell::random_id().map_err(|source| Error::System { doing: "draw an id", source })?;
+    let id = node_runtime::random_id()
+        .map_err(|source| Error::System { doing: "draw an id", source })?;
     Ok(Deployment {
         scenario: scenario.name(),
         cluster: Seed(id),
@@ -250,7 +251,7 @@ const PORTS: Range<u16> = 10_000..30_000;
 /// Returns distinct loopback addresses on which nothing listens.
 fn free_addresses(count: usize) -> io::Result<Vec<SocketAddr>> {
     // Start at a random port, so that clusters that are not running yet are unlikely to collide.
-    let start = (shell::random_id()? % PORTS.len() as u64) as usize;
+    let start = (node_runtime::random_id()? % PORTS.len() as u64) as usize;
     let mut free = Vec::new();
     for port in PORTS.cycle().skip(start).take(PORTS.len()) {
         match TcpListener::bind((Ipv4Addr::LOCALHOST, port)) {

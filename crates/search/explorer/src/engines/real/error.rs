@@ -2,8 +2,8 @@
 
 use super::process::StartError;
 use node::NodeId;
-use shell::tcp::{BindError, KeyError};
-use shell::{OpenError, RosterError};
+use node_runtime::tcp::{BindError, KeyError};
+use node_runtime::{OpenError, RosterError};
 use std::io;
 use std::path::PathBuf;
 
@@ -80,7 +80,7 @@ pub enum Error {
     Folder(#[from] OpenError),
     /// The log failed, or the protocol requested an invalid effect.
     #[error(transparent)]
-    Server(#[from] shell::Error),
+    Server(#[from] node_runtime::Error),
     /// A system call failed.
     #[error("cannot {doing}: {source}")]
     System {

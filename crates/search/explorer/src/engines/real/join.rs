@@ -3,9 +3,9 @@
 use super::deployment::Deployment;
 use super::error::{Error, FileError};
 use node::NodeId;
-use shell::roster::Roster;
-use shell::tcp::{Admission, Limits, Tcp};
-use shell::{Files, RosterFile};
+use node_runtime::roster::Roster;
+use node_runtime::tcp::{Admission, Limits, Tcp};
+use node_runtime::{Files, RosterFile};
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,7 +28,7 @@ pub(super) async fn open_roster(
     disk: &mut Files,
 ) -> Result<RosterFile, Error> {
     let identity = layout.identity(node);
-    let found = shell::log::end(disk, &identity).await.map_err(shell::Error::Log)?;
+    let found = node_runtime::log::end(disk, &identity).await.map_err(node_runtime::Error::Log)?;
     let nodes = 0..layout.addresses.len() as u16;
     let directories: Vec<_> = nodes.map(|node| layout.folder(NodeId(node))).collect();
     Ok(RosterFile::open(&identity, &directories, found).map_err(FileError::from)?)

@@ -7,9 +7,9 @@
 
 use super::clock::RunClock;
 use node::{Context, Effect, EffectKind, Incarnation, Node, NodeId, RequestId};
+use node_runtime::{Clock, Edge, Event, Observer};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use shell::{Clock, Edge, Event, Observer};
 use std::fs::File;
 use std::io::{self, Write as _};
 use std::ops::ControlFlow;

@@ -3,7 +3,7 @@
 
 use super::clock::RunClock;
 use node::{NodeId, Rng, mix};
-use shell::Clock as _;
+use node_runtime::Clock as _;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;

@@ -8,7 +8,7 @@ use super::journal::{Entry, Input};
 use super::reconstruct::Moment;
 use checkers::Verdict;
 use node::{Node, NodeId};
-use shell::Clock as _;
+use node_runtime::Clock as _;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::ops::Range;

@@ -6,8 +6,8 @@
 use super::links::{Fate, Links};
 use bytes::{Bytes, BytesMut};
 use node::NodeId;
-use shell::Clock as _;
-use shell::tcp::Limits;
+use node_runtime::Clock as _;
+use node_runtime::tcp::Limits;
 use std::cell::Cell;
 use std::io;
 use std::net::SocketAddr;

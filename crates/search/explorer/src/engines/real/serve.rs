@@ -7,7 +7,7 @@ use super::error::{Error, FileError};
 use super::join::{join, open_roster, watch};
 use super::journal::Journal;
 use node::{Node, NodeId};
-use shell::{End, Files, Server, terminated};
+use node_runtime::{End, Files, Server, terminated};
 use std::io;
 use std::net::SocketAddr;
 use std::path::Path;
