@@ -239,7 +239,9 @@ class Cache(WithMocks):
     def pack(self, *limit: str) -> set[str]:
         self.write("crates/protocol/node/Cargo.toml", '[package]\nname = "node"\n')
         self.assertEqual(self.execute("sh", "-c", "git init && git add crates"), 0)
-        self.assertEqual(self.execute(sys.executable, ROOT / "ci/tools/cache.py", "out.tgz", *limit), 0)
+        self.assertEqual(
+            self.execute(sys.executable, ROOT / "ci/tools/cache.py", "out.tgz", *limit), 0
+        )
         with tarfile.open(self.directory / "out.tgz") as tar:
             return {member.name for member in tar if member.isfile()}
 
@@ -392,8 +394,10 @@ class Check(unittest.TestCase):
 
 class Floors(unittest.TestCase):
     def error(self, call: str, *lines: str) -> str:
-        """Calls a function of `ci/checks/measure.sh` on these lines, and returns why it has failed."""
-        script = f'set -euo pipefail; fail() {{ echo "$1"; exit 1; }}; . ci/checks/measure.sh; {call}'
+        """Calls a function of `measure.sh` on these lines, and returns why it has failed."""
+        script = (
+            f'set -euo pipefail; fail() {{ echo "$1"; exit 1; }}; . ci/checks/measure.sh; {call}'
+        )
         text = "".join(f"{line}\n" for line in lines)
         done = subprocess.run(
             ["bash", "-c", script], cwd=ROOT, input=text, capture_output=True, text=True
@@ -470,7 +474,9 @@ class Workflows(WithMocks):
             self.assertIn("uses: ./.github/workflows/issues.yml", issues)
 
     def test_the_caches_fit_into_ten_gigabytes(self) -> None:
-        (limit,) = re.findall(r"^MEGABYTES = (\d+)$", (ROOT / "ci/tools/cache.py").read_text(), re.M)
+        (limit,) = re.findall(
+            r"^MEGABYTES = (\d+)$", (ROOT / "ci/tools/cache.py").read_text(), re.M
+        )
         jobs_of_ci = 3
         caches = jobs_of_ci + len(checks("fuzz")) + len(checks("nightly"))
         # The rest is for the corpora and the installed tools.
