@@ -3,8 +3,10 @@
 //! # Panics
 //! Every function panics if the calling thread is not part of a simulation.
 
+mod damage;
 mod threads;
 
+pub use damage::{resume_syncs, rot, stall_syncs};
 pub use threads::{
     clear_schedule, has_deadlocked, is_idle, preempted_calls, preemptions, set_schedule,
     watch_for_deadlock,

@@ -51,6 +51,8 @@ pub(crate) enum Channel {
     Semaphores(i32),
     /// A change in an open file's readiness.
     File(FileId),
+    /// The end of the stall of this machine's syncs.
+    StalledSync(Id),
     /// The release of any file lock.
     FileLock,
     /// A closed TCP connection may have delivered all its data.

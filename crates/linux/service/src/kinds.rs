@@ -31,12 +31,17 @@ pub(crate) const AIMED_KINDS: Faults = Faults::of(&[
     FaultKind::Reboot,
 ]);
 
+/// The fault kinds that destroy durable data. Only a replicated system can survive them, so they
+/// hit only the machines of a group with `may_lose`.
+pub const DESTRUCTIVE: Faults =
+    Faults::of(&[FaultKind::BitRot]).and(Faults::of_service(&[ServiceKind::Wipe]));
+
 /// The things that a service's trial never tests, as text for its report.
 pub const NOT_EXERCISED: [&str; 4] = [
     "two threads at once: they switch at system calls, so races between instructions are missed",
     "directory operations that reach the disk in any order: for those, set `posix = true`",
     "a process's own statics: closures share them, also across a crash; `machine.run` does not",
-    "data corruption: disks and connections deliver what was written",
+    "data corruption: connections deliver what was sent, and only `bit_rot` damages files",
 ];
 
 /// Parses a list such as `default,reset`. An empty list means `default`, and `none` no faults.
@@ -70,11 +75,11 @@ mod tests {
         assert_eq!(kinds("crash, pause"), Ok(two));
         assert_eq!(kinds("none"), Ok(Faults::NONE));
         assert_eq!(kinds(""), kinds("default"));
-        assert_eq!(kinds("default,retry,duplicate_request,reboot"), Ok(KINDS));
+        assert_eq!(kinds("default,retry,duplicate_request,reboot,bit_rot"), Ok(KINDS));
         assert_eq!(kinds("dns,reset").map(|it| it.list(",")).as_deref(), Ok("reset,dns"));
-        let refused = kinds("crash,bit_rot").expect_err("no disk rots");
-        assert!(refused.contains("\"bit_rot\" is not available"), "{refused}");
-        assert!(refused.ends_with("upgrade, clock_step"), "{refused}");
+        let refused = kinds("crash,reorder").expect_err("TCP keeps its order");
+        assert!(refused.contains("\"reorder\" is not available"), "{refused}");
+        assert!(refused.ends_with("stalled_sync, wipe"), "{refused}");
         assert!(kinds("crsh").expect_err("no such kind").contains("no fault kind \"crsh\""));
     }
 }

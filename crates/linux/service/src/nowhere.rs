@@ -113,6 +113,18 @@ impl SharedRun {
         match *self.nothing {}
     }
 
+    pub(crate) fn allow_losses(&self, _: NodeId, _: u16) {
+        match *self.nothing {}
+    }
+
+    pub(crate) fn is_lost(&self, _: NodeId) -> bool {
+        match *self.nothing {}
+    }
+
+    pub(crate) fn rot_file(&self, _: NodeId, _: &str) {
+        match *self.nothing {}
+    }
+
     pub(crate) fn add_alias(&self, _: NodeId, _: &str) {
         match *self.nothing {}
     }

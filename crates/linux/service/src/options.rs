@@ -94,6 +94,9 @@ pub struct Options {
     /// A system's `[requests]`.
     #[doc(hidden)]
     pub requests: Option<&'static Requests>,
+    /// The group of machines that client programs call, if the case tells them which to call.
+    #[doc(hidden)]
+    pub servers: Option<&'static str>,
     /// Whether a system's calls can be swept.
     #[doc(hidden)]
     pub has_sweep: bool,
@@ -139,7 +142,7 @@ impl ClientKind {
         self != Self::Closures
     }
 
-    /// Returns whether each client is a program, which chooses its own operations and servers.
+    /// Returns whether each client is a program, which chooses its own operations.
     pub(crate) fn is_program(self) -> bool {
         self.quota().is_some()
     }

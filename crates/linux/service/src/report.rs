@@ -4,7 +4,7 @@ use crate::evidence::rules::{Campaign, NETWORK_FAULTS, NO_TRAFFIC};
 use crate::evidence::strays::stray_warning;
 use crate::evidence::{Check, Count, Fact, Hit};
 use crate::execution;
-use crate::kinds::{ALL_KINDS, LATENCY, NOT_EXERCISED, REPEATS};
+use crate::kinds::{AIMED_KINDS, ALL_KINDS, LATENCY, NOT_EXERCISED, REPEATS};
 use crate::options::{ClientKind, Options};
 use crate::scenario::sweep::Size;
 use explorer::story::plural;
@@ -25,6 +25,13 @@ pub(crate) fn advise(report: &mut Report) {
         *reason += ". A server must listen on its machine's address and port, not on 127.0.0.1. \
                     If it is slow to start, set `startup_time`";
     }
+}
+
+/// The failovers of a campaign.
+struct Failovers {
+    /// The number of cases that have had one.
+    cases: u64,
+    longest_ms: u64,
 }
 
 impl Campaign<'_> {
@@ -142,6 +149,47 @@ impl Campaign<'_> {
         ))
     }
 
+    fn failovers(&self) -> Failovers {
+        let mut failovers = Failovers { cases: 0, longest_ms: 0 };
+        for (fact, count) in &self.totals.facts {
+            if let Fact::Failover(took_ms) = fact {
+                failovers.cases += count.cases;
+                failovers.longest_ms = failovers.longest_ms.max(*took_ms);
+            }
+        }
+        failovers
+    }
+
+    fn failover_line(&self) -> Option<String> {
+        let Failovers { cases, longest_ms } = self.failovers();
+        (cases > 0).then(|| {
+            let all = plural(self.report.cases as usize, "case");
+            let seconds = longest_ms as f64 / 1000.0;
+            format!("  failover in {cases} of {all}; the longest took {seconds:.1} s")
+        })
+    }
+
+    /// Says why a replicated system has had no failover, unless the test has done all it can.
+    fn unreached_failovers(&self) -> Option<String> {
+        let groups = Vec::from_iter(self.totals.facts.keys().filter_map(|fact| match fact {
+            Fact::Replicates(group) => Some(format!("`servers = {group:?}`")),
+            _ => None,
+        }));
+        if groups.is_empty() || self.options.servers.is_some() || self.options.requests.is_some() {
+            return None;
+        }
+
+        if self.options.client_kind.is_program() {
+            return Some(format!(
+                "failovers: the search waits for them only if it chooses each client's server. \
+                 Set {} in [workload]",
+                groups.join(" or ")
+            ));
+        }
+        let has_none = self.failovers().cases == 0 && !self.options.client_kind.is_system();
+        has_none.then(|| "failovers: no case had one".to_owned())
+    }
+
     /// Formats the number of replies that were taken for errors, with an example.
     fn unfamiliar_line(&self) -> Option<String> {
         let mut replies = 0;
@@ -190,6 +238,7 @@ impl Campaign<'_> {
         }
         lines.extend(self.serial_lines().map(|line| format!("  {line}")));
         lines.extend(self.late_line());
+        lines.extend(self.failover_line());
         lines.extend(self.unfamiliar_line());
         if self.has_sagas() {
             let cases = totals.cases(&Fact::Canceled);
@@ -257,7 +306,9 @@ impl Campaign<'_> {
             (kind, json!({ "attempts": attempts, "successes": successes }))
         });
         let assumed = totals.facts.keys().filter_map(Fact::assumption);
+        let Failovers { cases, longest_ms } = self.failovers();
         json!({
+            "failovers": { "cases": cases, "longest_ms": longest_ms },
             "checked": Value::from_iter(self.checks()),
             "unchecked": totals.unchecked(&None).map_or(0, |(it, _)| it.cases),
             "unchecked_faults": Value::from_iter(faults),
@@ -324,6 +375,10 @@ impl Campaign<'_> {
                     "only successful replies differ for {requests}, {cases}. To make that a \
                      violation, set `replies = true` in [workload]\n{quote}"
                 )),
+                Fact::Lost { group, quote } => warnings.push(format!(
+                    "a machine of {group} stayed down after damage to its disk, {cases}. \
+                     `may_lose` allows that\n  {quote}"
+                )),
                 Fact::KeepsExiting(name) => warnings.push(format!(
                     "{name} still exited with errors after the faults had ended, {cases}"
                 )),
@@ -335,6 +390,19 @@ impl Campaign<'_> {
             warnings.push(
                 "no request was canceled in any case, so compensation is untested. Check that \
                  `canceled` fits a row of `state`, and list a request whose last step is refused"
+                    .to_owned(),
+            );
+        }
+        let is_search = self.report.cases > 1 && !self.kinds.only(AIMED_KINDS).is_empty();
+        if self.options.servers.is_some()
+            && is_search
+            && self.report.findings.is_empty()
+            && self.failovers().cases == 0
+        {
+            warnings.push(
+                "no case had a failover: no operation succeeded during an outage in which another \
+                 had failed. A system without a leader has none. If one takes over a minute, set \
+                 `fault_period`"
                     .to_owned(),
             );
         }
@@ -371,7 +439,7 @@ impl Campaign<'_> {
     pub(crate) fn untested(&self) -> Vec<String> {
         let Self { report, totals, .. } = self;
         let source = if totals.has(&Fact::ScriptedFault) { "generated " } else { "" };
-        let mut untested = Vec::new();
+        let mut untested = Vec::from_iter(self.unreached_failovers());
         for (kind, _) in report.faults.iter().filter(|(_, tally)| tally.effective == 0) {
             let kind = self.options.fault_word(kind);
             untested.push(format!("{source}{kind}: it took effect in no case"));

@@ -196,7 +196,13 @@ impl Machine {
         self.shared.act_on_machine(self.id, MachineAction::Pause);
     }
 
-    /// Ends a scripted pause.
+    /// Blocks the machine's syncs until [`resume`](Self::resume). Its other threads keep running.
+    #[doc(alias = "stalled_sync")]
+    pub fn stall_syncs(&self) {
+        self.shared.inject(self.id, None, Effect::StalledSync { lasts: Duration::MAX });
+    }
+
+    /// Ends a scripted pause, and a scripted stall of syncs.
     pub fn resume(&self) {
         self.shared.act_on_machine(self.id, MachineAction::Resume);
     }
@@ -296,6 +302,14 @@ impl Machine {
     /// Moves the machine's wall clock for good.
     pub fn step_clock(&self, seconds: i64) {
         self.shared.inject(self.id, None, Effect::ClockStep { seconds });
+    }
+
+    /// Restarts the machine with a flipped bit in one of the files that it has written, or with
+    /// that file cut short. Each case decides which, among the files whose path contains `filter`.
+    /// If there is none, the verdict is unknown.
+    #[doc(alias = "bit_rot")]
+    pub fn damage_file(&self, filter: &str) {
+        self.shared.rot_file(self.id, filter);
     }
 
     /// Restarts the machine with the disk that [`setup`](Self::setup) or

@@ -326,6 +326,24 @@ impl Machine {
             .limit_faults(self.id, kinds.unwrap_or_else(|why| panic!("limit_faults: {why}")));
     }
 
+    /// Lets up to `count` machines with this one's name lose their data or stay down. Call this
+    /// before they start.
+    ///
+    /// Only such machines get the faults `bit_rot` and `wipe`. If one exits within a minute of its
+    /// start after those, a power loss or a disk error, it is [lost](Self::is_lost) and the test
+    /// goes on, with a warning. A closure's panic still fails the test, so return an error. Once
+    /// `count` machines are lost or have lost data, faults spare the disks of the others.
+    pub fn may_lose(&self, count: u16) {
+        self.shared.allow_losses(self.id, count);
+    }
+
+    /// Returns whether the machine stays down for good, as [`may_lose`](Self::may_lose) allows.
+    /// Waits for such a machine to get ready end at once.
+    #[must_use]
+    pub fn is_lost(&self) -> bool {
+        self.shared.is_lost(self.id)
+    }
+
     /// Gives the machine another host name, such as that of an outside service that it stands for.
     pub fn add_alias(&self, name: &str) {
         self.shared.add_alias(self.id, name);

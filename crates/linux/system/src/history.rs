@@ -98,6 +98,11 @@ impl History {
         }
     }
 
+    /// Returns whether the latest entry is a success.
+    pub(crate) fn ends_with_success(&self) -> bool {
+        self.entries.last().is_some_and(|entry| entry.fields["type"] == "ok")
+    }
+
     /// Records that later entries only decide recovery.
     pub(crate) fn seal(&mut self) {
         self.sealed = Some(self.entries.len());

@@ -94,6 +94,7 @@ impl<'a> Machines<'a> {
                         machine.add_alias(&format!("{alias}."));
                     }
                 }
+                machine.may_lose(group.may_lose());
                 group.container.iter().for_each(|container| machine.use_container(container));
                 if is_managed {
                     driver.services().manage(id, group.managed.rules.clone());
@@ -275,17 +276,18 @@ impl<'a> Machines<'a> {
         self.file.startup_time.map_or(STARTUP_TIME, |it| it.0)
     }
 
-    fn has_had_time(&self, Member { id, .. }: &Member<'_>) -> bool {
+    fn has_had_time(&self, Member { id, machine, .. }: &Member<'_>) -> bool {
         let has_run = self.driver.machines().is_up(*id)
             && self.driver.machines().uptime(*id) >= self.startup_time();
         has_run
+            || machine.is_lost()
             || self.driver.machines().keeps_exiting(*id)
             || self.driver.machines().is_stopped(*id)
     }
 
     pub(crate) async fn await_ready(&self, member: &Member<'_>) {
         let Member { id, ready, group, .. } = member;
-        if group.is_job() {
+        if group.is_job() || member.machine.is_lost() {
             return;
         }
         until(|| !self.driver.machines().is_stopping(*id)).await;

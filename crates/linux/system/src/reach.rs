@@ -12,8 +12,8 @@
 use crate::config::compose::table_name;
 use crate::config::file::{File, Group};
 use crate::machines::HARSH;
-use service::Service;
 use service::scenario::SHARED_KINDS;
+use service::{DESTRUCTIVE, Service};
 use world::parts::ServiceKind;
 use world::{FaultKind, Faults};
 
@@ -32,8 +32,9 @@ const EARLY_CRASH: Faults = Faults::of_service(&[ServiceKind::EarlyCrash]);
 /// Returns a line for each gap. `listed` are the kinds of the whole test.
 pub(crate) fn gaps(file: &File, service: &Service, listed: Faults) -> Vec<String> {
     // The shared kinds hit packets or calls instead of machines, and an upgrade applies only where
-    // there is a new version. So no machine is said to miss those.
-    let listed = listed.without(SHARED_KINDS.with(ServiceKind::Upgrade));
+    // there is a new version, as a loss of data does only with `may_lose`. So no machine is said
+    // to miss those.
+    let listed = listed.without(SHARED_KINDS.and(DESTRUCTIVE).with(ServiceKind::Upgrade));
 
     let mut gaps = Vec::new();
     for (name, group) in &file.machines {

@@ -3,7 +3,7 @@
 use crate::assertions::{self, Assertions};
 use crate::config::compose::Condition;
 use crate::config::file::{Expected, File, Workload};
-use crate::config::{containers, secrets, validate};
+use crate::config::{containers, replicas, secrets, validate};
 use crate::requests::journey::Journey;
 use crate::requests::journey_sweep::JourneySweep;
 use crate::requests::judge::SerialJudge;
@@ -112,6 +112,8 @@ fn options(file: &File) -> Options {
         return options;
     }
 
+    options.servers = replicas::servers(file).map(|name| leak(&name.to_owned()));
+
     // A script has faults of its own.
     let can_wait =
         |it: &Workload| it.has_clients() && it.script.is_none() && it.pace != Some(false);
@@ -122,7 +124,7 @@ fn options(file: &File) -> Options {
             has_history: it.check.is_some() || it.has_requests(),
             may_pace: it.pace.unwrap_or(true),
             has_script: it.script.is_some(),
-            has_final: it.r#final.is_some(),
+            has_final: it.has_final(),
         });
     options
 }
@@ -295,7 +297,8 @@ impl test_runner::Test for Test {
                 jobs,
             )));
         } else if has_sweep {
-            service.sweep = Some(Box::new(SystemSweep::new(engine.clone(), judge)));
+            service.sweep =
+                Some(Box::new(SystemSweep::new(engine.clone(), judge, service.options())));
         }
         if file.plain_command().is_some() {
             command::set_up(&mut service, chosen.or(file.faults))?;
@@ -311,6 +314,7 @@ impl test_runner::Test for Test {
             service.expected = explorer::Expected::Violated;
         }
 
+        self.outlook.count_reruns(service.reruns());
         let service = Arc::new(service);
         engine.set_service(&service);
 

@@ -30,6 +30,7 @@ mod trace;
 #[doc(hidden)]
 pub mod parts {
     pub use crate::fault::describe;
+    pub use crate::fault::kind::Sides;
     pub use crate::fault::service::{AnyKind, Breakage, LookupFault, Phase, parse_kinds};
     pub use crate::fault::syscall::{DiskModel, IoError, Lost, Syscall};
     pub use crate::fault::table::{

@@ -116,6 +116,16 @@ impl<S: Scenario> Erased for S {
         *nodes = erase_nodes(typed);
     }
 
+    fn set_own_faults(&self, nodes: &mut Vec<AnyConfig>, text: &str) {
+        let mut typed = downcast_nodes(nodes).into_owned();
+        Scenario::set_own_faults(self, &mut typed, text);
+        *nodes = erase_nodes(typed);
+    }
+
+    fn favors_scheduler(&self) -> bool {
+        Scenario::favors_scheduler(self)
+    }
+
     fn has_script(&self) -> bool {
         Scenario::has_script(self)
     }

@@ -72,7 +72,7 @@ pub use checkers::{Anomaly, Verdict};
 pub use engine::Engine;
 pub use engines::heap::{Outcome, Record, judge, judge_recorded};
 #[doc(hidden)]
-pub use generate::seeds::{batch_of, first_batch};
+pub use generate::seeds::{batch_of, first_batch, is_scheduled};
 pub use generate::{CaseOptions, case_of_bytes, case_of_seed};
 pub use look::Seen;
 pub use measure::{Metric, Sample, Unit};

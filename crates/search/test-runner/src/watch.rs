@@ -5,7 +5,7 @@ use explorer::subject::{save_findings, ticking};
 use explorer::{Drafts, Effort, Progress};
 use std::io::Write as _;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 /// How often a watcher looks at the work.
@@ -22,6 +22,8 @@ pub struct Outlook {
     stage: Mutex<Option<String>>,
     /// The number of its cases, or 0 if that is not known.
     cases: AtomicU64,
+    /// The number of cases that are running again to confirm an outage.
+    reruns: Mutex<Arc<AtomicU64>>,
 }
 
 impl Outlook {
@@ -33,6 +35,19 @@ impl Outlook {
     /// Announces the number of cases, so that the time left can be estimated.
     pub fn expect(&self, cases: u64) {
         self.cases.store(cases, Ordering::Relaxed);
+    }
+
+    /// Follows the number of cases that are running again to confirm an outage.
+    pub fn count_reruns(&self, reruns: Arc<AtomicU64>) {
+        *self.reruns.lock().unwrap_or_else(PoisonError::into_inner) = reruns;
+    }
+
+    /// Returns the end of a progress line that explains a slow case, or an empty text.
+    fn delay(&self) -> &'static str {
+        match self.reruns.lock().unwrap_or_else(PoisonError::into_inner).load(Ordering::Relaxed) {
+            0 => "",
+            _ => " · running a case again with more time, to see whether the system recovers",
+        }
     }
 
     fn stage(&self) -> Option<String> {
@@ -72,7 +87,12 @@ impl Watch<'_> {
                 }
             }
             if ticks.is_multiple_of(REPORT_INTERVAL) {
-                print(&format!("{}: {}", self.name, self.status(search_time)));
+                print(&format!(
+                    "{}: {}{}",
+                    self.name,
+                    self.status(search_time),
+                    self.outlook.delay()
+                ));
             }
         };
         ticking(TICK, on_tick, work)

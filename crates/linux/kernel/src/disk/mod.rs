@@ -57,6 +57,10 @@ pub(crate) struct DiskFaults {
     pub(crate) returned_error: bool,
     /// The extra time that a sync takes, in nanoseconds.
     pub(crate) sync_delay: u64,
+    /// No sync ends while this is set.
+    pub(crate) stalls_syncs: bool,
+    /// A sync has waited for the end of the current stall.
+    pub(crate) has_stalled: bool,
 }
 
 pub(crate) struct Disk {

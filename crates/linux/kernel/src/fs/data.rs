@@ -46,6 +46,13 @@ impl FileSystem {
         self.disks.entry(machine).and_modify(|disk| disk.syncing.clear());
     }
 
+    /// Returns whether a machine's sync has to wait for the end of a stall, and records that.
+    pub(crate) fn must_stall(&mut self, machine: Id) -> bool {
+        let Some(faults) = self.faults(machine) else { return false };
+        faults.has_stalled |= faults.stalls_syncs;
+        faults.stalls_syncs
+    }
+
     /// Fails with `ENOSPC` if the inode is on the machine's own disk and the disk is full.
     pub(crate) fn check_space(&mut self, here: Id, inode: Ino) -> Result<(), Errno> {
         let own = self.is_own(here, inode);

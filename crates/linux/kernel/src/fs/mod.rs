@@ -18,6 +18,7 @@ mod overlay;
 mod path;
 mod proc;
 mod reads;
+mod rot;
 pub(crate) mod sharing;
 mod snapshot;
 mod system;

@@ -19,7 +19,7 @@ use crate::options::ClientKind;
 use crate::protocol::{Attempt, Course, Detail, Patience, Ran, Request, Shown};
 use crate::scenario::config::{Config, Settings};
 use crate::scenario::timing::FINISH_TIMEOUT;
-use crate::scenario::{ServiceCase, scenes, starts};
+use crate::scenario::{ServiceCase, faults, scenes, starts};
 use checkers::Verdict;
 use explorer::campaign::Rank;
 use history::requests::Serial;
@@ -124,6 +124,7 @@ impl Processes {
         let needs_more_time =
             first.outcome.verdict.holds() && !first.observed.is_explained(&controls);
         let mut ran = if needs_more_time {
+            let _announced = self.ledger.announce_rerun();
             self.rerun_with_more_time(request, case, &first, &controls)
         } else {
             first
@@ -304,6 +305,9 @@ pub(super) fn case_as_run(request: &Request, ran: &Ran) -> Option<ServiceCase> {
         case.end_at = scheduled.end_at;
         case.network = scheduled.network;
         case.faults = scheduled.faults;
+        if let Some(text) = &scheduled.own_faults {
+            faults::set_from_text(&mut case.nodes, text);
+        }
     }
     Some(case)
 }

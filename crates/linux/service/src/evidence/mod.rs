@@ -16,8 +16,8 @@ use explorer::engine::Counted;
 use explorer::signature::matches_pattern;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::AtomicU64;
-use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use world::Seed;
 use world::parts::{AnyKind, ServiceKind};
 
@@ -227,6 +227,17 @@ pub enum Fact {
         /// The lines that show the difference.
         quote: String,
     },
+    /// The case has had a failover, and its longest took this many milliseconds.
+    Failover(u64),
+    /// The machines of this group have sent each other data.
+    Replicates(String),
+    /// A machine has stayed down after damage to its disk, which `may_lose` allows.
+    Lost {
+        /// The name of its group.
+        group: String,
+        /// How it has failed.
+        quote: String,
+    },
     /// The case's failure matches an entry of `ignore` or `--except`.
     Matched {
         /// The entry's position among all.
@@ -264,6 +275,7 @@ impl Fact {
             (Self::FailedRequest { request: a, .. }, Self::FailedRequest { request: b, .. }) => {
                 a == b
             }
+            (Self::Lost { group: a, .. }, Self::Lost { group: b, .. }) => a == b,
             (Self::RepliesDiffer { requests: a, .. }, Self::RepliesDiffer { requests: b, .. }) => {
                 a == b
             }
@@ -308,6 +320,7 @@ impl Fact {
             | UnfamiliarReply { example: text, .. }
             | FailedRequest { quote: text, .. }
             | RepliesDiffer { quote: text, .. }
+            | Lost { quote: text, .. }
             | Suspect(text)
             | Warning(text) => Some(text),
             SlowRecovery
@@ -333,6 +346,8 @@ impl Fact {
             | LongPreemption
             | Sent { .. }
             | Matched { .. }
+            | Failover(_)
+            | Replicates(_)
             | Swept(_) => None,
         }
     }
@@ -433,6 +448,17 @@ pub(crate) struct Ledger {
     warning: OnceLock<String>,
     /// The number of runs from snapshots that `TRIBUNAL_SNAPSHOTS=verify` has repeated cold.
     pub(crate) verified: AtomicU64,
+    /// The number of cases that are running again, to see whether an outage is only slow recovery.
+    pub(crate) reruns: Arc<AtomicU64>,
+}
+
+/// Counts as one of [`Ledger::reruns`] until it is dropped.
+pub(crate) struct AnnouncedRerun<'a>(&'a AtomicU64);
+
+impl Drop for AnnouncedRerun<'_> {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::Relaxed);
+    }
 }
 
 #[derive(Debug, Default)]
@@ -450,6 +476,11 @@ pub(crate) type Entries = BTreeMap<u64, (Seed, Evidence, bool)>;
 impl Ledger {
     fn lock(&self) -> MutexGuard<'_, Merging> {
         self.merging.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn announce_rerun(&self) -> AnnouncedRerun<'_> {
+        self.reruns.fetch_add(1, Ordering::Relaxed);
+        AnnouncedRerun(&self.reruns)
     }
 
     pub(crate) fn warn(&self, warning: String) {

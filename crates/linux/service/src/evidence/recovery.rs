@@ -266,7 +266,11 @@ impl Observed {
                     continue;
                 }
 
-                let score = Score::of(self.answers_to(asked).chain([asked]));
+                let mut score = Score::of(self.answers_to(asked).chain([asked]));
+                // A machine that may stay down need not answer, as long as another does.
+                if score.answering_machines > 0 {
+                    score.answering_machines += self.lost;
+                }
                 let health = match controls.assess(asked, score) {
                     Health::Healthy => continue,
                     // The last round did not call this function, so it may work by now.

@@ -6,6 +6,7 @@
 use super::recovery::MARK_ADVICE;
 use super::{Check, Count, Fact, Hit, Totals};
 use crate::evidence::strays::stray_warning;
+use crate::kinds::DESTRUCTIVE;
 use crate::options::{ClientKind, Options};
 use explorer::Report;
 use explorer::story::plural;
@@ -74,6 +75,7 @@ impl Campaign<'_> {
     pub(crate) fn reasons(&self) -> Vec<Reason> {
         let mut reasons = Vec::from_iter(self.unjudged());
         reasons.extend(self.unreachable().map(Reason::from));
+        reasons.extend(self.nothing_to_lose().map(Reason::from));
         reasons.extend(self.unclear_failures());
         reasons.extend(self.nothing_checked());
         reasons.extend(self.idle_checker());
@@ -126,6 +128,13 @@ impl Campaign<'_> {
                 self.options.fault_words(self.kinds, ", ")
             )
         })
+    }
+
+    /// Returns a reason if the test lists a fault that destroys data, and no machine allows it.
+    fn nothing_to_lose(&self) -> Option<String> {
+        let reached = self.reach.iter().fold(Faults::NONE, |all, (_, kinds)| all.and(*kinds));
+        let kind = self.kinds.only(DESTRUCTIVE).without(reached).all().next()?;
+        Some(format!("{kind} hits only a group that may lose a machine: call `Machine::may_lose`"))
     }
 
     /// Names the groups of a system that no case has stopped, although a listed kind could have.

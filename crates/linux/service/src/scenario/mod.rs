@@ -7,6 +7,7 @@ pub(crate) mod faults;
 mod fit;
 pub(crate) mod places;
 pub(crate) mod programs;
+pub(crate) mod roles;
 pub mod scenes;
 mod shrink;
 pub(crate) mod solo_cases;
@@ -14,6 +15,7 @@ mod spared;
 pub(crate) mod starts;
 pub mod sweep;
 pub(crate) mod timing;
+pub(crate) mod tours;
 
 pub use config::{Config, Name};
 pub use spared::{SHARED_KINDS, machine_kinds};
@@ -76,6 +78,8 @@ pub(crate) struct Group {
     pub(crate) faults: Option<Faults>,
     /// Whether `io_errors` applies to its machines.
     pub(crate) has_io_errors: bool,
+    /// How many of its machines may lose their data, or stay down after damage to their disks.
+    pub(crate) may_lose: u16,
     /// Whether its machines have a second version.
     pub(crate) has_upgrade: bool,
     /// The time and the number of changes to its disk that a machine needs to get ready for the
@@ -90,6 +94,7 @@ impl Group {
             count,
             faults: None,
             has_io_errors: true,
+            may_lose: 0,
             has_upgrade: false,
             first_start: None,
         }
@@ -201,6 +206,13 @@ impl Scenario for Service {
         })
     }
 
+    fn entries(&self, nodes: &[Config], _: u16) -> Vec<NodeId> {
+        match self.options.servers {
+            Some(group) => roles::members(nodes.iter().map(|node| &node.name), group),
+            None => (0..nodes.len() as u16).map(NodeId).collect(),
+        }
+    }
+
     fn without_node(&self, nodes: &[Config], node: NodeId) -> Option<Vec<Config>> {
         let name = &nodes.get(node.index())?.name;
         let left = nodes.iter().filter(|other| other.name == *name).count() - 1;
@@ -270,6 +282,14 @@ impl Scenario for Service {
         nodes.iter_mut().for_each(|node| node.faults.retain(|fault| fault.id != id));
     }
 
+    fn set_own_faults(&self, nodes: &mut [Config], text: &str) {
+        faults::set_from_text(nodes, text);
+    }
+
+    fn favors_scheduler(&self) -> bool {
+        self.options.servers.is_some()
+    }
+
     fn has_script(&self) -> bool {
         self.script_length.is_some()
     }
@@ -289,7 +309,13 @@ impl Scenario for Service {
         // Unpaced clients would not wait for the scheduler's calls.
         let is_unpaced = is_program && Settings::of(&case.nodes).unpaced;
 
-        brief.calls >= MIN_SCHEDULED_CALLS && has_aim && !is_unpaced && !faults::are_alone(case)
+        let aims_own = tours::is_tour(case, &self.options)
+            && (brief.kinds.has(FaultKind::BitRot)
+                || faults::all(&case.nodes).iter().any(|(_, fault)| tours::aims(fault.effect)));
+
+        brief.calls >= MIN_SCHEDULED_CALLS
+            && !is_unpaced
+            && (aims_own || has_aim && !faults::are_alone(case))
     }
 
     fn text_for_engine(&self, case: &ServiceCase) -> Option<String> {

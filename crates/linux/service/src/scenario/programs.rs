@@ -6,7 +6,7 @@
 
 use super::config::{Config, Settings};
 use super::timing::{length, moment, start};
-use super::{Service, ServiceCase, places, timing};
+use super::{Service, ServiceCase, places, roles, timing};
 use crate::evidence::recovery::{LIMIT, WELL};
 use crate::options::ClientKind;
 use explorer::Data;
@@ -41,8 +41,14 @@ pub(super) fn vary(case: &mut ServiceCase, service: &Service) {
     };
     deal_calls(case, operations, rng);
     timing::vary(case, service);
+    if let Some(group) = options.servers {
+        roles::draw(case, group);
+    }
+
     let mut late = Vec::new();
-    if !may_pace || !has_history || service.faults.is_empty() || rng.below(3) == 0 {
+    // Unpaced clients would not wait for the scheduler's calls.
+    let must_pace = options.servers.is_some() && explorer::is_scheduled(case.seed);
+    if !may_pace || !has_history || service.faults.is_empty() || rng.below(3) == 0 && !must_pace {
         let variant = rng.below(3);
         if variant == 0 || variant == 1 && has_final {
             late.extend(case.faults.iter().filter(|it| is_timed(it)).map(|it| it.kind.clone()));
@@ -138,11 +144,9 @@ fn add_long_outage(case: &mut ServiceCase, faults: &[Fault], limit: Duration, rn
     let longest = MAX_OUTAGE.min(limit / 3);
     let (lead, lasts) = (moment(rng, longest / 4), longest - moment(rng, longest / 2));
     length(&mut kind).into_iter().for_each(|length| *length = lasts);
-    let (id, heal_at) = (case.faults.iter().map(|it| it.id + 1).max().unwrap_or(0), case.heal_at);
-    case.faults.push(Fault { id, place: Place::At(heal_at + lead), kind });
-    let added = lead + lasts;
-    case.calls.iter_mut().filter(|call| call.at > heal_at).for_each(|call| call.at += added);
-    (case.heal_at, case.end_at) = (heal_at + added, case.end_at + 2 * added);
+    let id = case.faults.iter().map(|it| it.id + 1).max().unwrap_or(0);
+    case.faults.push(Fault { id, place: Place::At(case.heal_at + lead), kind });
+    timing::delay_heal(case, lead + lasts);
 }
 
 /// Times the faults on calls, which the generator has scaled to a timeout that programs do not

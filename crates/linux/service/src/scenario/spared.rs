@@ -1,6 +1,7 @@
 //! Keeps generated faults off the machines that do not allow their kinds.
 
 use super::{Group, Service, ServiceCase};
+use crate::kinds::DESTRUCTIVE;
 use node::{NodeId, Rng, mix};
 use world::parts::{AnyKind, STOPPING, SYSTEM_DEFAULT};
 use world::{FaultKind, Faults, Kind};
@@ -43,7 +44,9 @@ impl Service {
     /// Returns the kinds of faults that can hit a group's machines.
     pub fn faults_on(&self, name: &str) -> Faults {
         let group = self.groups.iter().find(|group| group.name == name);
-        self.faults.only(group.and_then(|group| group.faults).unwrap_or(self.faults))
+        let allowed =
+            self.faults.all().filter(|kind| group.is_none_or(|group| group.allows(*kind)));
+        allowed.fold(Faults::NONE, Faults::with)
     }
 }
 
@@ -55,7 +58,9 @@ impl Group {
     }
 
     pub(crate) fn allows(&self, kind: impl Into<AnyKind>) -> bool {
+        let kind = kind.into();
         self.faults.is_none_or(|own| own.includes(kind))
+            && (self.may_lose > 0 || !DESTRUCTIVE.includes(kind))
     }
 }
 

@@ -21,6 +21,8 @@ use crate::evidence::{Fact, Totals};
 use crate::options::Options;
 use explorer::{Data, Finding};
 use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 use world::case::{CASE_VERSION, Clients};
 use world::parts::{AnyKind, Breakage, Phase};
@@ -150,6 +152,11 @@ impl Service {
     /// Returns the test's settings.
     pub fn options(&self) -> &Options {
         &self.options
+    }
+
+    /// Returns the number of cases that are running again to confirm an outage, as it changes.
+    pub fn reruns(&self) -> Arc<AtomicU64> {
+        self.ledger.reruns.clone()
     }
 
     /// Returns the number of clients.

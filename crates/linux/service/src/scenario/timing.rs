@@ -4,8 +4,10 @@
 //! fault then outlasts a lease or a session timeout. So some cases are stretched, either by scaling
 //! all their times or by lengthening one fault.
 
+use super::faults::{self, Effect};
 use super::{Service, ServiceCase, starts};
 use crate::kinds::pick;
+use crate::options::Options;
 use node::{Rng, mix};
 use std::time::Duration;
 use world::{Fault, Kind, Origin, Place};
@@ -83,7 +85,27 @@ pub(super) fn fit_to_script(case: &mut ServiceCase, length: Duration) {
 /// TCP and most services back off exponentially, so after an outage, their next attempt can take as
 /// long to come as the outage lasted. Without this wait, a test that allows enough time for short
 /// faults would report a correct service as stuck after a long one.
-pub(crate) fn recovery_time(case: &ServiceCase) -> Duration {
+///
+/// Outages may overlap or follow each other closely, so they usually count as one. With `servers`,
+/// a case has many in turn and waits for answers between them, so only the longest counts.
+pub(crate) fn recovery_time(case: &ServiceCase, options: &Options) -> Duration {
+    let stalls = faults::all(&case.nodes).into_iter().filter_map(|(_, fault)| match fault.effect {
+        Effect::StalledSync { lasts } => Some(lasts.min(case.heal_at)),
+        _ => None,
+    });
+    let longest_stall = stalls.max().unwrap_or_default();
+
+    let mut outage = time_since_first_outage(case);
+    if options.servers.is_some() {
+        let lengths =
+            case.faults.iter().filter_map(|fault| length(&mut fault.kind.clone()).copied());
+        outage = outage.min(lengths.max().unwrap_or_default());
+    }
+    outage.max(longest_stall).saturating_sub(FAULT_PERIOD)
+}
+
+/// Returns the time from the start of the first lasting fault to the heal.
+fn time_since_first_outage(case: &ServiceCase) -> Duration {
     let lasting = case.faults.iter().filter(|fault| length(&mut fault.kind.clone()).is_some());
     let earliest = |fault: &Fault| match fault.place {
         Place::Effect { origin: Some(Origin::Call(id)), .. } => {
@@ -93,7 +115,7 @@ pub(crate) fn recovery_time(case: &ServiceCase) -> Duration {
         _ => start(fault),
     };
     let first = lasting.filter_map(earliest).min().unwrap_or(case.heal_at);
-    case.heal_at.saturating_sub(first).saturating_sub(FAULT_PERIOD)
+    case.heal_at.saturating_sub(first)
 }
 
 pub(super) fn moment(rng: &mut Rng, before: Duration) -> Duration {
@@ -165,6 +187,14 @@ fn prolong_one_fault(case: &mut ServiceCase, rng: &mut Rng) -> Option<()> {
     times.sort_unstable();
     case.calls.iter_mut().zip(times).for_each(|(call, at)| call.at = at);
     Some(())
+}
+
+/// Makes room for a long fault before the heal, and for as long a wait after it.
+pub(super) fn delay_heal(case: &mut ServiceCase, by: Duration) {
+    let heal_at = case.heal_at;
+    case.calls.iter_mut().filter(|call| call.at > heal_at).for_each(|call| call.at += by);
+    case.heal_at += by;
+    case.end_at += 2 * by;
 }
 
 /// Postpones the calls, the faults and the heal. Faults at time zero, such as clock errors, are not

@@ -6,7 +6,7 @@ use crate::requests::keys::{Canceled, Request, State};
 use check::Check;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
-use service::{Container, DiskModel, REPEATS};
+use service::{Container, DESTRUCTIVE, DiskModel, REPEATS};
 use std::collections::BTreeMap;
 use std::num::NonZero;
 use std::sync::atomic::AtomicU16;
@@ -159,6 +159,8 @@ pub(crate) struct Known {
 #[serde(deny_unknown_fields, expecting = "a table such as [machines.db]")]
 pub(crate) struct Group {
     pub(crate) count: Option<Size>,
+    /// How many of them may lose their data, or stay down after damage to their disks.
+    pub(crate) may_lose: Option<Spanned<u16>>,
     pub(crate) image: Option<Spanned<String>>,
     /// The arguments of the image's entrypoint.
     pub(crate) command: Option<Spanned<Vec<String>>>,
@@ -241,6 +243,12 @@ pub(crate) struct Workload {
     pub(crate) container: Option<Container>,
     pub(crate) setup: Option<Script>,
     pub(crate) run: Option<Script>,
+    /// The table of the machines that clients call.
+    pub(crate) servers: Option<Spanned<String>>,
+    /// The commands that replace `run`: one of the first two, and the third.
+    pub(crate) write: Option<Script>,
+    pub(crate) add: Option<Script>,
+    pub(crate) read: Option<Script>,
     pub(crate) script: Option<Script>,
     pub(crate) r#final: Option<Script>,
     pub(crate) journey: Option<Script>,
@@ -451,11 +459,19 @@ impl File {
         if kinds.includes(ServiceKind::Upgrade) && !has_upgrade {
             return Err("the fault upgrade needs a machine with `upgrade = \"COMMAND\"`".into());
         }
+        let may_lose = self.machines.values().any(|group| group.may_lose() > 0);
+        if let Some(kind) = kinds.only(DESTRUCTIVE).all().next().filter(|_| !may_lose) {
+            return Err(format!("the fault {kind} needs machines with `may_lose = 1`"));
+        }
         Ok(kinds)
     }
 }
 
 impl Group {
+    pub(crate) fn may_lose(&self) -> u16 {
+        self.may_lose.as_ref().map_or(0, |count| *count.get_ref())
+    }
+
     pub(crate) fn count(&self) -> u16 {
         self.count.map_or(1, |count| count.0)
     }
@@ -475,9 +491,22 @@ impl Group {
 }
 
 impl Workload {
-    /// Returns whether there are clients: `run`, or else the entrypoint of its image.
+    /// Returns whether there are clients: `run`, commands in its place, or else the entrypoint of
+    /// its image.
     pub(crate) fn has_clients(&self) -> bool {
-        self.run.is_some() || self.image.is_some() && self.script.is_none() && !self.has_requests()
+        self.run.is_some()
+            || self.update().is_some()
+            || self.image.is_some() && self.script.is_none() && !self.has_requests()
+    }
+
+    /// Returns the command that changes the data, if commands replace a client program.
+    pub(crate) fn update(&self) -> Option<&Script> {
+        self.write.as_ref().or(self.add.as_ref())
+    }
+
+    /// Returns whether something runs after the heal: `final`, or else calls to all `servers`.
+    pub(crate) fn has_final(&self) -> bool {
+        self.r#final.is_some() || self.servers.is_some()
     }
 
     /// Returns whether the test has `[requests]`, or a journey in their place.

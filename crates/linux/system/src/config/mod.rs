@@ -10,5 +10,6 @@ pub(crate) mod compose;
 pub(crate) mod containers;
 pub(crate) mod file;
 pub(crate) mod mistake;
+pub(crate) mod replicas;
 pub(crate) mod secrets;
 pub(crate) mod validate;

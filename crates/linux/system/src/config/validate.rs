@@ -2,7 +2,7 @@
 
 use super::file::{Duplicate, File, Maelstrom, Ready, Script, Variables, Workload, is_reserved};
 use super::mistake::{Mistake, mistake};
-use super::{compose, containers, secrets};
+use super::{compose, containers, replicas, secrets};
 use crate::maelstrom::Kind;
 use crate::requests::declared;
 use crate::shell::{self, PROJECT};
@@ -65,6 +65,7 @@ fn parse(
         compose(&mut file)?;
         containers::describe(&mut file)?;
         limit_jobs(&mut file)?;
+        replicas::apply(&mut file)?;
         declared::apply(&mut file)?;
         if file.workload.is_none() && file.maelstrom.is_none() && file.compose.is_some() {
             file.workload = Some(Workload::default());
@@ -197,25 +198,29 @@ fn check(file: &File) -> Result<(), Mistake> {
             mistake(&maelstrom.workload, "[maelstrom] replaces [machines] and [workload]")
         }
         (Some(workload), None, false) => {
-            if let Some(timeout) = &file.call_timeout {
+            if let Some(timeout) =
+                file.call_timeout.as_ref().filter(|_| workload.update().is_none())
+            {
                 return mistake(timeout, "client programs set their own timeouts");
             }
             check_machines(file)?;
             if workload.is_idle() && (file.compose.is_none() || workload.check.is_some()) {
                 return Err(Mistake(
                     None,
-                    "[workload] needs the key `run`, a `journey`, a `script`, or [requests] and \
-                     `state`"
+                    "[workload] needs the key `run`, a `journey`, a `script`, `write` and `read`, \
+                     or [requests] and `state`"
                         .into(),
                 ));
             }
             workload.template.iter().try_for_each(|name| check_template(name, workload))?;
             let scripts = [&workload.setup, &workload.run, &workload.script, &workload.r#final];
-            scripts.into_iter().flatten().chain(&declared::scripts(file)).try_for_each(|script| {
-                match workload.container {
-                    Some(_) => check_script(script, false),
-                    None => check_client(script),
-                }
+            let scripts =
+                scripts.into_iter().chain([&workload.write, &workload.add, &workload.read]);
+            scripts.flatten().chain(&declared::scripts(file)).try_for_each(|script| match workload
+                .container
+            {
+                Some(_) => check_script(script, false),
+                None => check_client(script),
             })
         }
         _ => match file.plain_command() {

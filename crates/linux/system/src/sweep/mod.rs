@@ -23,10 +23,10 @@ pub(crate) mod targets;
 use crate::requests::judge::SerialJudge;
 use explorer::{Data, Finding};
 use plan::Plan;
-use service::Service;
 use service::judging::Rehearsals;
 use service::scenario::ServiceCase;
 use service::scenario::sweep::{Size, Sweep, anchors_of, fault_length, position, seed_at, step_of};
+use service::{Options, Service};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use targets::Targets;
@@ -37,12 +37,22 @@ pub(crate) struct SystemSweep {
     engine: Arc<dyn Rehearsals>,
     /// The judge of `[requests]`, or `None` if the test has client programs instead.
     judge: Option<Arc<SerialJudge>>,
+    mix: Mix,
     plan: OnceLock<Plan>,
 }
 
 impl SystemSweep {
-    pub(crate) fn new(engine: Arc<dyn Rehearsals>, judge: Option<Arc<SerialJudge>>) -> Self {
-        Self { engine, judge, plan: OnceLock::new() }
+    pub(crate) fn new(
+        engine: Arc<dyn Rehearsals>,
+        judge: Option<Arc<SerialJudge>>,
+        options: &Options,
+    ) -> Self {
+        let mix = match options.servers {
+            _ if judge.is_some() => Mix::REQUESTS,
+            Some(_) => Mix::CLUSTER,
+            None => Mix::CLIENTS,
+        };
+        Self { engine, judge, mix, plan: OnceLock::new() }
     }
 
     fn plan(&self, service: &Service) -> &Plan {
@@ -57,16 +67,12 @@ impl SystemSweep {
             Plan::new(service, targets.unwrap_or_default())
         })
     }
-
-    fn mix(&self) -> Mix {
-        if self.judge.is_some() { Mix::REQUESTS } else { Mix::CLIENTS }
-    }
 }
 
 impl Sweep for SystemSweep {
     fn size(&self, service: &Service) -> Size {
         let cases = self.plan(service).case_count();
-        Size { cases, seeds: self.mix().campaign_length(cases) }
+        Size { cases, seeds: self.mix.campaign_length(cases) }
     }
 
     fn unswept(&self) -> &[String] {
@@ -75,7 +81,7 @@ impl Sweep for SystemSweep {
 
     /// Returns the seed of a swept case, or as the error its index among the random cases.
     fn seed(&self, service: &Service, index: u64) -> Result<Seed, u64> {
-        let mix = self.mix();
+        let mix = self.mix;
         if index < mix.lead {
             return Err(index);
         }
@@ -164,28 +170,32 @@ impl Outline {
 struct Mix {
     /// The number of random cases at its start.
     lead: u64,
-    /// The number of swept cases before each further random one.
+    /// After those, so many swept cases and so many random ones follow each other in turn.
     streak: u64,
+    gap: u64,
 }
 
 impl Mix {
     /// Swept, swept, random, and so on.
-    const REQUESTS: Self = Self { lead: 0, streak: 2 };
+    const REQUESTS: Self = Self { lead: 0, streak: 2, gap: 1 };
 
     /// Random cases of client programs have many operations, so they keep a larger share. A very
     /// short campaign of them does not repay the planning.
-    const CLIENTS: Self = Self { lead: 4, streak: 1 };
+    const CLIENTS: Self = Self { lead: 4, streak: 1, gap: 1 };
+
+    /// A cluster is built to survive the single short faults of the sweep.
+    const CLUSTER: Self = Self { lead: 16, streak: 1, gap: 7 };
 
     /// Returns how many cases before this index are swept, if the plan never ends.
     fn swept_before(self, index: u64) -> u64 {
         let mixed = index.saturating_sub(self.lead);
-        let random = mixed / (self.streak + 1);
-        mixed - random
+        let period = self.streak + self.gap;
+        mixed / period * self.streak + (mixed % period).min(self.streak)
     }
 
     /// Returns the length of the shortest campaign that has this many swept cases.
     fn campaign_length(self, swept: u64) -> u64 {
-        let random_between = swept.saturating_sub(1) / self.streak;
+        let random_between = swept.saturating_sub(1) / self.streak * self.gap;
         self.lead + swept + random_between
     }
 }
@@ -196,7 +206,7 @@ mod tests {
 
     #[test]
     fn the_suggested_campaign_is_the_shortest_with_all_cases() {
-        for mix in [Mix::CLIENTS, Mix::REQUESTS] {
+        for mix in [Mix::CLIENTS, Mix::REQUESTS, Mix::CLUSTER] {
             for cases in 1..50 {
                 let length = mix.campaign_length(cases);
 

@@ -1,18 +1,29 @@
 //! Follows one client program, and records its operations.
 
+use super::commands::{Attempt, Samples};
+use super::plan::Line;
 use super::turns::Turns;
 use super::{HISTORY, Run};
 use crate::history::Entry;
 use explorer::output::one_line;
 use futures_util::future::{FutureExt as _, join, maybe_done};
+use node::NodeId;
 use serde_json::Value;
 use serial_oracle::json;
 use service::Failure;
-use service::driver::{Event, Operation, Role};
+use service::driver::{Assignment, CallRole, Event, Operation, Role};
 use std::collections::BTreeMap;
 use std::future::pending;
 use std::process::{Command, Output};
 use std::time::Duration;
+use tokio::time::sleep;
+
+/// The number of the first sample's line. A case's calls have lower ones.
+const FIRST_SAMPLE: u32 = 99_999;
+/// How long a cluster that is ready may still refuse every update.
+const SAMPLE_TIME: Duration = Duration::from_secs(30);
+/// The step by which the pauses between those attempts grow.
+const SAMPLE_PAUSE: Duration = Duration::from_millis(200);
 
 pub(super) struct Client<'a> {
     run: &'a Run<'a>,
@@ -103,6 +114,79 @@ impl<'a> Client<'a> {
             driver.calls().end(whole, result);
         }
         output
+    }
+
+    /// Stands in for a program, with one run of `write`, `add` or `read` for each line of the plan.
+    /// Returns `false` if its time limit has ended that.
+    pub(super) async fn run_commands(&mut self) -> bool {
+        let driver = self.run.driver;
+        let turns = self.turns;
+        match self.role {
+            Role::Client(_) => driver.calls().note_independent_calls(),
+            role => driver.commands().take_role(role),
+        }
+        driver.clients().bound().await;
+
+        let mut crash = Box::pin(turns.crash());
+        while let Some(line) = turns.next_line().await {
+            let attempt = Attempt::new(self.run, line);
+            self.read(&attempt.invocation()).await;
+
+            let result = tokio::select! {
+                biased;
+                result = attempt.perform(self.role.client()) => Some(result),
+                () = &mut crash => None,
+            };
+            let is_killed = result.is_none();
+            let result = result.unwrap_or_else(|| Err("its client has crashed".to_owned()));
+            self.read(&Attempt::completion(result)).await;
+
+            if is_killed && driver.recovery().is_added() {
+                return false;
+            } else if is_killed {
+                crash = Box::pin(turns.crash());
+            }
+        }
+        true
+    }
+
+    /// Makes an update and reads it back, to learn what success looks like. An error says what the
+    /// latest attempt has done instead.
+    pub(super) async fn take_samples(&mut self) -> Result<Samples, String> {
+        let driver = self.run.driver;
+        driver.commands().take_role(self.role);
+        let servers = driver.calls().servers();
+        let deadline = driver.now() + SAMPLE_TIME;
+
+        let mut number = FIRST_SAMPLE;
+        loop {
+            let server = servers[number as usize % servers.len()];
+            match self.sample(number, server).await {
+                Ok(samples) => return Ok(samples),
+                Err(why) if driver.now() >= deadline => {
+                    return Err(format!("on {}, {why}", driver.name(server)));
+                }
+                // The cluster may still be electing a leader, or only that may accept updates.
+                Err(_) => sleep(SAMPLE_PAUSE * (number - FIRST_SAMPLE).min(10)).await,
+            }
+            number += 1;
+        }
+    }
+
+    async fn sample(&mut self, number: u32, server: NodeId) -> Result<Samples, String> {
+        let attempt = |role| {
+            Attempt::new(self.run, Line { number, assignment: Some(Assignment { role, server }) })
+        };
+        let update = attempt(CallRole::Update);
+        let read = attempt(CallRole::Read);
+        self.turns.server.set(Some(server));
+
+        // To the checker, both commands are one update, which has taken effect if it is read back.
+        self.read(&update.invocation()).await;
+        let samples = Samples::take(&update, &read).await;
+        let result = samples.as_ref().map(|_| update.value()).map_err(Clone::clone);
+        self.read(&Attempt::completion(result)).await;
+        samples
     }
 
     /// Runs the program during a shared start, and then waits until it may go on.
@@ -202,7 +286,10 @@ impl<'a> Client<'a> {
 
     async fn invoke(&mut self, process: u32, fields: &Value) {
         let turn = self.turns.take(!self.open.is_empty()).await;
-        let text = describe(fields, &["key", "value"], json::show);
+        let mut text = describe(fields, &["key", "value"], json::show);
+        if let Some(server) = self.turns.server.get() {
+            text += &format!(" at {}", self.run.driver.name(server));
+        }
         let operation = self.run.driver.calls().begin(self.role.client(), turn, text);
         let (line, fields, start) = (self.lines, fields.clone(), self.run.driver.now());
         if fields["admin"] == true {

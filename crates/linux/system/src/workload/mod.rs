@@ -8,6 +8,8 @@
 //! reports from tapped links. A script's calls and faults belong to the body, not to the case.
 
 mod client;
+mod commands;
+mod plan;
 mod proxy;
 mod recovery;
 mod script;
@@ -22,9 +24,11 @@ use crate::requests::journey::Journey;
 use crate::requests::requester::{Requester, Scene};
 use crate::shell;
 use client::Client;
+use commands::Samples;
 use explorer::output::{describe_output, did_not_load, error_line, gist};
 use explorer::{Anomaly, Verdict};
 use futures_util::future::{FutureExt as _, join_all, join4};
+use node::NodeId;
 use service::Trial;
 use service::driver::{Driver, Event, Fact, LIMIT, PLAN, Parts, Role};
 use std::cell::{Cell, OnceCell, RefCell};
@@ -51,6 +55,8 @@ pub(crate) struct Run<'a> {
     history: RefCell<History>,
     /// A number that no line of the plan has had.
     fresh_line: Cell<u32>,
+    /// What success looks like, if commands replace the client program.
+    samples: OnceCell<Samples>,
     /// The scene of a journey, once it has been reached.
     pub(crate) scene: OnceCell<Scene>,
 }
@@ -69,7 +75,9 @@ pub(crate) async fn run(
     let entrypoint = if file.prepare { create_container().await } else { None };
     let machines = &Machines::start(file, trial, driver, assertions).await;
     let entrypoint = if file.prepare { entrypoint } else { create_container().await };
-    if workload.has_clients() && workload.run.is_none() && entrypoint.is_none() {
+    let needs_entrypoint =
+        workload.has_clients() && workload.run.is_none() && workload.update().is_none();
+    if needs_entrypoint && entrypoint.is_none() {
         driver.refuse("[workload] needs the key `run`: its image has no command".into()).await
     }
     let (history, template) = Default::default();
@@ -85,6 +93,7 @@ pub(crate) async fn run(
         entrypoint,
         history,
         fresh_line,
+        samples: OnceCell::new(),
         scene: OnceCell::new(),
     };
     if let Some(name) = workload.template.as_ref().filter(|_| !driver.preparation().only_prepares())
@@ -110,6 +119,9 @@ pub(crate) async fn run(
         }
         machines.keep().await
     }
+    if workload.update().is_some() {
+        run.take_samples().await;
+    }
     if let Some((requester, journey)) = run.requester().zip(Journey::current()) {
         let scene = requester.enter_scene(journey).await;
         run.scene.get_or_init(|| scene);
@@ -122,7 +134,7 @@ pub(crate) async fn run(
     if !workload.makes_calls() {
         driver.clients().hide();
     }
-    let reads_state = workload.r#final.is_some() || has_template || workload.has_requests();
+    let reads_state = workload.has_final() || has_template || workload.has_requests();
     let faults = async {
         let clients = async |quotas: &[u16]| run.clients(quotas).await;
         let quotas = driver.clients().run(workload.clients(), clients).await;
@@ -155,6 +167,7 @@ pub(crate) async fn run(
     }
     let operations = match run.requester() {
         Some(requester) => requester.finish().await,
+        None if workload.servers.is_some() => driver.calls().ended(),
         None => quotas.iter().sum(),
     };
     conclude(&run, operations).await
@@ -171,6 +184,12 @@ async fn conclude(run: &Run<'_>, operations: u16) -> Verdict {
         Some(last) => {
             let command = run.exec(Role::Final, Some(last.get_ref()), operations);
             driver.recovery().round(Role::Final, command.map(|()| true)).await;
+        }
+        None if workload.servers.is_some() => {
+            driver
+                .recovery()
+                .round(Role::Final, run.call_servers(Role::Final, operations).map(|()| true))
+                .await;
         }
         None => {}
     }
@@ -203,6 +222,41 @@ impl Run<'_> {
         self.driver.requests().declared().map(|requests| Requester { run: self, requests })
     }
 
+    fn is_lost(&self, node: NodeId) -> bool {
+        self.machines.members.iter().any(|member| member.id == node && member.machine.is_lost())
+    }
+
+    /// Learns what a successful `write`, `add` or `read` looks like, or else ends the run.
+    async fn take_samples(&self) {
+        let turns = Turns::new(self, Role::Setup, 0);
+        let samples = match Client::new(self, Role::Setup, &turns).take_samples().await {
+            Ok(samples) => samples,
+            Err(why) => {
+                let hint =
+                    self.driver.network().unreachable_listener().map(|why| format!("\n  {why}"));
+                let why =
+                    format!("no server takes an update and shows it, even without faults: {why}");
+                self.driver.refuse(why + &hint.unwrap_or_default()).await
+            }
+        };
+        self.samples.get_or_init(|| samples);
+    }
+
+    /// Works through the plan of a test with `servers`: with its commands, or with its program.
+    async fn call_servers(&self, role: Role, operations: u16) {
+        if self.workload.update().is_some() {
+            Client::new(self, role, &Turns::new(self, role, operations)).run_commands().await;
+            return;
+        }
+
+        let script = self.workload.run.as_ref().map(|script| script.get_ref().as_str());
+        self.exec(role, script, operations).await;
+        if self.driver.seed().is_none() && !self.driver.calls().reads_plan() {
+            let why = "with `servers`, a client must take each operation from $TRIBUNAL_PLAN";
+            self.driver.refuse(why.to_owned()).await
+        }
+    }
+
     async fn clients(&self, quotas: &[u16]) {
         let requests = join_all(self.requester().map(Requester::make_calls));
         let busy = (0..).zip(quotas).filter(|(_, quota)| **quota > 0 && self.requester().is_none());
@@ -210,6 +264,9 @@ impl Run<'_> {
         let client = client.or((!self.workload.has_clients()).then_some("true"));
         let all = join_all(busy.map(async |(id, quota)| match self.workload.template {
             Some(_) => self.drive_template(id, *quota).await,
+            None if self.workload.servers.is_some() => {
+                self.call_servers(Role::Client(id), *quota).await
+            }
             None if self.workload.is_idle() => self.idle(id, *quota).await,
             None => self.exec(Role::Client(id), client, *quota).await,
         }));

@@ -48,7 +48,7 @@ impl Run<'_> {
     pub(super) async fn check_recovery(&self, operations: u16, took: Duration) {
         let Self { driver, workload, file, .. } = *self;
         let recovery = driver.recovery();
-        let has_final = workload.r#final.is_some();
+        let has_final = workload.has_final();
         let is_idle = workload.is_idle() && !has_final;
 
         // `tribunal exec` must show what the workload has seen, before anything expires.
@@ -119,11 +119,14 @@ impl Run<'_> {
 
     /// Runs `final` or a client once more. Returns whether it has ended within the limit.
     pub(super) async fn ask(&self, role: Role, operations: u16, limit: Duration) -> bool {
-        let script = if role == Role::Final { &self.workload.r#final } else { &self.workload.run };
-        let script = script.as_ref().map(|script| script.get_ref().as_str());
-        let command = self.command_of(role, script, operations);
         let turns = Turns::new(self, role, operations).added(limit);
+        let own = self.workload.r#final.as_ref().filter(|_| role == Role::Final);
+        if own.is_none() && self.workload.update().is_some() {
+            return Client::new(self, role, &turns).run_commands().await;
+        }
 
+        let script = own.or(self.workload.run.as_ref()).map(|script| script.get_ref().as_str());
+        let command = self.command_of(role, script, operations);
         let output = Client::new(self, role, &turns).run(&command).await;
         // During added requests, a violation is only noted as an objection, and needs no message.
         if output.as_ref().is_some_and(|output| !output.status.success()) {
@@ -167,9 +170,11 @@ impl Run<'_> {
         };
 
         // A final read may fail just because its key was never written. The judge therefore needs
-        // to know whether a client has used the key successfully.
+        // to know whether a client has used the key successfully. The calls that replace `final`
+        // make an update first.
         let key = if is_final { key_of(invocation) } else { None };
         let is_touched = is_final
+            && self.workload.r#final.is_some()
             && !is_conditional
             && response != Response::Answered
             && self.has_client_success(key.as_deref());

@@ -15,7 +15,8 @@ pub(super) const DIRECTORY: &str = "/dev/tribunal/bin";
 
 const USAGE: &str = "expected heal, or one of these verbs with its arguments:
     crash, kill, stop, power-loss, restart, pause, resume, isolate, rejoin: MACHINE
-    new-address, wipe, wait-ready: MACHINE
+    new-address, stalled-sync, wipe, wait-ready: MACHINE
+    bit-rot: MACHINE [TEXT IN THE FILE'S PATH]
     partition, partition-one-way, repair, hold, release: MACHINE MACHINE
     reset, reset-next-reply, half-open: MACHINE [MACHINE]
     upgrade, rollback: MACHINE or GROUP
@@ -103,6 +104,10 @@ impl Run<'_> {
             ["hold", a, b] => self.trial.hold(machine(a)?, machine(b)?),
             ["release", a, b] => self.trial.release(machine(a)?, machine(b)?),
             ["new-address", name] => machine(name)?.restart_at_new_address(),
+            ["stalled-sync", name] => machine(name)?.stall_syncs(),
+            ["bit-rot", name, ref filter @ ..] => {
+                machine(name)?.damage_file(filter.first().unwrap_or(&""))
+            }
             ["wipe", name] => self.machines.wipe(self.member(name)?).await,
             [verb @ ("reset" | "reset-next-reply" | "half-open"), name, ref peer @ ..] => {
                 let (one, peer) = (machine(name)?, peer.first().copied().map(machine).transpose()?);

@@ -5,7 +5,8 @@
 //! is due.
 
 use super::Run;
-use node::mix;
+use super::plan::{FinalCalls, Line};
+use node::NodeId;
 use service::driver::{CallFault, Role, Turn};
 use std::cell::{Cell, RefCell};
 use std::future::poll_fn;
@@ -24,6 +25,8 @@ pub(crate) struct Turns<'a> {
     /// The id of its first call, until it reads the plan.
     first: Cell<Option<u32>>,
     pub(crate) reads_plan: Cell<bool>,
+    /// The server of the latest line of the plan, if that names one.
+    pub(super) server: Cell<Option<NodeId>>,
     /// The latest call, if it has a fault that repeats its requests.
     repeat: RefCell<Option<(u32, CallFault)>>,
     /// Whether a request has been repeated since the client last had no open operation.
@@ -32,13 +35,21 @@ pub(crate) struct Turns<'a> {
     crash: Cell<Option<(Duration, CallFault)>>,
     /// If its operations are no calls of the case: the time after which it is killed.
     limit: Option<Duration>,
+    /// Whether it takes calls until the case has no more, however many that are.
+    is_open_ended: bool,
+    /// Set if it stands in for `final`.
+    final_calls: Cell<Option<FinalCalls>>,
 }
 
 impl<'a> Turns<'a> {
     pub(crate) fn new(run: &'a Run<'a>, role: Role, operations: u16) -> Self {
         let (taken, ready, first, reads_plan, repeat, has_copy, crash) = Default::default();
         let (client, count) = (role.client(), role.client().map_or(0, |_| operations));
+        let has_servers = run.workload.servers.is_some();
+        let replaces_final = has_servers && role == Role::Final && run.workload.r#final.is_none();
         Self {
+            is_open_ended: has_servers && run.driver.seed().is_some(),
+            final_calls: Cell::new(replaces_final.then(|| FinalCalls::new(run))),
             run,
             client,
             count,
@@ -46,6 +57,7 @@ impl<'a> Turns<'a> {
             ready,
             first,
             reads_plan,
+            server: Cell::default(),
             repeat,
             has_copy,
             crash,
@@ -55,14 +67,14 @@ impl<'a> Turns<'a> {
 
     /// Gives the command fresh lines of the plan, and a time limit.
     pub(crate) fn added(self, limit: Duration) -> Self {
-        Self { limit: Some(limit), ..self }
+        Self { limit: Some(limit), is_open_ended: false, ..self }
     }
 
     /// Takes the next call, and returns its id. With `waits`, first waits for its time.
     pub(crate) async fn advance(&self, waits: bool) -> Option<u32> {
         let (driver, nth) = (self.run.driver, self.taken.get());
         self.ready.take().into_iter().for_each(|unused| driver.calls().skip(unused));
-        let client = self.client.filter(|_| nth < self.count)?;
+        let client = self.client.filter(|_| self.remain())?;
         let id = match driver.seed() {
             _ if self.limit.is_some() => Some(self.run.fresh_line.get()),
             // The first run has no case.
@@ -75,7 +87,7 @@ impl<'a> Turns<'a> {
             }
         };
         self.run.fresh_line.update(|fresh| fresh.max(id.unwrap_or(0) + 1));
-        self.taken.set(nth + 1);
+        self.taken.set(nth.saturating_add(1));
         self.repeat.take();
         for fault in id.into_iter().flat_map(|id| driver.faults().on_call(id)) {
             match fault.kind {
@@ -118,7 +130,7 @@ impl<'a> Turns<'a> {
 
     /// Returns whether the client has calls left.
     pub(crate) fn remain(&self) -> bool {
-        self.taken.get() < self.count
+        self.is_open_ended || self.taken.get() < self.count
     }
 
     /// Takes the first call. With `waits`, first waits for its time.
@@ -139,23 +151,37 @@ impl<'a> Turns<'a> {
         self.ready.take()
     }
 
-    /// Answers each read of the plan with the number and the seed of the next call.
+    /// Takes the next line of the plan, once it is due.
+    pub(super) async fn next_line(&self) -> Option<Line> {
+        let calls = self.run.driver.calls();
+        self.reads_plan.set(true);
+
+        if let Some(mut final_calls) = self.final_calls.take() {
+            let line = final_calls.next(self.run).await?;
+            self.final_calls.set(Some(final_calls));
+            self.server.set(line.assignment.map(|assignment| assignment.server));
+            return Some(line);
+        }
+
+        let number = match self.first.take() {
+            None => self.advance(calls.is_paced()).await?,
+            Some(first) => first,
+        };
+        if self.run.workload.check.is_none() {
+            calls.note_turn(self.client?, number);
+        }
+        let assignment = calls.assignment(number);
+        self.server.set(assignment.map(|assignment| assignment.server));
+        Some(Line { number, assignment })
+    }
+
+    /// Answers each read of the plan with its next line.
     pub(crate) async fn serve_plan<T>(&self) -> T {
-        let driver = self.run.driver;
         loop {
-            let request = driver.calls().plan_request(self.client).await;
-            self.reads_plan.set(true);
-            let id = match self.first.take() {
-                None => self.advance(driver.calls().is_paced()).await,
-                first => first,
-            };
-            let Some((id, client)) = id.zip(self.client) else { continue };
-            if self.run.workload.check.is_none() {
-                driver.calls().note_turn(client, id);
+            let request = self.run.driver.calls().plan_request(self.client).await;
+            if let Some(line) = self.next_line().await {
+                request.answer(&self.run.format_line(line));
             }
-            // With 31 bits, it is a valid integer in any language.
-            let seed = mix(driver.seed().unwrap_or(0), id.into()) >> 33;
-            request.answer(&format!("{id} {seed}\n"));
         }
     }
 

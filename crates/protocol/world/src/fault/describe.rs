@@ -1,6 +1,6 @@
 //! Formats faults as text, for traces and failure reports.
 
-use super::kind::{Direction, Kind, SyncFailure};
+use super::kind::{Direction, Kind, Sides, SyncFailure};
 use node::NodeId;
 
 /// Describes a fault, with machines named `n0`, `n1` and so on.
@@ -20,11 +20,19 @@ pub fn describe_with(kind: &Kind, name: impl Fn(NodeId) -> String) -> String {
         Kind::Duplicate { .. } => "duplicated".into(),
         Kind::Delay { by } => format!("delayed by {by:?}"),
         Kind::Reorder { by } => format!("reordered, delayed by {by:?}"),
-        Kind::Cut { nodes, direction, lasts } => match direction {
-            Direction::Both => format!("{} partitioned for {lasts:?}", all(nodes)),
-            Direction::Into => format!("messages to {} dropped for {lasts:?}", all(nodes)),
-            Direction::OutOf => format!("messages from {} dropped for {lasts:?}", all(nodes)),
-        },
+        Kind::Cut { nodes, direction, lasts } => {
+            let Sides { cut_off, bridges } = Sides::of(nodes);
+            let side = all(&cut_off);
+            let text = match direction {
+                Direction::Both => format!("{side} partitioned for {lasts:?}"),
+                Direction::Into => format!("messages to {side} dropped for {lasts:?}"),
+                Direction::OutOf => format!("messages from {side} dropped for {lasts:?}"),
+            };
+            if bridges.is_empty() {
+                return text;
+            }
+            format!("{text}, with {} on both sides", all(&bridges))
+        }
         Kind::SlowLink { from, to, by, lasts } => {
             let (from, to) = (name(*from), name(*to));
             format!("link from {from} to {to} slower by {by:?} for {lasts:?}")

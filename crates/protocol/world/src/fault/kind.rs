@@ -37,6 +37,49 @@ pub enum Direction {
     OutOf,
 }
 
+/// The machines that a [`Kind::Cut`] lists.
+pub struct Sides {
+    /// Those that are cut off from all that it does not list.
+    pub cut_off: Vec<NodeId>,
+    /// Those that are on both sides.
+    pub bridges: Vec<NodeId>,
+}
+
+impl Sides {
+    /// Reads the list of a partition.
+    pub fn of(nodes: &[NodeId]) -> Self {
+        let mut sides = Self { cut_off: Vec::new(), bridges: Vec::new() };
+        for node in nodes {
+            if nodes.iter().filter(|other| *other == node).count() == 1 {
+                sides.cut_off.push(*node);
+            } else if !sides.bridges.contains(node) {
+                sides.bridges.push(*node);
+            }
+        }
+        sides
+    }
+
+    /// Returns the list of a partition with these sides.
+    pub fn list(&self) -> Vec<NodeId> {
+        let bridges = self.bridges.iter().flat_map(|bridge| [*bridge; 2]);
+        self.cut_off.iter().copied().chain(bridges).collect()
+    }
+
+    /// Returns whether the partition drops the messages from one machine to another.
+    #[inline]
+    pub fn blocks(&self, from: NodeId, to: NodeId, direction: Direction) -> bool {
+        let leaves = self.cut_off.contains(&from);
+        let enters = self.cut_off.contains(&to);
+        let crosses = match direction {
+            Direction::Both => leaves != enters,
+            Direction::Into => enters && !leaves,
+            Direction::OutOf => leaves && !enters,
+        };
+
+        crosses && !self.bridges.contains(&from) && !self.bridges.contains(&to)
+    }
+}
+
 /// What happens to the unsynced data when a sync fails.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -82,7 +125,8 @@ pub enum Kind {
     #[doc(alias = "partition")]
     #[serde(alias = "partition")]
     Cut {
-        /// The nodes and clients on one side. All other machines are on the other side.
+        /// The nodes and clients on one side. All other machines are on the other side. One that is
+        /// listed twice is a *bridge*: it is on both sides, and so still reaches every machine.
         nodes: Vec<NodeId>,
         /// The direction in which messages are dropped.
         direction: Direction,

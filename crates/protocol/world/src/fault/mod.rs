@@ -4,7 +4,7 @@
 //! `model/adversary.rs`. Every simulated engine then supports it.
 
 mod describe;
-mod kind;
+pub(crate) mod kind;
 mod place;
 pub(crate) mod service;
 mod set;

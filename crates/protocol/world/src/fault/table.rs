@@ -139,8 +139,8 @@ table! {
             "nodes lose power, and may lose unsynced records";
         TornWrite "torn_write", Never, stops: true,
             "a power loss tears a write, and recovery discards the torn record";
-        BitRot "bit_rot", Never, stops: false,
-            "a starting node reads corrupt data, and retries or stays down";
+        BitRot "bit_rot", Listed, stops: true,
+            "a node restarts, and finds some of its stored data corrupt";
         FailedSync "failed_sync", Default, stops: true,
             "a sync fails with an I/O error";
         FullDisk "full_disk", Default, stops: false,
@@ -181,6 +181,10 @@ table! {
             "a machine restarts with its other version";
         ClockStep "clock_step", Listed, stops: false,
             "a wall clock jumps by minutes or hours";
+        StalledSync "stalled_sync", Listed, stops: false,
+            "syncs block for seconds, while the machine's other threads run";
+        Wipe "wipe", Listed, stops: true,
+            "a machine restarts with its initial disk";
     }
 }
 

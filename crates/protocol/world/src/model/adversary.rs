@@ -242,7 +242,7 @@ pub fn strike(cluster: &mut dyn Cluster, index: usize) {
     let until = |cluster: &dyn Cluster, lasts: Duration| cluster.now() + nanos(lasts);
     match cluster.plan().fault(index).kind.clone() {
         Kind::Cut { nodes, direction, lasts } => {
-            cluster.links().cut(index, nodes, direction);
+            cluster.links().cut(index, &nodes, direction);
             cluster.changed(Change::Links);
             cluster.later(until(cluster, lasts), Act::Lift(index));
         }

@@ -2,6 +2,7 @@
 
 use super::clock::nanos;
 use crate::case::{Network as Config, Profile};
+use crate::fault::kind::Sides;
 use crate::fault::{Address, Direction, Kind};
 use node::{NodeId, Rng, mix};
 use serde::{Deserialize, Serialize};
@@ -33,7 +34,7 @@ pub enum Late {
 
 struct Cut {
     fault: usize,
-    nodes: Vec<NodeId>,
+    sides: Sides,
     direction: Direction,
 }
 
@@ -244,8 +245,8 @@ impl Network {
     }
 
     /// Starts a partition, and breaks the connections that cross it.
-    pub fn cut(&mut self, fault: usize, nodes: Vec<NodeId>, direction: Direction) {
-        let cut = Cut { fault, nodes, direction };
+    pub fn cut(&mut self, fault: usize, nodes: &[NodeId], direction: Direction) {
+        let cut = Cut { fault, sides: Sides::of(nodes), direction };
         for (link, stream) in self.streams.iter_mut().enumerate() {
             let (from, to) = (link / self.machines, link % self.machines);
             if cut.blocks(NodeId(from as u16), NodeId(to as u16)) {
@@ -287,12 +288,7 @@ impl Network {
 
 impl Cut {
     fn blocks(&self, from: NodeId, to: NodeId) -> bool {
-        let (out, into) = (self.nodes.contains(&from), self.nodes.contains(&to));
-        match self.direction {
-            Direction::Both => out != into,
-            Direction::Into => into && !out,
-            Direction::OutOf => out && !into,
-        }
+        self.sides.blocks(from, to, self.direction)
     }
 }
 

@@ -284,6 +284,10 @@ pub trait Erased: Send + Sync {
     fn own_faults(&self, nodes: &[AnyConfig]) -> Vec<(u32, String)>;
     /// [`Scenario::remove_own_fault`]
     fn remove_own_fault(&self, nodes: &mut Vec<AnyConfig>, id: u32);
+    /// [`Scenario::set_own_faults`]
+    fn set_own_faults(&self, nodes: &mut Vec<AnyConfig>, text: &str);
+    /// [`Scenario::favors_scheduler`]
+    fn favors_scheduler(&self) -> bool;
     /// [`Scenario::has_script`]
     fn has_script(&self) -> bool;
     /// Returns whether [`Scenario::admits`] each fault of a case.

@@ -56,6 +56,12 @@ pub(crate) fn pool_of(Seed(seed): Seed) -> Option<u64> {
     (seed & TAG_MASK == TAG).then_some(seed / POOL_CASES)
 }
 
+/// Returns whether a seed is that of a scheduled case.
+#[doc(hidden)]
+pub fn is_scheduled(seed: Seed) -> bool {
+    pool_of(seed).is_some()
+}
+
 #[test]
 fn random_and_scheduled_cases_share_their_batch() {
     assert_eq!(batch_of(batched_seed(7, 16)), batch_of(scheduled_seed(7, 31)));

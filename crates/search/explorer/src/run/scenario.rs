@@ -193,6 +193,17 @@ pub trait Scenario: Send + Sync + 'static {
     #[doc(hidden)]
     fn remove_own_fault(&self, _nodes: &mut [ConfigOf<Self>], _id: u32) {}
 
+    /// Replaces its [`own_faults`](Self::own_faults) with those that its engine has scheduled, and
+    /// has written as this text.
+    #[doc(hidden)]
+    fn set_own_faults(&self, _nodes: &mut [ConfigOf<Self>], _text: &str) {}
+
+    /// Returns whether three in four of a campaign's cases should be scheduled, instead of half.
+    #[doc(hidden)]
+    fn favors_scheduler(&self) -> bool {
+        false
+    }
+
     /// Returns whether a script makes calls besides those of the case, from a client of its own.
     #[doc(hidden)]
     fn has_script(&self) -> bool {

@@ -37,6 +37,9 @@ use strategy::RANDOM_PREFIX;
 use workload::CachedPool;
 use world::Seed;
 
+/// If a scenario favors the scheduler, the last of every so many cases is random.
+const FAVORED_PERIOD: u64 = 4;
+
 impl Strategy {
     /// Returns the seed of the case with this index. The cases of a sweep have none. Campaigns on
     /// the simulated kernel are short, so they skip the random prefix.
@@ -48,7 +51,11 @@ impl Strategy {
             None => index,
         };
         let random = if runner.has_snapshots() { batched_seed } else { seed_of };
-        let seed = if self.is_random(index) { random } else { scheduled_seed };
+        let is_random = match skips && runner.scenario().favors_scheduler() {
+            true => index % FAVORED_PERIOD == FAVORED_PERIOD - 1,
+            false => self.is_random(index),
+        };
+        let seed = if is_random { random } else { scheduled_seed };
         seed(campaign, index)
     }
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 use world::Kind;
+use world::parts::Sides;
 
 pub(super) fn shorter(time: Duration) -> Vec<Duration> {
     let millis = time.as_millis() as u64;
@@ -35,10 +36,13 @@ pub(crate) fn simpler(kind: &Kind) -> Vec<Kind> {
             found.push(Kind::Crash { node: *node, down: *down });
         }
         Kind::Cut { nodes, direction, lasts } if nodes.len() > 1 => {
-            for at in 0..nodes.len() {
-                let mut nodes = nodes.clone();
-                nodes.remove(at);
-                found.push(Kind::Cut { nodes, direction: *direction, lasts: *lasts });
+            // A bridge is listed twice, and joins the other side when both entries go.
+            let Sides { cut_off, bridges } = Sides::of(nodes);
+            for gone in cut_off.iter().chain(&bridges) {
+                let nodes = Vec::from_iter(nodes.iter().copied().filter(|node| node != gone));
+                if !Sides::of(&nodes).cut_off.is_empty() {
+                    found.push(Kind::Cut { nodes, direction: *direction, lasts: *lasts });
+                }
             }
         }
         Kind::Reorder { by } => found.push(Kind::Delay { by: *by }),

@@ -2,9 +2,10 @@
 
 use super::{Call, Opened, check_flags, unsigned, with_opened};
 use crate::disk::SyncTarget;
-use crate::errno::{SysResult, fail};
+use crate::errno::{Stop, SysResult, fail};
 use crate::fs::Body;
 use crate::id::Ino;
+use crate::scheduler::Channel;
 use world::Edge;
 use world::parts::Syscall;
 
@@ -100,6 +101,11 @@ pub(super) fn wait_for_sync(
             call.block_uninterruptibly(&[], Some(end))
         }
         Some(_) if !call.timed_out() => call.block_uninterruptibly(&[], None),
+        Some(_) if call.kernel.fs.must_stall(call.here) => {
+            // The call keeps its deadline, which has passed, so it goes on when the stall ends.
+            call.kernel.block(call.thread, &[Channel::StalledSync(call.here)], None);
+            Err(Stop::Block)
+        }
         Some(mark) => {
             call.stop_at(&[Edge::During])?;
             let doomed = fallible && call.progress.faults.errno().is_some();

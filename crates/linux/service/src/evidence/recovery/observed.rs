@@ -85,6 +85,8 @@ pub(crate) struct Observed {
     pub(crate) rounds: Vec<Vec<Asked>>,
     /// The recent exits, if they had not stopped by the end of the watch.
     pub(crate) exits: Vec<LateExit>,
+    /// The number of machines that have stayed down, as `may_lose` allows.
+    pub(crate) lost: usize,
     /// The groups that have ended as one-off tasks.
     pub(crate) finished: Vec<FinishedTask>,
     /// The `fail`s that violate `available_during` unless they are refusals.

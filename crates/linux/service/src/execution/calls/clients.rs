@@ -113,7 +113,7 @@ impl SharedRun {
             };
             let is_answered = result.is_ok();
             process = self.end(&call, process, number, result);
-            self.state().clients.queues.finish(call.id, is_answered);
+            self.state().finish_call(call.id, is_answered);
         }
         stragglers.join().await;
         connections::close_idle();

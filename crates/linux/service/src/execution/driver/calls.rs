@@ -16,6 +16,7 @@
 
 use super::{Driver, Written, workload};
 use crate::execution::state::SharedRun;
+use crate::scenario::roles::{self, Assignment};
 use crate::workload::Failure;
 use explorer::Data;
 use explorer::output::one_line;
@@ -25,7 +26,7 @@ use world::{Call, EventKind, Origin};
 
 /// The path of the plan. Each read waits for the client's next call, and returns a line with its id
 /// and seed, such as `7 12345`. The client derives its operation from those, so removing another
-/// call does not change that operation.
+/// call does not change that operation. With `servers`, the line also has an [`Assignment`].
 pub const PLAN: &str = "/dev/tribunal/plan";
 
 /// A call that a client has taken from its queue.
@@ -106,6 +107,29 @@ impl CallsHandle<'_> {
         call.map(|call| Turn(call.id))
     }
 
+    /// Returns the machines that clients call, or none if the test does not name its `servers`.
+    pub fn servers(self) -> Vec<NodeId> {
+        let state = self.shared.state();
+        state
+            .options
+            .servers
+            .map_or_else(Vec::new, |group| roles::members(state.names.iter(), group))
+    }
+
+    /// Returns the role and the server of the line of the plan with this number, if the test names
+    /// its `servers`.
+    pub fn assignment(self, id: u32) -> Option<Assignment> {
+        let servers = Some(self.servers()).filter(|servers| !servers.is_empty())?;
+        let state = self.shared.state();
+        let call = state.case.iter().flat_map(|case| &case.calls).find(|call| call.id == id);
+        Some(roles::assignment(id, call, &servers))
+    }
+
+    /// Returns the number of the case's calls that have ended.
+    pub fn ended(self) -> u16 {
+        self.shared.state().clients.queues.ends.len().try_into().unwrap_or(u16::MAX)
+    }
+
     /// Gives up a turn for which the client has no operation, for example because it has exited.
     /// The call ends as unanswered, so that the run does not wait for it.
     pub fn skip(self, Turn(call): Turn) {
@@ -142,7 +166,7 @@ impl CallsHandle<'_> {
     /// Records the end of an operation.
     pub fn end(self, Operation { call, number, turn }: Operation, result: Result<String, Failure>) {
         if let Some(Turn(id)) = turn {
-            self.shared.state().clients.queues.finish(id, result.is_ok());
+            self.shared.state().finish_call(id, result.is_ok());
         }
 
         let result = result.map_err(|failure| match failure {

@@ -62,7 +62,7 @@ impl ClientsHandle<'_> {
     ///
     /// `most` is the largest number of clients. The first run uses that many, and never returns.
     pub async fn run(self, most: u16, run: impl AsyncFnOnce(&[u16])) -> Vec<u16> {
-        let workload = generated(most);
+        let workload = generated(most, self.shared.options());
         let quota = self.shared.options().client_kind.quota().unwrap_or(0);
         let began = kernel::now();
         self.shared.state().driven.setup_end = Some(began);
@@ -103,13 +103,19 @@ impl ClientsHandle<'_> {
         // cases with the same quotas. If shrinking a failure cuts a client from 10 calls to 5, the
         // smaller case can still resume here instead of booting the system again.
         //
-        // Clients of `[requests]` always get a quota of 0. With a shared start, the snapshot in
-        // `end_start` therefore fits their smaller cases too, and this one is skipped.
+        // Clients of `[requests]` or `servers` take calls until there are no more, so their quotas
+        // never change. With a shared start, the snapshot in `end_start` therefore fits their
+        // smaller cases too, and this one is skipped.
         let has_requests = self.driver.requests().declared().is_some();
-        if !has_requests || !self.is_loading() {
+        let has_servers = self.shared.options().servers.is_some();
+        let is_counted = !has_requests && !has_servers;
+        if is_counted || !self.is_loading() {
             self.shared.offer_before_clients();
         }
-        let quotas = self.shared.state().tell_quotas(if has_requests { 0 } else { quota });
+        let mut quotas = self.shared.state().tell_quotas(if is_counted { quota } else { 0 });
+        if has_servers {
+            quotas.fill(quota);
+        }
 
         if self.shared.state().has_late_clients() {
             self.bind();
@@ -175,7 +181,7 @@ impl ClientsHandle<'_> {
     /// Offers the snapshot that the cases share, and only then learns this run's own case.
     fn bind(self) {
         self.shared.bind();
-        let workload = generated(self.count());
+        let workload = generated(self.count(), self.shared.options());
         self.shared.state().start_workload(workload);
     }
 

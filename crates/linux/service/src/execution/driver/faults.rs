@@ -12,7 +12,8 @@ use super::Driver;
 use crate::evidence::Fact;
 use crate::execution::state::SharedRun;
 use node::NodeId;
-use world::parts::{AnyKind, ServiceKind};
+use std::time::Duration;
+use world::parts::{AnyKind, ServiceKind, nanos};
 use world::{EventKind, Faults, Kind, Origin};
 
 /// A fault that the case has placed on a call.
@@ -90,6 +91,16 @@ impl FaultsHandle<'_> {
         // The kernel records some faults itself, so read its pending records first.
         state.catch_up();
         !state.service.injected.is_empty()
+    }
+
+    /// Returns whether a fault has begun since this time.
+    pub fn has_struck_since(self, since: Duration) -> bool {
+        let mut state = self.shared.state();
+        state.catch_up();
+
+        let mut recent =
+            state.trace.events.iter().rev().take_while(|event| event.at >= nanos(since));
+        recent.any(|event| event.what == EventKind::Fault)
     }
 
     /// Returns whether a fault has hit the first start of any machine. A failed setup is then a

@@ -49,6 +49,7 @@ pub use crate::evidence::recovery::{Asked, LIMIT, Response, WELL};
 pub use crate::execution::images::{Image, find_image, load_image};
 pub use crate::execution::secrets::masked;
 pub use crate::kinds::LATENCY;
+pub use crate::scenario::roles::{Assignment, CallRole};
 pub use calls::{CallsHandle, Operation, PLAN, Turn};
 pub use clients::ClientsHandle;
 pub use commands::{CommandsHandle, Recorded, Transcript};
@@ -69,6 +70,7 @@ pub use services::ServicesHandle;
 pub use story::StoryHandle;
 
 use crate::execution::state::SharedRun;
+use crate::options::Options;
 use crate::scenario::programs::OPERATION;
 use crate::sequence::sequence;
 use crate::workload::Workload;
@@ -93,8 +95,13 @@ fn workload() -> Workload {
 }
 
 /// Returns that workload with the calls of this many clients.
-fn generated(clients: u16) -> Workload {
-    workload().generating(clients, || sequence(|_| Just(OPERATION.to_owned())))
+fn generated(clients: u16, options: &Options) -> Workload {
+    let has_roles = options.servers.is_some();
+    let operation = move |nth: u32| match has_roles {
+        true => CallRole::ALL[nth as usize % CallRole::ALL.len()].name(),
+        false => OPERATION,
+    };
+    workload().generating(clients, move || sequence(move |nth| Just(operation(nth).to_owned())))
 }
 
 impl Driver {

@@ -51,7 +51,7 @@ impl PreparationHandle<'_> {
             state.setups.host_reads = reads.map(|(path, kind)| (path.into(), kind)).collect();
 
             // A run without a case ends as soon as it has declared a workload.
-            state.start_workload(generated(1));
+            state.start_workload(generated(1, self.shared.options()));
         }
         std::future::pending().await
     }

@@ -43,7 +43,7 @@ impl ReadinessHandle<'_> {
     /// Waits for a machine, with the time limit of `Machine::wait_for_port`. `lack` says what it
     /// has not done by then.
     pub async fn await_ready(self, node: NodeId, ready: impl Future, lack: &str) {
-        self.shared.await_ready(node, ready, || lack.to_owned()).await;
+        self.shared.await_ready(node, async { drop(ready.await) }, || lack.to_owned()).await;
     }
 
     /// Records that a machine is ready. That lets a rolling upgrade go on.

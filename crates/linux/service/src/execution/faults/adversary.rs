@@ -78,6 +78,7 @@ pub(in crate::execution) fn drive(shared: &SharedRun) {
             Some(Due::Act(due)) => act(&mut *state, due),
             Some(Due::LoseFailedSync(fault)) => state.lose_failed_sync(fault),
             Some(Due::ServiceFault(id)) => state.strike_service_fault(id),
+            Some(Due::ResumeSyncs(id)) => state.resume_syncs(id),
             Some(Due::Deployed) => state.end_deployment(),
             Some(Due::Call(client)) => state.clients.queues.wake(client),
             Some(Due::Release(call)) => state.release(call),
@@ -132,6 +133,10 @@ impl State {
     }
 
     fn strike_or_postpone(&mut self, fault: usize) {
+        if fault < self.faults.plan.len() && !self.claim_disk(fault) {
+            return;
+        }
+
         let sheltered = (fault < self.faults.plan.len()).then(|| self.faults.plan.fault(fault));
         let until = sheltered.and_then(|fault| match fault.kind {
             Kind::Crash { node, .. } | Kind::Restart { node } => {
@@ -352,6 +357,7 @@ impl Cluster for State {
         self.binding.has_lost_power |= self.machines[node.index()].power.is_some();
         let (grace, machine) = (self.grace(node, cause), &mut self.machines[node.index()]);
         machine.scripted.is_paused = false;
+        machine.damage.is_unclean |= machine.power.is_some() || control::was_refused(machine.id);
         let grace = grace.filter(|_| matches!(machine.code, Some(Code::Program(_))));
         let action = match (machine.id, machine.power.take()) {
             (id, None) => grace
@@ -413,7 +419,11 @@ impl Cluster for State {
             *lasts =
                 heal_at.saturating_sub(Duration::from_micros(kernel::now() / 1000)).min(*lasts);
         }
-        let text = world::describe_with(&shown, |node| self.name(node));
+        let text = match kind {
+            // The damage gets a line of its own, when the machine starts.
+            Kind::BitRot { .. } => "crash, and damage to a file".to_owned(),
+            _ => world::describe_with(&shown, |node| self.name(node)),
+        };
         self.note(what, node, Some(origin), &id, || text);
         if begins {
             self.faults.injected_at.insert(fault, kernel::now());
@@ -433,6 +443,11 @@ impl Cluster for State {
 
     fn end_faults(&mut self) -> OriginId {
         self.faults.healed = true;
+        self.script.outlasts_heal |= self.has_faults();
+        for node in (0..self.size() as u16).map(NodeId) {
+            let is_scripted = false;
+            self.end_stalls(node, is_scripted);
+        }
         self.set_schedules();
         self.catch_up();
         control::disarm();

@@ -65,6 +65,11 @@ impl State {
     /// `usual`.
     pub(in crate::execution) fn loss(&self, node: NodeId, cause: Origin, usual: Loss) -> Loss {
         let Some(case) = &self.case else { return usual };
+        let is_generated = case.faults.iter().any(|fault| Origin::Fault(fault.id) == cause);
+        if is_generated && self.is_protected(node) {
+            return Loss::ByFile(Vec::new());
+        }
+
         let choices = &case.nodes[node.index()].choices;
         match (&choices.lost, choices.loss_seed, usual) {
             (Some(lost), ..) => {

@@ -5,11 +5,13 @@
 //! - `adversary`: injects the faults, and ends them at the heal
 //! - `service_faults`: injects the faults that only services have
 //! - `disks`: faults at system calls and on packets, and what power losses discard
+//! - `drives`: stalled syncs, and damaged files
 //! - `preemptions`: of the nodes' and clients' threads
 //! - `probes`: `mark` and `buggify`
 
 pub(super) mod adversary;
 pub(super) mod disks;
+mod drives;
 pub(super) mod exposure;
 pub(super) mod preemptions;
 pub(super) mod probes;

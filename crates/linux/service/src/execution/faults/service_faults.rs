@@ -28,7 +28,7 @@ impl SharedRun {
             let why = format!("{} has no second version to deploy", state.name(node));
             return state.found(Verdict::Unknown(why));
         }
-        state.collector.add(Fact::ScriptedFault);
+        state.note_scripted_fault();
         state.inject(node, peer, id, effect, true);
         let restarts = matches!(effect, Effect::NewAddress { .. } | Effect::Deploy { .. });
         state.machines[node.index()].scripted.is_stopped &= !restarts;
@@ -105,6 +105,7 @@ impl State {
             Some((node, ServiceFault { effect: Effect::Deploy { is_new }, .. })) => {
                 self.queue_deployment(node, id, is_new);
             }
+            Some((node, ServiceFault { effect: Effect::Wipe, .. })) if self.is_protected(node) => {}
             Some((node, fault)) => self.inject(node, None, id, fault.effect, false),
             None => {}
         }
@@ -163,9 +164,19 @@ impl State {
                 *offset = offset.saturating_add(seconds.saturating_mul(1_000_000_000));
                 self.set_clock(node);
             }
+            Effect::StalledSync { lasts } => self.stall_syncs(node, id, lasts),
+            Effect::Wipe => {
+                machine.damage.needs_wipe = true;
+                machine.damage.is_destroyed = true;
+            }
         }
         let (text, origin) = (effect.describe(&name), Origin::Fault(id));
         self.note(EventKind::Fault, node, Some(origin), &text, || text.clone());
+        // Only the end of a stall shows whether a sync has waited.
+        if effect.kind() == ServiceKind::StalledSync {
+            return;
+        }
+
         let restarts = effect.kind() != ServiceKind::ClockStep;
         self.note_hit(id, kernel::now(), Some(node).filter(|_| restarts));
         // A machine that is down keeps its planned start.
@@ -279,12 +290,16 @@ impl State {
         self.collector.facts.extend(planned.chain(started).map(Fact::Drawn));
     }
 
-    /// Describes the case's faults whose moments have not come. A fault on a name needs no lookup.
+    /// Describes the case's faults whose moments have not come. A fault on a name needs no lookup,
+    /// and a stall no sync.
     pub(in crate::execution) fn missed_service_faults(&self) -> Vec<String> {
         let mut faults = self.service_faults();
         faults.retain(|(_, fault)| {
             let started = self.service.started.get(&fault.id);
-            !started.is_some_and(|it| it.has_hit || it.kind == ServiceKind::Dns)
+            !started.is_some_and(|started| {
+                started.has_hit
+                    || matches!(started.kind, ServiceKind::Dns | ServiceKind::StalledSync)
+            })
         });
         let describe = |(node, fault): (_, ServiceFault)| fault.effect.describe(&self.name(node));
         faults

@@ -106,6 +106,7 @@ impl State {
         evidence.faults_end = heal.filter(|_| !effects.is_empty()).map_or(0, |event| event.at);
         let facts = &mut evidence.facts;
         facts.extend(self.collector.facts.iter().cloned());
+        facts.extend(self.failover_facts());
         facts.extend(self.unreachable_listener().map(Fact::Unreachable));
         facts.extend(control::fallbacks().into_iter().map(|call| Fact::Fallback(call.to_owned())));
         let filter = || Fact::Note("a seccomp filter was accepted, but is not enforced".to_owned());

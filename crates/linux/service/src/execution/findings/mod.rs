@@ -3,9 +3,11 @@
 //! They show whether the run has checked anything, has panicked, or cannot be trusted.
 //!
 //! - `evidence`: the events from which a case's evidence is derived
+//! - `failovers`: whether a replicated system has had to replace a machine
 //! - `panics`: the panic hook, and the main futures that it watches
 //! - `limits`: shared statics, and writes outside the disks
 
 pub(super) mod evidence;
+mod failovers;
 pub(super) mod limits;
 pub(super) mod panics;

@@ -75,13 +75,33 @@ impl SharedRun {
         if may_exit && matches!(status, Some(126 | 127)) {
             return state.found(Verdict::Unknown(format!("{name} cannot start: it exits {why}")));
         }
-        if !may_exit && !control::was_refused(machine) {
-            let text = match next {
+
+        let was_refused = control::was_refused(machine);
+        let exited = &mut state.machines[id.index()];
+        exited.damage.is_unclean |= was_refused;
+        // A supervisor would restart it for ever, so a few attempts without faults must do.
+        let has_given_up = match may_exit {
+            true => status != Some(0) && exited.late_failures >= MANY_FAILURES,
+            false => !was_refused,
+        };
+        let has_failed_to_start = has_given_up && state.is_just_started(id);
+        if has_failed_to_start && state.may_be_lost(id) {
+            state.lose(id, &format!("exits {why}"));
+            drop(state);
+            // On one of the node's own threads, this does not return.
+            return control::crash(machine);
+        }
+
+        if !may_exit && !was_refused {
+            let mut text = match next {
                 Some(Status::Failed(restarts @ 1..)) => {
                     format!("{name} stays down after its {restarts} restarts: it exits {why}")
                 }
                 _ => format!("{name} exited unexpectedly: {why}") + &state.restart_hint(id, status),
             };
+            if has_failed_to_start {
+                text += &state.loss_hint(id);
+            }
             let is_program = matches!(state.machines[id.index()].code, Some(Code::Program(_)));
             let is_awaited = match state.options.client_kind.is_system() {
                 false => is_program || state.awaits_readiness > 0,
@@ -231,6 +251,10 @@ impl State {
     /// Returns whether a machine's program has failed, and has not worked since.
     pub(in crate::execution) fn keeps_exiting(&self, node: NodeId) -> bool {
         let machine = &self.machines[node.index()];
+        if machine.damage.is_lost {
+            return false;
+        }
+
         let is_restarting =
             machine.life.iter().any(|it| matches!(it.status, Status::Restarting(_)));
         is_restarting

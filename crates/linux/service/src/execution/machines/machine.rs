@@ -4,7 +4,7 @@ use super::exits::Exit;
 use crate::evidence::Fact;
 use crate::execution::findings::panics::block_on;
 use crate::execution::state::agenda::Due;
-use crate::execution::state::machine::{Code, Machine, Scripted};
+use crate::execution::state::machine::{Code, Damage, Machine, Scripted};
 use crate::execution::state::{SharedRun, State, ip};
 use crate::scenario::role;
 use crate::workload::Life;
@@ -124,7 +124,8 @@ impl State {
             is_upgraded: None,
             lives: 0,
             was_ready: false,
-            is_wiped: false,
+            damage: Damage::default(),
+            stalls: BTreeMap::new(),
             grace: None,
             stopping: None,
             is_sheltered: false,
@@ -174,9 +175,10 @@ impl State {
             self.agenda.add(kernel::now() + machine.startup_time, Due::Deployed);
         }
         let is_first = machine.incarnation == 0;
-        if std::mem::take(&mut machine.is_wiped) {
+        if std::mem::take(&mut machine.damage.needs_wipe) {
             self.restore_first_disk(node);
         }
+        self.apply_rot(node);
         if is_first {
             self.plan_early_crashes(node);
         }

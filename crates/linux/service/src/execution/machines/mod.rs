@@ -8,6 +8,7 @@
 //! - `stops`: planned stops, kills, and the end of a one-off task
 //! - `readiness`: waits for a port, a command or a line of output
 //! - `exits`: the end of a node's process
+//! - `losses`: the machines that may stay down after damage to their disks
 //! - `restarts`: when a Rust test's node has recovered from its exits
 //! - `dependencies`: the hint for a service that exits during another's outage
 //! - `jobs`: commands that run to their end
@@ -18,6 +19,7 @@ mod dependencies;
 pub(super) mod executables;
 pub(super) mod exits;
 pub(super) mod jobs;
+mod losses;
 pub(super) mod machine;
 pub(super) mod readiness;
 mod restarts;

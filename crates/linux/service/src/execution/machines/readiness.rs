@@ -112,7 +112,7 @@ impl SharedRun {
         self.await_within(limit, node, prints, || format!("it has not printed {text:?}")).await
     }
 
-    pub(in crate::execution) async fn await_ready<T>(
+    pub(in crate::execution) async fn await_ready<T: Default>(
         &self,
         node: NodeId,
         ready: impl Future<Output = T>,
@@ -123,15 +123,23 @@ impl SharedRun {
     }
 
     /// Waits for `ready`. If that takes longer than `limit` without faults, ends the run with what
-    /// `explain` returns.
-    async fn await_within<T>(
+    /// `explain` returns. If the machine is lost instead, returns the default.
+    async fn await_within<T: Default>(
         &self,
         mut limit: Duration,
         node: NodeId,
         ready: impl Future<Output = T>,
         explain: impl FnOnce() -> String,
     ) -> T {
+        let may_lose = self.state().allowance(node) > 0;
         let mut ready = pin!(ready);
+        let mut ready = poll_fn(|cx| {
+            if self.is_lost(node) {
+                return Poll::Ready(T::default());
+            }
+            let polled = ready.as_mut().poll(cx);
+            if polled.is_pending() && may_lose { self.wait(cx) } else { polled }
+        });
         self.state().awaits_readiness += 1;
         // After a disk error, a server may take as long to exit as its successor does to start.
         let mut may_exit = control::was_refused(self.state().machines[node.index()].id);
@@ -164,6 +172,15 @@ impl SharedRun {
                 let status = if is_up { "is still running" } else { "keeps exiting" };
                 text += &format!("\n  {name} {status}{}", quote(lines));
             }
+            if state.may_be_lost(node) {
+                state.awaits_readiness -= 1;
+                state.lose(node, text.trim_start_matches(&name).trim_start());
+                drop(state);
+                control::crash(machine);
+                return T::default();
+            }
+            text += &state.loss_hint(node);
+
             // A machine that never gets ready is a mistake in the test. One that does not recover,
             // or a system's that has got ready in the first run, is a finding.
             let is_system = self.options().client_kind.is_system();

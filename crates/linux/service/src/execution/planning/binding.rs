@@ -221,7 +221,8 @@ impl State {
             && settings(old) == settings(new)
             && self.has_same_past_faults(old, new, &taken, now)
             && self.has_same_past_calls(old, new, &taken, now)
-            && (!self.faults.healed || recovery_time(old) == recovery_time(new))
+            && (!self.faults.healed
+                || recovery_time(old, &self.options) == recovery_time(new, &self.options))
     }
 
     /// Returns the ids of the calls that clients have taken.

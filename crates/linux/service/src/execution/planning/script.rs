@@ -122,6 +122,7 @@ impl SharedRun {
         let nodes = (0..self.state().machines.len() as u16).map(NodeId);
         for node in nodes {
             self.restore_name(node);
+            self.state().end_stalls(node, true);
             let (is_stopped, is_paused, is_cut, is_held) = {
                 let state = self.state();
                 let (machine, script) = (&state.machines[node.index()].scripted, &state.script);
@@ -149,9 +150,19 @@ impl SharedRun {
 }
 
 impl State {
-    fn note_scripted(&mut self, what: EventKind, node: NodeId, text: String) -> OriginId {
+    pub(in crate::execution) fn note_scripted_fault(&mut self) {
+        self.collector.add(Fact::ScriptedFault);
+        self.script.outlasts_heal |= self.faults.healed;
+    }
+
+    pub(in crate::execution) fn note_scripted(
+        &mut self,
+        what: EventKind,
+        node: NodeId,
+        text: String,
+    ) -> OriginId {
         if what == EventKind::Fault {
-            self.collector.add(Fact::ScriptedFault);
+            self.note_scripted_fault();
         }
         let origin = Origin::Fault(self.script.take_id());
         self.note(what, node, Some(origin), &text, || text.clone());
@@ -161,7 +172,18 @@ impl State {
     fn act_on_machine(&mut self, node: NodeId, action: MachineAction) {
         assert!(!self.is_tester(node), "the test runs on `trial.client()`, and cannot stop it");
         let is_up = self.is_up(node);
-        self.machines[node.index()].is_wiped |= action == MachineAction::Wipe;
+        let machine = &mut self.machines[node.index()];
+        machine.damage.needs_wipe |= action == MachineAction::Wipe;
+        machine.damage.is_destroyed |= action == MachineAction::Wipe;
+
+        let is_paused = machine.scripted.is_paused;
+        if action == MachineAction::Resume && !self.stalls(node, true).is_empty() {
+            self.end_stalls(node, true);
+            if !is_paused {
+                return;
+            }
+        }
+
         let (what, text) = match action {
             MachineAction::Wipe => (EventKind::Fault, "restart with the first disk"),
             MachineAction::Crash => (EventKind::Fault, "crash"),
@@ -207,7 +229,10 @@ impl State {
 
     /// Returns whether a generated or a scripted fault may still be in progress.
     pub(in crate::execution) fn has_faults(&self) -> bool {
-        let is_hit = |it: &Machine| it.scripted.is_stopped || it.scripted.is_paused;
+        let is_hit = |machine: &Machine| {
+            let is_stalled = machine.stalls.keys().any(|id| self.service.started[id].is_scripted);
+            machine.scripted.is_stopped || machine.scripted.is_paused || is_stalled
+        };
         !self.faults.healed
             || !self.script.cuts.is_empty()
             || !self.script.held.is_empty()

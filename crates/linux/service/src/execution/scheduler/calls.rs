@@ -4,9 +4,10 @@ use super::sample::Sample;
 use super::{MILLISECOND, Scheduler, odds};
 use crate::execution::state::State;
 use crate::execution::state::trace::Transfer;
+use crate::scenario::roles::CallRole as Role;
 use node::NodeId;
 use world::parts::nanos;
-use world::{Address, Call};
+use world::{Address, Call, FaultKind};
 
 /// The most calls that try to get one operation answered.
 const TRIES: u32 = 4;
@@ -14,12 +15,6 @@ const TRIES: u32 = 4;
 const STEP: u64 = 40 * MILLISECOND;
 /// How long ago a heartbeat may have been.
 const HEARTBEAT_WINDOW: u64 = 600 * MILLISECOND;
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Role {
-    Update,
-    Read,
-}
 
 /// A call that has been added to the case.
 #[derive(Clone, Copy)]
@@ -41,7 +36,8 @@ impl Scheduler {
         self.sample.map_or(8 * self.latency + 4 * self.sync, |sample| sample.took)
     }
 
-    /// Adds a call, once a client that reaches the node is free.
+    /// Adds a call, once a client that reaches the node is free. If clients do not call that node
+    /// directly, the call goes to a server, through which the client may find it.
     pub(super) async fn call(&mut self, role: Role, to: NodeId) -> Option<AddedCall> {
         if self.calls_left == 0 {
             return None;
@@ -55,13 +51,46 @@ impl Scheduler {
         if clients.iter().any(|client| reaches(&self.shared.state(), *client)) {
             clients.retain(|client| reaches(&self.shared.state(), *client));
         }
+        // A tour's visitor may be on both sides, where it would hide that the node is cut off.
+        let cuts = || self.outages.iter().filter(|outage| outage.is(FaultKind::Cut));
+        let is_far = cuts().count() > 0 && cuts().all(|cut| !cut.nodes.contains(&to));
+        if self.tour.is_some() && is_far && clients.len() > 1 {
+            clients.retain(|client| Some(self.client(*client)) != self.visitor());
+        }
+
         let is_any_free = |state: &State| clients.iter().any(|it| self.is_free(state, *it));
         self.until(u64::MAX / 2, is_any_free).await;
         clients.retain(|client| self.is_free(&self.shared.state(), *client));
         // Session guarantees show only in the calls of one client.
         let is_loyal = self.chance(odds::FIRST_FREE_CLIENT) && !self.draft.client_kind.is_program();
         let client = if is_loyal { *clients.first()? } else { self.pick(&clients)? };
+        let to = if self.servers.contains(&to) { to } else { self.server() };
         self.add_call(role, client, to).await
+    }
+
+    fn client(&self, client: usize) -> NodeId {
+        NodeId((self.nodes.len() + client) as u16)
+    }
+
+    /// Returns the client that a partition leaves with its victim. A node serves stale data only
+    /// to a client that reaches it.
+    pub(super) fn visitor(&self) -> Option<NodeId> {
+        let clients = self.latest.len();
+        (clients > 1 && self.nodes.len() > 1).then(|| self.client(clients - 1))
+    }
+
+    /// Returns the index of an operation with a role, or else of any that is left.
+    fn take_operation(&mut self, role: Role) -> Option<usize> {
+        // A program's operation is only its role, so it can be used any number of times.
+        if self.draft.servers.is_some() {
+            return self.draft.ops.iter().position(|op| Role::of(op) == Some(role));
+        }
+
+        let (own, other) = match role {
+            Role::Update => (&mut self.updates, &mut self.reads),
+            Role::Read => (&mut self.reads, &mut self.updates),
+        };
+        own.next().or_else(|| other.next())
     }
 
     fn missing_calls(&self, client: usize) -> Option<u16> {
@@ -78,11 +107,7 @@ impl Scheduler {
     }
 
     async fn add_call(&mut self, role: Role, client: usize, to: NodeId) -> Option<AddedCall> {
-        let (own, other) = match role {
-            Role::Update => (&mut self.updates, &mut self.reads),
-            Role::Read => (&mut self.reads, &mut self.updates),
-        };
-        let index = own.next().or_else(|| other.next())?;
+        let index = self.take_operation(role)?;
         let (op, at) = (self.draft.ops[index].clone(), self.soon());
         let add = |state: &mut State| {
             let id = state.decisions.chosen_ops.len() as u32;
@@ -131,7 +156,7 @@ impl Scheduler {
 
     /// Picks a node that is likely to answer.
     pub(super) fn server(&mut self) -> NodeId {
-        let mut nodes = self.available();
+        let mut nodes = self.available_servers();
         if let Some(responder) = self.responder.filter(|node| nodes.contains(node))
             && (self.has_leader || self.chance(self.style.loyalty))
         {
@@ -141,7 +166,7 @@ impl Scheduler {
             nodes.retain(|node| !self.refusers.contains(node));
         }
         let leader = self.heartbeats(&self.shared.state()).pop().filter(|it| nodes.contains(it));
-        leader.or_else(|| self.pick(&nodes)).unwrap_or(NodeId(0))
+        leader.or_else(|| self.pick(&nodes)).unwrap_or(self.servers[0])
     }
 
     /// Tries the available nodes until one answers, and backs off when all have failed.
@@ -154,7 +179,8 @@ impl Scheduler {
                 self.has_leader |= has_just_failed;
                 return true;
             }
-            has_just_failed = self.available().iter().any(|node| !self.refusers.contains(node));
+            has_just_failed =
+                self.available_servers().iter().any(|node| !self.refusers.contains(node));
             if !has_just_failed {
                 self.refusers.clear();
                 self.sleep(backoff).await;
@@ -168,15 +194,15 @@ impl Scheduler {
     pub(super) fn heartbeats(&self, state: &State) -> Vec<NodeId> {
         let mut senders =
             heartbeats(&state.trace.transfers, self.nodes.len(), self.sync, kernel::now());
-        senders.retain(|node| self.is_available(state, *node));
+        senders.retain(|node| self.servers.contains(node) && self.is_available(state, *node));
         senders
     }
 
     /// If followers refuse calls, waits until one node sends heartbeats, and takes it for the
     /// leader. Without this, most calls would be spent on finding it.
     pub(super) async fn await_leader(&mut self) {
-        // A client program chooses its own server, so its failures say nothing about leaders.
-        self.has_leader &= !self.draft.client_kind.is_program();
+        // The failures of a program that chooses its own server say nothing about leaders.
+        self.has_leader &= !self.draft.is_blind();
         let mut left = 2 * self.style.patience * MILLISECOND;
         while self.has_leader && left > 0 {
             let senders = self.heartbeats(&self.shared.state());

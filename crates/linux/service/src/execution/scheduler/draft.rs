@@ -3,18 +3,23 @@
 use super::{KEY, MILLISECOND, odds};
 use crate::execution::state::State;
 use crate::execution::state::faults::Adversary;
-use crate::execution::state::order::{Decisions, Draft};
+use crate::execution::state::order::{Decisions, Draft, TourBounds};
 use crate::options::Options;
-use crate::scenario::ServiceCase;
 use crate::scenario::starts::is_wrong_clock;
+use crate::scenario::{ServiceCase, faults, tours};
 use explorer::Data;
 use explorer::engine::{Brief, Scheduled};
 use node::{NodeId, Rng, mix};
 use std::time::Duration;
-use world::{Call, Fault, Place};
+use world::{Call, Fault, Faults, Place};
 
 /// The longest period of faults, unless the test sets one.
 const FAULT_PERIOD: Duration = Duration::from_secs(20);
+/// The longest wait for a failover, unless the test sets that period. Redis Sentinel and Patroni
+/// need over 30 s by default.
+const FAILOVER_WAIT: Duration = Duration::from_secs(60);
+/// A tour has time for this many such waits, unless the test sets that period.
+const WAITS_PER_TOUR: u32 = 3;
 
 impl Draft {
     /// Takes the operations out of a case, and removes all faults but wrong clocks.
@@ -31,16 +36,38 @@ impl Draft {
         if Rng::new(mix(case.seed.0, !KEY)).below(odds::NOISY_NETWORK_ONE_IN) > 0 {
             case.network = case.network.calm();
         }
-        let period = options.fault_period.unwrap_or(FAULT_PERIOD);
+
+        let tour = tours::is_tour(case, options).then(|| TourBounds {
+            own_kinds: take_aimed_kinds(case),
+            failover_wait: options.fault_period.unwrap_or(FAILOVER_WAIT),
+        });
+        let usual = if tour.is_some() { WAITS_PER_TOUR * FAILOVER_WAIT } else { FAULT_PERIOD };
+        let period = options.fault_period.unwrap_or(usual);
         (case.heal_at, case.end_at) = (case.heal_at + period, case.end_at + period);
-        let (client_kind, unlisted_faults) = (options.client_kind, None);
-        Self { bounds, ops, client_kind, period, idle_limit, decisions_left, unlisted_faults }
+
+        Self {
+            bounds,
+            ops,
+            client_kind: options.client_kind,
+            servers: options.servers,
+            tour,
+            period,
+            idle_limit,
+            decisions_left,
+            unlisted_faults: None,
+        }
     }
 
-    /// Returns how many more calls a client must get, if it is a program.
+    /// Returns whether the clients are programs that choose their own servers and operations.
+    pub(super) fn is_blind(&self) -> bool {
+        self.client_kind.is_program() && self.servers.is_none()
+    }
+
+    /// Returns how many more calls a client must get, if it is a program that counts them.
     pub(super) fn missing_calls(&self, case: &ServiceCase, client: u16) -> Option<u16> {
+        let quota = self.client_kind.quota().filter(|_| self.is_blind())?;
         let calls = case.calls.iter().filter(|call| call.client == client);
-        Some(self.client_kind.quota()?.saturating_sub(calls.count() as u16))
+        Some(quota.saturating_sub(calls.count() as u16))
     }
 
     /// Returns the calls that replay a run whose last event was at `ended_at`. `is_cut_off` says
@@ -74,6 +101,17 @@ impl Draft {
     }
 }
 
+/// Removes the faults that a tour aims by itself from a case, and returns their kinds.
+fn take_aimed_kinds(case: &mut ServiceCase) -> Faults {
+    let mut kinds = Faults::NONE;
+    for node in &mut case.nodes {
+        for fault in node.faults.extract_if(.., |fault| tours::aims(fault.effect)) {
+            kinds = kinds.with(fault.effect.kind());
+        }
+    }
+    kinds
+}
+
 impl Decisions {
     /// Returns the faults that replay a run.
     pub(super) fn faults(&self, case: &ServiceCase, faults: &Adversary) -> Vec<Fault> {
@@ -96,6 +134,7 @@ impl State {
             network: case.network.clone(),
             calls: draft.calls(case, &self.decisions, !self.clients.queues.are_dismissed, ended_at),
             faults: self.decisions.faults(case, &self.faults),
+            own_faults: draft.tour.map(|_| faults::to_text(&case.nodes)),
         })
     }
 

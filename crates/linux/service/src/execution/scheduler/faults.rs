@@ -4,41 +4,50 @@ use super::calls::AddedCall;
 use super::{MILLISECOND, Scheduler, odds};
 use crate::execution::state::State;
 use crate::execution::state::agenda::Due;
-use crate::kinds::AIMED_KINDS;
+use crate::kinds::{AIMED_KINDS, DESTRUCTIVE};
+use crate::scenario::faults::{self, Effect, ServiceFault};
 use crate::scenario::timing::length;
 use kernel::control;
 use node::NodeId;
 use std::time::Duration;
-use world::parts::{Act, Cluster as _, Syscall, boot_later, nanos};
+use world::parts::{Act, AnyKind, Cluster as _, ServiceKind, Sides, Syscall, boot_later, nanos};
 use world::{Direction, Edge, EffectPattern, Fault, FaultKind, Kind, Origin, Place};
 
 /// A fault that makes nodes unavailable until the scheduler ends it.
 #[derive(Clone)]
 pub(super) struct Outage {
-    /// The fault's index in the plan.
+    /// The fault's index in the plan, or its id if only services have its kind.
     pub(super) index: usize,
     pub(super) nodes: Vec<NodeId>,
-    pub(super) kind: FaultKind,
+    pub(super) kind: AnyKind,
 }
 
 impl Outage {
+    pub(super) fn is(&self, kind: impl Into<AnyKind>) -> bool {
+        self.kind == kind.into()
+    }
+
     /// Returns whether the nodes' processes keep running.
     pub(super) fn keeps_process(&self) -> bool {
-        matches!(self.kind, FaultKind::Cut | FaultKind::Pause)
+        self.is(FaultKind::Cut) || self.is(FaultKind::Pause) || self.is(ServiceKind::StalledSync)
     }
 }
 
 impl Scheduler {
-    pub(super) fn allows(&self, kind: FaultKind) -> bool {
-        self.draft.bounds.kinds.has(kind)
+    pub(super) fn allows(&self, kind: impl Into<AnyKind>) -> bool {
+        let own_kinds = self.draft.tour.map(|tour| tour.own_kinds).unwrap_or_default();
+        self.draft.bounds.kinds.and(own_kinds).includes(kind)
     }
 
     /// Returns whether the test allows a kind of fault on a node.
-    pub(super) fn can_hit(&self, node: NodeId, kind: FaultKind) -> bool {
+    pub(super) fn can_hit(&self, node: NodeId, kind: impl Into<AnyKind> + Copy) -> bool {
         let state = self.shared.state();
-        let group = state.groups.iter().find(|it| it.name == state.names[node.index()].0);
-        let own = group.and_then(|group| group.faults).or(self.draft.unlisted_faults);
-        self.allows(kind) && own.is_none_or(|own| own.has(kind))
+        let own = state.group(node).and_then(|group| group.faults).or(self.draft.unlisted_faults);
+        let may_lose_data = state.allowance(node) > 0 && !state.is_protected(node);
+
+        self.allows(kind)
+            && own.is_none_or(|own| own.includes(kind))
+            && (may_lose_data || !DESTRUCTIVE.includes(kind))
     }
 
     /// Returns the kinds of outages for a node: those of the run's style, or else any.
@@ -60,14 +69,18 @@ impl Scheduler {
         self.nodes.iter().copied().filter(|node| self.is_available(&state, *node)).collect()
     }
 
+    pub(super) fn available_servers(&self) -> Vec<NodeId> {
+        let mut nodes = self.available();
+        nodes.retain(|node| self.servers.contains(node));
+        nodes
+    }
+
     /// Returns a fault that takes a node out until the heal.
     pub(super) fn outage(&mut self, kind: FaultKind, node: NodeId) -> Kind {
         let lasts = Duration::from_nanos(self.limit);
         match kind {
             FaultKind::Cut => {
-                let (first, clients) = (self.nodes.len() as u16, self.latest.len() as u16);
-                // A node serves stale data only to a client on its own side.
-                let visitor = (clients > 1 && first > 1).then_some(NodeId(first + clients - 1));
+                let visitor = self.visitor();
                 let direction = match self.rng.below(odds::ONE_WAY_CUT_ONE_IN) {
                     0 => Direction::Into,
                     1 => Direction::OutOf,
@@ -119,6 +132,22 @@ impl Scheduler {
         self.add(Place::At(at), kind).await
     }
 
+    /// Injects a fault that only services have, and returns its id.
+    pub(super) async fn add_own(&mut self, node: NodeId, effect: Effect) -> u32 {
+        let at = self.soon();
+        let add = |state: &mut State| {
+            let nodes = &mut state.case.as_mut().expect("a scheduled run has a case").nodes;
+            let id = faults::all(nodes).last().map_or(faults::FIRST_ID, |(_, last)| last.id + 1);
+            nodes[node.index()].faults.push(ServiceFault { id, since_call: None, at, effect });
+            state.agenda.add(nanos(at), Due::ServiceFault(id));
+            id
+        };
+        let id = self.decide(add).await;
+
+        self.until(MILLISECOND, |state| state.service.started.contains_key(&id)).await;
+        id
+    }
+
     /// Waits for a fault, for at most `time`. Returns `false` and withdraws the fault if it has not
     /// been injected by then.
     pub(super) async fn await_fault(&mut self, index: usize, time: u64) -> bool {
@@ -134,9 +163,10 @@ impl Scheduler {
             self.until(2 * self.sync + MILLISECOND, was_injected).await;
         }
         let mut kind = self.shared.state().faults.plan.fault(index).kind.clone();
-        let mut nodes: Vec<_> = kind.nodes_mut().into_iter().map(|node| *node).collect();
+        let listed = Vec::from_iter(kind.nodes_mut().into_iter().map(|node| *node));
+        let mut nodes = Sides::of(&listed).cut_off;
         nodes.retain(|node| self.nodes.contains(node));
-        self.outages.push(Outage { index, nodes, kind: kind.kind() });
+        self.outages.push(Outage { index, nodes, kind: kind.kind().into() });
         true
     }
 
@@ -216,15 +246,35 @@ pub(super) fn swap(node: NodeId, old: NodeId, new: NodeId) -> NodeId {
     }
 }
 
+/// Returns the length, in whole milliseconds, with which a fault from this time ends in a moment.
+fn length_until_soon(since: u64) -> Duration {
+    Duration::from_millis((kernel::now() - since) / MILLISECOND + 2)
+}
+
 impl State {
-    /// Shortens a fault to a whole number of milliseconds, so that it ends in a moment.
+    /// Shortens a stall of syncs, so that it ends in a moment.
+    fn end_stall(&mut self, node: NodeId, id: u32) {
+        let Some(since) = self.machines[node.index()].stalls.get(&id).copied() else { return };
+        let lasts = length_until_soon(since);
+
+        let own = self.case.iter_mut().flat_map(|case| &mut case.nodes[node.index()].faults);
+        own.filter(|fault| fault.id == id)
+            .for_each(|fault| fault.effect = Effect::StalledSync { lasts });
+        self.agenda.add(since + nanos(lasts), Due::ResumeSyncs(id));
+    }
+
+    /// Shortens a fault, so that it ends in a moment.
     fn end_outage(&mut self, &Outage { index, ref nodes, kind }: &Outage) {
+        if kind == ServiceKind::StalledSync.into() {
+            return self.end_stall(nodes[0], index as u32);
+        }
+
         let (Some(since), false) =
             (self.faults.injected_at.get(&index).copied(), self.faults.healed)
         else {
             return;
         };
-        let lasts = Duration::from_millis((kernel::now() - since) / MILLISECOND + 2);
+        let lasts = length_until_soon(since);
         let (until, Some(length)) =
             (since + nanos(lasts), length(self.faults.plan.kind_mut(index)))
         else {
@@ -233,7 +283,7 @@ impl State {
         *length = lasts;
         let fault = self.faults.plan.fault(index).clone();
         self.case.iter_mut().for_each(|case| case.faults[index] = fault.clone());
-        if kind == FaultKind::Cut {
+        if kind == FaultKind::Cut.into() {
             return self.agenda.add(until, Due::Act(Act::Lift(index)));
         }
         for &node in nodes {

@@ -1,8 +1,8 @@
 //! Starts calls just as a server's timer closes their idle connection.
 
-use super::calls::Role;
 use super::{MILLISECOND, Scheduler};
 use crate::execution::state::State;
+use crate::scenario::roles::CallRole as Role;
 use kernel::{Closing, control};
 use world::parts::nanos;
 

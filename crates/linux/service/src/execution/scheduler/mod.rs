@@ -10,6 +10,7 @@
 //!
 //! - `draft`: the case before and after the scheduler
 //! - `rounds`: what happens in a round
+//! - `tour`: rounds that wait for a failover, however long it takes
 //! - `style`: the odds of each step, which differ from case to case
 //! - `odds`: the odds that do not
 //! - `calls`: makes calls, and learns which nodes answer
@@ -27,11 +28,13 @@ mod sample;
 mod style;
 #[cfg(test)]
 mod tests;
+mod tour;
 
 use super::state::agenda::Due;
 use super::state::order::Draft;
 use super::state::{SharedRun, State};
 use crate::job::CUT_SHORT;
+use crate::scenario::roles;
 use crate::scenario::timing::races_idle_timers;
 use checkers::Verdict;
 use faults::Outage;
@@ -45,6 +48,7 @@ use std::pin::Pin;
 use std::task::Poll;
 use std::time::Duration;
 use style::Style;
+use tour::Tour;
 use world::parts::nanos;
 
 /// The salt that makes this module's random choices independent of other uses of the case's seed.
@@ -66,11 +70,15 @@ struct Scheduler {
     draft: Draft,
     rng: Rng,
     style: Style,
+    /// Set if the run is a tour.
+    tour: Option<Tour>,
     /// Whether each round is a crash and then a power loss.
     relapses: bool,
     /// Whether the last calls race with the end of an idle connection.
     races_idle_timers: bool,
     nodes: Vec<NodeId>,
+    /// The nodes that clients call.
+    servers: Vec<NodeId>,
     /// The longest network delay without a fault, and the time of a sync.
     latency: u64,
     sync: u64,
@@ -112,12 +120,22 @@ impl Scheduler {
         // Closures are fast, so their campaigns can spend fewer cases on each idea.
         let relapse_one_in =
             odds::RELAPSE_ONE_IN * if draft.client_kind.is_program() { 1 } else { 2 };
+        let nodes = Vec::from_iter((0..case.nodes.len() as u16).map(NodeId));
+        let names = case.nodes.iter().map(|node| &node.name);
+        let style = match draft.tour {
+            Some(_) => Style::of_tour(&mut rng, draft.bounds.kinds),
+            None => Style::draw(&mut rng, draft.bounds.kinds, nodes.len()),
+        };
         Self {
-            style: Style::draw(&mut rng, draft.bounds.kinds, case.nodes.len()),
+            style,
+            tour: draft.tour.map(|bounds| Tour::new(bounds, &nodes)),
             relapses: mix(KEY, case.seed.0).is_multiple_of(relapse_one_in),
-            races_idle_timers: races_idle_timers(&case),
+            races_idle_timers: races_idle_timers(&case) && draft.tour.is_none(),
             rng,
-            nodes: (0..case.nodes.len() as u16).map(NodeId).collect(),
+            servers: draft
+                .servers
+                .map_or_else(|| nodes.clone(), |group| roles::members(names, group)),
+            nodes,
             latency: nanos(case.network.slowest),
             sync: nanos(case.sync),
             clock: 0,

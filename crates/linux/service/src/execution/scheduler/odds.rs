@@ -46,3 +46,12 @@ pub(super) const AWAIT_HELD_MESSAGE: Percent = Percent(50);
 pub(super) const READ_VICTIM_FIRST: Percent = Percent(50);
 /// A call that is meant for a follower goes straight to the leader.
 pub(super) const SKIP_FOLLOWER: Percent = Percent(85);
+
+/// A tour's victim gets stalled syncs or loses data, if the case has that kind of fault.
+pub(super) const DRIVE_FAULT: Percent = Percent(65);
+/// It restarts with that damage at once, before the others have noticed anything.
+pub(super) const DAMAGE_AT_ONCE: Percent = Percent(40);
+/// The client that visits a partitioned server can also reach the other side.
+pub(super) const VISITOR_BRIDGES: Percent = Percent(50);
+/// A read waits for the failover, so that no update hides a lost one.
+pub(super) const READ_BEFORE_UPDATE: Percent = Percent(50);

@@ -1,10 +1,11 @@
 //! The course of a scheduled run: a first update, rounds of faults, the heal, and final reads.
 
-use super::calls::Role;
 use super::faults::swap;
+use super::sample::Sample;
 use super::style::{Aim, Target};
 use super::{MILLISECOND, Scheduler, idle, odds};
 use crate::kinds::pick;
+use crate::scenario::roles::CallRole as Role;
 use kernel::control;
 use node::NodeId;
 use std::time::Duration;
@@ -23,9 +24,12 @@ impl Scheduler {
         self.limit = self.limit.min(kernel::now() + nanos(self.draft.period));
         self.style.patience = self.style.patience.min(self.draft.period.as_millis() as u64 / 4);
         self.settle().await;
-        self.insist(Role::Update).await;
+        match self.tour {
+            Some(_) => self.persist(Role::Update).await,
+            None => self.insist(Role::Update).await,
+        };
         // Only a refusal shows whether the other nodes serve clients.
-        let mut others = self.available();
+        let mut others = self.available_servers();
         others.retain(|node| Some(*node) != self.responder);
         let has_traffic = !self.heartbeats(&self.shared.state()).is_empty();
         if let Some(other) = self.pick(&others).filter(|_| has_traffic && !self.has_leader) {
@@ -38,19 +42,14 @@ impl Scheduler {
             || self.shared.state().clients.machines.iter().any(|it| control::has_connection(*it));
         let races = self.races_idle_timers && has_pool;
         let reserve = reserve + if races { idle::CALLS } else { 0 };
-        while self.calls_left > reserve
-            && kernel::now() < self.limit
-            && !self.style.kinds.is_empty()
-        {
-            let before = self.calls_left;
-            self.calls_left -= reserve;
-            self.reserved = reserve;
-            self.round().await;
-            (self.calls_left, self.reserved) = (self.calls_left + reserve, 0);
-            if self.calls_left == before {
-                break;
-            }
+        self.reserved = reserve.min(self.calls_left);
+        self.calls_left -= self.reserved;
+        match self.tour {
+            Some(_) => self.take_tour().await,
+            None => self.play_rounds().await,
         }
+        self.calls_left += std::mem::take(&mut self.reserved);
+
         self.recover(|_| true).await;
         self.heal().await;
         self.sleep(self.held_until.saturating_sub(kernel::now())).await;
@@ -58,8 +57,20 @@ impl Scheduler {
             self.race_idle_timers().await;
         }
         self.inspect(READS).await;
-        while self.calls_left > 0 && self.insist(Role::Read).await {}
+        // With `servers`, the final command reads from each.
+        while self.draft.servers.is_none() && self.calls_left > 0 && self.insist(Role::Read).await {
+        }
         self.add_missing_calls().await;
+    }
+
+    async fn play_rounds(&mut self) {
+        while self.calls_left > 0 && kernel::now() < self.limit && !self.style.kinds.is_empty() {
+            let before = self.calls_left;
+            self.round().await;
+            if self.calls_left == before {
+                break;
+            }
+        }
     }
 
     async fn round(&mut self) {
@@ -72,13 +83,15 @@ impl Scheduler {
         if self.outages.is_empty() && self.chance(self.style.lag) {
             self.take_out_others(victim).await;
         }
-        let Some(index) = self.strike(victim).await else { return };
+        let Some(kind) = self.pick(&self.kinds_for(victim)) else { return };
+        let fault = self.outage(kind, victim);
+        let Some(index) = self.strike(victim, fault).await else { return };
         // The nodes that have missed the update take over.
         if self.chance(odds::LAGGARDS_RETURN) {
             self.recover(|outage| outage.index != index).await;
         }
         let outage = self.outages.iter().find(|outage| outage.index == index).cloned();
-        let is_lasting = outage.as_ref().is_some_and(|outage| outage.kind != FaultKind::Restart);
+        let is_lasting = outage.as_ref().is_some_and(|outage| !outage.is(FaultKind::Restart));
         if is_lasting && !self.available().is_empty() {
             if self.chance(self.style.failover) {
                 self.settle().await;
@@ -140,15 +153,18 @@ impl Scheduler {
         let mut nodes = self.available();
         nodes.retain(|node| !self.kinds_for(*node).is_empty());
         let wanted = match pick(&mut self.rng, self.style.targets) {
-            Target::Leader if self.has_leader && self.responder.is_some() => self.responder,
-            Target::Leader => self
-                .sample
-                .map(|sample| sample.leader(&self.shared.state().trace, self.nodes.len())),
+            Target::Leader => self.likely_leader(),
             Target::Same => self.victim,
             Target::Any => None,
         };
         let wanted = wanted.filter(|node| nodes.contains(node));
         wanted.or_else(|| self.pick(&nodes)).unwrap_or(NodeId(0))
+    }
+
+    /// Returns the node that alone answers, or else the one that did the most for an update.
+    pub(super) fn likely_leader(&self) -> Option<NodeId> {
+        let busiest = |sample: Sample| sample.leader(&self.shared.state().trace, self.nodes.len());
+        self.responder.filter(|_| self.has_leader).or_else(|| self.sample.map(busiest))
     }
 
     /// Takes out a minority of the nodes, or sometimes all but the victim and one other.
@@ -175,14 +191,14 @@ impl Scheduler {
     }
 
     /// Makes an update, and takes the victim out. Returns the index of that fault.
-    async fn strike(&mut self, victim: NodeId) -> Option<usize> {
-        let kind = self.pick(&self.kinds_for(victim))?;
-        let fault = self.outage(kind, victim);
+    pub(super) async fn strike(&mut self, victim: NodeId, fault: Kind) -> Option<usize> {
+        let kind = fault.kind();
         let aim = match pick(&mut self.rng, self.style.aims) {
             Aim::Before if kind != FaultKind::Cut && kind != FaultKind::Pause => Aim::Syscall,
             aim => aim,
         };
-        let is_server = !self.has_leader || self.responder == Some(victim);
+        let is_server =
+            !self.has_leader || self.responder == Some(victim) || !self.servers.contains(&victim);
         let to = if is_server && self.chance(self.style.direct) { victim } else { self.server() };
         if aim == Aim::Before {
             let index = self.strike_now(victim, fault).await?;
@@ -210,7 +226,7 @@ impl Scheduler {
             let state = self.shared.state();
             let is_leader =
                 sample.leader(&state.trace, self.nodes.len()) == victim && sample.to != victim;
-            let is_unaddressed = self.draft.client_kind.is_program();
+            let is_unaddressed = self.draft.is_blind() || !self.servers.contains(&victim);
             let model =
                 if is_leader || is_unaddressed { victim } else { swap(victim, to, sample.to) };
             let (syscall, nth, edge) = sample.aim(&state.trace, model, kind, &mut self.rng)?;
@@ -239,7 +255,7 @@ impl Scheduler {
         self.strike_now(victim, fault).await
     }
 
-    async fn strike_now(&mut self, victim: NodeId, fault: Kind) -> Option<usize> {
+    pub(super) async fn strike_now(&mut self, victim: NodeId, fault: Kind) -> Option<usize> {
         let index = self.add_now(fault).await;
         self.add_second_crash(victim, index).await;
         self.await_fault(index, MILLISECOND).await.then_some(index)
@@ -268,7 +284,7 @@ impl Scheduler {
 
     /// Reads from several nodes, often from the victim first.
     async fn inspect(&mut self, count: usize) {
-        let mut nodes = self.available();
+        let mut nodes = self.available_servers();
         let mut first = self.victim.filter(|_| self.chance(odds::READ_VICTIM_FIRST));
         for _ in 0..count {
             let Some(node) = first.take().or_else(|| self.pick(&nodes)) else { return };

@@ -85,6 +85,19 @@ impl Style {
         }
     }
 
+    /// Draws the odds of a tour's faults. The tour decides the other steps of its rounds.
+    pub(super) fn of_tour(rng: &mut Rng, allowed: Faults) -> Self {
+        let allowed = allowed.only(AIMED_KINDS);
+        Self {
+            kinds: draw_kinds(rng, allowed, &[Cut, Cut, Pause, Pause, Crash, PowerLoss]),
+            aims: &[Before, Before, InFlight, Syscall, AfterReply],
+            direct: Percent(100),
+            loyalty: Percent(100),
+            second_crash: pick_odds(rng, &[0, 0, 0, 30]),
+            ..Self::any(rng, allowed)
+        }
+    }
+
     /// A theme in which every step has independent odds.
     fn any(rng: &mut Rng, allowed: Faults) -> Self {
         let aims: [&[Aim]; 4] = [

@@ -26,6 +26,8 @@ pub(in crate::execution) enum Due {
     LoseFailedSync(usize),
     /// The moment of the service's own fault with this id has come.
     ServiceFault(u32),
+    /// The stall of syncs with this id ends.
+    ResumeSyncs(u32),
     /// The machine that has got another version is ready.
     Deployed,
     /// A call of this client may start.

@@ -23,6 +23,8 @@ pub(in crate::execution) struct Script {
     /// The marks that the body has waited for. Each becomes `None` when it is reached.
     pub(in crate::execution) marks: Vec<Option<(NodeId, String)>>,
     pub(in crate::execution) awaits_output: bool,
+    /// Whether one of its faults was in progress at the heal, or has begun later.
+    pub(in crate::execution) outlasts_heal: bool,
 }
 
 impl Script {

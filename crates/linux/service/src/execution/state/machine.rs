@@ -39,8 +39,9 @@ pub(in crate::execution) struct Machine {
     pub(in crate::execution) lives: u32,
     /// Whether its first start is over.
     pub(in crate::execution) was_ready: bool,
-    /// Whether it gets its first disk back when it starts next.
-    pub(in crate::execution) is_wiped: bool,
+    pub(in crate::execution) damage: Damage,
+    /// The faults that stall its syncs, by id, each with its start.
+    pub(in crate::execution) stalls: BTreeMap<u32, u64>,
     /// How long its program has to exit after `SIGTERM`. If `None`, the program is killed at once.
     pub(in crate::execution) grace: Option<Duration>,
     pub(in crate::execution) stopping: Option<Stopping>,
@@ -124,6 +125,21 @@ impl Machine {
     pub(in crate::execution) fn is_started(&self) -> bool {
         self.up || self.code.is_none()
     }
+}
+
+/// What faults have done to a machine's disk.
+#[derive(Default)]
+pub(in crate::execution) struct Damage {
+    /// Whether it gets its first disk back when it starts next.
+    pub(in crate::execution) needs_wipe: bool,
+    /// If a script has ordered damage to a file before that start: a text in the file's path.
+    pub(in crate::execution) needs_rot: Option<String>,
+    /// Whether the disk may have an incomplete write, as after a power loss.
+    pub(in crate::execution) is_unclean: bool,
+    /// Whether a fault has destroyed durable data.
+    pub(in crate::execution) is_destroyed: bool,
+    /// Whether the machine has failed to start on that disk, and stays down.
+    pub(in crate::execution) is_lost: bool,
 }
 
 /// A program that has been sent `SIGTERM`, and has not ended yet.

@@ -29,7 +29,7 @@ use crate::options::Options;
 use crate::scenario::config::Settings;
 use crate::scenario::starts::{self, is_wrong_clock};
 use crate::scenario::timing::recovery_time;
-use crate::scenario::{Group, Name, ServiceCase, names, role};
+use crate::scenario::{Group, Name, ServiceCase, names, role, roles};
 use agenda::{Agenda, Anchored};
 use body::{Script, Setups, Solo};
 use checkers::Verdict;
@@ -202,6 +202,16 @@ impl SharedRun {
         group.into_iter().for_each(|group| group.limit(kinds));
     }
 
+    pub(crate) fn allow_losses(&self, node: NodeId, count: u16) {
+        let State { groups, names, .. } = &mut *self.state();
+        let group = groups.iter_mut().find(|group| group.name == names[node.index()].0);
+        group.into_iter().for_each(|group| group.may_lose = count);
+    }
+
+    pub(crate) fn is_lost(&self, node: NodeId) -> bool {
+        self.state().machines[node.index()].damage.is_lost
+    }
+
     pub(crate) fn add_alias(&self, node: NodeId, name: &str) {
         control::add_alias(self.state().kernel_id(node), name);
     }
@@ -239,7 +249,10 @@ impl SharedRun {
             is_calm && others.all(Machine::is_started)
         })
         .await;
-        let recovered = self.state().case_as_run().map(|case| case.heal_at + recovery_time(&case));
+        let recovered = self
+            .state()
+            .case_as_run()
+            .map(|case| case.heal_at + recovery_time(&case, self.options()));
         let recovered = recovered.filter(|_| awaits_backoff);
         let ready = self.state().machines.iter().map(|machine| machine.ready_at).max();
         self.recover_until(recovered.map(nanos).max(ready).unwrap_or(0)).await;
@@ -303,6 +316,16 @@ impl State {
         let ids: Vec<NodeId> = ids.map(|(id, _)| id).collect();
         assert!(!ids.is_empty(), "the case has no machine {name:?}");
         ids
+    }
+
+    /// Returns a node's group, once the body has declared it.
+    pub(super) fn group(&self, node: NodeId) -> Option<&Group> {
+        self.groups.iter().find(|group| group.name == self.names[node.index()].0)
+    }
+
+    /// Returns the machines of a node's group, including itself.
+    pub(super) fn members(&self, node: NodeId) -> Vec<NodeId> {
+        roles::members(self.names.iter(), &self.names[node.index()].0)
     }
 
     /// Creates the clients' machines.

@@ -64,6 +64,10 @@ pub(in crate::execution) struct Draft {
     pub(in crate::execution) bounds: Brief,
     pub(in crate::execution) ops: Arc<[Data]>,
     pub(in crate::execution) client_kind: ClientKind,
+    /// The group of machines that client programs are told to call.
+    pub(in crate::execution) servers: Option<&'static str>,
+    /// Set if the case is a [tour](crate::scenario::tours).
+    pub(in crate::execution) tour: Option<TourBounds>,
     /// The longest period of faults.
     pub(in crate::execution) period: Duration,
     /// How long the machines can idle at an acceptable cost, if the clients are programs.
@@ -72,6 +76,15 @@ pub(in crate::execution) struct Draft {
     pub(in crate::execution) decisions_left: u32,
     /// The only kinds of faults on the machines that have no list of their own.
     pub(in crate::execution) unlisted_faults: Option<Faults>,
+}
+
+/// The limits of a tour.
+#[derive(Clone, Copy)]
+pub(in crate::execution) struct TourBounds {
+    /// The kinds of faults that only services have, and that it may aim.
+    pub(in crate::execution) own_kinds: Faults,
+    /// The longest wait for one failover.
+    pub(in crate::execution) failover_wait: Duration,
 }
 
 /// The scheduler's decisions, as far as the run's case does not show them.

@@ -22,6 +22,7 @@ impl State {
         self.mark_cited(events, verdict);
         self.tag_holds(events);
         self.name_faults(events);
+        self.reword_heal(events);
         if self.driven.hides_clients {
             let clients = self.client(0)..self.client(self.clients.count());
             events.retain(|event| !clients.contains(&event.node));
@@ -44,6 +45,23 @@ impl State {
             let mut event = TraceEvent::new(at, NodeId(0), EventKind::Mark, history);
             event.set_tag(Tag::History);
             events.push(event.into());
+        }
+    }
+
+    /// Keeps the heal from claiming that all faults end, if those of the script go on.
+    fn reword_heal(&self, events: &mut Vec<RunEvent>) {
+        if !self.script.outlasts_heal {
+            return;
+        }
+
+        let is_generated =
+            |event: &RunEvent| event.what == EventKind::Fault && self.fault_kind(event).is_some();
+        if !events.iter().any(is_generated) {
+            return events.retain(|event| event.what != EventKind::Heal);
+        }
+        for event in events.iter_mut().filter(|event| event.what == EventKind::Heal) {
+            event.what = EventKind::Lifted;
+            "the generated faults of all machines".clone_into(&mut event.text);
         }
     }
 

@@ -14,7 +14,7 @@ use world::{FaultKind, Faults};
 const KEY: u64 = u64::from_be_bytes(*b"outages!");
 
 /// The id of a case's first such fault. Those of its other faults are lower.
-pub(in crate::scenario) const FIRST_ID: u32 = 50_000;
+pub(crate) const FIRST_ID: u32 = 50_000;
 /// The time in which a machine is assumed to start if the first run has not waited for it.
 const SHORT_START: Duration = Duration::from_millis(20);
 
@@ -67,7 +67,7 @@ pub(in crate::scenario) fn draw(case: &mut ServiceCase, kinds: &[ServiceKind], s
     for kind in first.into_iter().chain(rest) {
         let victims = victims(drawer.case, service, kind);
         let most = match kind {
-            ServiceKind::EarlyCrash | ServiceKind::Upgrade => 1,
+            ServiceKind::EarlyCrash | ServiceKind::Upgrade | ServiceKind::StalledSync => 1,
             ServiceKind::Reset | ServiceKind::ClockStep => 4,
             _ => 2,
         };
@@ -96,6 +96,8 @@ impl Drawer<'_> {
             ServiceKind::EarlyCrash => return self.add_early_crash(node),
             ServiceKind::Upgrade => return self.add_rollouts(node),
             ServiceKind::Dns => return self.add_dns(node),
+            ServiceKind::StalledSync => return self.add_stall(node),
+            ServiceKind::Wipe => (Effect::Wipe, reach),
             ServiceKind::Reset | ServiceKind::HalfOpen => {
                 use Phase::{Accepted, Open, Reply, Request};
                 let (lost, cut) = (Reply { bytes: 0 }, Reply { bytes: rng.below(1 << 16) as u32 });
@@ -162,6 +164,18 @@ impl Drawer<'_> {
             let (lookups, lasts) = (LookupFault::Vanish, self.case.heal_at);
             self.add(node, (None, ms(0)), Effect::Dns { lookups, lasts });
         }
+    }
+
+    /// Stalls a machine's syncs for longer than the timeouts that usually guard them.
+    fn add_stall(&mut self, node: usize) {
+        let when = self.when(ms(0));
+        let lasts = pick(&mut self.rng, &[ms(3000), ms(8000), ms(8000), ms(30_000)]);
+
+        // A test's own `fault_period` is a limit, so there the heal may end the stall.
+        if self.service.options.fault_period.is_none() {
+            timing::delay_heal(self.case, lasts);
+        }
+        self.add(node, when, Effect::StalledSync { lasts });
     }
 
     fn group(&self, node: usize) -> Option<&Group> {

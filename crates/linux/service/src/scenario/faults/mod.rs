@@ -3,7 +3,8 @@
 
 mod draw;
 
-pub(super) use draw::{FIRST_ID, choose, draw};
+pub(crate) use draw::FIRST_ID;
+pub(super) use draw::{choose, draw};
 
 use super::{Config, ServiceCase};
 use node::NodeId;
@@ -54,6 +55,13 @@ pub(crate) enum Effect {
     Deploy { is_new: bool },
     /// Moves the machine's wall clock.
     ClockStep { seconds: i64 },
+    /// Keeps the machine's syncs from ending.
+    StalledSync {
+        #[serde(with = "humantime_serde")]
+        lasts: Duration,
+    },
+    /// Restarts the machine with its initial disk. One that is down keeps its planned start.
+    Wipe,
 }
 
 impl Effect {
@@ -66,6 +74,8 @@ impl Effect {
             Self::EarlyCrash { .. } => ServiceKind::EarlyCrash,
             Self::Deploy { .. } => ServiceKind::Upgrade,
             Self::ClockStep { .. } => ServiceKind::ClockStep,
+            Self::StalledSync { .. } => ServiceKind::StalledSync,
+            Self::Wipe => ServiceKind::Wipe,
         }
     }
 
@@ -94,6 +104,9 @@ impl Effect {
                 let by = humantime_serde::re::humantime::format_duration(by);
                 format!("wall clock of {name} steps {direction} by {by}")
             }
+            // The scheduler decides the length later, and this text is part of the digest.
+            Self::StalledSync { .. } => format!("syncs of {name} stall"),
+            Self::Wipe => format!("restart of {name} with its initial disk"),
         }
     }
 
@@ -110,7 +123,11 @@ impl Effect {
             Self::EarlyCrash { change, .. } => {
                 vec![Self::EarlyCrash { change, loses_power: false }]
             }
-            Self::Dns { .. } | Self::Deploy { .. } | Self::ClockStep { .. } => Vec::new(),
+            Self::Dns { .. }
+            | Self::Deploy { .. }
+            | Self::ClockStep { .. }
+            | Self::StalledSync { .. }
+            | Self::Wipe => Vec::new(),
         }
     }
 }
@@ -134,6 +151,20 @@ pub(crate) fn all(nodes: &[Config]) -> Vec<(NodeId, ServiceFault)> {
         machines.flat_map(|(node, it)| it.faults.iter().map(move |fault| (node, *fault))).collect();
     all.sort_by_key(|(_, fault)| fault.id);
     all
+}
+
+/// Writes the faults of these machines for [`set_from_text`].
+pub(crate) fn to_text(nodes: &[Config]) -> String {
+    let lists = Vec::from_iter(nodes.iter().map(|node| &node.faults));
+    serde_json::to_string(&lists).expect("faults are plain data")
+}
+
+/// Replaces the faults of these machines with those that a run has scheduled.
+pub(crate) fn set_from_text(nodes: &mut [Config], text: &str) {
+    let lists: Vec<Vec<ServiceFault>> = serde_json::from_str(text).expect("a text of `to_text`");
+    for (node, faults) in nodes.iter_mut().zip(lists) {
+        node.faults = faults;
+    }
 }
 
 /// Returns the fault with an id, and its machine.

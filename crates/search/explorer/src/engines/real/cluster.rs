@@ -196,7 +196,7 @@ impl<'a, N: Node> Cluster<'a, N> {
         self.note_fault(EventKind::Fault, fault);
         match self.case.faults[fault].kind.clone() {
             Kind::Cut { nodes, direction, lasts } => {
-                self.links.cut(fault, nodes, direction);
+                self.links.cut(fault, &nodes, direction);
                 self.plan_in(lasts, Act::Lift(fault));
             }
             Kind::SlowLink { from, to, by, lasts } => {

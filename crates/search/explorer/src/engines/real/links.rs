@@ -96,7 +96,7 @@ impl Links {
         self.state.borrow().addresses.get(&node).copied()
     }
 
-    pub(crate) fn cut(&self, fault: usize, nodes: Vec<NodeId>, direction: Direction) {
+    pub(crate) fn cut(&self, fault: usize, nodes: &[NodeId], direction: Direction) {
         self.state.borrow_mut().cuts.cut(fault, nodes, direction);
     }
 

@@ -3,6 +3,7 @@
 //! that the verdict cites, and to the end of the run.
 
 mod decoded;
+mod elections;
 mod opaque;
 mod races;
 
@@ -47,6 +48,8 @@ const STALLS: Faults = Faults::of(&[
 enum Reason {
     /// It is a fault, or an operation that the verdict cites.
     Decisive,
+    /// It is a log line that names a new leader.
+    Election,
     /// It is what a fault has hit or destroyed, or the end of a fault.
     Context,
     /// It is a statement that may have decided a race.
@@ -75,7 +78,7 @@ impl Reason {
     /// Returns the length up to which lines with this reason are added to a story.
     fn room(self, is_decoded: bool) -> usize {
         match self {
-            Self::Decisive => usize::MAX,
+            Self::Decisive | Self::Election => usize::MAX,
             Self::Context | Self::Race | Self::Change | Self::Dependency => 64,
             Self::Related => 56,
             Self::Operation | Self::Step => 48,
@@ -147,6 +150,7 @@ pub(super) fn choose(
         chooser.add_decoded(names);
     }
     chooser.add_logs();
+    chooser.add_elections();
     chooser.add_losses();
     chooser.add_retries();
     let mut hit = FxHashSet::default();
@@ -469,7 +473,7 @@ impl<'a> Chooser<'a> {
         let (mut is_shown, mut count) = (vec![false; all.len()], 0);
         for (rank, unit) in units {
             if rank.is_some_and(|(reason, _)| {
-                reason == Reason::Decisive
+                reason <= Reason::Election
                     || count + unit.len() <= reason.room(self.is_decoded).min(most)
             }) {
                 count += unit.len();

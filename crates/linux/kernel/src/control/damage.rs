@@ -1,0 +1,28 @@
+//! The controls for a failing drive: syncs that do not end, and files that change by themselves.
+
+use super::with_disk;
+use crate::host::with_kernel;
+use crate::id::Id;
+use crate::scheduler::Channel;
+use node::Rng;
+
+/// Keeps a machine's syncs from ending, until [`resume_syncs`].
+pub fn stall_syncs(machine: Id) {
+    with_disk(machine, |disk| disk.stalls_syncs = true);
+}
+
+/// Lets a machine's syncs end. Returns whether any has had to wait.
+pub fn resume_syncs(machine: Id) -> bool {
+    let has_stalled = with_disk(machine, |disk| {
+        disk.stalls_syncs = false;
+        std::mem::take(&mut disk.has_stalled)
+    });
+    with_kernel(|kernel| kernel.wake_all(Channel::StalledSync(machine)));
+    has_stalled
+}
+
+/// Flips a bit in a file that a stopped machine has written, or cuts the file short. Only paths
+/// that contain `filter` are chosen. Returns what has changed, or `None` if there is no such file.
+pub fn rot(machine: Id, filter: &str, seed: u64) -> Option<String> {
+    with_kernel(|kernel| kernel.rot(machine, filter, &mut Rng::new(seed)))
+}

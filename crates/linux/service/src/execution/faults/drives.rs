@@ -1,0 +1,109 @@
+//! Injects the faults of a failing drive: syncs that stall, and files that rot.
+
+use crate::execution::state::agenda::Due;
+use crate::execution::state::{SharedRun, State};
+use crate::workload::MachineAction;
+use checkers::Verdict;
+use kernel::control;
+use node::{NodeId, mix};
+use std::time::Duration;
+use world::parts::{ServiceKind, nanos};
+use world::{EventKind, Kind, Origin};
+
+impl SharedRun {
+    /// Restarts a machine with damage to a file whose path contains `filter`, for a script.
+    pub(crate) fn rot_file(&self, node: NodeId, filter: &str) {
+        {
+            let damage = &mut self.state().machines[node.index()].damage;
+            damage.needs_rot = Some(filter.to_owned());
+            damage.is_destroyed = true;
+        }
+        self.act_on_machine(node, MachineAction::Restart);
+    }
+}
+
+impl State {
+    /// Returns whether one of the case's faults may strike, as far as `may_lose` decides that. If
+    /// the fault destroys data, this takes its share of the allowance.
+    pub(super) fn claim_disk(&mut self, index: usize) -> bool {
+        match self.faults.plan.fault(index).kind {
+            Kind::BitRot { node, .. } if !self.is_protected(node) => {
+                self.machines[node.index()].damage.is_destroyed |= !self.faults.healed;
+                true
+            }
+            Kind::BitRot { node, .. } | Kind::FailedSync { node, .. } | Kind::FullDisk { node } => {
+                !self.is_protected(node)
+            }
+            _ => true,
+        }
+    }
+
+    /// Damages a file of a machine that is about to start, if a fault or the script has said so.
+    pub(in crate::execution) fn apply_rot(&mut self, node: NodeId) {
+        let seed = self.case.as_ref().map_or(0, |case| case.seed.0);
+        let machine = &mut self.machines[node.index()];
+        let id = machine.id;
+        let incarnation = machine.incarnation;
+        let scripted = machine.damage.needs_rot.take();
+
+        if let Some((_, index)) = machine.host.rot.take() {
+            let fault = self.faults.plan.fault(index).id;
+            if let Some(text) = control::rot(id, "", mix(seed, fault.into())) {
+                self.faults.plan.effective(index);
+                self.note(EventKind::Fault, node, Some(Origin::Fault(fault)), &text, || {
+                    text.clone()
+                });
+            }
+        }
+
+        let Some(filter) = scripted else { return };
+        match control::rot(id, &filter, mix(seed, incarnation.into())) {
+            Some(text) => _ = self.note_scripted(EventKind::Fault, node, text),
+            None => self.found(Verdict::Unknown(format!(
+                "{} has written no file with {filter:?} in its path, so none can be damaged",
+                self.name(node)
+            ))),
+        }
+    }
+
+    /// Stalls a machine's syncs, for the fault with this id.
+    pub(super) fn stall_syncs(&mut self, node: NodeId, id: u32, lasts: Duration) {
+        let machine = &mut self.machines[node.index()];
+        machine.stalls.insert(id, kernel::now());
+        control::stall_syncs(machine.id);
+
+        // A call may fail during the stall, before its end shows that a sync has waited.
+        self.service.injected = self.service.injected.with(ServiceKind::StalledSync);
+        if lasts < Duration::MAX {
+            self.agenda.add(kernel::now().saturating_add(nanos(lasts)), Due::ResumeSyncs(id));
+        }
+    }
+
+    /// Ends the stall with an id, unless it has ended.
+    pub(super) fn resume_syncs(&mut self, id: u32) {
+        let stalled = self.machines.iter().position(|machine| machine.stalls.contains_key(&id));
+        let Some(index) = stalled else { return };
+        let text = || "stalled sync".to_owned();
+        self.note(EventKind::Lifted, NodeId(index as u16), Some(Origin::Fault(id)), &id, text);
+
+        let machine = &mut self.machines[index];
+        let since = machine.stalls.remove(&id).unwrap_or_default();
+        machine.allow_startup();
+        if machine.stalls.is_empty() && control::resume_syncs(machine.id) {
+            self.note_hit(id, since, None);
+        }
+    }
+
+    /// Returns the ids of a machine's stalls that the script has begun, or else the case.
+    pub(in crate::execution) fn stalls(&self, node: NodeId, is_scripted: bool) -> Vec<u32> {
+        let ids = self.machines[node.index()].stalls.keys().copied();
+        ids.filter(|id| self.service.started[id].is_scripted == is_scripted).collect()
+    }
+
+    /// Ends those stalls.
+    pub(in crate::execution) fn end_stalls(&mut self, node: NodeId, is_scripted: bool) {
+        for id in self.stalls(node, is_scripted) {
+            self.resume_syncs(id);
+        }
+    }
+}

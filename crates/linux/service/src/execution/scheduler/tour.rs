@@ -1,0 +1,344 @@
+//! Takes each machine out in turn, for as long as the others need to fail over.
+//!
+//! Other rounds give an election a few seconds. Real clusters may need half a minute, and their
+//! bugs come afterwards: the new leader lacks a write, or the old one still answers. So each round
+//! of a *tour* repeats an operation until it succeeds, then calls the victim, brings it back, and
+//! reads.
+//!
+//! The likely leader is the next victim, unless it has had its turn. That guess may be wrong, but
+//! every machine gets a turn, so the real leader is hit too.
+
+use super::faults::Outage;
+use super::{MILLISECOND, Scheduler, odds};
+use crate::execution::state::order::TourBounds;
+use crate::kinds::pick;
+use crate::scenario::faults::Effect;
+use crate::scenario::roles::CallRole as Role;
+use node::NodeId;
+use std::time::Duration;
+use world::parts::{AnyKind, ServiceKind, Sides, nanos};
+use world::{FaultKind, Kind};
+
+const SECOND: u64 = 1000 * MILLISECOND;
+
+/// The first pause between two attempts at an operation. Each later one is twice as long.
+const FIRST_PAUSE: u64 = 200 * MILLISECOND;
+/// The longest such pause, for programs. Each attempt of a Rust test uses up one of its calls, so
+/// its pauses keep growing.
+const MAX_PAUSE: u64 = 2 * SECOND;
+/// How long an attempt may hang before the next one starts beside it.
+const MAX_ATTEMPT: u64 = 3 * SECOND;
+/// The wait for further failovers once one has not happened in time. Idle servers cost real time.
+const SHORT_WAIT: u64 = 5 * SECOND;
+/// More calls than a round needs, besides its failed attempts.
+const CALLS_PER_ROUND: u16 = 10;
+/// The most calls of a tour. The ids of scripted calls start at 1,000.
+const MAX_CALLS: usize = 600;
+
+/// The progress of a tour.
+pub(super) struct Tour {
+    /// The machines that have not had their turn.
+    waiting: Vec<NodeId>,
+    /// The longest wait for the next failover.
+    wait: u64,
+    /// Whether a round has stopped a majority. That tests restarts instead of a failover.
+    has_lost_quorum: bool,
+}
+
+impl Tour {
+    pub(super) fn new(bounds: TourBounds, nodes: &[NodeId]) -> Self {
+        Self { waiting: nodes.to_vec(), wait: nanos(bounds.failover_wait), has_lost_quorum: false }
+    }
+}
+
+/// The part of the victim's group that a round's fault hits.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Extent {
+    Victim,
+    /// The largest minority.
+    Minority,
+    /// A partition cuts off that minority, but another member still reaches both sides.
+    Bridge,
+    /// The smallest majority.
+    Majority,
+    All,
+}
+
+impl Extent {
+    /// Returns how many machines it hits in a group of this size.
+    fn count(self, members: usize) -> usize {
+        match self {
+            Self::Victim => 1,
+            Self::Minority | Self::Bridge => ((members - 1) / 2).max(1),
+            Self::Majority => members / 2 + 1,
+            Self::All => members,
+        }
+    }
+
+    /// Returns whether a kind of fault can do this. Partitioning a majority equals partitioning the
+    /// rest, and pausing everybody changes nothing.
+    fn suits(self, kind: FaultKind) -> bool {
+        match self {
+            Self::Victim | Self::Minority => true,
+            Self::Bridge => kind == FaultKind::Cut,
+            Self::Majority => kind != FaultKind::Cut,
+            Self::All => kind != FaultKind::Cut && kind != FaultKind::Pause,
+        }
+    }
+}
+
+impl Scheduler {
+    fn tour(&mut self) -> &mut Tour {
+        self.tour.as_mut().expect("only a tour has these rounds")
+    }
+
+    pub(super) async fn take_tour(&mut self) {
+        while kernel::now() < self.limit
+            && self.shared.state().decisions.chosen_ops.len() < MAX_CALLS
+        {
+            if self.draft.servers.is_some() {
+                // A program takes any number of calls, so every machine gets its turn.
+                self.calls_left = CALLS_PER_ROUND;
+                // Most real servers pass a call on, so a failure seldom means "ask the leader".
+                self.has_leader = false;
+            }
+
+            let Some(victim) = self.next_victim().filter(|_| self.calls_left > 0) else { return };
+            self.victim = Some(victim);
+            self.tour_round(victim).await;
+        }
+    }
+
+    fn next_victim(&mut self) -> Option<NodeId> {
+        let mut candidates = self.tour().waiting.clone();
+        candidates.retain(|node| {
+            let has_fault = !self.kinds_for(*node).is_empty()
+                || self.can_hit(*node, ServiceKind::StalledSync)
+                || !self.damages(*node).is_empty();
+            has_fault && !self.shared.is_lost(*node)
+        });
+
+        let leader = self.likely_leader().filter(|leader| candidates.contains(leader));
+        let victim = leader.or_else(|| self.pick(&candidates))?;
+        self.tour().waiting.retain(|node| *node != victim);
+        Some(victim)
+    }
+
+    /// Returns the kinds of faults that may destroy data of a node now.
+    fn damages(&self, node: NodeId) -> Vec<AnyKind> {
+        let mut kinds = vec![FaultKind::BitRot.into(), ServiceKind::Wipe.into()];
+        kinds.retain(|kind: &AnyKind| self.can_hit(node, *kind));
+        kinds
+    }
+
+    async fn tour_round(&mut self, victim: NodeId) {
+        let has_outage = !self.kinds_for(victim).is_empty();
+        let wants_drive_fault = self.chance(odds::DRIVE_FAULT) || !has_outage;
+        let damage = self.pick(&self.damages(victim)).filter(|_| wants_drive_fault);
+
+        if wants_drive_fault && self.can_hit(victim, ServiceKind::StalledSync) {
+            self.stall(victim).await;
+        } else if has_outage && !(damage.is_some() && self.chance(odds::DAMAGE_AT_ONCE)) {
+            self.take_out(victim).await;
+        } else {
+            self.persist(Role::Update).await;
+        }
+
+        if self.has_quorum(victim) {
+            self.await_failover().await;
+        } else {
+            // The rest must not acknowledge what it cannot keep.
+            let server = self.server();
+            self.ask(Role::Update, server).await;
+        }
+
+        if let Some(kind) = damage {
+            self.damage(victim, kind).await;
+        }
+        self.visit(victim).await;
+        self.recover_in_turn().await;
+
+        if self.persist(Role::Read).await && self.chance(odds::READ_VICTIM_FIRST) {
+            self.ask(Role::Read, victim).await;
+        }
+    }
+
+    /// Stalls the victim's syncs, and gives it something to sync.
+    async fn stall(&mut self, victim: NodeId) {
+        let lasts = Duration::from_nanos(self.limit);
+        let id = self.add_own(victim, Effect::StalledSync { lasts }).await;
+        self.ask(Role::Update, victim).await;
+
+        let kind = ServiceKind::StalledSync.into();
+        self.outages.push(Outage { index: id as usize, nodes: vec![victim], kind });
+    }
+
+    /// Makes an update, and takes out the victim and sometimes others of its group.
+    async fn take_out(&mut self, victim: NodeId) {
+        let Some(kind) = self.pick(&self.kinds_for(victim)) else { return };
+        let members = self.shared.state().members(victim);
+        let extent = self.pick_extent(kind, members.len());
+
+        let mut others = self.available();
+        others
+            .retain(|node| *node != victim && members.contains(node) && self.can_hit(*node, kind));
+        self.shuffle(&mut others);
+        let rest = others.split_off(others.len().min(extent.count(members.len()) - 1));
+
+        let mut fault = self.outage(kind, victim);
+        if let Kind::Cut { nodes, .. } = &mut fault {
+            let bridge = rest.first().copied().filter(|_| extent == Extent::Bridge);
+            *nodes = self.sides(victim, std::mem::take(&mut others), bridge).list();
+        }
+        self.strike(victim, fault).await;
+
+        for node in others {
+            if self.available().contains(&node) {
+                let fault = self.outage(kind, node);
+                self.strike_now(node, fault).await;
+            }
+        }
+
+        // An outage of the whole group brings no failover, so the victim gets another turn.
+        if matches!(extent, Extent::Majority | Extent::All) {
+            self.tour().has_lost_quorum = true;
+            self.tour().waiting.push(victim);
+        }
+    }
+
+    fn pick_extent(&mut self, kind: FaultKind, members: usize) -> Extent {
+        use Extent::{All, Bridge, Majority, Minority, Victim};
+        let mut extents = vec![Victim, Victim, Victim, Minority, Bridge];
+        if !self.tour().has_lost_quorum {
+            extents.extend([Majority, All]);
+        }
+
+        extents.retain(|extent| extent.suits(kind) && (members > 1 || *extent == Victim));
+        pick(&mut self.rng, &extents)
+    }
+
+    /// Returns the sides of a partition that cuts off the victim with some `others`.
+    fn sides(&mut self, victim: NodeId, others: Vec<NodeId>, bridge: Option<NodeId>) -> Sides {
+        let mut sides = Sides { cut_off: others, bridges: Vec::from_iter(bridge) };
+        sides.cut_off.insert(0, victim);
+
+        // If the victim is no server, the visitor must ask one on the other side where to go.
+        let needs_both_sides =
+            !self.servers.contains(&victim) || self.chance(odds::VISITOR_BRIDGES);
+        let side = if needs_both_sides { &mut sides.bridges } else { &mut sides.cut_off };
+        side.extend(self.visitor());
+        sides
+    }
+
+    fn shuffle<T>(&mut self, items: &mut [T]) {
+        for last in (1..items.len()).rev() {
+            items.swap(last, self.rng.below(last as u64 + 1) as usize);
+        }
+    }
+
+    /// Returns whether enough of a node's group is available to replace it. One of two may be.
+    fn has_quorum(&self, node: NodeId) -> bool {
+        let members = self.shared.state().members(node);
+        let available = self.available().into_iter().filter(|other| members.contains(other));
+        2 * available.count() >= members.len()
+    }
+
+    /// Waits until the available machines have made an update.
+    async fn await_failover(&mut self) {
+        if self.draft.servers.is_none() {
+            // A Rust test has few calls to spend on an election.
+            self.settle().await;
+        }
+        if !self.chance(odds::READ_BEFORE_UPDATE) || self.persist(Role::Read).await {
+            self.persist(Role::Update).await;
+        }
+
+        // A victim that was not needed may still start an election, or let a lease expire.
+        let is_running = self.outages.iter().any(Outage::keeps_process);
+        let linger = pick(&mut self.rng, &[0, 0, 0, 2, 6]) * SECOND;
+        if is_running && linger > 0 {
+            self.sleep(linger).await;
+            self.persist(Role::Update).await;
+        }
+    }
+
+    /// Destroys data of the victim. That restarts it, unless it is down.
+    async fn damage(&mut self, node: NodeId, kind: AnyKind) {
+        if kind == ServiceKind::Wipe.into() {
+            self.add_own(node, Effect::Wipe).await;
+        } else {
+            let index = self.add_now(Kind::BitRot { node, permanent: false }).await;
+            self.until(MILLISECOND, |state| state.faults.plan.was_injected(index)).await;
+        }
+    }
+
+    /// Calls a victim that may still believe that it leads.
+    async fn visit(&mut self, victim: NodeId) {
+        let own = self.outages.iter().find(|outage| outage.nodes.contains(&victim));
+        let Some(outage) = own.filter(|outage| outage.keeps_process()) else { return };
+        let is_paused = outage.is(FaultKind::Pause);
+
+        let role = if self.chance(self.style.stale_reads) { Role::Read } else { Role::Update };
+        let Some(call) = self.call(role, victim).await else { return };
+        if is_paused {
+            // The request waits in the victim's socket, and races with the news of the failover.
+            self.sleep(self.usual_time() + 4 * self.latency).await;
+            self.recover(|_| true).await;
+        }
+        self.await_answer(call).await;
+    }
+
+    /// Ends the outages in a random order. Which machine starts first may decide who leads.
+    async fn recover_in_turn(&mut self) {
+        let mut order = self.outages.clone();
+        self.shuffle(&mut order);
+
+        for next in order {
+            self.recover(|outage| outage.index == next.index).await;
+            if !self.outages.is_empty() {
+                let gap = pick(&mut self.rng, &[0, 0, 500, 2000]) * MILLISECOND;
+                self.sleep(gap).await;
+            }
+        }
+    }
+
+    /// Tries the available servers in turn until one answers, for as long as a failover may take.
+    pub(super) async fn persist(&mut self, role: Role) -> bool {
+        let deadline = kernel::now().saturating_add(self.tour().wait).min(self.limit);
+        let is_program = self.draft.servers.is_some();
+        let mut pause = FIRST_PAUSE;
+        let mut server = self.server();
+
+        for attempt in 1.. {
+            let Some(call) = self.call(role, server).await else { return false };
+            self.until(MAX_ATTEMPT, |state| state.clients.queues.ends.contains_key(&call.id)).await;
+            if self.await_answer(call).await {
+                return true;
+            }
+            self.calls_left += u16::from(is_program);
+
+            // Only the leader may answer, so each server gets one attempt without a pause.
+            let servers = self.available_servers();
+            if attempt >= servers.len() {
+                self.sleep(pause.min(deadline.saturating_sub(kernel::now()))).await;
+                pause = if is_program { MAX_PAUSE.min(2 * pause) } else { 2 * pause };
+            }
+            if kernel::now() >= deadline {
+                break;
+            }
+            let later = servers.iter().find(|other| **other > server);
+            server = later.or(servers.first()).copied().unwrap_or(server);
+        }
+
+        self.tour().wait = self.tour().wait.min(SHORT_WAIT);
+        false
+    }
+}
+
+#[test]
+fn an_extent_is_a_share_of_the_group() {
+    let counts = |extent: Extent| [2, 3, 4, 5].map(|members| extent.count(members));
+    assert_eq!(counts(Extent::Minority), [1, 1, 1, 2]);
+    assert_eq!(counts(Extent::Majority), [2, 2, 3, 3]);
+    assert_eq!(counts(Extent::All), [2, 3, 4, 5]);
+}

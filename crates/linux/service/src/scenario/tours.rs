@@ -1,0 +1,32 @@
+//! Decides which scheduled cases are *tours*, in which each machine is taken out in turn, and each
+//! outage lasts until the others have failed over. `execution::scheduler::tour` runs them.
+
+use super::ServiceCase;
+use super::faults::{self, Effect};
+use crate::options::Options;
+use node::mix;
+
+/// The salt that makes this module's random choices independent of other uses of the case's seed.
+const KEY: u64 = u64::from_be_bytes(*b"failover");
+
+/// A test with `servers` has tours in all but one of this many scheduled cases. A Rust test has
+/// one in as many, because it runs far more cases.
+const RARE_ONE_IN: u64 = 6;
+
+/// Returns whether a tour chooses the victim and the moment of a fault with this effect.
+pub(crate) fn aims(effect: Effect) -> bool {
+    matches!(effect, Effect::StalledSync { .. } | Effect::Wipe)
+}
+
+/// Returns whether a case is a tour, if it is scheduled.
+pub(crate) fn is_tour(case: &ServiceCase, options: &Options) -> bool {
+    let is_rare = mix(KEY, case.seed.0).is_multiple_of(RARE_ONE_IN);
+    if options.client_kind.is_system() {
+        // Other programs choose their own servers, so their failures show no outage.
+        return options.servers.is_some() && !is_rare;
+    }
+
+    let is_replicated = case.nodes.windows(2).any(|pair| pair[0].name == pair[1].name);
+    let has_aimed_fault = faults::all(&case.nodes).iter().any(|(_, fault)| aims(fault.effect));
+    is_replicated && (is_rare || has_aimed_fault)
+}
