@@ -90,7 +90,7 @@ fn validate(block: &str) -> Result<(), String> {
     }
     // This fault is refused after the file is validated, and before anything starts.
     let mut test = Command::new(env!("CARGO_BIN_EXE_tribunal"));
-    let output = test.args(["test", "--faults", "bit_rot"]).current_dir(&dir).output();
+    let output = test.args(["test", "--faults", "reorder"]).current_dir(&dir).output();
     let output = output.expect("the binary runs");
     let error = String::from_utf8_lossy(&output.stderr).into_owned();
     if output.status.code() == Some(64) { Ok(()) } else { Err(error) }

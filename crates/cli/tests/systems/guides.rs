@@ -26,6 +26,28 @@ fn the_python_client_follows_the_plan() {
     follows_the_plan("python3 -S", "client.py", &client);
 }
 
+/// The client refuses every operation on one host, as a follower would.
+#[test]
+fn the_client_of_a_cluster_gets_roles_and_hosts() {
+    let calls = r#"
+import json, os
+def record(f, host, value):
+    assert host in ("db-1", "db-2")
+    for kind in "invoke", "ok" if host == "db-1" else "fail":
+        with open(os.environ["TRIBUNAL_HISTORY"], "a") as history:
+            print(json.dumps({"type": kind, "f": f, "value": value}), file=history)
+def write(host, value): record("add", host, value)
+def read(host): record("read", host, [])
+"#;
+    let client = calls.to_owned() + &guide_block("clusters.md", "for line in open(");
+    let machines = "[machines.db]\ncount = 2\nrun = 'sleep 1d'\nready = 'true'";
+    let keys = "servers = 'db'\ncheck = '--checker set'";
+    let project = Project::of_machines(machines, "python3 -S client.py", keys);
+
+    // Without a `final`, the same client ends with an update and a read, which finds nothing.
+    project.with("client.py", client).expect("test", 1, &["lost: ", "by final", "read at db-1"]);
+}
+
 #[test]
 #[ignore = "needs Node"]
 fn the_node_client_follows_the_plan() {

@@ -10,7 +10,7 @@ fn each_mistake_has_its_line() {
         (1, "seed = 1", "unknown key `seed`, expected one of `seeds`"),
         (1, "seeds = ", ""),
         (1, "faults = 'crsh'", "no fault kind \"crsh\""),
-        (1, "faults = ['bit_rot']", "bit_rot is not available"),
+        (1, "faults = ['reorder']", "reorder is not available"),
         (1, "fault_period = '500y'", "expected a time"),
         (1, "env = { 'A=B' = 'c' }", "environment variable"),
         (2, "[machines.'größe']", "host name"),
@@ -28,6 +28,16 @@ fn each_mistake_has_its_line() {
         (4, "ready = 'http://db/health'", "this is an address"),
         (4, "after = ['cache']", "there is no [machines.cache]"),
         (4, "files = 'disk'", "not a directory"),
+        (4, "may_lose = 1", "at least one machine must be left"),
+        (6, "write = 'true'", "also needs `read`"),
+        (6, "read = 'true'", "`read` needs `write` or `add`"),
+        (6, "add = 'true'\nread = 'true'", "also needs `servers`"),
+        (6, "add = 'true'\nwrite = 'true'", "keep one of them"),
+        (6, "servers = 'db'", "`servers` needs clients"),
+        (7, "write = 'true'\nread = 'true'", "this replaces `run`"),
+        (7, "servers = 'bd'", "there is no [machines.bd]"),
+        (7, "servers = 'db'", "`servers` needs `check`"),
+        (7, "servers = 'db'\ncheck = '--checker set'\npace = false", "remove `pace = false`"),
         (6, "run = ''", "expected a command"),
         (6, "run = 'python3 clinet.py'", "there is no clinet.py"),
         (7, "clients = 0", "from 1 to 32"),
@@ -52,5 +62,6 @@ fn each_mistake_has_its_line() {
     }
     Project::new("").expect("test", 65, &["expected [machines.NAME] and [workload]"]);
     Project::empty().expect("test", 74, &["tribunal.toml", "init --programs"]);
-    Project::new(FILE).expect("test --faults bit_rot", 64, &["bit_rot is not available"]);
+    Project::new(FILE).expect("test --faults reorder", 64, &["reorder is not available"]);
+    Project::new(FILE).expect("test --faults wipe", 64, &["wipe needs machines with `may_lose"]);
 }

@@ -9,10 +9,10 @@ pub const NAME: &str = "service";
 /// The metric of the time from a request to its reply.
 pub const LATENCY: &str = "latency";
 
-/// The fault kinds that can be injected into a service.
-pub const KINDS: Faults = ALL_KINDS.without(Faults::SERVICE);
+/// The fault kinds that can be injected into any service.
+pub const KINDS: Faults = ALL_KINDS.without(Faults::SERVICE).without(DESTRUCTIVE);
 
-/// Those, and the kinds that only services have.
+/// Those, the kinds that only services have, and those that need `may_lose`.
 pub const ALL_KINDS: Faults = SERVICE_KINDS;
 
 /// The fault kinds with which programs resolve names through DNS.
@@ -75,7 +75,7 @@ mod tests {
         assert_eq!(kinds("crash, pause"), Ok(two));
         assert_eq!(kinds("none"), Ok(Faults::NONE));
         assert_eq!(kinds(""), kinds("default"));
-        assert_eq!(kinds("default,retry,duplicate_request,reboot,bit_rot"), Ok(KINDS));
+        assert_eq!(kinds("default,retry,duplicate_request,reboot"), Ok(KINDS));
         assert_eq!(kinds("dns,reset").map(|it| it.list(",")).as_deref(), Ok("reset,dns"));
         let refused = kinds("crash,reorder").expect_err("TCP keeps its order");
         assert!(refused.contains("\"reorder\" is not available"), "{refused}");

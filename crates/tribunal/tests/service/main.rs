@@ -34,6 +34,7 @@ mod outages;
 mod probes;
 #[cfg(target_os = "linux")]
 mod raw_calls;
+mod replicas;
 mod restarts;
 mod schedules;
 mod scripts;
@@ -329,8 +330,8 @@ fn nondeterminism_is_named() {
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn kinds_that_cannot_be_had_are_refused_by_name() {
     let test = named("service::kinds_that_cannot_be_had_are_refused_by_name");
-    let text = failure(&Test { faults: "crash,bit_rot", ..test }, no_number_twice);
-    assert!(text.contains("fault kind \"bit_rot\" is not available"), "{text}");
+    let text = failure(&Test { faults: "crash,reorder", ..test }, no_number_twice);
+    assert!(text.contains("fault kind \"reorder\" is not available"), "{text}");
     assert!(text.contains("choose from delay, loss, cut"), "{text}");
 }
 

@@ -21,7 +21,7 @@ pub use config::{Config, Name};
 pub use spared::{SHARED_KINDS, machine_kinds};
 
 use crate::evidence::{Fact, Ledger};
-use crate::kinds::{AIMED_KINDS, KINDS, NAME_FAULTS};
+use crate::kinds::{AIMED_KINDS, NAME_FAULTS};
 use crate::options::Options;
 use crate::sequence;
 use crate::workload::Workload;
@@ -183,7 +183,11 @@ impl Scenario for Service {
             nodes: self.groups.iter().map(|group| *group.count.end()).sum(),
             clients: self.workload.clients.max(1),
             calls: self.calls,
-            faults: if self.has_only_tester() { Faults::NONE } else { self.faults.only(KINDS) },
+            faults: if self.has_only_tester() {
+                Faults::NONE
+            } else {
+                self.faults.without(Faults::SERVICE)
+            },
             reboots: self.faults.has(FaultKind::Reboot),
             trouble: options.fault_period.unwrap_or(timing::FAULT_PERIOD),
             give_up: options.call_timeout.unwrap_or(timing::CALL_TIMEOUT),

@@ -55,3 +55,5 @@ pub(super) const DAMAGE_AT_ONCE: Percent = Percent(40);
 pub(super) const VISITOR_BRIDGES: Percent = Percent(50);
 /// A read waits for the failover, so that no update hides a lost one.
 pub(super) const READ_BEFORE_UPDATE: Percent = Percent(50);
+/// A victim that is cut off gets an update before the others can replace it.
+pub(super) const UPDATE_WHILE_CUT_OFF: Percent = Percent(70);

@@ -144,6 +144,12 @@ impl Scheduler {
             self.persist(Role::Update).await;
         }
 
+        // A leader that is cut off may go on acknowledging updates, which its successor lacks.
+        let is_cut_off = self.outages.iter().any(|outage| outage.is(FaultKind::Cut));
+        if is_cut_off && self.chance(odds::UPDATE_WHILE_CUT_OFF) {
+            self.ask(Role::Update, victim).await;
+        }
+
         if self.has_quorum(victim) {
             self.await_failover().await;
         } else {

@@ -1,0 +1,228 @@
+//! Replicated services: a slow failover, and a planted bug for each fault of a failing drive.
+
+use crate::{Ask, Outcome, asks};
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Write as _};
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::time::{sleep, timeout};
+use tribunal::service::{Machine, Request};
+use tribunal::{Client, Trial};
+
+#[derive(Clone, Copy, PartialEq)]
+enum Bug {
+    None,
+    /// The backup answers wrongly once it has taken over.
+    BackupIsStale,
+    /// A store acknowledges and drops a write whose sync takes too long.
+    GivesUpOnSync,
+    SkipsChecksum,
+    /// A reader asks only one store.
+    TrustsOneCopy,
+}
+
+/// No random outage lasts this long, so only a case that waits for the failover gets there.
+const TAKEOVER_S: u32 = 50;
+const ANSWER: u8 = 7;
+
+async fn answer(address: SocketAddr, value: u8) -> io::Result<()> {
+    let listener = TcpListener::bind(address).await?;
+    loop {
+        let _gone = listener.accept().await?.0.write_u8(value).await;
+    }
+}
+
+async fn stand_by(address: SocketAddr, primary: SocketAddr, bug: Bug) -> io::Result<()> {
+    let mut misses = 0;
+    while misses < TAKEOVER_S {
+        sleep(Duration::from_secs(1)).await;
+        misses = if TcpStream::connect(primary).await.is_ok() { 0 } else { misses + 1 };
+    }
+
+    tribunal::probe::mark("the backup took over");
+    answer(address, if bug == Bug::BackupIsStale { 0 } else { ANSWER }).await
+}
+
+async fn primary_and_backup(trial: Trial, bug: Bug) {
+    let machines = trial.nodes("db", 2..=2);
+    let primary = machines[0].address();
+    machines[0].serve(|address| answer(address, ANSWER));
+    machines[1].serve(move |address| stand_by(address, primary, bug));
+
+    let ask = async |client: Client, _: Ask| {
+        Ok(TcpStream::connect(client.server).await?.read_u8().await?)
+    };
+    let history = trial.clients(2, asks, ask).await;
+    for operation in history.operations() {
+        if let Outcome::Ok(value) = operation.outcome {
+            assert_eq!(*value, ANSWER);
+        }
+    }
+}
+
+#[tribunal::test(faults = "crash", calls = 30, seeds = 200, shrink = false, expected = "violated")]
+async fn the_search_waits_for_a_slow_failover(trial: Trial) {
+    primary_and_backup(trial, Bug::BackupIsStale).await;
+}
+
+#[tribunal::test(faults = "crash", calls = 30, seeds = 80, marks = ["the backup took over"])]
+async fn a_correct_backup_holds_after_its_takeover(trial: Trial) {
+    primary_and_backup(trial, Bug::None).await;
+}
+
+/// The request for all of a store's ids. Any other byte is an id to add.
+const READ: u8 = u8::MAX;
+
+/// Returns the bytes that follow the ids in a file. They reveal a flipped bit and a missing end.
+fn checksum(ids: &[u8]) -> [u8; 2] {
+    [ids.iter().fold(0, |sum, id| sum ^ id), 0x80 | ids.len() as u8]
+}
+
+fn load(file: &Path, bug: Bug) -> io::Result<Vec<u8>> {
+    let mut ids = match fs::read(file) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
+        read => read?,
+    };
+
+    let stored = ids.split_off(ids.len().saturating_sub(2));
+    if stored != checksum(&ids) && bug != Bug::SkipsChecksum {
+        return Err(io::Error::other("the file is corrupt"));
+    }
+    Ok(ids)
+}
+
+/// Replaces the file, and returns whether it has.
+async fn save(file: &Path, ids: &[u8], bug: Bug) -> io::Result<bool> {
+    let temporary = file.with_extension("new");
+    let mut new = File::create(&temporary)?;
+    new.write_all(&[ids, &checksum(ids)].concat())?;
+    let sync = tokio::task::spawn_blocking(move || new.sync_all());
+
+    // This counts ticks, so a pause of the whole process does not make it give up.
+    let mut ticks = 0;
+    while !sync.is_finished() {
+        sleep(Duration::from_millis(10)).await;
+        ticks += 1;
+        if ticks == 250 && bug == Bug::GivesUpOnSync {
+            return Ok(false);
+        }
+    }
+    fs::rename(temporary, file).map(|()| true)
+}
+
+/// Keeps a set of ids, and answers each request with all of them.
+async fn store(address: SocketAddr, file: PathBuf, bug: Bug) -> io::Result<()> {
+    let mut ids = load(&file, bug)?;
+    let listener = TcpListener::bind(address).await?;
+    loop {
+        let (mut stream, _) = listener.accept().await?;
+        let Ok(id) = stream.read_u8().await else { continue };
+        if id != READ {
+            let more = [&ids[..], &[id]].concat();
+            if save(&file, &more, bug).await? {
+                ids = more;
+            }
+        }
+        let _gone = stream.write_all(&[&[ids.len() as u8], &ids[..]].concat()).await;
+    }
+}
+
+async fn request(address: SocketAddr, id: u8) -> io::Result<Vec<u8>> {
+    let mut stream = TcpStream::connect(address).await?;
+    stream.write_u8(id).await?;
+    let mut ids = vec![0; stream.read_u8().await?.into()];
+    stream.read_exact(&mut ids).await.map(|_| ids)
+}
+
+fn start(trial: &Trial, count: u16, bug: Bug) -> Vec<Machine> {
+    let machines = trial.nodes("db", count..=count);
+    for machine in &machines {
+        let file = machine.folder().join("ids");
+        machine.may_lose(count - 1);
+        machine.serve(move |address| store(address, file.clone(), bug));
+    }
+    machines
+}
+
+/// Adds each id to all stores, and checks that they keep every acknowledged id and invent none.
+async fn keeps_every_id(trial: Trial, count: u16, bug: Bug) {
+    let machines = start(&trial, count, bug);
+    let addresses = Vec::from_iter(machines.iter().map(Machine::address));
+    let add = move |call: Request, _: Ask| {
+        let addresses = addresses.clone();
+        let id = call.id as u8 + 1;
+        async move {
+            for address in addresses {
+                request(address, id).await?;
+            }
+            Ok(id)
+        }
+    };
+    let history = trial.requests(2, asks, add).await;
+    trial.heal().await;
+
+    let mut kept = BTreeSet::new();
+    let readers = if bug == Bug::TrustsOneCopy { 1 } else { machines.len() };
+    for machine in machines.iter().filter(|machine| !machine.is_lost()).take(readers) {
+        kept.extend(request(machine.address(), READ).await.expect("an answer"));
+    }
+    for operation in history.operations() {
+        if let Outcome::Ok(id) = operation.outcome {
+            assert!(kept.contains(id), "an id is lost");
+        }
+    }
+}
+
+/// Declares a test in which one kind of fault finds a bug, one in which other kinds miss it, and
+/// one of the correct code.
+macro_rules! planted {
+    ($($kind:ident: $faults:tt, $others:tt, $count:literal, $bug:ident;)*) => {$(
+        mod $kind {
+            use super::*;
+
+            #[tribunal::test(faults = $faults, calls = 8, call_timeout = "5s", shrink = false, expected = "violated")]
+            async fn finds_its_bug(trial: Trial) {
+                keeps_every_id(trial, $count, Bug::$bug).await;
+            }
+
+            #[tribunal::test(faults = $others, calls = 8, call_timeout = "5s", seeds = 24)]
+            async fn is_needed_for_that(trial: Trial) {
+                keeps_every_id(trial, $count, Bug::$bug).await;
+            }
+
+            #[tribunal::test(faults = $faults, calls = 8, call_timeout = "5s", seeds = 24)]
+            async fn spares_correct_code(trial: Trial) {
+                keeps_every_id(trial, $count, Bug::None).await;
+            }
+        }
+    )*};
+}
+
+planted! {
+    stalled_sync: "stalled_sync", "crash,pause,slow_sync", 1, GivesUpOnSync;
+    bit_rot: "bit_rot", "crash,wipe", 2, SkipsChecksum;
+    wipe: "wipe", "crash,bit_rot", 2, TrustsOneCopy;
+}
+
+#[tribunal::test(faults = "none", seeds = 4)]
+async fn a_body_stalls_syncs_and_damages_a_file(trial: Trial) {
+    let machines = start(&trial, 2, Bug::None);
+    let db = &machines[0];
+    let script =
+        trial.script(async |client: Client, Ask(id)| Ok(request(client.server, id).await?));
+    db.wait_for_port(7000).await;
+
+    db.stall_syncs();
+    assert!(timeout(Duration::from_secs(600), request(db.address(), 1)).await.is_err());
+    db.resume();
+    assert_eq!(script.call(db, Ask(2)).await, Ok(vec![1, 2]));
+
+    db.damage_file("ids");
+    db.wait_for_port(7000).await;
+    assert!(db.is_lost() && !machines[1].is_lost());
+    assert_eq!(script.call(&machines[1], Ask(3)).await, Ok(vec![3]));
+}
