@@ -326,22 +326,38 @@ compare_service() {
   pair "the README's service test" readme_test
 }
 
-# Usage: ci/check compare COMMIT [first-run | service | release]...
+# Compares the speed of release builds on a cluster of etcd. Both simulate the same time, so the
+# inverse of the ratio is the gain in simulated seconds per CPU second.
+compare_cluster() {
+  local side
+  for side in old new; do
+    (cd "$work/$side" && cargo build --quiet --release --bin tribunal)
+    cp -r "$root/tests/benchmarks/cluster" "$work/$side"
+  done
+  pair 'four minutes of etcd' target/release/tribunal test cluster --seeds 4 --jobs 1
+}
+
+# Usage: ci/check compare COMMIT [first-run | service | release | cluster]...
 # Compares HEAD with an earlier commit, in CPU seconds of one paired run. By default it runs all parts:
 #
 #   first-run  the tour, and then `cargo test`
 #   service    the build of the README's service test
 #   release    the release build, and a fixed number of random cases
+#   cluster    three members of Debian's etcd, which crash in turn
 check_compare() {
-  local usage='usage: ci/check compare COMMIT [first-run | service | release]...'
+  local usage='usage: ci/check compare COMMIT [first-run | service | release | cluster]...'
   local parts=("${@:2}") part
   [ $# -gt 0 ] || fail "$usage" 64
-  [ $# -gt 1 ] || parts=(first-run service release)
+  [ $# -gt 1 ] || parts=(first-run service release cluster)
   for part in "${parts[@]}"; do
-    [[ $part =~ ^(first-run|service|release)$ ]] || fail "$usage" 64
+    [[ $part =~ ^(first-run|service|release|cluster)$ ]] || fail "$usage" 64
   done
 
   need jq python3
+  if [[ ${parts[*]} == *cluster* ]]; then
+    provision apt-get install curl etcd-server
+    need curl etcd
+  fi
   export -f readme_test readme_tour
   # An earlier commit may fail on shared inputs that were added since, so neither side reads them.
   unset CARGO_TARGET_DIR TRIBUNAL_SHARED

@@ -122,6 +122,8 @@ pub(crate) struct Thread {
     idle_calls: u32,
     /// Its CPU time at its last call that has neither read a clock nor yielded.
     pub(crate) cpu_at_work: u64,
+    /// The number of short sleeps since its last other call.
+    pub(crate) short_sleeps: u64,
 }
 
 #[derive(Default)]
@@ -174,6 +176,7 @@ impl Kernel {
             slice: 0,
             idle_calls: 0,
             cpu_at_work: 0,
+            short_sleeps: 0,
         });
         self.scheduler.ready.push_back(id);
         self.scheduler.last_readied = Some(id);

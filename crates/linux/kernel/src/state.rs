@@ -63,6 +63,8 @@ pub struct Config {
     /// lengths of long messages, every query rotates a name's addresses for all machines, and a
     /// loop that reads a clock keeps its pace.
     pub is_old_case: bool,
+    /// Whether a program's short sleeps end on time, without timer slack, as in earlier releases.
+    pub exact_sleeps: bool,
     /// The calls that fail with an error of this name where they are not modelled. Each is a system
     /// call, or the text with which a [`Halt`](crate::Halt) names the missing part of one.
     pub unsimulated: &'static [(&'static str, &'static str)],

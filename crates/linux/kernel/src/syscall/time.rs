@@ -7,12 +7,18 @@ use crate::id::{Id, ThreadId};
 use crate::memory::{Addr, Timespec, Timeval};
 use crate::scheduler::CALL_TIME;
 use crate::state::Kernel;
+use std::ops::Range;
 
 /// The number of times in a row that a thread can read the wall clock before its reads start to
 /// take virtual time.
 const FREE_WALL_READS: u32 = 1000;
 /// The virtual time that reading the time-stamp counter takes, in nanoseconds.
 const TSC_TIME: u64 = 10;
+/// The lengths of the sleeps that get timer slack, in nanoseconds. It would add at most 5 % to a
+/// longer one, which therefore keeps its round time.
+const SHORT_SLEEPS: Range<u64> = 1..1_000_000;
+/// How many times its thread's timer slack a sleep can be late.
+const MAX_SLACKS: u64 = 5;
 
 fn is_wall(clock: i32) -> bool {
     matches!(clock, libc::CLOCK_REALTIME | libc::CLOCK_REALTIME_COARSE | libc::CLOCK_TAI)
@@ -71,6 +77,9 @@ impl Kernel {
                     | libc::SYS_getrusage
                     | libc::SYS_times
             );
+        if !matches!(number, libc::SYS_nanosleep | libc::SYS_clock_nanosleep) {
+            self.scheduler.threads[thread].short_sleeps = 0;
+        }
         self.scheduler.threads[thread].last_call = Some(number);
         self.charge(thread, idle);
         if idle && number != libc::SYS_sched_yield {
@@ -122,6 +131,24 @@ impl Kernel {
             self.yield_thread(thread);
         }
         yields
+    }
+
+    /// Counts a thread's relative sleep, and returns how many nanoseconds late it ends.
+    ///
+    /// On Linux, a sleep ends late by its thread's timer slack, 50 µs by default, and on a busy
+    /// host later still. Here each consecutive short sleep of a program is late by one slack more.
+    /// Such a thread is polling its memory, and every wake-up costs a switch of real processes. For
+    /// example, Go's runtime sleeps for 20 µs at a time while any of its timers is overdue.
+    fn delay_sleep(&mut self, id: ThreadId, nanos: u64) -> u64 {
+        let has_slack = !self.config.exact_sleeps && self.programs.find(id).is_some();
+        let thread = &mut self.scheduler.threads[id];
+        if !has_slack || !SHORT_SLEEPS.contains(&nanos) {
+            thread.short_sleeps = 0;
+            return 0;
+        }
+
+        thread.short_sleeps += 1;
+        (thread.attributes.timer_slack as u64).saturating_mul(thread.short_sleeps.min(MAX_SLACKS))
     }
 
     /// Reads a thread's time-stamp counter, which runs at 1 GHz.
@@ -231,6 +258,9 @@ pub(super) fn clock_nanosleep(
         Clock::ThreadCpu(thread) if thread == call.thread => fail(libc::EINVAL),
         Clock::ThreadCpu(_) | Clock::ProcessCpu(_) => unsupported("clock_nanosleep on a CPU clock"),
         _ if flags & libc::TIMER_ABSTIME != 0 => call.block_until(&[], clock == Clock::Wall, time),
-        _ => call.block(&[], Some(call.after(time))),
+        _ => {
+            let time = time.saturating_add(call.kernel.delay_sleep(call.thread, time));
+            call.block(&[], Some(call.after(time)))
+        }
     }
 }

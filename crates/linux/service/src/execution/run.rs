@@ -81,6 +81,8 @@ fn first_run(
         date: options.resumes_at.or(options.date),
         logs_host_reads: options.only_prepares,
         extends_deadline: options.adapts_deadline,
+        // Saved cases of every revision start from the disks that this run prepares.
+        exact_sleeps: true,
         ..Config::default()
     };
     let simulation = || {
@@ -326,6 +328,7 @@ fn configure(
         mask: Secrets::for_kernel(options),
         label_mask: Some(Secrets::for_labels(Settings::of(&case.nodes).revision)),
         is_old_case: is_old,
+        exact_sleeps: Settings::of(&case.nodes).revision < 3,
         date: Settings::of(&case.nodes).start_date(options.resumes_at),
         unsimulated: options.unsimulated,
         ..Config::default()

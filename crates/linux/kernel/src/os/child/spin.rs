@@ -12,6 +12,7 @@ use crate::errno::SysResult;
 use crate::memory::Addr;
 use crate::os::raw;
 use std::collections::BTreeSet;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// The length of the longest cycle that is recognised, in instructions.
 const MAX_CYCLE: usize = 2000;
@@ -33,7 +34,17 @@ const RESUME_FLAG: u64 = 1 << 16;
 /// The general registers, the instruction pointer and the flags.
 type State = [u64; FLAGS + 1];
 
-/// Decides when to interrupt a thread: each time that its running time has doubled.
+/// Returns the addresses of the instructions of all spins so far. Programs tend to spin in the same
+/// loop again, as Go's sweeper does whenever another thread is preempted while it sweeps. A thread
+/// that is interrupted at such an address is single-stepped without further patience. That changes
+/// only how soon a spin is found, so an address from another program does no harm.
+fn known_spins() -> MutexGuard<'static, BTreeSet<u64>> {
+    static ADDRESSES: Mutex<BTreeSet<u64>> = Mutex::new(BTreeSet::new());
+    ADDRESSES.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Decides when to interrupt a thread: each time that its running time has doubled, and also at the
+/// first check if there are [`known_spins`].
 #[derive(Default)]
 pub(super) struct Watch {
     /// The process's CPU time at the first check.
@@ -51,8 +62,12 @@ impl Watch {
             raw::syscall(libc::SYS_clock_gettime, [clock, time.as_mut_ptr() as usize, 0, 0, 0, 0])
         };
         let now = time[0] * 1_000_000_000 + time[1];
-        if now.saturating_sub(*self.start.get_or_insert(now)) >> self.interrupts >= PATIENCE {
-            self.interrupts += 1;
+
+        let looks_early = self.start.is_none() && !known_spins().is_empty();
+        let running_time = now.saturating_sub(*self.start.get_or_insert(now));
+        let has_doubled = running_time >> self.interrupts >= PATIENCE;
+        self.interrupts += u32::from(has_doubled);
+        if has_doubled || looks_early {
             let arguments = [process as usize, thread.id(), INTERRUPT, 0, 0, 0];
             // SAFETY: the call takes no pointers.
             unsafe { raw::syscall(libc::SYS_tgkill, arguments) };
@@ -73,10 +88,14 @@ impl Thread {
     pub(super) fn run(&self, context: &mut Context) -> SysResult<bool> {
         let watch = &mut Watch::default();
         while self.go_on(context, false, watch)? == Stopped::Interrupted {
-            // Ignore a late interrupt that was meant for the previous call of `run`.
-            if watch.interrupts > 0
-                && let Some(spins) = self.find_cycle(context, watch)?
-            {
+            let is_known = known_spins().contains(&context[RIP]);
+            let limit = match watch.interrupts {
+                _ if is_known => MAX_CYCLE,
+                // The interrupt is an early one, or was meant for the previous call of `run`.
+                0 => continue,
+                count => MAX_CYCLE.min(FIRST_CYCLE << (2 * count.min(4) - 2)),
+            };
+            if let Some(spins) = self.find_cycle(context, limit, watch)? {
                 return Ok(spins);
             }
         }
@@ -84,10 +103,14 @@ impl Thread {
     }
 
     /// Like [`run`](Self::run), but single-steps, and returns `None` if the thread neither traps
-    /// nor proves to be in a short cycle.
-    fn find_cycle(&self, context: &mut Context, watch: &mut Watch) -> SysResult<Option<bool>> {
+    /// nor proves to be in a cycle of at most `limit` instructions.
+    fn find_cycle(
+        &self,
+        context: &mut Context,
+        limit: usize,
+        watch: &mut Watch,
+    ) -> SysResult<Option<bool>> {
         let state = |context: &Context| -> State { std::array::from_fn(|index| context[index]) };
-        let limit = MAX_CYCLE.min(FIRST_CYCLE << (2 * watch.interrupts.min(4) - 2));
         let mut cycle = Vec::new();
         while cycle.first() != Some(&state(context)) {
             if cycle.len() == limit {
@@ -117,6 +140,7 @@ impl Thread {
                 return Ok(Some(false));
             }
         }
+        known_spins().extend(cycle.iter().map(|state| state[RIP]));
         Ok(Some(true))
     }
 

@@ -202,3 +202,26 @@ fn dotnet_can_time_a_loop() {
         })
     });
 }
+
+/// Returns how long a sleep takes, in microseconds.
+fn time_sleep(micros: u64) -> u128 {
+    let start = now(CLOCK_MONOTONIC);
+    sleep(Duration::from_micros(micros));
+    (now(CLOCK_MONOTONIC) - start).as_micros()
+}
+
+/// Linux promises only that a sleep is not early, so there is nothing to compare with.
+#[isolated::test]
+fn short_sleeps_end_later_the_longer_a_thread_polls() {
+    let sleep_in_every_way = |_: &_| {
+        let polling = [20; 7].map(time_sleep);
+        let around_a_long_sleep = [1000, 20].map(time_sleep);
+        c!(prctl(libc::PR_SET_TIMERSLACK, 10_000_usize)).unwrap();
+        let with_less_slack = [20; 2].map(time_sleep);
+        (polling, around_a_long_sleep, with_less_slack)
+    };
+    if program::begin(sleep_in_every_way) {
+        let expected = ([70, 120, 170, 220, 270, 270, 270], [1000, 70], [30, 40]);
+        assert_eq!(program::simulated(), Some(format!("{expected:#?}")));
+    }
+}
