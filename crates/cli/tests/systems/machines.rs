@@ -129,6 +129,17 @@ fn doubtful_settings_work_or_get_a_warning() {
 }
 
 #[test]
+fn a_failed_start_names_the_calls_that_are_absent() {
+    // 425 is `io_uring_setup`.
+    let machines = r#"
+        [machines.db]
+        run = "python3 -S -c 'import ctypes; ctypes.CDLL(None).syscall(425, 1, 0)'; exit 3"
+    "#;
+    let note = "a program called io_uring_setup, which is not simulated";
+    Project::of_machines(machines, "checked", "").expect("test", 2, &["with status 3", note]);
+}
+
+#[test]
 #[ignore = "slow"]
 fn a_test_can_name_the_error_of_a_call_that_is_not_simulated() {
     let project = Project::of_client("ipcmk -Q 2>&1 | grep 'not permitted' && checked", "");

@@ -39,6 +39,7 @@
 // The crate is empty on other platforms, where `service` refuses to start a trial.
 #![cfg(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64", not(madsim)))]
 
+mod aio;
 mod clock;
 pub mod control;
 mod credentials;

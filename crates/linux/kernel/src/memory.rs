@@ -47,7 +47,7 @@ pub(crate) trait AddressSpace {
     /// Fails with `ENOMEM` unless all of a range is mapped. `address` must be page-aligned.
     fn check_mapped(&self, address: Addr, len: usize) -> SysResult<()>;
 
-    /// Carries out the caller's `mmap`. Only the handler of that system call may use this.
+    /// Carries out the caller's `mmap`. Only the handler of a call that maps memory may use this.
     fn map(&self, mapping: Mapping<'_>) -> SysResult<Addr>;
 
     /// Carries out the caller's `mremap`. Only the handler of that system call may use this.

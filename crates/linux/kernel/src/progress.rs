@@ -1,5 +1,6 @@
 //! The state that a system call keeps while it blocks.
 
+use crate::aio::Submission;
 use crate::disk::Mark;
 use crate::trigger::Faulting;
 use std::ops::Range;
@@ -22,5 +23,6 @@ pub(crate) struct Progress {
     pub(crate) lingering: Option<usize>,
     /// The bytes of its file that the call has written, which a synchronous write then syncs.
     pub(crate) written: Option<Range<u64>>,
+    pub(crate) submission: Submission,
     pub(crate) faults: Faulting,
 }

@@ -49,6 +49,8 @@ pub(crate) enum Channel {
     Signals(Pid),
     /// Another thread completes an operation on the semaphore set with this id.
     Semaphores(i32),
+    /// An asynchronous request of this process ends, or one of its contexts is destroyed.
+    Aio(Pid),
     /// A change in an open file's readiness.
     File(FileId),
     /// The end of the stall of this machine's syncs.

@@ -65,6 +65,8 @@ pub struct Config {
     pub is_old_case: bool,
     /// Whether a program's short sleeps end on time, without timer slack, as in earlier releases.
     pub exact_sleeps: bool,
+    /// Whether `io_setup` fails with `ENOSYS`, as in earlier releases.
+    pub lacks_aio: bool,
     /// The calls that fail with an error of this name where they are not modelled. Each is a system
     /// call, or the text with which a [`Halt`](crate::Halt) names the missing part of one.
     pub unsimulated: &'static [(&'static str, &'static str)],

@@ -154,6 +154,7 @@ impl Kernel {
             (true, true, 0);
         (process.resources.keeps_capabilities, process.read_time) = (false, super::READ_TIME);
         process.is_loading = true;
+        process.aio_contexts.clear();
         let parent = process.parent;
         self.delete_timers(pid, |id| id >= 0);
         self.close_on_exec(pid);

@@ -32,6 +32,7 @@ pub use reports::{Report, TAP};
 pub(crate) use segments::Segment;
 pub use start::{DEFAULT_PATH, Program};
 
+use crate::aio;
 use crate::credentials::{Credentials, UNPRIVILEGED};
 use crate::errno::{Errno, SysResult, fail};
 use crate::id::{INIT, Id, Ino, Pid, ThreadId};
@@ -136,6 +137,8 @@ pub(crate) struct Process {
     pub(crate) timers: Map<i32, timers::Timer>,
     /// The id of the next timer that `timer_create` makes.
     pub(crate) next_timer: i32,
+    /// Its contexts for asynchronous I/O, by their ids.
+    pub(crate) aio_contexts: Map<Addr, aio::Context>,
     /// Whether its parent is suspended in `vfork`.
     pub(crate) suspends_parent: bool,
     /// Whether it has called `execve` since it was forked.
@@ -251,6 +254,7 @@ impl Process {
             actions: Map::new(),
             pending: Vec::new(),
             timers: Map::new(),
+            aio_contexts: Map::new(),
             suspends_parent: false,
             next_timer: 0,
             has_executed: false,
@@ -556,6 +560,7 @@ impl Kernel {
         self.undo_semaphores(pid);
         self.close_table(pid);
         self.release_program_files(pid);
+        self.programs.process(pid).aio_contexts.clear();
         self.programs.process(pid).suspends_parent = false;
     }
 

@@ -23,10 +23,9 @@ const KINDS: [(Option<i32>, &str); 7] = [
     // A kernel can be built without these, so their callers have a fallback.
     (
         Some(ENOSYS),
-        "139:sysfs 154:modify_ldt 179:quotactl 207:io_destroy 208:io_getevents 209:io_submit \
-         210:io_cancel 248:add_key 249:request_key 250:keyctl 256:migrate_pages 279:move_pages \
-         310:process_vm_readv 311:process_vm_writev 312:kcmp 329:pkey_mprotect \
-         331:pkey_free 333:io_pgetevents 426:io_uring_enter 427:io_uring_register \
+        "139:sysfs 154:modify_ldt 179:quotactl 248:add_key 249:request_key 250:keyctl \
+         256:migrate_pages 279:move_pages 310:process_vm_readv 311:process_vm_writev 312:kcmp \
+         329:pkey_mprotect 331:pkey_free 426:io_uring_enter 427:io_uring_register \
          443:quotactl_fd 444:landlock_create_ruleset 445:landlock_add_rule \
          446:landlock_restrict_self 447:memfd_secret 450:set_mempolicy_home_node",
     ),
@@ -61,7 +60,7 @@ const FIRST_SHARED: i64 = 424;
 
 /// The numbers of the earlier calls on arm64.
 const ARM64: &str = "\
-    1:io_destroy 2:io_submit 3:io_cancel 4:io_getevents 18:lookup_dcookie 39:umount2 40:mount \
+    18:lookup_dcookie 39:umount2 40:mount \
     41:pivot_root 42:nfsservctl 58:vhangup 60:quotactl 89:acct 104:kexec_load 105:init_module \
     106:delete_module 116:syslog 117:ptrace 128:restart_syscall 142:reboot 161:sethostname \
     162:setdomainname 170:settimeofday 181:mq_unlink 182:mq_timedsend 183:mq_timedreceive \
@@ -69,7 +68,7 @@ const ARM64: &str = "\
     219:keyctl 224:swapon 225:swapoff 234:remap_file_pages 238:migrate_pages 239:move_pages \
     241:perf_event_open 262:fanotify_init 263:fanotify_mark 268:setns 270:process_vm_readv \
     271:process_vm_writev 272:kcmp 273:finit_module 274:sched_setattr 275:sched_getattr 280:bpf \
-    282:userfaultfd 288:pkey_mprotect 290:pkey_free 292:io_pgetevents 294:kexec_file_load";
+    282:userfaultfd 288:pkey_mprotect 290:pkey_free 294:kexec_file_load";
 
 fn find(number: i64) -> Option<(Option<i32>, &'static str)> {
     let pairs = |calls: &'static str| calls.split(' ').filter_map(|pair| pair.split_once(':'));

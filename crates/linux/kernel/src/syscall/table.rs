@@ -13,6 +13,10 @@ pub(super) mod numbers {
     };
     pub(crate) use libc::*;
 
+    /// `libc` lacks this number for most targets.
+    #[expect(non_upper_case_globals, reason = "it is named as in libc")]
+    pub(crate) const SYS_io_pgetevents: i64 = if cfg!(target_arch = "x86_64") { 333 } else { 292 };
+
     /// The numbers that `libc` lacks on arm64 and RISC-V. They are negative for calls that do not
     /// exist there.
     #[cfg(not(target_arch = "x86_64"))]
@@ -223,6 +227,12 @@ table! {
     SYS_inotify_add_watch => files::inotify_add_watch,
     SYS_inotify_rm_watch => files::inotify_rm_watch,
     SYS_chroot => privileges::chroot,
+    SYS_io_setup => refuse | files::io_setup,
+    SYS_io_destroy => absent | files::io_destroy,
+    SYS_io_submit => absent | files::io_submit,
+    SYS_io_cancel => absent | files::io_cancel,
+    SYS_io_getevents => absent | files::io_getevents,
+    SYS_io_pgetevents => absent | files::io_getevents,
 
     // Memory.
     SYS_mmap => files::mmap | program::mmap,
@@ -331,7 +341,6 @@ table! {
     SYS_personality => privileges::personality,
     SYS_unshare => privileges::unshare,
     SYS_io_uring_setup => refuse | program::io_uring_setup,
-    SYS_io_setup => refuse | program::io_setup,
     SYS_semget => refuse | program::semget,
     SYS_semop => refuse | program::semop,
     SYS_semtimedop => refuse | program::semtimedop,

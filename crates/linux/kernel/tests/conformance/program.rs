@@ -71,15 +71,32 @@ pub fn simulated() -> Option<String> {
 
 /// Like [`simulated`], and runs `harness` with the program's machine once the program has started.
 pub fn simulated_while(harness: impl FnOnce(Id) + Send) -> Option<String> {
-    kernel::programs_are_supported().ok()?;
-    let (command, deadline) = (command(), Some(Duration::from_secs(120)));
-    let seen = kernel::simulate(Config { deadline, ..Config::default() }, || {
-        let machine = control::machine(Ipv4Addr::new(10, 1, 0, 0), "server");
-        let home = control::disk(machine);
-        control::run(machine, &Program::new(&command, &home))?;
+    simulated_with(Config::default(), harness)
+}
+
+/// Like [`simulated_while`], with other settings of the kernel.
+pub fn simulated_with(config: Config, harness: impl FnOnce(Id) + Send) -> Option<String> {
+    let seen = simulate(config, |machine, home| {
         harness(machine);
         kernel::exited(None);
         std::fs::read_to_string(home.join(RESULT)).or(Err(control::last_output(machine).join("\n")))
+    })?;
+    Some(seen.unwrap_or_else(|why| panic!("{why}")))
+}
+
+/// Starts the body as a simulated program, and returns what `harness` makes of its machine and its
+/// home directory. Returns `None` if this host cannot run programs.
+pub fn simulate<T: Send + 'static>(
+    config: Config,
+    harness: impl FnOnce(Id, &Path) -> T + Send,
+) -> Option<T> {
+    kernel::programs_are_supported().ok()?;
+    let (command, deadline) = (command(), Some(Duration::from_secs(120)));
+    let seen = kernel::simulate(Config { deadline, ..config }, || {
+        let machine = control::machine(Ipv4Addr::new(10, 1, 0, 0), "server");
+        let home = control::disk(machine);
+        let started = control::run(machine, &Program::new(&command, &home));
+        started.map(|()| harness(machine, &home))
     });
     Some(seen.unwrap_or_else(|halt| panic!("{halt}")).unwrap_or_else(|why| panic!("{why}")))
 }

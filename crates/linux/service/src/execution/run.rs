@@ -102,6 +102,7 @@ fn first_run(
         }
         state.catch_up();
         state.add_assumptions();
+        state.add_fallbacks();
         // The first case also lists the calls that only clients provoke. But a failure of this run
         // may be the consequence of one.
         let has_failed = !state.driven.failures.is_empty() || state.wrong.is_some();
@@ -329,6 +330,7 @@ fn configure(
         label_mask: Some(Secrets::for_labels(Settings::of(&case.nodes).revision)),
         is_old_case: is_old,
         exact_sleeps: Settings::of(&case.nodes).revision < 3,
+        lacks_aio: Settings::of(&case.nodes).revision < 3,
         date: Settings::of(&case.nodes).start_date(options.resumes_at),
         unsimulated: options.unsimulated,
         ..Config::default()

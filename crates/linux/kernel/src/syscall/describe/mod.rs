@@ -62,6 +62,8 @@ fn signature(name: &str) -> &'static [Type] {
         "sendmsg" | "recvmsg" => &[Int, Hex, Flags(MESSAGE_FLAGS)],
         "fstat" | "fstatfs" | "clock_gettime" | "io_uring_setup" | "io_setup" => &[Int, Hex],
         "accept" | "accept4" | "getsockname" | "getpeername" | "wait4" => &[Int, Hex, Hex],
+        "io_submit" => &[Hex, Long, Hex],
+        "io_getevents" | "io_pgetevents" => &[Hex, Long, Long, Hex, Hex],
         "lseek" => &[Int, Long, Int],
         "ftruncate" => &[Int, Long],
         "fallocate" | "fadvise64" | "sync_file_range" => &[Int, Long, Long, Long],

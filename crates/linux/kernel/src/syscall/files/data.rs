@@ -101,7 +101,7 @@ pub(crate) fn pwritev2(
 
 /// Returns the open file's state, with the flags of `preadv2` or `pwritev2` added to its own.
 /// Returns `None` if the call is equivalent to `readv` or `writev`.
-fn with_flags(
+pub(super) fn with_flags(
     call: &mut Call<'_>,
     file: FileId,
     at: Option<u64>,
@@ -127,7 +127,12 @@ fn with_flags(
 }
 
 /// Reads at the offset `at`, or at the file's position if `at` is `None`.
-fn read_at(call: &mut Call<'_>, opened: Opened, buffers: &Buffers, at: Option<u64>) -> SysResult {
+pub(super) fn read_at(
+    call: &mut Call<'_>,
+    opened: Opened,
+    buffers: &Buffers,
+    at: Option<u64>,
+) -> SysResult {
     if !opened.is_readable() {
         return fail(libc::EBADF);
     }
@@ -202,7 +207,12 @@ fn read_device(call: &mut Call<'_>, device: Device, len: usize) -> Vec<u8> {
 }
 
 /// Writes at the offset `at`, or at the file's position if `at` is `None`.
-fn write_at(call: &mut Call<'_>, opened: Opened, buffers: &Buffers, at: Option<u64>) -> SysResult {
+pub(super) fn write_at(
+    call: &mut Call<'_>,
+    opened: Opened,
+    buffers: &Buffers,
+    at: Option<u64>,
+) -> SysResult {
     if !opened.is_writable() {
         return fail(libc::EBADF);
     }

@@ -2,6 +2,7 @@
 //!
 //! Checks come in the same order as in Linux, so a call with two mistakes gives the same error.
 
+mod aio;
 mod control;
 mod copy;
 mod data;
@@ -14,6 +15,7 @@ mod status;
 mod sync;
 mod watch;
 
+pub(super) use aio::*;
 pub(super) use control::*;
 pub(super) use copy::*;
 pub(super) use data::*;

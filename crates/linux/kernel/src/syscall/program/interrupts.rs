@@ -8,7 +8,8 @@ use crate::syscall::table::numbers as nr;
 use libc::{EINTR, MSG_NOSIGNAL, SA_RESTART, TIMER_ABSTIME};
 
 /// The calls that a handler always interrupts, besides those that [`ends_at_stop`] lists.
-const NEVER_RESTARTED: [i64; 6] = [
+const NEVER_RESTARTED: [i64; 7] = [
+    nr::SYS_io_pgetevents,
     nr::SYS_poll,
     nr::SYS_ppoll,
     nr::SYS_select,
@@ -21,6 +22,7 @@ const NEVER_RESTARTED: [i64; 6] = [
 pub(crate) fn ends_at_stop(number: i64) -> bool {
     let epoll = [nr::SYS_epoll_wait, nr::SYS_epoll_pwait, nr::SYS_epoll_pwait2];
     epoll.contains(&number)
+        || number == nr::SYS_io_getevents
         || matches!(number, nr::SYS_rt_sigtimedwait | nr::SYS_semop | nr::SYS_semtimedop)
 }
 
@@ -34,7 +36,9 @@ pub(crate) fn temporary_mask(
         nr::SYS_rt_sigsuspend => return memory.get(Addr(arguments[0])).map(Some),
         nr::SYS_ppoll => Addr(arguments[3]),
         nr::SYS_epoll_pwait | nr::SYS_epoll_pwait2 => Addr(arguments[4]),
-        nr::SYS_pselect6 => memory.get_optional(Addr(arguments[5]))?.unwrap_or_default(),
+        nr::SYS_pselect6 | nr::SYS_io_pgetevents => {
+            memory.get_optional(Addr(arguments[5]))?.unwrap_or_default()
+        }
         _ => return Ok(None),
     };
     memory.get_optional(address)

@@ -30,10 +30,6 @@ pub(super) fn io_uring_setup(call: &mut Call<'_>) -> SysResult {
     call.without("io_uring_setup")
 }
 
-pub(super) fn io_setup(call: &mut Call<'_>) -> SysResult {
-    call.without("io_setup")
-}
-
 impl Call<'_> {
     fn task(&mut self) -> &mut Task {
         self.kernel.programs.task(self.thread)

@@ -1,5 +1,6 @@
 //! What only programs can do: processes, signals, timers and their own address spaces.
 
+mod aio;
 mod children;
 mod containers;
 mod jobs;

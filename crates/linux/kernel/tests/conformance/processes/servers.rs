@@ -172,12 +172,11 @@ fn a_huge_range_can_be_reserved_again() {
     });
 }
 
-/// A host may have these calls, so there is nothing to compare with.
+/// A host may have this call, so there is nothing to compare with.
 #[isolated::test]
-fn asynchronous_io_is_absent() {
-    let set_up = |number| c!(syscall(number, 1, null::<u8>()));
-    if program::begin(|_| [libc::SYS_io_uring_setup, libc::SYS_io_setup].map(set_up)) {
-        let expected = format!("{:#?}", [Err::<i64, _>(libc::ENOSYS); 2]);
+fn io_uring_is_absent() {
+    if program::begin(|_| c!(syscall(libc::SYS_io_uring_setup, 1, null::<u8>()))) {
+        let expected = format!("{:#?}", Err::<i64, _>(libc::ENOSYS));
         assert_eq!(program::simulated(), Some(expected));
     }
 }

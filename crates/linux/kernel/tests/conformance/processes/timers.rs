@@ -223,5 +223,9 @@ fn short_sleeps_end_later_the_longer_a_thread_polls() {
     if program::begin(sleep_in_every_way) {
         let expected = ([70, 120, 170, 220, 270, 270, 270], [1000, 70], [30, 40]);
         assert_eq!(program::simulated(), Some(format!("{expected:#?}")));
+
+        let old_rules = kernel::Config { exact_sleeps: true, ..kernel::Config::default() };
+        let exact = ([20; 7], [1000, 20], [20; 2]);
+        assert_eq!(program::simulated_with(old_rules, drop), Some(format!("{exact:#?}")));
     }
 }

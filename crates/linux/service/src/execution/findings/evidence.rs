@@ -96,6 +96,12 @@ impl State {
         self.collector.facts.extend(assumptions());
     }
 
+    /// Records the calls that have failed with `ENOSYS`, as on an older kernel.
+    pub(in crate::execution) fn add_fallbacks(&mut self) {
+        let calls = control::fallbacks().into_iter();
+        self.collector.facts.extend(calls.map(|call| Fact::Fallback(call.to_owned())));
+    }
+
     /// Returns the evidence of a run that has ended.
     pub(in crate::execution) fn take_evidence(&mut self) -> Evidence {
         let effects = self.faults.plan.effects().without(Faults::of(&[FaultKind::ClientCrash]));
@@ -104,11 +110,11 @@ impl State {
         let mut evidence = judge(&self.take_reported(effects));
         let heal = self.trace.events.iter().rfind(|event| event.what == EventKind::Heal);
         evidence.faults_end = heal.filter(|_| !effects.is_empty()).map_or(0, |event| event.at);
+        self.add_fallbacks();
         let facts = &mut evidence.facts;
         facts.extend(self.collector.facts.iter().cloned());
         facts.extend(self.failover_facts());
         facts.extend(self.unreachable_listener().map(Fact::Unreachable));
-        facts.extend(control::fallbacks().into_iter().map(|call| Fact::Fallback(call.to_owned())));
         let filter = || Fact::Note("a seccomp filter was accepted, but is not enforced".to_owned());
         facts.extend(control::has_seccomp_filter().then(filter));
         facts.extend((!effects.is_empty()).then_some(Fact::Effect));

@@ -4,7 +4,7 @@
 //! saved case that the user could replay to get the logs. So they are written at once, and the
 //! error names their directory, after any likely causes that the run has noticed.
 
-use crate::evidence::suspects;
+use crate::evidence::{Fact, suspects};
 use crate::execution::secrets::SECRETS;
 use crate::execution::state::State;
 use node::NodeId;
@@ -25,6 +25,16 @@ impl State {
         };
 
         let mut lines = suspects(&self.collector.facts);
+        for fact in &self.collector.facts {
+            // Most programs do without such a call. One that cannot, such as one that needs
+            // `io_uring`, may crash without saying why.
+            if let Fact::Fallback(call) = fact {
+                lines += &format!(
+                    "\n  note     a program called {call}, which is not simulated and fails with \
+                     ENOSYS"
+                );
+            }
+        }
         for note in self.options.notes.iter() {
             lines += &format!("\n  note     {note}");
         }

@@ -1,0 +1,283 @@
+//! The calls of Linux's native asynchronous I/O, which only programs have.
+//!
+//! `io_submit` carries out each request before it returns, as Linux does for buffered files and may
+//! do for direct ones. So a request has the same duration, durability and faults as the
+//! corresponding `preadv2`, `pwritev2` or `fsync`. A write with `RWF_NOWAIT` must not hold up its
+//! caller, so it completes with `EAGAIN`, and the program repeats it on a thread that may wait.
+
+use super::data::{read_at, with_flags, write_at};
+use super::sync::{fdatasync, fsync};
+use super::{Call, Opened, unsigned};
+use crate::aio::{Context, IoEvent, Iocb, Request, Submission};
+use crate::descriptor::Kind;
+use crate::errno::{Errno, Stop, SysResult, fail, unsupported};
+use crate::fs::Body;
+use crate::id::FileId;
+use crate::memory::{Addr, Buffers, Mapping, Plain, Timespec};
+use crate::progress::Progress;
+use crate::readiness::IN;
+use crate::scheduler::Channel;
+use crate::syscall::io::with_file;
+
+/// The number of events that a machine's contexts can ask for together: `fs.aio-max-nr`.
+const MAX_EVENTS: u32 = 65_536;
+/// The number of events above which Linux takes a single context's for a mistake.
+const ABSURD_EVENTS: u32 = 1 << 22;
+
+/// The values of [`Iocb::opcode`].
+const PREAD: u16 = 0;
+const PWRITE: u16 = 1;
+const FSYNC: u16 = 2;
+const FDSYNC: u16 = 3;
+const POLL: u16 = 5;
+const PREADV: u16 = 7;
+const PWRITEV: u16 = 8;
+
+/// The bit of [`Iocb::flags`] that asks for a notification through [`Iocb::eventfd`].
+const NOTIFIES: u32 = 1;
+/// The offset of [`Iocb::key`].
+const KEY_OFFSET: usize = 8;
+
+pub(crate) fn io_setup(call: &mut Call<'_>, events: u32, id: Addr) -> SysResult {
+    if call.kernel.config.lacks_aio {
+        return call.without("io_setup");
+    }
+    if call.memory.get::<u64>(id)? != 0 || !(1..=ABSURD_EVENTS).contains(&events) {
+        return fail(libc::EINVAL);
+    }
+
+    let processes = call.kernel.programs.processes.values();
+    let neighbors = processes.filter(|process| process.machine == call.here);
+    let contexts = neighbors.flat_map(|process| process.aio_contexts.values());
+    if contexts.map(|context| context.requested).sum::<u32>() + events > MAX_EVENTS {
+        return fail(libc::EAGAIN);
+    }
+
+    let ring = call.memory.map(Mapping {
+        address: Addr(0),
+        len: Context::ring_len(events),
+        protection: libc::PROT_READ | libc::PROT_WRITE,
+        flags: libc::MAP_PRIVATE | libc::MAP_ANONYMOUS,
+        file: None,
+    })?;
+    let context = Context::new(call.memory, ring, events)?;
+    call.memory.put(id, &ring)?;
+    call.kernel.programs.process(call.pid()).aio_contexts.insert(ring, context);
+    Ok(0)
+}
+
+pub(crate) fn io_destroy(call: &mut Call<'_>, id: Addr) -> SysResult {
+    let pid = call.pid();
+    let Context { requested, in_flight, .. } = *find_context(call, id)?;
+    if in_flight > 0 {
+        return call.block_uninterruptibly(&[Channel::Aio(pid)], None);
+    }
+
+    call.kernel.programs.process(pid).aio_contexts.remove(&id);
+    call.kernel.wake_all(Channel::Aio(pid));
+    let arguments = [id.0, Context::ring_len(requested), 0, 0, 0, 0];
+    call.kernel.programs.task(call.thread).real.call(libc::SYS_munmap, arguments)
+}
+
+/// Fails as on Linux, which cannot cancel a read, a write or a sync of a file.
+pub(crate) fn io_cancel(call: &mut Call<'_>, id: Addr, request: Addr) -> SysResult {
+    find_context(call, id)?;
+    call.memory.get::<Iocb>(request)?;
+    fail(libc::EINVAL)
+}
+
+/// Also handles `io_pgetevents`, whose signal mask `program::interrupts` applies.
+pub(crate) fn io_getevents(
+    call: &mut Call<'_>,
+    id: Addr,
+    least: i64,
+    most: i64,
+    array: Addr,
+    timeout: Addr,
+) -> SysResult {
+    let memory = call.memory;
+    find_context(call, id)?;
+    let timeout = memory.get_optional(timeout)?.map(Timespec::to_nanos).transpose()?;
+    if !(0..=most).contains(&least) {
+        return fail(libc::EINVAL);
+    }
+
+    while call.progress.done < most as usize {
+        let target = array.offset(call.progress.done * IoEvent::SIZE);
+        match find_context(call, id)?.pop_to(memory, target) {
+            Ok(true) => call.progress.done += 1,
+            Ok(false) => break,
+            Err(_) if call.progress.done > 0 => return Ok(call.progress.done),
+            Err(error) => return Err(error.into()),
+        }
+    }
+
+    if call.progress.done >= least as usize || timeout == Some(0) || call.timed_out() {
+        return Ok(call.progress.done);
+    }
+    call.block(&[Channel::Aio(call.pid())], timeout.map(|nanos| call.after(nanos)))
+}
+
+pub(crate) fn io_submit(call: &mut Call<'_>, id: Addr, count: i64, array: Addr) -> SysResult {
+    find_context(call, id)?;
+    let count = unsigned(count)? as usize;
+
+    while call.progress.submission.completed < count {
+        let completed = call.progress.submission.completed;
+        match submit_one(call, id, array.offset(completed * Addr::SIZE)) {
+            Ok(()) => {}
+            // The caller learns of the error when it submits the rest again.
+            Err(Stop::Error(_)) if completed > 0 => return Ok(completed),
+            Err(stop) => return Err(stop),
+        }
+
+        // Each request waits and meets faults like a call of its own. Only the stops after this
+        // call are still to come.
+        let finished = std::mem::take(call.progress);
+        let submission = Submission { completed: completed + 1, current: None };
+        *call.progress = Progress { submission, ..Progress::default() };
+        call.progress.faults.stops = finished.faults.stops;
+    }
+    Ok(count)
+}
+
+fn find_context<'a>(call: &'a mut Call<'_>, id: Addr) -> SysResult<&'a mut Context> {
+    if call.kernel.config.lacks_aio {
+        return fail(libc::ENOSYS);
+    }
+    let contexts = &mut call.kernel.programs.process(call.pid()).aio_contexts;
+    contexts.get_mut(&id).map_or(fail(libc::EINVAL), Ok)
+}
+
+/// Accepts the request whose address is at `pointer`, carries it out, and posts its completion. An
+/// error means that the request is refused. Later errors are the result in its event.
+fn submit_one(call: &mut Call<'_>, id: Addr, pointer: Addr) -> SysResult<()> {
+    let request = match call.progress.submission.current {
+        Some(request) => request,
+        None => accept(call, id, pointer)?,
+    };
+    call.progress.submission.current = Some(request);
+
+    let outcome = carry_out(call, &request.iocb);
+    if matches!(outcome, Err(Stop::Block)) {
+        return Err(Stop::Block);
+    }
+    find_context(call, id)?.in_flight -= 1;
+    call.kernel.wake_all(Channel::Aio(call.pid()));
+
+    let result = match outcome {
+        Ok(count) => count as i64,
+        Err(Stop::Error(Errno(errno))) => -i64::from(errno),
+        Err(stop) => return Err(stop),
+    };
+    let event = IoEvent { data: request.iocb.data, request: request.address, result, unused: 0 };
+    let memory = call.memory;
+    find_context(call, id)?.push(memory, &event)?;
+    if let Some(file) = request.eventfd {
+        increment(call, file);
+    }
+    Ok(())
+}
+
+/// Reads and checks a request, and reserves a slot for its completion.
+fn accept(call: &mut Call<'_>, id: Addr, pointer: Addr) -> SysResult<Request> {
+    let memory = call.memory;
+    let address: Addr = memory.get(pointer)?;
+    let iocb: Iocb = memory.get(address)?;
+    if iocb.reserved != 0 || isize::try_from(iocb.len).is_err() {
+        return fail(libc::EINVAL);
+    }
+    if !find_context(call, id)?.has_room(memory)? {
+        return fail(libc::EAGAIN);
+    }
+
+    let file = call.kernel.descriptors.resolve(iocb.fd)?;
+    let eventfd = (iocb.flags & NOTIFIES != 0).then(|| find_eventfd(call, iocb.eventfd));
+    let eventfd = eventfd.transpose()?;
+    memory.put(address.offset(KEY_OFFSET), &0_u32)?;
+    match iocb.opcode {
+        PREAD | PREADV | PWRITE | PWRITEV => prepare_transfer(call, file, &iocb).map(drop)?,
+        FSYNC | FDSYNC => check_sync(call, file, &iocb)?,
+        POLL => return unsupported("io_submit(IOCB_CMD_POLL)"),
+        _ => return fail(libc::EINVAL),
+    }
+
+    find_context(call, id)?.in_flight += 1;
+    Ok(Request { address, iocb, eventfd })
+}
+
+fn find_eventfd(call: &mut Call<'_>, fd: i32) -> SysResult<FileId> {
+    let file = call.kernel.descriptors.resolve(fd)?;
+    match call.kernel.descriptors.file(file)?.kind {
+        Kind::EventFd(_) => Ok(file),
+        _ => fail(libc::EINVAL),
+    }
+}
+
+fn check_sync(call: &mut Call<'_>, file: FileId, iocb: &Iocb) -> SysResult<()> {
+    let opened = call.opened(file, libc::EINVAL)?;
+    let has_arguments =
+        !iocb.buffer.is_null() || iocb.len != 0 || iocb.offset != 0 || iocb.rw_flags != 0;
+    match call.kernel.fs[opened.inode].body {
+        Body::File(_) | Body::Directory(_) if !has_arguments => Ok(()),
+        _ => fail(libc::EINVAL),
+    }
+}
+
+/// A read or a write whose arguments are valid.
+struct Transfer {
+    opened: Opened,
+    buffers: Buffers,
+    offset: u64,
+    is_write: bool,
+}
+
+fn prepare_transfer(call: &mut Call<'_>, file: FileId, iocb: &Iocb) -> SysResult<Transfer> {
+    if !matches!(call.kernel.descriptors.file(file)?.kind, Kind::Inode(_)) {
+        return unsupported("io_submit on a pipe, a socket or another special file");
+    }
+    let opened = with_flags(call, file, Some(0), iocb.rw_flags)?.ok_or(Errno(libc::ESPIPE))?;
+
+    let is_write = matches!(iocb.opcode, PWRITE | PWRITEV);
+    let is_permitted = if is_write { opened.is_writable() } else { opened.is_readable() };
+    if !is_permitted {
+        return fail(libc::EBADF);
+    }
+    if matches!(call.kernel.fs[opened.inode].body, Body::Directory(_)) {
+        return fail(libc::EINVAL);
+    }
+
+    let buffers = match iocb.opcode {
+        PREADV | PWRITEV => Buffers::vector(call.memory, iocb.buffer, iocb.len)?,
+        _ => Buffers::single(iocb.buffer, iocb.len),
+    };
+    Ok(Transfer { opened, buffers, offset: unsigned(iocb.offset)?, is_write })
+}
+
+fn carry_out(call: &mut Call<'_>, iocb: &Iocb) -> SysResult {
+    match iocb.opcode {
+        FSYNC => fsync(call, iocb.fd),
+        FDSYNC => fdatasync(call, iocb.fd),
+        _ => with_file(call, iocb.fd, |call, file| {
+            let Transfer { opened, buffers, offset, is_write } =
+                prepare_transfer(call, file, iocb)?;
+            if !is_write {
+                read_at(call, opened, &buffers, Some(offset))
+            } else if iocb.rw_flags & libc::RWF_NOWAIT != 0 {
+                fail(libc::EAGAIN)
+            } else {
+                write_at(call, opened, &buffers, Some(offset))
+            }
+        }),
+    }
+}
+
+/// Adds one to an `eventfd`, unless it is full or another thread has closed it meanwhile.
+fn increment(call: &mut Call<'_>, file: FileId) {
+    if let Ok(open) = call.kernel.descriptors.file(file)
+        && let Kind::EventFd(counter) = &mut open.kind
+        && counter.write(1).is_ok()
+    {
+        call.kernel.notify(file, IN);
+    }
+}

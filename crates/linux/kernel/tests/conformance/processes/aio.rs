@@ -1,0 +1,289 @@
+//! Linux's native asynchronous I/O.
+
+use super::signals::{block, handle, note};
+use super::{TICK, c, see, spawn, wait};
+use crate::program::{self, compare};
+use kernel::{Config, Loss};
+use std::fs::{self, File, OpenOptions};
+use std::os::fd::AsRawFd as _;
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::Path;
+use std::ptr::{null, null_mut};
+use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
+use std::thread::{scope, sleep};
+use std::time::Duration;
+
+const PREAD: u16 = 0;
+const PWRITE: u16 = 1;
+const FSYNC: u16 = 2;
+const FDSYNC: u16 = 3;
+const PREADV: u16 = 7;
+const PWRITEV: u16 = 8;
+const SYS_IO_PGETEVENTS: i64 = 333;
+
+#[repr(C)]
+#[derive(Clone, Copy, Default)]
+struct Iocb {
+    data: u64,
+    key: u32,
+    rw_flags: i32,
+    opcode: u16,
+    priority: i16,
+    fd: i32,
+    buffer: usize,
+    len: usize,
+    offset: i64,
+    reserved: u64,
+    flags: u32,
+    eventfd: i32,
+}
+
+#[repr(C)]
+#[derive(Clone, Copy, Default)]
+struct Event {
+    data: u64,
+    request: usize,
+    result: i64,
+    unused: i64,
+}
+
+/// The start of a context's ring, as libaio declares it.
+#[repr(C)]
+struct Ring {
+    id: u32,
+    slots: u32,
+    head: AtomicU32,
+    tail: AtomicU32,
+    magic: u32,
+    features: [u32; 2],
+    header_len: u32,
+    first_event: Event,
+}
+
+#[repr(align(4096))]
+struct Page([u8; 4096]);
+
+fn request<T>(opcode: u16, file: &File, buffer: *const [T], offset: i64) -> Iocb {
+    let (fd, len) = (file.as_raw_fd(), buffer.len());
+    Iocb { opcode, fd, buffer: buffer.expose_provenance(), len, offset, ..Iocb::default() }
+}
+
+fn sync_request(opcode: u16, file: &File) -> Iocb {
+    Iocb { opcode, fd: file.as_raw_fd(), ..Iocb::default() }
+}
+
+fn create(path: &Path, flags: i32) -> File {
+    let mut options = OpenOptions::new();
+    options.read(true).write(true).create_new(true).custom_flags(flags).open(path).unwrap()
+}
+
+#[derive(Clone, Copy)]
+struct Context(usize);
+
+impl Context {
+    fn new(events: usize) -> Result<Self, i32> {
+        let mut id = 0_usize;
+        c!(syscall(libc::SYS_io_setup, events, &raw mut id)).map(|_| Self(id))
+    }
+
+    fn submit(self, requests: &mut [Iocb]) -> Result<i64, i32> {
+        let pointers: Vec<_> = requests.iter_mut().map(std::ptr::from_mut).collect();
+        c!(syscall(libc::SYS_io_submit, self.0, pointers.len(), pointers.as_ptr()))
+    }
+
+    /// Waits for `least` events, and returns the results of at most `most`, ordered by their data.
+    fn reap(self, least: i64, most: i64, timeout: Option<Duration>) -> Result<Vec<i64>, i32> {
+        let mut events = vec![Event::default(); most as usize];
+        let timeout = timeout.map(|time| [time.as_secs(), time.subsec_nanos().into()]);
+        let timeout = timeout.as_ref().map_or(null(), std::ptr::from_ref);
+        let array = events.as_mut_ptr();
+        let count = c!(syscall(libc::SYS_io_getevents, self.0, least, most, array, timeout))?;
+
+        events.truncate(count as usize);
+        events.sort_by_key(|event| event.data);
+        Ok(events.iter().map(|event| event.result).collect())
+    }
+
+    /// Submits a request, and returns its result or the error with which it is refused.
+    fn run(self, request: Iocb) -> Result<i64, i32> {
+        let requests = &mut [request];
+        self.submit(requests)?;
+        Ok(self.reap(1, 1, None)?[0])
+    }
+
+    fn destroy(self) -> Result<i64, i32> {
+        c!(syscall(libc::SYS_io_destroy, self.0))
+    }
+}
+
+#[isolated::test]
+fn requests_read_write_and_sync() {
+    compare(|root| {
+        let (context, file) = (Context::new(8).unwrap(), create(&root.join("file"), 0));
+        let (mut seen, mut bytes) = (Vec::new(), [0_u8; 16]);
+        let parts = [b"ab", b"cd"].map(|part| [part.as_ptr().expose_provenance(), part.len()]);
+        let halves = [0, 8].map(|start| [(&raw mut bytes[start]).expose_provenance(), 3]);
+        let write = request(PWRITE, &file, b"hello".as_slice(), 2);
+        see!(
+            seen,
+            context.run(write),
+            context.run(request(PWRITEV, &file, parts.as_slice(), 7)),
+            context.run(Iocb { rw_flags: libc::RWF_APPEND | libc::RWF_DSYNC, ..write }),
+            context.run(sync_request(FSYNC, &file)),
+            context.run(sync_request(FDSYNC, &File::open(root).unwrap())),
+            (context.run(request(PREAD, &file, &raw mut bytes[..], 4)), bytes),
+            (context.run(request(PREADV, &file, halves.as_slice(), 1)), bytes),
+            context.run(request(PREAD, &file, &raw mut bytes[..], 100)),
+            context.run(Iocb { buffer: 8, ..write }),
+            c!(lseek(file.as_raw_fd(), 0, libc::SEEK_CUR)),
+            fs::read(root.join("file")),
+        );
+        seen
+    });
+}
+
+#[isolated::test]
+fn mistakes_are_refused() {
+    compare(|root| {
+        let (context, file) = (Context::new(8).unwrap(), create(&root.join("file"), 0));
+        let read_only = File::open(root.join("file")).unwrap();
+        let directory = File::open(root).unwrap();
+        let write = request(PWRITE, &file, b"hello".as_slice(), 0);
+        let (mut seen, mut taken) = (Vec::new(), 1_usize);
+        see!(
+            seen,
+            [0, 1 << 20, 1 << 30].map(|events| Context::new(events).err()),
+            c!(syscall(libc::SYS_io_setup, 1_usize, &raw mut taken)),
+            context.run(Iocb { fd: 999, ..write }),
+            context.run(Iocb { fd: read_only.as_raw_fd(), ..write }),
+            context.run(Iocb { opcode: PREAD, fd: directory.as_raw_fd(), ..write }),
+            context.run(Iocb { opcode: 99, ..write }),
+            context.run(Iocb { opcode: FSYNC, ..write }),
+            context.run(Iocb { offset: -1, ..write }),
+            context.run(Iocb { reserved: 1, ..write }),
+            context.run(Iocb { rw_flags: 1 << 30, ..write }),
+            context.run(Iocb { flags: 1, eventfd: 999, ..write }),
+            context.run(Iocb { flags: 1, eventfd: file.as_raw_fd(), ..write }),
+            context.submit(&mut [write, Iocb { fd: 999, ..write }, write]),
+            context.reap(2, 1, None),
+            context.reap(2, 4, Some(TICK)),
+            c!(syscall(libc::SYS_io_cancel, context.0, &raw const write, null_mut::<Event>())),
+            wait(spawn(|| context.destroy().unwrap_err())),
+            context.destroy(),
+            context.destroy(),
+            context.run(write),
+        );
+        seen
+    });
+}
+
+/// Follows libraft, which writes to an allocated file, and repeats a write that would block.
+#[isolated::test]
+fn direct_writes_notify_an_eventfd() {
+    compare(|root| {
+        let (context, file) =
+            (Context::new(1).unwrap(), create(&root.join("file"), libc::O_DIRECT));
+        c!(posix_fallocate(file.as_raw_fd(), 0, 8192)).unwrap();
+        let (page, eventfd) = (Box::new(Page([7; 4096])), c!(eventfd(0, 0)).unwrap() as i32);
+        let write = request(PWRITE, &file, page.0.as_slice(), 4096);
+        let write = Iocb { rw_flags: libc::RWF_DSYNC, flags: 1, eventfd, ..write };
+
+        let first = context.run(Iocb { rw_flags: write.rw_flags | libc::RWF_NOWAIT, ..write });
+        assert!([Ok(4096), Ok(-i64::from(libc::EAGAIN))].contains(&first), "{first:?}");
+        let second = context.run(write);
+
+        // The counter may be incremented a moment after the event is visible.
+        let mut notifications = 0;
+        while notifications < 2 {
+            let mut count = 0_u64;
+            c!(read(eventfd, (&raw mut count).cast(), 8)).unwrap();
+            notifications += count;
+        }
+        (second, notifications, fs::read(root.join("file")).unwrap()[4090..4100].to_vec())
+    });
+}
+
+#[isolated::test]
+fn a_program_can_take_events_from_the_ring() {
+    compare(|root| {
+        let (context, file) = (Context::new(1).unwrap(), create(&root.join("file"), 0));
+        let requests = &mut [Iocb { data: 42, ..request(PWRITE, &file, b"abc".as_slice(), 0) }];
+        context.submit(requests).unwrap();
+
+        // SAFETY: a context's id is the address of its ring. A buffered write has completed when
+        // `io_submit` returns, and only the atomic fields change after that.
+        let ring: &Ring = unsafe { &*std::ptr::with_exposed_provenance(context.0) };
+        let Event { data, request, result, unused } = ring.first_event;
+        let mut seen = Vec::new();
+        see!(seen, ring.id, ring.magic, ring.features, ring.header_len, ring.head, ring.tail);
+        see!(seen, data, request == requests.as_ptr().addr(), result, unused);
+
+        ring.head.store(1, SeqCst);
+        see!(seen, context.reap(0, 1, None));
+
+        // The ring's size depends on the number of the host's processors.
+        let accepted = (0..2 * ring.slots).take_while(|_| context.submit(requests).is_ok()).count();
+        see!(seen, context.submit(requests), accepted < ring.slots as usize);
+        see!(seen, context.reap(0, ring.slots.into(), None) == Ok(vec![3; accepted]));
+        see!(seen, context.run(requests[0]));
+        seen
+    });
+}
+
+#[isolated::test]
+fn a_wait_ends_at_a_completion_or_a_signal() {
+    compare(|root| {
+        let (context, file) = (Context::new(8).unwrap(), create(&root.join("file"), 0));
+        let write = request(PWRITE, &file, b"abc".as_slice(), 0);
+        let completed = scope(|scope| {
+            let waiter = scope.spawn(|| context.reap(2, 4, None));
+            for (data, len) in [(0, 3), (1, 2)] {
+                sleep(TICK);
+                context.submit(&mut [Iocb { data, len, ..write }]).unwrap();
+            }
+            waiter.join().unwrap()
+        });
+
+        handle(libc::SIGUSR1, note, libc::SA_RESTART);
+        block(&[libc::SIGUSR1]);
+        c!(raise(libc::SIGUSR1)).unwrap();
+        let (mut event, empty_set) = (Event::default(), 0_u64);
+        let mask = [(&raw const empty_set).expose_provenance(), size_of::<u64>()];
+        let (one, forever) = (1_usize, null::<libc::timespec>());
+        let (array, mask) = (&raw mut event, mask.as_ptr());
+        (completed, c!(syscall(SYS_IO_PGETEVENTS, context.0, one, one, array, forever, mask)))
+    });
+}
+
+/// A test cannot cut the host's power, so this follows io_submit(2).
+#[isolated::test]
+fn only_synced_writes_are_durable() {
+    const NAMES: [&str; 3] = ["plain", "flagged", "synced"];
+    let write_in_every_way = |root: &Path| {
+        let context = Context::new(8).unwrap();
+        let files = NAMES.map(|name| create(&root.join(name), 0));
+        c!(syncfs(files[0].as_raw_fd())).unwrap();
+        let [plain, flagged, synced] =
+            files.each_ref().map(|file| request(PWRITE, file, b"abc".as_slice(), 0));
+        let flagged = Iocb { rw_flags: libc::RWF_DSYNC, ..flagged };
+        context.submit(&mut [flagged, synced, sync_request(FDSYNC, &files[2]), plain]).unwrap();
+    };
+    if !program::begin(write_in_every_way) {
+        return;
+    }
+
+    let contents = program::simulate(Config::default(), |machine, home| {
+        kernel::exited(None);
+        kernel::control::lose_power(machine, &Loss::Everything);
+        NAMES.map(|name| fs::read_to_string(home.join("empty").join(name)).unwrap())
+    });
+    assert_eq!(contents.unwrap(), ["", "abc", "abc"]);
+}
+
+#[isolated::test]
+fn cases_of_earlier_releases_have_no_aio() {
+    if program::begin(|_| Context::new(1).err()) {
+        let seen = program::simulated_with(Config { lacks_aio: true, ..Config::default() }, drop);
+        assert_eq!(seen, Some(format!("{:#?}", Some(libc::ENOSYS))));
+    }
+}
