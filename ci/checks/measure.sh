@@ -343,7 +343,7 @@ compare_cluster() {
 #   first-run  the tour, and then `cargo test`
 #   service    the build of the README's service test
 #   release    the release build, and a fixed number of random cases
-#   cluster    three members of Debian's etcd, which crash in turn
+#   cluster    three members of Debian's etcd, which get a write every ten seconds
 check_compare() {
   local usage='usage: ci/check compare COMMIT [first-run | service | release | cluster]...'
   local parts=("${@:2}") part

@@ -9,7 +9,7 @@ mod threads;
 pub use damage::{resume_syncs, rot, stall_syncs};
 pub use threads::{
     clear_schedule, has_deadlocked, is_idle, preempted_calls, preemptions, set_schedule,
-    watch_for_deadlock,
+    use_exact_sleeps, watch_for_deadlock,
 };
 
 use crate::disk::{DiskFaults, Image, Loss, Profile, Snapshot, Unsynced};

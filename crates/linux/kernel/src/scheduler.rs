@@ -125,7 +125,7 @@ pub(crate) struct Thread {
     /// Its CPU time at its last call that has neither read a clock nor yielded.
     pub(crate) cpu_at_work: u64,
     /// The number of short sleeps since its last other call.
-    pub(crate) short_sleeps: u64,
+    pub(crate) short_sleeps: usize,
 }
 
 #[derive(Default)]

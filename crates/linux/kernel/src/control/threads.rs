@@ -11,6 +11,11 @@ pub fn set_schedule(machine: Id, schedule: Schedule) {
     with_kernel(|kernel| kernel.machines[machine.0].schedule = schedule);
 }
 
+/// Turns [`Config::exact_sleeps`](crate::Config::exact_sleeps) on for the rest of the simulation.
+pub fn use_exact_sleeps() {
+    with_kernel(|kernel| kernel.config.exact_sleeps = true);
+}
+
 /// Ends a machine's preemptions. Returns whether it had a schedule.
 pub fn clear_schedule(machine: Id) -> bool {
     with_kernel(|kernel| std::mem::take(&mut kernel.machines[machine.0].schedule))

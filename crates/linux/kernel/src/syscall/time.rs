@@ -17,8 +17,9 @@ const TSC_TIME: u64 = 10;
 /// The lengths of the sleeps that get timer slack, in nanoseconds. It would add at most 5 % to a
 /// longer one, which therefore keeps its round time.
 const SHORT_SLEEPS: Range<u64> = 1..1_000_000;
-/// How many times its thread's timer slack a sleep can be late.
-const MAX_SLACKS: u64 = 5;
+/// How late consecutive short sleeps end, in multiples of their thread's timer slack. The last
+/// factor repeats, and keeps the default slack below a millisecond.
+const SLACK_FACTORS: [u64; 3] = [1, 4, 16];
 
 fn is_wall(clock: i32) -> bool {
     matches!(clock, libc::CLOCK_REALTIME | libc::CLOCK_REALTIME_COARSE | libc::CLOCK_TAI)
@@ -136,9 +137,9 @@ impl Kernel {
     /// Counts a thread's relative sleep, and returns how many nanoseconds late it ends.
     ///
     /// On Linux, a sleep ends late by its thread's timer slack, 50 µs by default, and on a busy
-    /// host later still. Here each consecutive short sleep of a program is late by one slack more.
-    /// Such a thread is polling its memory, and every wake-up costs a switch of real processes. For
-    /// example, Go's runtime sleeps for 20 µs at a time while any of its timers is overdue.
+    /// host later still. Here a program's short sleep ends later if its thread has only slept
+    /// before it. Such a thread is polling its memory, and every wake-up costs two switches of real
+    /// processes. For example, Go's runtime sleeps for 20 µs at a time while a timer is overdue.
     fn delay_sleep(&mut self, id: ThreadId, nanos: u64) -> u64 {
         let has_slack = !self.config.exact_sleeps && self.programs.find(id).is_some();
         let thread = &mut self.scheduler.threads[id];
@@ -147,8 +148,9 @@ impl Kernel {
             return 0;
         }
 
+        let factor = SLACK_FACTORS[thread.short_sleeps.min(SLACK_FACTORS.len() - 1)];
         thread.short_sleeps += 1;
-        (thread.attributes.timer_slack as u64).saturating_mul(thread.short_sleeps.min(MAX_SLACKS))
+        (thread.attributes.timer_slack as u64).saturating_mul(factor)
     }
 
     /// Reads a thread's time-stamp counter, which runs at 1 GHz.

@@ -81,8 +81,8 @@ fn first_run(
         date: options.resumes_at.or(options.date),
         logs_host_reads: options.only_prepares,
         extends_deadline: options.adapts_deadline,
-        // Saved cases of every revision start from the disks that this run prepares.
-        exact_sleeps: true,
+        // As in `time_step`, prepared disks must not depend on the revision.
+        exact_sleeps: options.only_prepares,
         ..Config::default()
     };
     let simulation = || {

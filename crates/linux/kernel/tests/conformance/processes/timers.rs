@@ -214,18 +214,18 @@ fn time_sleep(micros: u64) -> u128 {
 #[isolated::test]
 fn short_sleeps_end_later_the_longer_a_thread_polls() {
     let sleep_in_every_way = |_: &_| {
-        let polling = [20; 7].map(time_sleep);
+        let polling = [20; 4].map(time_sleep);
         let around_a_long_sleep = [1000, 20].map(time_sleep);
         c!(prctl(libc::PR_SET_TIMERSLACK, 10_000_usize)).unwrap();
         let with_less_slack = [20; 2].map(time_sleep);
         (polling, around_a_long_sleep, with_less_slack)
     };
     if program::begin(sleep_in_every_way) {
-        let expected = ([70, 120, 170, 220, 270, 270, 270], [1000, 70], [30, 40]);
+        let expected = ([70, 220, 820, 820], [1000, 70], [30, 60]);
         assert_eq!(program::simulated(), Some(format!("{expected:#?}")));
 
         let old_rules = kernel::Config { exact_sleeps: true, ..kernel::Config::default() };
-        let exact = ([20; 7], [1000, 20], [20; 2]);
+        let exact = ([20; 4], [1000, 20], [20; 2]);
         assert_eq!(program::simulated_with(old_rules, drop), Some(format!("{exact:#?}")));
     }
 }

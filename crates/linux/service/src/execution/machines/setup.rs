@@ -131,6 +131,9 @@ impl SharedRun {
     pub(super) fn time_step(&self, node: NodeId, description: &str) -> RunningStep<'_> {
         self.state().setups.running.insert(node, description.to_owned());
 
+        // Saved cases from before timer slack start from this disk too, and need the same bytes.
+        control::use_exact_sleeps();
+
         // The first run takes no snapshots. It renews its deadline at each offer.
         kernel::offer_snapshot();
         RunningStep { shared: self, node }
