@@ -179,7 +179,8 @@ impl Campaign<'_> {
             return None;
         }
 
-        if self.options.client_kind.is_program() {
+        // Only clients that can wait for their calls are swept.
+        if self.options.has_sweep {
             return Some(format!(
                 "failovers: the search waits for them only if it chooses each client's server. \
                  Set {} in [workload]",

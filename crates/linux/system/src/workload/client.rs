@@ -138,7 +138,7 @@ impl<'a> Client<'a> {
                 () = &mut crash => None,
             };
             let is_killed = result.is_none();
-            let result = result.unwrap_or_else(|| Err("its client has crashed".to_owned()));
+            let result = result.unwrap_or_else(|| Err("ends with its client's crash".to_owned()));
             self.read(&Attempt::completion(result)).await;
 
             if is_killed && driver.recovery().is_added() {
@@ -184,7 +184,10 @@ impl<'a> Client<'a> {
         // To the checker, both commands are one update, which has taken effect if it is read back.
         self.read(&update.invocation()).await;
         let samples = Samples::take(&update, &read).await;
-        let result = samples.as_ref().map(|_| update.value()).map_err(Clone::clone);
+        let result = samples
+            .as_ref()
+            .map(|_| update.value())
+            .map_err(|why| format!("is not confirmed: {why}"));
         self.read(&Attempt::completion(result)).await;
         samples
     }

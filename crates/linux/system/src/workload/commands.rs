@@ -13,9 +13,10 @@
 
 use super::Run;
 use super::plan::Line;
-use explorer::output::describe_output;
+use explorer::output::{describe_output, one_line};
 use serde_json::{Value, json};
-use service::driver::{Assignment, CallRole, Transcript};
+use service::driver::{Assignment, CallRole, Transcript, masked};
+use std::process::Output;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 use wire::http;
@@ -44,13 +45,13 @@ impl Samples {
     /// Runs an update, and then a read that must show it. An error says what has happened instead.
     pub(super) async fn take(update: &Attempt<'_>, read: &Attempt<'_>) -> Result<Self, String> {
         let key = update.key();
-        let written = update.try_once(None).await.map_err(|why| format!("`{key}`: {why}"))?;
+        let written = update.try_once(None).await.map_err(|why| format!("`{key}` {why}"))?;
 
         // A replica may take a moment to show it.
         let mut seen = Value::Null;
         for pause in [Duration::ZERO, REPLICATION_TIME] {
             sleep(pause).await;
-            let shown = read.try_once(None).await.map_err(|why| format!("`read`: {why}"))?;
+            let shown = read.try_once(None).await.map_err(|why| format!("`read` {why}"))?;
             let elements = shown.value.as_array().map_or(&[][..], Vec::as_slice);
             if shown.value == written.value || elements.contains(&written.value) {
                 return Ok(Self { update: written.look, read: shown.look });
@@ -58,8 +59,8 @@ impl Samples {
             seen = shown.value;
         }
         Err(format!(
-            "`{key}` of {} ends with {}, but `read` then shows {seen}",
-            written.value, written.end
+            "`read` shows {seen} after `{key}` of {}, which {}",
+            written.value, written.printed
         ))
     }
 }
@@ -69,8 +70,8 @@ struct Success {
     /// What it has written or read.
     value: Value,
     look: Look,
-    /// Its exit status and its output, for a message.
-    end: String,
+    /// Its output, for a message.
+    printed: String,
 }
 
 /// One run of `write`, `add` or `read`.
@@ -125,12 +126,12 @@ impl<'a> Attempt<'a> {
         let sample = if self.is_update() { &samples.update } else { &samples.read };
 
         if success.look != *sample {
-            return Err(format!("unlike a success, it ends with {}", success.end));
+            return Err(format!("{}, unlike a success", success.printed));
         }
         Ok(success.value)
     }
 
-    /// Runs the command, and judges it by all but its look. An error says why it may have failed.
+    /// Runs the command, and judges it by all but its look. An error says what it has done instead.
     async fn try_once(&self, client: Option<u16>) -> Result<Success, String> {
         let Run { driver, workload, file, .. } = self.run;
         let script = if self.is_update() { workload.update() } else { workload.read.as_ref() };
@@ -143,7 +144,7 @@ impl<'a> Attempt<'a> {
         let start = driver.now();
         let limit = file.call_timeout.as_ref().map_or(TIMEOUT, |time| time.get_ref().0);
         let recorded = timeout(limit, driver.commands().exec_recorded(client, &command)).await;
-        let recorded = recorded.map_err(|_| format!("no answer within {limit:?}"))?;
+        let recorded = recorded.map_err(|_| format!("gets no answer within {limit:?}"))?;
 
         let output = &recorded.output;
         match output.status.code() {
@@ -157,7 +158,7 @@ impl<'a> Attempt<'a> {
                 );
                 return driver.refuse(why).await;
             }
-            _ => return Err(describe_output(output)),
+            _ => return Err(format!("ends with {}, and {}", output.status, printed(output))),
         }
 
         let was_disturbed = driver.faults().has_struck_since(start);
@@ -172,18 +173,28 @@ impl<'a> Attempt<'a> {
             self.value()
         } else {
             let value = parse_read(&stdout, workload.add.is_some());
-            value.ok_or_else(|| format!("it prints other text than numbers: {}", stdout.trim()))?
+            value.ok_or_else(|| format!("{}, which is no number", printed(output)))?
         };
 
         // `curl` without `-L` exits with 0 when a follower sends it to the leader.
         let last = recorded.connections.last();
         let response = last.and_then(|last| http::responses(&last.sent, &last.read).pop()?);
         if let Some(redirect) = response.filter(|response| response.status >= 300) {
-            return Err(format!("{}, which it does not follow", redirect.status));
+            return Err(format!("does not follow the redirect {}", redirect.status));
         }
 
         let has_reply = recorded.connections.iter().any(|connection| !connection.read.is_empty());
-        Ok(Success { value, look: Look { words, has_reply }, end: describe_output(output) })
+        Ok(Success { value, look: Look { words, has_reply }, printed: printed(output) })
+    }
+}
+
+/// Says on one line what a command has printed last.
+fn printed(Output { stdout, stderr, .. }: &Output) -> String {
+    let text =
+        String::from_utf8_lossy(if stderr.trim_ascii().is_empty() { stdout } else { stderr });
+    match text.trim().lines().next_back() {
+        Some(line) => format!("prints `{}`", one_line(&masked(line))),
+        None => "prints nothing".to_owned(),
     }
 }
 
@@ -194,10 +205,10 @@ fn check_replies(
 ) -> Result<(), String> {
     let mut responses = http::responses(sent, read);
     if let Some(last) = responses.pop() {
-        let Some(last) = last else { return Err("no complete reply".to_owned()) };
+        let Some(last) = last else { return Err("gets no complete reply".to_owned()) };
         // A body without a length ends with its connection, so a fault cuts it without a sign.
         if last.is_unframed && was_disturbed {
-            return Err("a fault may have cut the reply short".to_owned());
+            return Err("gets a reply that a fault may have cut short".to_owned());
         }
     }
 
@@ -209,9 +220,11 @@ fn check_replies(
             continue;
         }
         match exchange.reply {
-            Some(reply) if exchange.is_error => return Err(reply.text),
+            Some(reply) if exchange.is_error => {
+                return Err(format!("gets the reply {}", reply.text.trim_end()));
+            }
             Some(_) => {}
-            None => return Err("no complete reply".to_owned()),
+            None => return Err("gets no complete reply".to_owned()),
         }
     }
     Ok(())

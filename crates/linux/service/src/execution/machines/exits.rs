@@ -97,11 +97,13 @@ impl SharedRun {
                 Some(Status::Failed(restarts @ 1..)) => {
                     format!("{name} stays down after its {restarts} restarts: it exits {why}")
                 }
-                _ => format!("{name} exited unexpectedly: {why}") + &state.restart_hint(id, status),
+                _ => format!("{name} exited unexpectedly: {why}"),
             };
-            if has_failed_to_start {
-                text += &state.loss_hint(id);
+            let loss_hint = if has_failed_to_start { state.loss_hint(id) } else { String::new() };
+            if loss_hint.is_empty() && !matches!(next, Some(Status::Failed(1..))) {
+                text += &state.restart_hint(id, status);
             }
+            text += &loss_hint;
             let is_program = matches!(state.machines[id.index()].code, Some(Code::Program(_)));
             let is_awaited = match state.options.client_kind.is_system() {
                 false => is_program || state.awaits_readiness > 0,

@@ -62,6 +62,7 @@ impl State {
         machine.upgrade = None;
 
         self.recovery.exits.retain(|exit| exit.name != name);
+        self.collector.facts.remove(&Fact::KeepsExiting(name.clone()));
         self.recovery.observed.lost += 1;
         let group = self.names[node.index()].0.clone();
         self.collector.add(Fact::Lost { group, quote: format!("{name} {why}") });

@@ -8,6 +8,7 @@
 //! The likely leader is the next victim, unless it has had its turn. That guess may be wrong, but
 //! every machine gets a turn, so the real leader is hit too.
 
+use super::calls::AddedCall;
 use super::faults::Outage;
 use super::{MILLISECOND, Scheduler, odds};
 use crate::execution::state::order::TourBounds;
@@ -28,8 +29,12 @@ const FIRST_PAUSE: u64 = 200 * MILLISECOND;
 const MAX_PAUSE: u64 = 2 * SECOND;
 /// How long an attempt may hang before the next one starts beside it.
 const MAX_ATTEMPT: u64 = 3 * SECOND;
-/// The wait for further failovers once one has not happened in time. Idle servers cost real time.
+/// The wait for further failovers once so many have not happened in time. Idle servers cost real
+/// time. One miss is not enough, because a primary may need its backup, but not the reverse.
 const SHORT_WAIT: u64 = 5 * SECOND;
+const MAX_MISSES: u32 = 2;
+/// The longest wait for the update that has met a stall. The server's own timeouts are the point.
+const STALL_WAIT: u64 = 10 * SECOND;
 /// More calls than a round needs, besides its failed attempts.
 const CALLS_PER_ROUND: u16 = 10;
 /// The most calls of a tour. The ids of scripted calls start at 1,000.
@@ -41,13 +46,20 @@ pub(super) struct Tour {
     waiting: Vec<NodeId>,
     /// The longest wait for the next failover.
     wait: u64,
+    /// The number of waits that have ended without an answer.
+    misses: u32,
     /// Whether a round has stopped a majority. That tests restarts instead of a failover.
     has_lost_quorum: bool,
 }
 
 impl Tour {
     pub(super) fn new(bounds: TourBounds, nodes: &[NodeId]) -> Self {
-        Self { waiting: nodes.to_vec(), wait: nanos(bounds.failover_wait), has_lost_quorum: false }
+        Self {
+            waiting: nodes.to_vec(),
+            wait: nanos(bounds.failover_wait),
+            misses: 0,
+            has_lost_quorum: false,
+        }
     }
 }
 
@@ -173,7 +185,9 @@ impl Scheduler {
     async fn stall(&mut self, victim: NodeId) {
         let lasts = Duration::from_nanos(self.limit);
         let id = self.add_own(victim, Effect::StalledSync { lasts }).await;
-        self.ask(Role::Update, victim).await;
+        if let Some(call) = self.call(Role::Update, victim).await {
+            self.await_end(call, STALL_WAIT).await;
+        }
 
         let kind = ServiceKind::StalledSync.into();
         self.outages.push(Outage { index: id as usize, nodes: vec![victim], kind });
@@ -308,6 +322,12 @@ impl Scheduler {
         }
     }
 
+    /// Like [`await_answer`](Self::await_answer), but gives a slow call at least this time.
+    async fn await_end(&mut self, call: AddedCall, time: u64) -> bool {
+        self.until(time, |state| state.clients.queues.ends.contains_key(&call.id)).await;
+        self.await_answer(call).await
+    }
+
     /// Tries the available servers in turn until one answers, for as long as a failover may take.
     pub(super) async fn persist(&mut self, role: Role) -> bool {
         let deadline = kernel::now().saturating_add(self.tour().wait).min(self.limit);
@@ -317,8 +337,7 @@ impl Scheduler {
 
         for attempt in 1.. {
             let Some(call) = self.call(role, server).await else { return false };
-            self.until(MAX_ATTEMPT, |state| state.clients.queues.ends.contains_key(&call.id)).await;
-            if self.await_answer(call).await {
+            if self.await_end(call, MAX_ATTEMPT).await {
                 return true;
             }
             self.calls_left += u16::from(is_program);
@@ -336,7 +355,11 @@ impl Scheduler {
             server = later.or(servers.first()).copied().unwrap_or(server);
         }
 
-        self.tour().wait = self.tour().wait.min(SHORT_WAIT);
+        let tour = self.tour();
+        tour.misses += 1;
+        if tour.misses >= MAX_MISSES {
+            tour.wait = tour.wait.min(SHORT_WAIT);
+        }
         false
     }
 }

@@ -3,9 +3,9 @@
 //! that the verdict cites, and to the end of the run.
 
 mod decoded;
-mod elections;
 mod opaque;
 mod races;
+mod replicas;
 
 use super::exchanges::{self, Chosen, Placed};
 use super::model::{LINE_WIDTH, LOG_WIDTH, Line, Rank, TIME_WIDTH};
@@ -48,7 +48,7 @@ const STALLS: Faults = Faults::of(&[
 enum Reason {
     /// It is a fault, or an operation that the verdict cites.
     Decisive,
-    /// It is a log line that names a new leader.
+    /// It names a new leader, or shows which machine has served a cited operation in such a run.
     Election,
     /// It is what a fault has hit or destroyed, or the end of a fault.
     Context,
@@ -177,6 +177,7 @@ pub(super) fn choose(
         chooser.add_context(last, chooser.lines[last].node, true);
     }
     chooser.add_opaque(names);
+    chooser.demote_replication(names);
     chooser.finish()
 }
 

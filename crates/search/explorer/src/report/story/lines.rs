@@ -429,6 +429,7 @@ impl<'a> Narrator<'a> {
     fn invoke(&mut self, event: &'a TraceEvent, about: &str) {
         let to = event.origin.filter(|_| event.incarnation == 0);
         let to = to.and_then(|origin| self.first_targets.get(&origin));
+        let to = to.filter(|to| !about.ends_with(&format!(" at {}", self.name(**to))));
         let to = to.map_or(String::new(), |to| format!(" ─▶ {}", self.name(*to)));
         // A protocol's messages and verdicts refer to a client's operation by its number.
         let number = match event.origin {

@@ -1,12 +1,14 @@
-//! Chooses the log lines that show a change of leader.
+//! Chooses the lines that tell a failover in a replicated system.
 //!
 //! After a failover, the first thing that a reader wants to know is who took over, and when. Only
-//! the servers' logs say that. No verdict depends on these words.
+//! the servers' logs say that. No verdict depends on these words. Next comes which machine has
+//! served the operations that the verdict cites. The members' messages to each other come last.
 
-use super::{Chooser, Reason, without_digits};
+use super::{Chooser, Reason, is_operation, without_digits};
 use history::sort::SortIndirectly as _;
 use rustc_hash::FxHashSet;
 use world::EventKind;
+use world::parts::Tag;
 
 /// The words of lines about elections. Those of the first list name the result, and those of the
 /// second may only be a step towards it.
@@ -24,6 +26,8 @@ const STEPS: [&str; 4] = ["leader", "elect", "promot", "failover"];
 /// The most such lines of a story, and the most between two faults.
 const MAX_LINES: usize = 8;
 const MAX_PER_FAULT: usize = 2;
+/// The most cited operations whose servers are shown.
+const MAX_CITED: usize = 4;
 
 /// How well a log line shows a change of leader, from best to worst.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -70,6 +74,10 @@ impl Chooser<'_> {
             }
         }
 
+        if !candidates.is_empty() {
+            self.add_cited_servers();
+        }
+
         candidates.sort_dyn_by(Ord::cmp);
         let mut counts = vec![0; faults + 1];
         candidates.retain(|candidate| {
@@ -81,6 +89,42 @@ impl Chooser<'_> {
             let reason =
                 if relevance == Relevance::Result { Reason::Election } else { Reason::Change };
             self.promote([line], reason);
+        }
+    }
+
+    /// Adds the last decoded request of each cited operation. Earlier ones may only ask who leads.
+    fn add_cited_servers(&mut self) {
+        let all = 0..self.lines.len();
+        let cited = all.filter(|line| self.event(*line).tag() == Some(Tag::Cited));
+
+        for invoke in Vec::from_iter(cited.take(MAX_CITED)) {
+            let client = self.lines[invoke].node;
+            let own =
+                (invoke + 1..self.lines.len()).filter(|line| self.lines[*line].node == client);
+            let open = own.take_while(|line| {
+                self.placed[*line].is_some() || !is_operation(self.event(*line))
+            });
+            let request = open.filter(|line| self.placed[*line].is_some()).last();
+            self.promote(request, Reason::Election);
+        }
+    }
+
+    /// Gives the undecoded messages between the members of a group the last place, if the story
+    /// cannot show all that it would like to.
+    pub(super) fn demote_replication(&mut self, names: &[String]) {
+        let wanted = self.reasons.iter().filter(|reason| **reason <= Reason::Step).count();
+        if wanted <= Reason::Step.room(self.is_decoded) {
+            return;
+        }
+
+        let group = |node: usize| Some(names.get(node)?.rsplit_once('-')?.0);
+        for line in 0..self.lines.len() {
+            let sender = group(self.lines[line].node);
+            let receiver = self.event(line).peer.and_then(|peer| group(peer.index()));
+            let is_replication = self.is_opaque(line) && sender.is_some() && sender == receiver;
+            if is_replication && self.reasons[line] > Reason::Decisive {
+                self.reasons[line] = self.reasons[line].max(Reason::Disk);
+            }
         }
     }
 }
