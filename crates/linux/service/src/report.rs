@@ -358,6 +358,11 @@ impl Campaign<'_> {
             let cases = format!("in {}, such as seed {seed}", plural(*cases as usize, "case"));
             match fact {
                 Fact::Unreachable(what) | Fact::Warning(what) => warnings.push(what.clone()),
+                Fact::SlowRecovery if self.options.servers.is_some() => warnings.push(format!(
+                    "recovery was slow {cases}: some of the last operations got their answers only \
+                     when they were repeated, and those answers were not checked. If that is \
+                     intended, set `recovery_time` in [workload]"
+                )),
                 Fact::SlowRecovery => warnings.push(format!(
                     "recovery was slow {cases}: final got its answers only when it was repeated, \
                      so they were not checked. Make it retry, because a pooled connection may be \
@@ -396,6 +401,7 @@ impl Campaign<'_> {
         }
         let is_search = self.report.cases > 1 && !self.kinds.only(AIMED_KINDS).is_empty();
         if self.options.servers.is_some()
+            && self.has_replicas
             && is_search
             && self.report.findings.is_empty()
             && self.failovers().cases == 0

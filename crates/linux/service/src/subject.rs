@@ -58,7 +58,16 @@ impl<'a> Trials<'a> {
             |name: &String| (name.clone(), self.service.faults_on(name).and(faults.only(anywhere)));
         let reach = groups.iter().map(|group| reach(&group.name)).collect();
         let patterns = self.service.ledger.patterns().clone();
-        Campaign { report, totals, options: *options, kinds: *faults, reach, patterns }
+        let has_replicas = groups.iter().any(|group| *group.count.end() > 1);
+        Campaign {
+            report,
+            totals,
+            options: *options,
+            kinds: *faults,
+            reach,
+            has_replicas,
+            patterns,
+        }
     }
 
     /// Makes a campaign without a failure unknown, for the reasons that `rules` returns.

@@ -66,6 +66,8 @@ pub(crate) struct Campaign<'a> {
     pub(crate) kinds: Faults,
     /// Each group of machines, with those of the kinds that can hit it.
     pub(crate) reach: Vec<(String, Faults)>,
+    /// Whether a group has several machines.
+    pub(crate) has_replicas: bool,
     /// The entries of `ignore` and `--except`, to which [`Fact::Matched`] refers.
     pub(crate) patterns: Vec<String>,
 }

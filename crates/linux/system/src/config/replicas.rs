@@ -16,7 +16,9 @@ pub(super) fn apply(file: &mut File) -> Result<(), Mistake> {
     let Some(workload) = &mut file.workload else { return Ok(()) };
     check_commands(workload)?;
     if workload.update().is_some() && workload.check.is_none() {
-        let flags = if workload.write.is_some() { "--model cas-register" } else { "--checker set" };
+        // Without `--initial`, the checker would skip each read of nil, and so miss a lost key.
+        let register = "--model cas-register --initial nil";
+        let flags = if workload.write.is_some() { register } else { "--checker set" };
         workload.check = Some(Check::new(flags).expect("these are valid flags"));
     }
 

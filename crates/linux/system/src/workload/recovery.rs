@@ -171,7 +171,7 @@ impl Run<'_> {
 
         // A final read may fail just because its key was never written. The judge therefore needs
         // to know whether a client has used the key successfully. The calls that replace `final`
-        // make an update first.
+        // include an update.
         let key = if is_final { key_of(invocation) } else { None };
         let is_touched = is_final
             && self.workload.r#final.is_some()

@@ -420,8 +420,8 @@ impl Cluster for State {
                 heal_at.saturating_sub(Duration::from_micros(kernel::now() / 1000)).min(*lasts);
         }
         let text = match kind {
-            // The damage gets a line of its own, when the machine starts.
-            Kind::BitRot { .. } => "crash, and damage to a file".to_owned(),
+            // The damage is known only when the machine starts.
+            Kind::BitRot { .. } => "crash".to_owned(),
             _ => world::describe_with(&shown, |node| self.name(node)),
         };
         self.note(what, node, Some(origin), &id, || text);

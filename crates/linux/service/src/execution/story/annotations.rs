@@ -6,8 +6,9 @@ use crate::execution::state::trace::RunEvent;
 use checkers::Verdict;
 use kernel::Lookup;
 use node::NodeId;
+use std::collections::BTreeMap;
 use world::parts::Tag;
-use world::{EventKind, Origin, TraceEvent};
+use world::{EventKind, FaultKind, Origin, TraceEvent};
 
 impl State {
     /// Annotates the events of a run that has ended with `verdict`.
@@ -21,6 +22,7 @@ impl State {
         self.add_hangups(events);
         self.mark_cited(events, verdict);
         self.tag_holds(events);
+        self.join_rot(events);
         self.name_faults(events);
         self.reword_heal(events);
         if self.driven.hides_clients {
@@ -45,6 +47,24 @@ impl State {
             let mut event = TraceEvent::new(at, NodeId(0), EventKind::Mark, history);
             event.set_tag(Tag::History);
             events.push(event.into());
+        }
+    }
+
+    /// Adds the damage of each `bit_rot` to the line of its crash, which every story shows.
+    fn join_rot(&self, events: &mut [RunEvent]) {
+        let mut crashes = BTreeMap::new();
+        for index in 0..events.len() {
+            let event = &events[index];
+            if event.what != EventKind::Fault
+                || self.fault_kind(event) != Some(FaultKind::BitRot.into())
+            {
+                continue;
+            }
+
+            let crash = *crashes.entry(event.origin).or_insert(index);
+            if crash < index {
+                events[crash].text = format!("crash, and {}", events[index].text);
+            }
         }
     }
 
