@@ -19,7 +19,7 @@ check_lint() {
   shellcheck .ci/run ci/check ci/*/*.sh tests/systems/images/{,*/}*.sh crates/linux/image/tests/tool.sh \
     examples/{workflows,deposits,recipes,findings,job-queues/kit}/*.sh \
     examples/systems/{python-workers,sagas}/*.sh tests/conformance/{arm64,like-docker}/*.sh
-  shellcheck --severity error --shell bash tests/systems/verdicts/*/*.sh tests/systems/outages/*.sh
+  shellcheck --severity error --shell bash tests/systems/verdicts/*/*.sh tests/systems/{outages,clusters}/*.sh
   # The older directories cannot be reformatted, because their saved cases depend on their text.
   local saved=(tests/saved-systems/{journeys,no-recovery,requests,reset,statement})
   shellcheck --shell bash tests/saved-systems/{.,compose,dotenv,image,journeys,no-recovery,reset}/*.sh
@@ -35,12 +35,12 @@ check_lint() {
   "$tools/bin/ruff" check --no-cache --config ci/ruff.toml "${programs[@]}" "${others[@]}"
   "$tools/bin/ruff" format --no-cache --config ci/ruff.toml --check "${programs[@]}" "${others[@]}"
   "$tools/bin/mypy" --strict --follow-untyped-imports --cache-dir "$tools/mypy" "${programs[@]}"
-  "$tools/bin/ruff" check --no-cache --config ci/ruff.toml tests/systems/{verdicts,outages}
-  "$tools/bin/ruff" format --no-cache --config ci/ruff.toml --check tests/systems/{verdicts,outages}
+  "$tools/bin/ruff" check --no-cache --config ci/ruff.toml tests/systems/{verdicts,outages,clusters}
+  "$tools/bin/ruff" format --no-cache --config ci/ruff.toml --check tests/systems/{verdicts,outages,clusters}
   grep -l '^from web import' tests/systems/verdicts/*/*.py |
     xargs "$tools/bin/mypy" --strict --cache-dir "$tools/mypy" tests/systems/verdicts/web.py
   for directory in examples/{job-queues/kit,locks/kit,findings,orders} tests/{conformance/like-docker,systems/outages} \
-    tests/systems/images/{systems,python} crates/linux/system/src/config/compose "${saved[@]}"; do
+    tests/systems/{clusters,images/{systems,python}} crates/linux/system/src/config/compose "${saved[@]}"; do
     "$tools/bin/mypy" --strict --cache-dir "$tools/mypy" "$directory"
   done
 

@@ -1,5 +1,5 @@
-//! One test for each system in `tests/systems/verdicts` and `tests/systems/outages`. The former's
-//! README describes the format.
+//! One test for each system in `tests/systems/{verdicts,outages,clusters}`. The README of
+//! `verdicts` describes the format.
 
 #[expect(dead_code, reason = "the other tests use the rest")]
 mod common;
@@ -19,6 +19,9 @@ fn main() {
     }
     for file in entries(&directory("outages")).filter(|path| is_toml(path)) {
         trials.extend(trials_of(&stem(&file), &file));
+    }
+    for file in entries(&directory("clusters")).filter(|path| is_toml(path)) {
+        trials.extend(trials_of(&format!("clusters-{}", stem(&file)), &file));
     }
     trials.push(ignored(Trial::test("sockets-on-linux", sockets_on_linux), "depends on the host"));
     if cfg!(not(systems)) {
