@@ -43,7 +43,7 @@ async fn stand_by(address: SocketAddr, primary: SocketAddr, bug: Bug) -> io::Res
         misses = if TcpStream::connect(primary).await.is_ok() { 0 } else { misses + 1 };
     }
 
-    probe::mark("the backup took over");
+    tribunal::mark("the backup took over");
     answer(address, if bug == Bug::BackupIsStale { 0 } else { ANSWER }).await
 }
 
