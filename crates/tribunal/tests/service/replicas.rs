@@ -170,7 +170,10 @@ async fn keeps_every_id(trial: Trial, count: u16, bug: Bug) {
     for machine in machines.iter().filter(|machine| !machine.is_lost()).take(readers) {
         kept.extend(request(machine.address(), READ).await.expect("an answer"));
     }
-    for operation in history.operations() {
+
+    let operations = history.operations();
+    assert!(kept.iter().all(|id| usize::from(*id) <= operations.len()), "an id was never added");
+    for operation in operations {
         if let Outcome::Ok(id) = operation.outcome {
             assert!(kept.contains(id), "an id is lost");
         }
