@@ -204,6 +204,59 @@ check_recipes() {
   [ ${#broken[@]} = 0 ] || fail "these recipes fail: ${broken[*]}"
 }
 
+# Usage: cluster_is VERDICT FILE CASES [FLAGS]
+# Tests a file of the current directory. The report is in $work/report.
+cluster_is() {
+  local seconds
+  seconds=$(cost "$target/debug/tribunal" test "$2" --seeds "$3" --no-shrink --out "$work/report" "${@:4}")
+  report "$work/report" ".verdict == \"$1\"" >/dev/null || fail "$2 is not '$1': $(<"$work/output")"
+  echo "$2: $1 after $(report "$work/report" .cases) cases, in $seconds CPU seconds"
+}
+
+# Fails unless the last campaign had a failover in at least the share $1 of its cases.
+fails_over() {
+  report "$work/report" ".evidence.failovers.cases >= .cases * $1" >/dev/null ||
+    fail "too few failovers: $(<"$work/output")"
+}
+
+# Fails unless the last campaign's violation has a signature that starts with the parts $1.
+fails_with() { has_signature "$work/report" "$1" || fail "expected '$1': $(<"$work/output")"; }
+
+# Tests the files of examples/clusters. The verdicts are those of Debian 12's versions.
+check_clusters() {
+  local file recipes=(etcd nats patroni sentinel)
+  # shellcheck source=/dev/null
+  source ci/checks/programs.sh
+  provision apt-get install jq strace
+  provision examples/recipes/install.sh "${recipes[@]}"
+  need jq strace
+  examples/recipes/install.sh --check "${recipes[@]}" || skip "needs the packages of ${recipes[*]}"
+  cargo build --bin tribunal --locked
+  cp -r examples/clusters "$work"
+  cd "$work/clusters" || return
+
+  for file in etcd.toml:16 etcd-five.toml:8 nats.toml:8 patroni.toml:4; do
+    cluster_is holds "${file%:*}" "${file#*:}"
+    fails_over 0.25
+  done
+
+  cluster_is violated sentinel.toml 16 --keep-going
+  fails_with "delivery / lost"
+  fails_over 0.5
+
+  sed 's/ get k / get k --consistency s /' etcd.toml >serializable.toml
+  cluster_is violated serializable.toml 32
+  fails_with linearizable
+
+  # Each of these bugs must show both with Tribunal and without it.
+  cluster_is violated etcd-lease.toml 1
+  grep -q "the lease was revoked" "$work/output" || fail "$(<"$work/output")"
+  step ./etcd-lease.sh
+  cluster_is violated nats-bit-rot.toml 64
+  fails_with "delivery / lost"
+  PATH=$PATH:/usr/sbin step ./nats-bit-rot.sh
+}
+
 # Usage: ci/check snapshots [CASES]
 # Checks that runs from snapshots have the digests of cold ones, in four systems that hold.
 check_snapshots() {
