@@ -15,7 +15,7 @@ use super::Run;
 use super::plan::Line;
 use explorer::output::{describe_output, one_line};
 use serde_json::{Value, json};
-use service::driver::{Assignment, CallRole, Transcript, masked};
+use service::driver::{Assignment, CallRole, Fact, Transcript, masked};
 use std::process::Output;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
@@ -25,6 +25,8 @@ use wire::http;
 const TIMEOUT: Duration = Duration::from_secs(2);
 /// How long the sample of an update may take to become visible.
 const REPLICATION_TIME: Duration = Duration::from_secs(1);
+const SEVERAL_NUMBERS: &str = "`read` has printed several numbers, which counts as a failure, \
+    because `write` replaces one value. If your update adds to a set, name it `add`";
 
 /// What a command prints and receives, apart from its data.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -173,6 +175,9 @@ impl<'a> Attempt<'a> {
             self.value()
         } else {
             let value = parse_read(&stdout, workload.add.is_some());
+            if value.is_none() && parse_read(&stdout, true).is_some() {
+                driver.evidence().add_fact(Fact::Warning(SEVERAL_NUMBERS.to_owned()));
+            }
             value.ok_or_else(|| format!("{}, which is no number", printed(output)))?
         };
 
