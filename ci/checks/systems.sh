@@ -252,8 +252,8 @@ check_clusters() {
   cluster_is violated etcd-lease.toml 1
   grep -q "the lease was revoked" "$work/output" || fail "$(<"$work/output")"
   step ./etcd-lease.sh
-  cluster_is violated nats-bit-rot.toml 64
-  fails_with "delivery / lost"
+  cluster_is violated nats-bit-rot-script.toml 4
+  grep -q "messages are missing" "$work/output" || fail "$(<"$work/output")"
   PATH=$PATH:/usr/sbin step ./nats-bit-rot.sh
 }
 
