@@ -17,7 +17,7 @@ check_lint() {
     examples/services/{redis-payments,postgres-transfers}/*/*.rs tests/benchmarks/service-search/tests/*/main.rs \
     examples/job-queues/apalis/adapter.rs examples/systems/sagas/*/{main,faults}.rs tests/systems/coverage/trials.rs
   shellcheck .ci/run ci/check ci/*/*.sh tests/systems/images/{,*/}*.sh crates/linux/image/tests/tool.sh \
-    examples/{workflows,deposits,recipes,findings,job-queues/kit}/*.sh \
+    examples/{workflows,deposits,recipes,clusters,findings,job-queues/kit}/*.sh \
     examples/systems/{python-workers,sagas}/*.sh tests/conformance/{arm64,like-docker}/*.sh
   shellcheck --severity error --shell bash tests/systems/verdicts/*/*.sh tests/systems/{outages,clusters}/*.sh
   # The older directories cannot be reformatted, because their saved cases depend on their text.
