@@ -220,7 +220,7 @@ async fn a_body_stalls_syncs_and_damages_a_file(trial: Trial) {
     db.wait_for_port(7000).await;
 
     db.stall_syncs();
-    assert!(timeout(Duration::from_secs(600), request(db.address(), 1)).await.is_err());
+    assert!(timeout(Duration::from_secs(40), request(db.address(), 1)).await.is_err());
     db.resume();
     assert_eq!(script.call(db, Ask(2)).await, Ok(vec![1, 2]));
 

@@ -9,7 +9,10 @@ use check::Check;
 pub(super) fn apply(file: &mut File) -> Result<(), Mistake> {
     for group in file.machines.values() {
         if let Some(count) = group.may_lose.as_ref().filter(|_| group.may_lose() >= group.count()) {
-            return mistake(count, "at least one machine must be left: lower this, or raise `count`");
+            return mistake(
+                count,
+                "at least one machine must be left: lower this, or raise `count`",
+            );
         }
     }
 
