@@ -45,7 +45,7 @@ def read(host): record("read", host, [])
     let project = Project::of_machines(machines, "python3 -S client.py", keys);
 
     // Without a `final`, the same client ends with an update and a read, which finds nothing.
-    project.with("client.py", client).expect("test", 1, &["lost: ", "by final", "read at db-1"]);
+    project.with("client.py", client).expect("test", 1, &["lost: ", "by final", "read [] at db-1"]);
 }
 
 #[test]
