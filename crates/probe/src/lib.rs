@@ -1,7 +1,8 @@
-//! [`mark`] and [`buggify`], for the code of a service that Tribunal tests.
+//! [`mark`], [`buggify`] and invariants, for the code of a service that Tribunal tests.
 //!
 //! This crate has no dependencies, so a service can use it in production while `tribunal` stays a
-//! dev-dependency. Outside a trial, each call is one atomic load and has no effect.
+//! dev-dependency. Outside a test, a call has no effect and formats nothing: it only reads a
+//! static. The first call of [`agree`] or [`never_decreases`] also reads one environment variable.
 //!
 //! ```
 //! fn batch_size() -> usize {
@@ -11,6 +12,12 @@
 //! probe::mark("log compacted");
 //! assert_eq!(batch_size(), 1000);
 //! ```
+
+mod invariants;
+
+#[doc(hidden)]
+pub use invariants::{Claim, Shape, install_claims};
+pub use invariants::{Counter, agree, never_decreases};
 
 use std::sync::OnceLock;
 

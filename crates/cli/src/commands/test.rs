@@ -76,7 +76,8 @@ pub(crate) struct Arguments {
     /// Write the JSON lines to a file too
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
-    /// Write the result as JUnit XML too
+    /// Write the result as JUnit XML too. As cargo's runner, all test programs add to FILE; with
+    /// DIR/, each gets a file there
     #[arg(long, value_name = "FILE")]
     junit: Option<PathBuf>,
     /// Run only part I of N of the cases, for `tribunal merge`
@@ -91,6 +92,9 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "TIME", requires = "command", conflicts_with = "file")]
     #[arg(value_parser = test_runner::overrides::parse_time)]
     deadline: Option<Duration>,
+    /// Run each test of a Rust test program only alone, and not also together with the others
+    #[arg(long, requires = "command")]
+    alone: bool,
     /// Print the command's program and environment, for the `replay` that has started cargo
     #[arg(long, hide = true, requires = "command")]
     describe: bool,
@@ -219,6 +223,7 @@ impl Arguments {
             test.outputs.push(explorer::repro::folder(root, &test.name, None));
         }
         if let Some(junit) = &self.junit
+            && junit::has_only_reports(junit)
             && let Ok(path) = std::path::absolute(junit)
         {
             test.outputs.push(path);

@@ -1,12 +1,20 @@
 //! Results as JUnit XML, which most CI systems display.
 
 use crate::exit::Failure;
-use explorer::Verdict;
+use explorer::{Verdict, repro};
 use process_pool::test_program::Searched;
+use std::fs::File;
+use std::io;
 use std::path::Path;
 use std::time::Duration;
 
+/// The name of a suite, unless it is that of one of cargo's test programs.
+pub(crate) const SUITE: &str = "tribunal";
+const START: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites>\n";
+const END: &str = "</testsuites>\n";
+
 /// The result of one test or scenario.
+#[derive(Clone)]
 pub(crate) struct Case {
     pub(crate) name: String,
     /// Its verdict, unless it has passed.
@@ -25,7 +33,7 @@ impl Case {
     }
 
     /// Formats it. A violation is a failure, and any other problem an error.
-    fn xml(&self) -> String {
+    fn xml(&self, suite: &str) -> String {
         let (name, output, time) =
             (escape(&self.name), escape(&self.output), self.time.as_secs_f64());
         let problem = |tag: &str, kind: &str, message: String| {
@@ -37,30 +45,89 @@ impl Case {
             Some(other) => problem("error", "unknown", other.to_string()),
             None => format!("<system-out>{output}</system-out>"),
         };
-        let attributes = format!(r#"classname="tribunal" name="{name}" time="{time:.3}""#);
+        let attributes = format!(r#"classname="{suite}" name="{name}" time="{time:.3}""#);
         format!("    <testcase {attributes}>{body}</testcase>")
     }
 }
 
-/// Writes a suite, if a file is given.
+/// The results of one start of the command line.
+pub(crate) struct Suite {
+    pub(crate) name: String,
+    /// Identifies the cargo command that has started it. The suites of one such command share a
+    /// file, and the first of them replaces the results of an earlier command.
+    pub(crate) invocation: Option<String>,
+    pub(crate) cases: Vec<Case>,
+}
+
+impl Suite {
+    /// Writes it to a file, or to a file of its own if the path ends with `/`.
+    pub(crate) fn write(&self, path: &Path) -> Result<(), Failure> {
+        let written = match &self.invocation {
+            _ if is_directory(path) => self.write_below(path),
+            Some(invocation) => self.append(path, invocation),
+            None => html_report::write(path, &format!("{START}{}{END}", self.xml())),
+        };
+        written.map_err(|error| Failure::file(error.to_string()))
+    }
+
+    fn write_below(&self, directory: &Path) -> io::Result<()> {
+        // nextest starts a program once for each test, and two packages may name theirs alike.
+        let names = Vec::from_iter(self.cases.iter().map(|case| &case.name));
+        let id = repro::id(&format!("{:?} {names:?}", std::env::current_dir()?));
+        let file = format!("{}-{id}.xml", self.name);
+        html_report::write(&directory.join(file), &format!("{START}{}{END}", self.xml()))
+    }
+
+    fn append(&self, path: &Path, invocation: &str) -> io::Result<()> {
+        // nextest runs several programs at once. The file itself is replaced, so it cannot be locked.
+        let lock = || {
+            let directory = std::path::absolute(path)?.with_file_name("");
+            std::fs::create_dir_all(&directory)?;
+            let lock = File::open(directory)?;
+            fs4::FileExt::lock(&lock).map(|()| lock)
+        };
+        let _lock = lock().map_err(|why| io::Error::other(format!("{}: {why}", path.display())))?;
+
+        let start = format!("{START}  <!-- invocation {} -->\n", repro::id(invocation));
+        let old = path.is_file().then(|| std::fs::read_to_string(path).unwrap_or_default());
+        let earlier = old.as_ref().and_then(|old| old.strip_prefix(&start)?.strip_suffix(END));
+        let text = format!("{start}{}{}{END}", earlier.unwrap_or_default(), self.xml());
+        html_report::write(path, &text)
+    }
+
+    fn xml(&self) -> String {
+        let problems = self.cases.iter().filter_map(|case| case.problem.as_ref());
+        let failures = problems.clone().filter(|verdict| verdict.is_violated()).count();
+        let (tests, errors) = (self.cases.len(), problems.count() - failures);
+        let counts = format!(r#"tests="{tests}" failures="{failures}" errors="{errors}""#);
+        let time = self.cases.iter().map(|case| case.time).sum::<Duration>().as_secs_f64();
+
+        let name = escape(&self.name);
+        let cases = String::from_iter(self.cases.iter().map(|case| case.xml(&name) + "\n"));
+        format!(
+            "  <testsuite name=\"{name}\" {counts} time=\"{time:.3}\">\n{cases}  </testsuite>\n"
+        )
+    }
+}
+
+/// Writes a command's only suite, if a path is given.
 pub(crate) fn write(path: Option<&Path>, cases: &[Case]) -> Result<(), Failure> {
-    let Some(path) = path else { return Ok(()) };
-    let problems = cases.iter().filter_map(|case| case.problem.as_ref());
-    let failures = problems.clone().filter(|verdict| verdict.is_violated()).count();
-    let (tests, errors) = (cases.len(), problems.count() - failures);
-    let counts = format!(r#"tests="{tests}" failures="{failures}" errors="{errors}""#);
-    let time = cases.iter().map(|case| case.time).sum::<Duration>().as_secs_f64();
-    let cases = cases.iter().map(Case::xml).collect::<Vec<_>>().join("\n");
-    let xml = format!(
-        r#"<?xml version="1.0" encoding="UTF-8"?>
-<testsuites>
-  <testsuite name="tribunal" {counts} time="{time:.3}">
-{cases}
-  </testsuite>
-</testsuites>
-"#
-    );
-    html_report::write(path, &xml).map_err(|error| Failure::file(error.to_string()))
+    let suite = Suite { name: SUITE.to_owned(), invocation: None, cases: cases.to_vec() };
+    path.map_or(Ok(()), |path| suite.write(path))
+}
+
+fn is_directory(path: &Path) -> bool {
+    path.as_os_str().as_encoded_bytes().ends_with(b"/")
+}
+
+/// Returns whether hiding the path of `--junit` from a test hides nothing else.
+pub(crate) fn has_only_reports(path: &Path) -> bool {
+    let mut entries = std::fs::read_dir(path).into_iter().flatten().flatten();
+    entries.all(|entry| {
+        // Another process may be writing its report.
+        let name = entry.file_name().to_string_lossy().into_owned();
+        name.ends_with(".xml") || name.starts_with(".tmp")
+    })
 }
 
 /// XML has no way to write most control characters, so they become visible escapes.

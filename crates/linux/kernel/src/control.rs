@@ -579,10 +579,14 @@ pub fn slow_sync(machine: Id, nanos: u64) {
     with_disk(machine, |disk| disk.sync_delay = nanos);
 }
 
-/// Returns the paths that each machine has changed outside its own disk. Disk faults do not affect
-/// these paths.
+/// Returns the paths that each machine has changed outside its own disk, where no fault strikes.
 pub fn stray_writes() -> Vec<(Id, PathBuf)> {
     with_kernel(|kernel| kernel.fs.stray_writes())
+}
+
+/// Returns at most the last `limit` bytes of one of those, if it is still a regular file.
+pub fn stray_file(machine: Id, path: &Path, limit: u64) -> Option<Vec<u8>> {
+    with_kernel(|kernel| kernel.tail(machine, path, limit))
 }
 
 /// Returns which resources the machines have used so far.

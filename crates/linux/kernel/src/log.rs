@@ -29,6 +29,16 @@ pub struct Record {
     /// For a send or a [`PacketFault`], the packet's number on its link. See
     /// [`restart_packet_counts`](crate::control::restart_packet_counts).
     pub packet: u32,
+    /// The bytes of a write or a send, if they may end in a JSON object.
+    pub json: Option<Vec<u8>>,
+}
+
+/// The longest JSON that a record keeps.
+const MAX_JSON: usize = 16 << 10;
+
+/// Returns [`Record::json`] for these bytes.
+pub(crate) fn json(bytes: &[u8]) -> Option<Vec<u8>> {
+    (bytes.len() <= MAX_JSON && bytes.trim_ascii_end().ends_with(b"}")).then(|| bytes.to_vec())
 }
 
 /// Identifies transferred bytes, so that a receive can be matched with its send.

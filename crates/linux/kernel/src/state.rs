@@ -179,11 +179,20 @@ impl Kernel {
         payload: &[u8],
     ) -> &mut Record {
         self.records += 1;
-        let (at, number, payload) = (self.now, self.records, hash(payload));
-        let (file, message, packet) = (None, None, 0);
-        let record =
-            Record { at, machine, activity, peer, text, file, payload, number, message, packet };
-        self.log.push(record);
+        let is_shown = activity == Activity::Write || activity == Activity::Send && peer.is_some();
+        self.log.push(Record {
+            at: self.now,
+            machine,
+            activity,
+            peer,
+            text,
+            file: None,
+            payload: hash(payload),
+            number: self.records,
+            message: None,
+            packet: 0,
+            json: if is_shown { crate::log::json(payload) } else { None },
+        });
         self.log.last_mut().expect("it was just added")
     }
 

@@ -7,6 +7,7 @@ use crate::protocol::ImageName;
 use crate::protocol::{Ran, Shown};
 use crate::scenario::Service;
 use crate::scenario::faults::Effect;
+use crate::scenario::vary::Varied;
 use crate::workload::{Answered, Life, Lines, Workload};
 use crate::workload::{LinkAction, MachineAction};
 use checkers::Verdict;
@@ -105,6 +106,10 @@ pub(crate) struct SharedRun {
 enum Nothing {}
 
 impl SharedRun {
+    pub(crate) fn vary(&self, _: Varied) -> usize {
+        match *self.nothing {}
+    }
+
     pub(crate) fn machines(&self, _: &str, _: RangeInclusive<u16>) -> Vec<NodeId> {
         match *self.nothing {}
     }

@@ -106,6 +106,9 @@ pub struct Options {
     /// Whether the test is a function without arguments or a command, and so has no machines.
     #[doc(hidden)]
     pub is_plain: bool,
+    /// Whether that is the command of `tribunal test -- COMMAND`, whose settings are flags.
+    #[doc(hidden)]
+    pub is_command: bool,
     /// Whether the body's source starts clients or a script. If it ends before that, it has a
     /// mistake, and is not its own client.
     #[doc(hidden)]

@@ -1,5 +1,7 @@
 //! The parts of a trial's report that only services have.
 
+mod probes;
+
 use crate::evidence::rules::{Campaign, NETWORK_FAULTS, NO_TRAFFIC};
 use crate::evidence::strays::stray_warning;
 use crate::evidence::{Check, Count, Fact, Hit};
@@ -310,6 +312,8 @@ impl Campaign<'_> {
         let Failovers { cases, longest_ms } = self.failovers();
         json!({
             "failovers": { "cases": cases, "longest_ms": longest_ms },
+            "settings": self.settings_json(),
+            "invariants": Value::from_iter(self.compared()),
             "checked": Value::from_iter(self.checks()),
             "unchecked": totals.unchecked(&None).map_or(0, |(it, _)| it.cases),
             "unchecked_faults": Value::from_iter(faults),

@@ -66,6 +66,7 @@ impl<'a> Trials<'a> {
             kinds: *faults,
             reach,
             has_replicas,
+            varied: self.service.varied.clone(),
             patterns,
         }
     }
@@ -259,6 +260,8 @@ impl Subject for Trials<'_> {
                 ));
             }
         }
+        lines.extend(campaign.settings());
+        lines.extend(campaign.invariants());
         lines.extend(campaign.coverage());
         lines.extend(campaign.options.notes.iter().map(|note| format!("  note     {note}")));
         if let runs @ 1.. = self.service.ledger.verified.load(Ordering::Relaxed) {
@@ -266,6 +269,7 @@ impl Subject for Trials<'_> {
                 .push(format!("  verified {runs} runs from snapshots, by running each again cold"));
         }
         let mut warnings = campaign.warnings();
+        warnings.extend(campaign.undeclared_settings());
         warnings.extend(self.service.ledger.warning());
         warnings.extend(self.service.sweep_warnings().filter(|_| report.findings.is_empty()));
         lines.extend(warnings.iter().map(|warning| format!("  warning  {warning}")));
@@ -273,6 +277,7 @@ impl Subject for Trials<'_> {
         if report.findings.is_empty() && !is_alone {
             lines.extend(campaign.untested());
         }
+        lines.extend(campaign.untested_probes().filter(|_| report.findings.is_empty()));
         let is_shown = |reason: &Reason| report.vacuous.contains(&reason.text);
         let unchecked = campaign.reasons().into_iter().filter(is_shown).find_map(|it| it.seed);
         let seed = totals.facts.get(&Fact::Undecided).map(|count| count.seed).or(unchecked);

@@ -2,10 +2,11 @@
 
 use crate::evidence::Fact;
 use crate::execution::SharedRun;
+use crate::scenario::vary::Varied;
 pub use crate::workload::{Client, Failure};
 use crate::workload::{Life, Lines, Request, Task, Workload};
-use checkers::{Anomaly, Verdict};
-use explorer::signature::panic_anomaly;
+use checkers::Verdict;
+use explorer::signature::error_anomaly;
 use history::{Event, History, What};
 use node::NodeId;
 use proptest::strategy::Strategy;
@@ -99,15 +100,10 @@ impl Judgement for Verdict {
 
 impl<T: Judgement, E: Debug> Judgement for Result<T, E> {
     fn verdict(self) -> Verdict {
-        let error = match self {
-            Ok(value) => return value.verdict(),
-            Err(error) => format!("{error:?}"),
-        };
-
-        // As for a panic, the signature leaves out the numbers that vary from case to case.
-        let place = panic_anomaly("", "", &error).place;
-        let anomaly = Anomaly::new("test", "error", format!("the test returned Err({error})"));
-        Verdict::Violated(Anomaly { place, ..anomaly })
+        match self {
+            Ok(value) => value.verdict(),
+            Err(error) => Verdict::Violated(error_anomaly(&format!("{error:?}"))),
+        }
     }
 }
 
@@ -142,6 +138,23 @@ impl Trial {
         assert!(*count.start() > 0 && !count.is_empty(), "{name}: {count:?}: expected 1 or more");
         let ids = self.shared.machines(name, count).into_iter();
         ids.map(|id| Machine { shared: self.shared.clone(), id }).collect()
+    }
+
+    /// Returns one of `values` for a setting of the service, such as the number of entries after
+    /// which it takes a snapshot. A case is short, so it reaches such code only with a small value.
+    ///
+    /// The first value is the usual one: the first run has it, and shrinking returns to it where it
+    /// can. Other cases draw each value with equal odds, and save its `Debug` text. Call this
+    /// before the clients start.
+    ///
+    /// # Panics
+    /// If there is no value, or if an earlier call had the same name and other values.
+    pub fn vary<T: Debug>(&self, name: &str, values: impl IntoIterator<Item = T>) -> T {
+        let mut values = Vec::from_iter(values);
+        assert!(!values.is_empty(), "vary: {name:?} has no value");
+
+        let texts = values.iter().map(|value| format!("{value:?}")).collect();
+        values.swap_remove(self.shared.vary(Varied { name: name.to_owned(), values: texts }))
     }
 
     /// Returns the machine on which the body itself runs, for [`partition`](Self::partition) and

@@ -1,13 +1,15 @@
-//! Reads the records that the Antithesis SDKs write when they run outside Antithesis.
+//! Reads the records that the Antithesis SDKs write when they run outside Antithesis, and the
+//! claims of invariants, which share their file.
 
 use explorer::Verdict;
 use explorer::output::one_line;
 use node::NodeId;
-use serde::Deserialize;
+use serde::de::IgnoredAny;
+use serde::{Deserialize, Deserializer};
 use serde_json::Value;
-use service::driver::{Actor, Driver, Event, Fact};
+use service::driver::{Actor, Driver, Event, Fact, Shape};
 use std::cell::RefCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) const DIRECTORY: &str = "/dev/tribunal";
 pub(crate) const FILE: &str = "/dev/tribunal/sdk.jsonl";
@@ -19,6 +21,48 @@ struct Record {
     antithesis_assert: Option<Assertion>,
     antithesis_setup: Option<Value>,
     antithesis_error: Option<Value>,
+    tribunal_agree: Option<Agreement>,
+    tribunal_never_decreases: Option<Counter>,
+    #[serde(flatten)]
+    others: BTreeMap<String, IgnoredAny>,
+}
+
+/// A claim of `probe::agree`.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Agreement {
+    name: String,
+    #[serde(deserialize_with = "text")]
+    key: String,
+    #[serde(deserialize_with = "text")]
+    value: String,
+    /// Its file and line.
+    #[serde(default)]
+    at: String,
+}
+
+/// A claim of `probe::never_decreases`.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Counter {
+    name: String,
+    value: Numbers,
+    #[serde(default)]
+    at: String,
+}
+
+#[derive(Deserialize)]
+#[serde(untagged, expecting = "`value` must be a whole number from 0, or a list of them")]
+enum Numbers {
+    One(u64),
+    Several(Vec<u64>),
+}
+
+/// Reads any JSON as a text that does not depend on the order of its keys.
+fn text<'de, D: Deserializer<'de>>(deserializer: D) -> Result<String, D::Error> {
+    let mut value = Value::deserialize(deserializer)?;
+    value.sort_all_objects();
+    Ok(value.as_str().map_or_else(|| value.to_string(), str::to_owned))
 }
 
 #[derive(Deserialize)]
@@ -87,6 +131,11 @@ impl Assertions {
     }
 
     fn handle(&self, driver: &Driver, node: NodeId, record: Record) -> Result<(), String> {
+        // A mistyped invariant would check nothing.
+        if let Some(key) = record.others.keys().find(|key| key.starts_with("tribunal_")) {
+            let known = "`tribunal_agree` or `tribunal_never_decreases`";
+            return Err(format!("unknown key {key:?}, expected {known}"));
+        }
         if record.antithesis_error.is_some() {
             // The assertion itself follows, without them.
             let why = format!(
@@ -97,6 +146,16 @@ impl Assertions {
         }
         if record.antithesis_setup.is_some_and(|setup| setup["status"] == "complete") {
             self.complete.borrow_mut().insert((node, driver.machines().incarnation(node)));
+        }
+        if let Some(Agreement { name, key, value, at }) = &record.tribunal_agree {
+            claim(driver, node, name, Shape::Agree { key, value }, at);
+        }
+        if let Some(Counter { name, value, at }) = &record.tribunal_never_decreases {
+            let parts = match value {
+                Numbers::One(number) => std::slice::from_ref(number),
+                Numbers::Several(numbers) => numbers,
+            };
+            claim(driver, node, name, Shape::NeverDecreases(parts), at);
         }
         record.antithesis_assert.into_iter().for_each(|it| self.judge(driver, node, it));
         Ok(())
@@ -138,6 +197,14 @@ impl Assertions {
         }
         driver.evidence().violate(Verdict::violated("assertion", id, message));
     }
+}
+
+/// Checks a claim. As evidence, it counts like an `always` assertion.
+fn claim(driver: &Driver, node: NodeId, name: &str, shape: Shape<'_>, source: &str) {
+    let evidence = driver.evidence();
+    let incarnation = driver.machines().incarnation(node);
+    evidence.report(Event::Assertion { by: evidence.actor(node), id: one_line(name), incarnation });
+    evidence.claim(node, name, shape, one_line(source.trim_start_matches("/tribunal/.package/")));
 }
 
 /// Returns whether Python would take a value as true.

@@ -119,6 +119,7 @@ pub(crate) fn with_variables(
     command.envs(
         variables.map(|(name, value)| (name.get_ref(), expand(value, project, &file.passed))),
     );
+    command.envs(file.vary.iter().map(|(name, values)| (name.get_ref(), values.chosen())));
     command.envs(RESERVED);
     command
 }

@@ -3,7 +3,7 @@
 use crate::assertions::{self, Assertions};
 use crate::config::compose::Condition;
 use crate::config::file::{Expected, File, Workload};
-use crate::config::{containers, replicas, secrets, validate};
+use crate::config::{containers, replicas, secrets, validate, vary};
 use crate::requests::journey::Journey;
 use crate::requests::journey_sweep::JourneySweep;
 use crate::requests::judge::SerialJudge;
@@ -166,6 +166,7 @@ pub(crate) async fn play(
     driver: &Driver,
     assertions: &Assertions,
 ) -> Verdict {
+    vary::choose(file, driver);
     file.marks.iter().for_each(|id| driver.evidence().add_fact(Fact::Required(id.clone())));
     let run = async {
         if let Some((workload, script)) = file.workload.as_ref().zip(file.plain_command()) {

@@ -122,6 +122,11 @@ impl<S: Scenario> Erased for S {
         *nodes = erase_nodes(typed);
     }
 
+    fn unusual_settings(&self, nodes: &[AnyConfig]) -> Vec<(String, Vec<AnyConfig>)> {
+        let settings = Scenario::unusual_settings(self, &downcast_nodes(nodes));
+        settings.into_iter().map(|(text, usual)| (text, erase_nodes(usual))).collect()
+    }
+
     fn favors_scheduler(&self) -> bool {
         Scenario::favors_scheduler(self)
     }

@@ -10,6 +10,20 @@ use std::time::Duration;
 const WORD: &str = "TRIBUNAL_COMMAND_WORD_";
 const NAME: &str = "TRIBUNAL_COMMAND_NAME";
 const DEADLINE_MS: &str = "TRIBUNAL_COMMAND_DEADLINE_MS";
+const SEEDS: &str = "TRIBUNAL_COMMAND_SEEDS";
+
+/// The variables that no simulated test inherits. A simulation has no proxy, and most HTTP clients
+/// would ask it even for the test's own server.
+pub const PROXY_VARIABLES: [&str; 8] = [
+    "ALL_PROXY",
+    "HTTPS_PROXY",
+    "HTTP_PROXY",
+    "NO_PROXY",
+    "all_proxy",
+    "http_proxy",
+    "https_proxy",
+    "no_proxy",
+];
 
 /// A command that is a test: it passes if it exits with 0.
 #[derive(Clone, Debug)]
@@ -20,6 +34,8 @@ pub struct TestCommand {
     pub words: Vec<OsString>,
     /// The real time that one case may take.
     pub deadline: Duration,
+    /// The number of cases, unless the user asks for another.
+    pub seeds: u64,
 }
 
 impl TestCommand {
@@ -28,6 +44,7 @@ impl TestCommand {
         let mut all = vec![
             (NAME.into(), self.name.clone().into()),
             (DEADLINE_MS.into(), self.deadline.as_millis().to_string().into()),
+            (SEEDS.into(), self.seeds.to_string().into()),
         ];
         for (index, word) in self.words.iter().enumerate() {
             all.push((format!("{WORD}{index}").into(), word.clone()));
@@ -40,8 +57,9 @@ impl TestCommand {
         let name = std::env::var_os(NAME)?.into_string().ok()?;
         let deadline = std::env::var_os(DEADLINE_MS)?.to_str()?.parse().ok()?;
         let words = (0..usize::MAX).map_while(|index| std::env::var_os(format!("{WORD}{index}")));
+        let seeds = std::env::var_os(SEEDS)?.to_str()?.parse().ok()?;
         let command =
-            Self { name, words: words.collect(), deadline: Duration::from_millis(deadline) };
+            Self { name, words: words.collect(), deadline: Duration::from_millis(deadline), seeds };
         (!command.words.is_empty()).then_some(command)
     }
 }

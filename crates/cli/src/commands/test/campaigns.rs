@@ -4,7 +4,7 @@ use super::{Arguments, rerun};
 use crate::exit::{self, Failure};
 use crate::report::results::Results;
 use crate::report::{json, junit, searched};
-use crate::resolve::command::{DEADLINE, Subject, cargo, notes};
+use crate::resolve::command::{DEADLINE, Program, Subject, cargo, notes};
 use crate::terminal::print::{note, print_line};
 use crate::terminal::{paste, progress};
 use explorer::story::plural;
@@ -15,7 +15,7 @@ use std::num::NonZero;
 use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use test_runner::nested::DECLINED;
 
 /// The seed of the run that shows the output of a test that passes.
@@ -26,7 +26,9 @@ pub(super) struct Campaigns<'a> {
     flags: &'a Arguments,
     search: Search,
     results: Results,
-    cases: Vec<junit::Case>,
+    suite: junit::Suite,
+    /// The real time that one case of the current subject may take.
+    deadline: Duration,
     stop: Arc<AtomicBool>,
     /// Whether a test that passes runs once more, to show its output.
     pub(super) shows_output: bool,
@@ -38,6 +40,8 @@ pub(super) struct Campaigns<'a> {
 pub(super) struct Ended {
     pub(super) code: u8,
     verdict: Verdict,
+    /// Whether it has run under Tribunal, and not natively.
+    pub(super) is_simulated: bool,
     /// The result in a few words.
     pub(super) summary: String,
     /// The whole report.
@@ -45,7 +49,7 @@ pub(super) struct Ended {
 }
 
 impl<'a> Campaigns<'a> {
-    pub(super) fn new(flags: &'a Arguments) -> Result<Self, Failure> {
+    pub(super) fn new(flags: &'a Arguments, program: &Program) -> Result<Self, Failure> {
         test_runner::overrides::check().map_err(Failure::usage)?;
         let mut search = flags.search(&flags.file)?;
         if let Some(text) = std::env::var_os("TRIBUNAL_SEED").filter(|_| search.seed.is_none()) {
@@ -59,11 +63,19 @@ impl<'a> Campaigns<'a> {
             search.jobs.get_or_insert(NonZero::<usize>::MIN);
         }
 
+        let is_runner = program.target.is_some() || cargo::is_doctest(&program.path);
+        let suite = junit::Suite {
+            name: if is_runner { program.name() } else { junit::SUITE.to_owned() },
+            invocation: is_runner.then(cargo::invocation_id).flatten(),
+            cases: Vec::new(),
+        };
+
         Ok(Self {
             flags,
             search,
             results: Results::open(flags.json, flags.out.as_deref())?,
-            cases: Vec::new(),
+            suite,
+            deadline: flags.deadline.unwrap_or(DEADLINE),
             stop: progress::stop_on_interrupt()?,
             shows_output: false,
             code: exit::HOLDS,
@@ -93,8 +105,19 @@ impl<'a> Campaigns<'a> {
             self.code = exit::worse(self.code, exit::UNKNOWN);
         }
 
-        let written = junit::write(self.flags.junit.as_deref(), &self.cases);
+        let written = self.flags.junit.as_deref().map_or(Ok(()), |path| self.suite.write(path));
         self.results.close().and(written).and(Ok(self.code))
+    }
+
+    /// Runs the last subject, which has this many tests. A case gets the time of them all.
+    pub(super) fn run_together(
+        &mut self,
+        subject: &Subject<'_>,
+        tests: usize,
+    ) -> Result<Ended, Failure> {
+        self.deadline = self.deadline.saturating_mul(tests.try_into().unwrap_or(u32::MAX));
+        self.shows_output = false;
+        self.run(subject)
     }
 
     /// Runs one subject, and records its result.
@@ -119,7 +142,7 @@ impl<'a> Campaigns<'a> {
         };
 
         self.code = exit::worse(self.code, ended.code);
-        self.cases.push(junit::Case {
+        self.suite.cases.push(junit::Case {
             name: subject.title(),
             problem: (ended.code != exit::HOLDS).then(|| ended.verdict.clone()),
             output: ended.text.clone(),
@@ -129,7 +152,7 @@ impl<'a> Campaigns<'a> {
     }
 
     fn search(&self, subject: &Subject<'_>, search: &Search) -> Result<Searched, Error> {
-        let mut test = subject.open(self.flags.deadline.unwrap_or(DEADLINE));
+        let mut test = subject.open(self.deadline);
         self.flags.hide_outputs(&mut test, &self.results, search);
 
         let searched = test.search(search.clone(), &self.stop)?;
@@ -182,7 +205,7 @@ impl<'a> Campaigns<'a> {
         }
 
         if has_saved_case(subject, &searched)
-            && let Err(failure) = notes::write(subject, self.flags.deadline)
+            && let Err(failure) = notes::write(subject, Some(self.deadline))
         {
             note!("warning: `replay` may not find this command: {}", failure.message);
         }
@@ -201,10 +224,9 @@ impl<'a> Campaigns<'a> {
             _ => "UNKNOWN".to_owned(),
         };
 
-        // The kernel and Rust's panic hook suggest settings that have other names here.
-        let text = searched.text.replace("`deadline_s`", "`--deadline`");
-        let text = text.replace("with `RUST_BACKTRACE=", "with `TRIBUNAL_BACKTRACE=");
-        Ok(Ended { code, summary, verdict: searched.verdict, text })
+        // Rust's panic hook suggests a variable that has another name here.
+        let text = searched.text.replace("with `RUST_BACKTRACE=", "with `TRIBUNAL_BACKTRACE=");
+        Ok(Ended { code, summary, verdict: searched.verdict, is_simulated: true, text })
     }
 
     fn report_without_cases(
@@ -228,7 +250,7 @@ impl Ended {
         let Failure { code, message } = error.into();
         let verdict = Verdict::Unknown(message);
         let text = format!("{}   {verdict}", subject.title());
-        Self { code, verdict, summary: "UNKNOWN".to_owned(), text }
+        Self { code, verdict, is_simulated: true, summary: "UNKNOWN".to_owned(), text }
     }
 }
 
@@ -241,7 +263,8 @@ fn has_saved_case(subject: &Subject<'_>, searched: &Searched) -> bool {
 /// Returns whether a subject is one of Tribunal's own tests. A script that only calls such a test
 /// does not count, because the rest of it must not run natively.
 fn has_declined(subject: &Subject<'_>, searched: &Searched) -> bool {
-    let is_rust = subject.test.is_some() || cargo::is_doctest(&subject.program.path);
+    let is_rust = subject.test.is_some() && !subject.is_together()
+        || cargo::is_doctest(&subject.program.path);
     is_rust && matches!(&searched.verdict, Verdict::Unknown(why) if why.contains(DECLINED))
 }
 
@@ -257,6 +280,7 @@ fn run_natively(subject: &Subject<'_>) -> Result<Ended, Failure> {
         return Ok(Ended {
             code: exit::HOLDS,
             verdict: Verdict::Holds,
+            is_simulated: false,
             summary: summary("ok"),
             text,
         });
@@ -264,5 +288,11 @@ fn run_natively(subject: &Subject<'_>) -> Result<Ended, Failure> {
 
     let verdict =
         Verdict::Violated(explorer::Anomaly::new("test", "exit", output.status.to_string()));
-    Ok(Ended { code: exit::VIOLATED, verdict, summary: summary("FAILED"), text })
+    Ok(Ended {
+        code: exit::VIOLATED,
+        verdict,
+        is_simulated: false,
+        summary: summary("FAILED"),
+        text,
+    })
 }

@@ -19,6 +19,9 @@ const NO_TEST: [&str; 4] = ["--list", "--help", "-h", "--bench"];
 const SHOW_OUTPUT: [&str; 3] = ["--nocapture", "--no-capture", "--show-output"];
 /// The status of a test program with a failed test. Cargo reports any other as an abnormal exit.
 const TEST_FAILED: u8 = 101;
+const TOGETHER_HINT: &str = "  note     each of these tests passes alone. If they are not meant to \
+                             share a process, pass `--test-threads=1` to them, or `--alone` to \
+                             the runner";
 
 pub(super) fn run(flags: &Arguments, name: &OsStr, arguments: &[OsString]) -> Result<u8, Failure> {
     let program = &Program::find(name)?;
@@ -49,7 +52,7 @@ fn run_program(
     }
 
     if let Some(test) = Test::of_nextest(arguments).filter(|_| program.target.is_some()) {
-        return Campaigns::new(flags)?.run_only(&test.subject(program));
+        return Campaigns::new(flags, program)?.run_only(&test.subject(program));
     }
 
     // Merged doctests contain libtest, but ignore their arguments.
@@ -67,18 +70,19 @@ fn run_program(
     if program.target.is_some() {
         arguments.retain(|word| word != "--quiet" && !SHOW_OUTPUT.iter().any(|flag| word == flag));
     }
-    Campaigns::new(flags)?.run_only(&Subject { program, arguments, test: None })
+    Campaigns::new(flags, program)?.run_only(&Subject { program, arguments, test: None })
 }
 
 /// Runs a campaign for each test that libtest's arguments select, and reports as libtest does.
 fn run_each(flags: &Arguments, program: &Program, arguments: &[OsString]) -> Result<u8, Failure> {
     let tests = libtest::list(program, arguments, &[])?;
     let runs_ignored = has_any(arguments, &["--ignored", "--include-ignored"]);
-    let mut campaigns = Campaigns::new(flags)?;
+    let mut campaigns = Campaigns::new(flags, program)?;
     campaigns.shows_output = has_any(arguments, &SHOW_OUTPUT);
     campaigns.print(&format!("\nrunning {} under Tribunal", plural(tests.len(), "test")))?;
 
     let mut tally = Tally::default();
+    let mut simulated = Vec::new();
     for test in &tests {
         if test.is_ignored && !runs_ignored {
             tally.ignored += 1;
@@ -88,7 +92,24 @@ fn run_each(flags: &Arguments, program: &Program, arguments: &[OsString]) -> Res
         } else {
             let ended = campaigns.run(&test.subject(program))?;
             campaigns.print(&format!("test {} ... {}", test.name, ended.summary))?;
+            simulated.extend((ended.code == exit::HOLDS && ended.is_simulated).then_some(test));
             tally.add(&test.name, ended.code, ended.text);
+        }
+    }
+
+    // Tests that share a static or a file disturb each other only in one process. One that fails
+    // alone would hide that.
+    if simulated.len() > 1 && !flags.alone && !libtest::has_one_thread(arguments) {
+        let subject = libtest::together(program, &simulated, &libtest::list(program, &[], &[])?);
+        if campaigns.is_stopped() {
+            tally.not_run.push(subject.title());
+        } else {
+            let ended = campaigns.run_together(&subject, simulated.len())?;
+            campaigns.print(&format!("test {} ... {}", subject.title(), ended.summary))?;
+            // The count of passed tests stays that of libtest.
+            if ended.code != exit::HOLDS {
+                tally.add(&subject.title(), ended.code, format!("{}\n{TOGETHER_HINT}", ended.text));
+            }
         }
     }
 

@@ -93,6 +93,30 @@ pub(crate) fn is_caller() -> bool {
     std::env::var_os("CARGO_PKG_NAME").is_some()
 }
 
+/// Identifies the cargo or nextest command that has started this process, directly or not. Its test
+/// programs all get the same result.
+pub(crate) fn invocation_id() -> Option<String> {
+    if let Some(id) = std::env::var_os("NEXTEST_RUN_ID") {
+        return id.into_string().ok();
+    }
+
+    let mut process = "self".to_owned();
+    loop {
+        // The line has the process's id, its name in parentheses, and then numbers.
+        let status = std::fs::read_to_string(format!("/proc/{process}/stat")).ok()?;
+        let (name, fields) = status.rsplit_once(") ")?;
+        let fields = Vec::from_iter(fields.split(' '));
+        let (parent, started) = (fields.get(1)?, fields.get(19)?);
+
+        if name.ends_with("(cargo") {
+            let boot =
+                std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
+            return Some(format!("{boot} {process} {started}"));
+        }
+        process = (*parent).to_owned();
+    }
+}
+
 /// Returns the flags that give a package's test program its profile and its features.
 pub(crate) fn build_flags(program: &Path, package: &Path) -> Vec<String> {
     let profile = program.ancestors().nth(2).and_then(Path::file_name).unwrap_or_default();
@@ -123,7 +147,10 @@ pub(crate) fn is_doctest(program: &Path) -> bool {
 /// A `#[test]` that calls `tribunal test` on its package's binary has the same variables. So a
 /// runner must also be configured: that test would then be inside a simulation itself.
 pub(crate) fn is_run(program: &Path, directory: &Path) -> bool {
-    let is_built = program.ancestors().take(3).any(|folder| folder.join(".fingerprint").is_dir());
+    // With cargo's `build-dir`, only a lock file stays beside the programs.
+    let marks = [".fingerprint", ".cargo-lock", ".cargo-artifact-lock"];
+    let is_profile = |folder: &Path| marks.iter().any(|mark| folder.join(mark).exists());
+    let is_built = program.ancestors().take(3).any(is_profile);
     is_caller() && is_built && invocation::split_hash(program).is_none() && has_runner(directory)
 }
 

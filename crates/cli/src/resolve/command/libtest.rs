@@ -17,6 +17,9 @@ const MESSAGE: [&str; 2] =
 /// The bytes to read at a time. Constants come early in a file, before its debug information.
 const CHUNK: u64 = 1 << 18;
 
+/// The name of the subject that runs several tests in one process. No test can have it.
+pub(crate) const TOGETHER: &str = "(together)";
+
 /// One test of a program.
 pub(crate) struct Test {
     pub(crate) name: String,
@@ -39,6 +42,34 @@ impl Test {
         let mut arguments = vec!["--exact".into(), self.name.clone().into(), "--nocapture".into()];
         arguments.extend(self.is_ignored.then(|| "--ignored".into()));
         Subject { program, arguments, test: Some(self.name.clone()) }
+    }
+}
+
+/// Returns the subject that runs these tests in one process, as a plain `cargo test` does. `all` are
+/// the program's tests.
+pub(crate) fn together<'a>(program: &'a Program, tests: &[&Test], all: &[Test]) -> Subject<'a> {
+    let mut arguments = vec!["--test-threads=4".into(), "--nocapture".into()];
+    let names = Vec::from_iter(tests.iter().map(|test| test.name.as_str()));
+
+    // Without a list, a saved case is still replayed after a test has been added.
+    let usual = all.iter().filter(|test| !test.is_ignored).map(|test| test.name.as_str());
+    if usual.eq(names.iter().copied()) {
+        return Subject { program, arguments, test: Some(TOGETHER.to_owned()) };
+    }
+
+    arguments.extend(tests.iter().any(|test| test.is_ignored).then(|| "--include-ignored".into()));
+    arguments.push("--exact".into());
+    arguments.extend(names.iter().map(OsString::from));
+    let test = format!("{TOGETHER}-{}", explorer::repro::id(&names.join(" ")));
+    Subject { program, arguments, test: Some(test) }
+}
+
+/// Returns whether the user has told libtest to run one test at a time.
+pub(crate) fn has_one_thread(arguments: &[OsString]) -> bool {
+    let words = arguments.iter().flat_map(|word| word.to_str().unwrap_or_default().split('='));
+    match words.skip_while(|word| *word != "--test-threads").nth(1) {
+        Some(count) => count == "1",
+        None => std::env::var_os("RUST_TEST_THREADS").is_some_and(|count| count == "1"),
     }
 }
 

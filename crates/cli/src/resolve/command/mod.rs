@@ -6,6 +6,8 @@
 //! | subject | name |
 //! |---|---|
 //! | a test that cargo or nextest runs | `cargo-test::api::login`, `cargo-lib::shop::cart::adds` |
+//! | all of its tests in one process | `cargo-test::api::(together)` |
+//! | some of them | `cargo-test::api::(together)-4f1c2a90`, with a hash of their names |
 //! | a target with its own harness | `cargo-test::api` |
 //! | a test of any other libtest program | `run-api::login` |
 //! | any other command | `run-pytest::args-4f1c2a90`, with a hash of the arguments |
@@ -25,6 +27,10 @@ use std::time::Duration;
 
 /// The real time that one case may take without `--deadline`.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(30);
+/// The default number of cases. It is below a system's, because a package has hundreds of tests.
+const SEEDS: u64 = 32;
+/// The same for the tests together. That adds a quarter to the time of a program.
+const SEEDS_TOGETHER: u64 = 8;
 /// The start of the part of a name that stands for a command's arguments.
 const ARGUMENTS: &str = "args-";
 
@@ -41,7 +47,7 @@ pub(crate) struct Program {
 pub(crate) struct Subject<'a> {
     pub(crate) program: &'a Program,
     pub(crate) arguments: Vec<OsString>,
-    /// The one test that those select, by libtest's name.
+    /// The one test that those select, by libtest's name, or else a name for several.
     pub(crate) test: Option<String>,
 }
 
@@ -111,13 +117,22 @@ impl Subject<'_> {
         if cargo::is_doctest(&self.program.path) {
             return "doctest".to_owned();
         }
+        if self.is_together() {
+            return libtest::TOGETHER.to_owned();
+        }
         self.test.clone().unwrap_or_else(|| self.program.name())
+    }
+
+    /// Returns whether it runs several tests in one process.
+    pub(crate) fn is_together(&self) -> bool {
+        self.test.as_ref().is_some_and(|name| name.starts_with(libtest::TOGETHER))
     }
 
     /// Returns the test program that simulates it.
     pub(crate) fn open(&self, deadline: Duration) -> TestProgram {
         let words = [&[self.program.path.clone().into()], &self.arguments[..]].concat();
-        let command = TestCommand { name: self.name(), words, deadline };
+        let seeds = if self.is_together() { SEEDS_TOGETHER } else { SEEDS };
+        let command = TestCommand { name: self.name(), words, deadline, seeds };
         TestProgram {
             package: Some(self.program.directory.clone()),
             outputs: vec![self.program.target_directory().join("tribunal")],

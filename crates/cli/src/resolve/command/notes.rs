@@ -6,7 +6,8 @@
 //! targets. Its note only adds the features and the profile.
 
 use super::cargo::{self, Target};
-use super::{ARGUMENTS, DEADLINE, Program, Subject, check_platform, libtest};
+use super::libtest::{self, TOGETHER};
+use super::{ARGUMENTS, DEADLINE, Program, Subject, check_platform};
 use crate::exit::Failure;
 use crate::resolve::tests::package_of;
 use explorer::repro;
@@ -104,20 +105,26 @@ fn find_in_package(case: &Path, scenario: &str, target: Target) -> Result<Found,
         let members = workspace.packages.iter();
         packages.extend(members.filter_map(|member| Some(member.manifest_path.parent()?.into())));
     }
-    let note_of =
-        |package: &Path| read(&path(workspace.target_directory.as_ref(), Some(package), scenario));
+    // Notes are beside the test programs, which cargo's `build-dir` moves.
+    let built = workspace.build_directory.as_ref().unwrap_or(&workspace.target_directory);
+    let note_of = |package: &Path| read(&path(built.as_ref(), Some(package), scenario));
     let package = packages.into_iter().find(|package| note_of(package).is_some()).unwrap_or(here);
 
     let test = scenario.splitn(3, "::").nth(2);
     let note = match note_of(&package) {
         Some(note) => note,
-        None if test.is_some_and(|name| name.starts_with(ARGUMENTS)) => return Err(no_note()),
+        None if test.is_some_and(has_hash) => return Err(no_note()),
         None => Note { test: test.map(str::to_owned), ..Note::default() },
     };
 
     let built = target.build(&package, &note.flags)?;
     let program = Program { path: built.program.into(), directory: package, target: Some(target) };
     note.open(&program, built.variables)
+}
+
+/// Returns whether the last part of a scenario's name stands for arguments that only a note has.
+fn has_hash(name: &str) -> bool {
+    name.starts_with(ARGUMENTS) || name.starts_with(TOGETHER) && name != TOGETHER
 }
 
 fn no_note() -> Failure {
@@ -135,6 +142,14 @@ impl Note {
     ) -> Result<Found, Failure> {
         let subject = match self.test {
             None => Subject { program, arguments: self.arguments, test: None },
+            Some(name) if name == TOGETHER => {
+                let all = libtest::list(program, &[], &variables)?;
+                let tests = Vec::from_iter(all.iter().filter(|test| !test.is_ignored));
+                libtest::together(program, &tests, &all)
+            }
+            Some(name) if name.starts_with(TOGETHER) => {
+                Subject { program, arguments: self.arguments, test: Some(name) }
+            }
             Some(name) => {
                 // libtest exits with 0 if no test has the name, which would look like a fix.
                 let all = libtest::list(program, &[], &variables)?;

@@ -1,7 +1,7 @@
 //! Writes, syncs and power losses, which move data between the page cache and the disks.
 
 use super::sharing::FileChange;
-use super::{FileSystem, Mount};
+use super::{FileSystem, Mount, ROOT};
 use crate::disk::{
     ALL_PAGES, ContentLog, Loss, Mark, PAGE, Pages, Profile, Rule, SyncTarget, Unsynced, Write,
 };
@@ -13,6 +13,7 @@ use crate::state::Kernel;
 use crate::watch::DiskChange;
 use node::mix;
 use std::ops::Range;
+use std::path::Path;
 use std::sync::Arc;
 use wire::preview;
 use world::FaultKind;
@@ -135,6 +136,13 @@ impl Kernel {
             Write::Hole(hole) => (format!("{} zeros to {name}", hole.end - hole.start), &[][..]),
         };
         self.record(here, Activity::Write, None, text, payload).file = Some(name);
+    }
+
+    /// Returns at most the last `limit` bytes of the regular file at an absolute path.
+    pub(crate) fn tail(&mut self, here: Id, path: &Path, limit: u64) -> Option<Vec<u8>> {
+        let inode = self.find(here, ROOT, path.as_os_str().as_encoded_bytes(), false).ok()?;
+        let pages = &self.fs[inode].file().ok()?.pages;
+        Some(pages.read(pages.len().saturating_sub(limit), limit))
     }
 
     /// Converts the stores to a file's memory maps into writes by the machine `here`.

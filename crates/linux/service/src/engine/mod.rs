@@ -26,6 +26,7 @@ use explorer::engine::{Brief, Counted, Disk, Judged, Purpose, Scheduled, Traced}
 use explorer::subject::Error;
 use explorer::{AnyScenario, Engine, Outcome, Record};
 use process_pool::Pool;
+use process_pool::command::PROXY_VARIABLES;
 use process_pool::test_program::{Role, TestProgram, outputs};
 use processes::{Mode, Pools, Processes};
 use requests::judging::{Judge, Rehearsals};
@@ -135,11 +136,20 @@ fn fork_servers(
     let unstored = |error| format!("the prepared disks' temporary file: {error}");
     let disks = Arc::new(execution::store_disks().map_err(unstored)?);
 
+    // Closures inherit this environment. A system's programs get only what its file passes on.
+    let options = options::current();
+    let is_passed = |name: &str| options.variables.iter().any(|(passed, _)| *passed == name);
+    let mut proxies = PROXY_VARIABLES.to_vec();
+    proxies.retain(|name| !options.client_kind.is_system() && !is_passed(name));
+
     Ok(move |stderr: OpenStream| {
-        let (test, disks) = (test.clone(), disks.clone());
+        let (test, disks, proxies) = (test.clone(), disks.clone(), proxies.clone());
         Pool::new(move || {
             let mut server = test.start(Role::ForkServer, |command| {
                 execution::disable_aslr(command.stderr(stderr()));
+                for name in &proxies {
+                    command.env_remove(name);
+                }
                 // A backtrace reads files, so a saved case would depend on these variables.
                 if is_solo {
                     command.env_remove("RUST_BACKTRACE").env_remove("RUST_LIB_BACKTRACE");

@@ -238,6 +238,20 @@ pub enum Fact {
         /// How it has failed.
         quote: String,
     },
+    /// A setting had this value.
+    Varied {
+        /// The setting's name.
+        name: String,
+        /// The value's text.
+        value: String,
+    },
+    /// A machine has made a claim for an invariant.
+    Invariant {
+        /// The invariant's name.
+        name: String,
+        /// Whether it has met an earlier claim that could have differed.
+        is_compared: bool,
+    },
     /// The case's failure matches an entry of `ignore` or `--except`.
     Matched {
         /// The entry's position among all.
@@ -321,6 +335,7 @@ impl Fact {
             | FailedRequest { quote: text, .. }
             | RepliesDiffer { quote: text, .. }
             | Lost { quote: text, .. }
+            | Invariant { name: text, .. }
             | Suspect(text)
             | Warning(text) => Some(text),
             SlowRecovery
@@ -346,6 +361,7 @@ impl Fact {
             | LongPreemption
             | Sent { .. }
             | Matched { .. }
+            | Varied { .. }
             | Failover(_)
             | Replicates(_)
             | Swept(_) => None,

@@ -8,6 +8,7 @@ use super::{Check, Count, Fact, Hit, Totals};
 use crate::evidence::strays::stray_warning;
 use crate::kinds::DESTRUCTIVE;
 use crate::options::{ClientKind, Options};
+use crate::scenario::vary::Varied;
 use explorer::Report;
 use explorer::story::plural;
 use std::cmp::Reverse;
@@ -68,6 +69,8 @@ pub(crate) struct Campaign<'a> {
     pub(crate) reach: Vec<(String, Faults)>,
     /// Whether a group has several machines.
     pub(crate) has_replicas: bool,
+    /// The settings that the first run has declared.
+    pub(crate) varied: Vec<Varied>,
     /// The entries of `ignore` and `--except`, to which [`Fact::Matched`] refers.
     pub(crate) patterns: Vec<String>,
 }

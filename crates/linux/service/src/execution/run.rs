@@ -17,7 +17,7 @@ use crate::options::Options;
 use crate::protocol::{Detail, Ran, Shown};
 use crate::scenario::anchors::Insight;
 use crate::scenario::config::Settings;
-use crate::scenario::{FirstRun, Service, starts, sweep};
+use crate::scenario::{FirstRun, Service, starts, sweep, vary};
 use checkers::{Anomaly, Verdict};
 use explorer::{Expected, Outcome, Record};
 use kernel::{Config, control};
@@ -164,6 +164,8 @@ fn first_run(
             name: name.to_owned(),
             options: options.with_recording(),
             groups,
+            varies_starts: state.driven.varies_starts || !state.varied.is_empty(),
+            varied: std::mem::take(&mut state.varied),
             setup: if workload.clients > 0 { last_call } else { Duration::ZERO },
             workload,
             is_solo,
@@ -172,7 +174,6 @@ fn first_run(
             idle_limit: state.driven.idle_limit,
             reads_plan: state.driven.reads_plan,
             faults: Faults::NONE,
-            varies_starts: state.driven.varies_starts,
             gaps: Vec::new(),
             calls: 0,
             expected: Expected::Holds,
@@ -222,7 +223,11 @@ fn run_unmasked(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>)
         let evidence = shared.state().take_evidence();
         shared.state().keep_disk(None);
         shared.state().trace.captured = control::take_captured();
-        (shared, outcome, evidence, calls, inputs, control::lookups(), control::effects())
+        let (lookups, effects) = (control::lookups(), control::effects());
+        if sources && outcome.verdict.is_violated() && shared.state().settings().solo {
+            shared.state().keep_test_files();
+        }
+        (shared, outcome, evidence, calls, inputs, lookups, effects)
     };
     let ran = kernel::simulate_with_snapshots(config, simulation, &mut |paused| {
         let served = server.map(|server| snapshots::serve(paused, &order, server));
@@ -240,7 +245,10 @@ fn run_unmasked(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>)
         Ok(ran) => ran,
         Err(halt) => {
             let scheduled = SharedRun::current().and_then(|it| finish(&mut *it.try_state()?));
-            return Ran { scheduled, ..Outcome::unknown(halt.to_string()).into() };
+            let setting =
+                if order.lock().job.options.is_command { "--deadline" } else { "deadline_s" };
+            let why = halt.to_string().replace("deadline_s", setting);
+            return Ran { scheduled, ..Outcome::unknown(why).into() };
         }
     };
     let state = &mut *shared.state();
@@ -255,6 +263,7 @@ fn run_unmasked(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>)
         record.missed = state.faults.plan.missed().cloned().collect();
         record.drawn = std::mem::take(&mut state.trace.drawn);
         drift = state.missed_service_faults();
+        drift.extend(state.case.iter().flat_map(|case| vary::drift(&case.nodes, &state.varied)));
         insight = Insight {
             names,
             commits: commit_times(&exchanges),
@@ -268,7 +277,11 @@ fn run_unmasked(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>)
         let package =
             (detail == Detail::Sources).then(|| std::env::current_dir().unwrap_or_default());
         let machines: Vec<_> = state.kernel_ids().collect();
-        events = logs::merge(state.take_events(package.as_deref()), &machines);
+        if detail == Detail::Sources {
+            state.describe_json();
+        }
+        let panics = std::mem::take(&mut state.trace.panics);
+        events = logs::merge(state.take_events(package.as_deref()), panics, &machines);
         state.warn_of_stray_writes(&mut events);
         if detail == Detail::Calls {
             state.merge_calls(&calls, &mut events);
@@ -356,6 +369,7 @@ fn conclude(state: &mut State, verdict: Verdict, stacks: bool) -> Outcome {
     let verdict = state.wrong.take().unwrap_or(verdict);
     let mut verdict = state.discount_statics(verdict);
     if let Verdict::Violated(anomaly) = &mut verdict {
+        anomaly.message.extend(state.case.iter().map(|case| vary::describe(&case.nodes)));
         for assumption in
             super::findings::evidence::assumptions().filter_map(|fact| fact.assumption())
         {
@@ -418,7 +432,7 @@ fn play(
     };
     let played = catch_unwind(AssertUnwindSafe(|| block_on(&mut runtime, main)));
     SharedRun::set_current(None);
-    let verdict = panics::take_verdict(shared.options()).or(played.ok().flatten());
+    let verdict = shared.state().take_panic().or(played.ok().flatten());
     if shared.state().overtime.is_some() {
         let why =
             "the test's body was still waiting at the time limit: set a longer `finish_timeout`";

@@ -19,6 +19,7 @@ use checkers::Verdict;
 use kernel::control;
 use node::NodeId;
 use std::mem::ManuallyDrop;
+use std::path::PathBuf;
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 use std::thread;
@@ -32,6 +33,10 @@ const START_POLL: Duration = Duration::from_millis(1);
 
 /// How long the machines run while the first run waits in `heal` for clients that may never come.
 const HEAL_GRACE: Duration = Duration::from_secs(60);
+
+/// The most files of a failed test to keep, and the most bytes from the end of each.
+const MAX_FILES: usize = 32;
+const MAX_FILE_BYTES: u64 = 4 << 20;
 
 impl SharedRun {
     /// Returns the tester.
@@ -266,6 +271,22 @@ impl State {
             self.clients.operations.succeeded += 1;
             self.collector.report(kernel::now(), Event::EndedWell);
         }
+    }
+
+    /// Keeps the text files that a failed plain test has left, such as its log.
+    pub(super) fn keep_test_files(&mut self) {
+        let (tester, project) = (self.body_machine(), control::project());
+        let mut paths = control::stray_writes();
+        paths.retain(|(writer, _)| *writer == tester);
+        paths.sort_by_key(|(_, path)| !path.starts_with(&project));
+
+        let read = |(_, path): (_, PathBuf)| {
+            let bytes = control::stray_file(tester, &path, MAX_FILE_BYTES)?;
+            let name = path.strip_prefix(&project).unwrap_or(&path).to_str()?.to_owned();
+            let is_text = !bytes.contains(&0) && !name.contains('\n');
+            is_text.then(|| (name, String::from_utf8_lossy(&bytes).into_owned()))
+        };
+        self.solo.files = paths.into_iter().filter_map(read).take(MAX_FILES).collect();
     }
 
     /// Records what has set a solo case apart from an ordinary run of its test.

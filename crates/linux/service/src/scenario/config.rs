@@ -3,7 +3,9 @@
 
 mod settings;
 
-pub(crate) use settings::{Settings, anchors, inherit, scene, set_anchors, set_scene_of};
+pub(crate) use settings::{
+    Settings, anchors, inherit, scene, set_anchors, set_scene_of, set_values, values,
+};
 
 use super::anchors::Anchor;
 use super::faults::ServiceFault;
@@ -11,6 +13,7 @@ use super::{Service, ServiceCase};
 use node::{Rng, mix};
 use serde::{Deserialize, Serialize};
 use settings::SavedSettings;
+use std::collections::BTreeMap;
 use world::parts::{DiskModel, IoError, Syscall};
 
 /// The salt that makes this module's random choices independent of other uses of the case's seed.
@@ -32,6 +35,7 @@ pub struct Config {
     case: SavedSettings,
     anchors: Vec<Anchor>,
     scene: Option<String>,
+    vary: BTreeMap<String, String>,
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
@@ -146,6 +150,8 @@ enum Saved {
         #[serde(default, skip_serializing_if = "is_default")]
         scene: Option<String>,
         #[serde(default, skip_serializing_if = "is_default")]
+        vary: BTreeMap<String, String>,
+        #[serde(default, skip_serializing_if = "is_default")]
         choices: Choices,
         #[serde(default, skip_serializing_if = "is_default")]
         faults: Vec<ServiceFault>,
@@ -160,8 +166,8 @@ impl From<Saved> for Config {
     fn from(saved: Saved) -> Self {
         match saved {
             Saved::Plain(name) => name.into(),
-            Saved::Full { name, choices, faults, case, anchors, scene } => {
-                Self { name, choices, faults, case, anchors, scene }
+            Saved::Full { name, choices, faults, case, anchors, scene, vary } => {
+                Self { name, choices, faults, case, anchors, scene, vary }
             }
         }
     }
@@ -170,19 +176,19 @@ impl From<Saved> for Config {
 impl From<Config> for Saved {
     fn from(config: Config) -> Self {
         let is_plain = config == config.name.clone().into();
-        let Config { name, choices, faults, case, anchors, scene } = config;
+        let Config { name, choices, faults, case, anchors, scene, vary } = config;
         if is_plain {
             Self::Plain(name)
         } else {
-            Self::Full { name, choices, faults, case, anchors, scene }
+            Self::Full { name, choices, faults, case, anchors, scene, vary }
         }
     }
 }
 
 impl From<Name> for Config {
     fn from(name: Name) -> Self {
-        let (choices, faults, case, anchors, scene) = Default::default();
-        Self { name, choices, faults, case, anchors, scene }
+        let (choices, faults, case, anchors, scene, vary) = Default::default();
+        Self { name, choices, faults, case, anchors, scene, vary }
     }
 }
 

@@ -16,6 +16,7 @@ pub(crate) mod starts;
 pub mod sweep;
 pub(crate) mod timing;
 pub(crate) mod tours;
+pub(crate) mod vary;
 
 pub use config::{Config, Name};
 pub use spared::{SHARED_KINDS, machine_kinds};
@@ -106,6 +107,7 @@ pub struct Service {
     pub(crate) name: String,
     pub(crate) options: Options,
     pub(crate) groups: Vec<Group>,
+    pub(crate) varied: Vec<vary::Varied>,
     pub(crate) workload: Workload,
     /// How long the body runs before it starts its clients, without faults.
     pub(crate) setup: Duration,
@@ -267,6 +269,7 @@ impl Scenario for Service {
             solo_cases::vary(case, self);
         }
         self.sweep.iter().for_each(|sweep| sweep.adapt(self, case));
+        vary::draw(case, self);
     }
 
     fn planned_seed(&self, index: u64) -> Result<Seed, u64> {
@@ -288,6 +291,13 @@ impl Scenario for Service {
 
     fn set_own_faults(&self, nodes: &mut [Config], text: &str) {
         faults::set_from_text(nodes, text);
+    }
+
+    fn unusual_settings(&self, nodes: &[Config]) -> Vec<(String, Vec<Config>)> {
+        let describe = |(name, value): (&String, &String)| {
+            (format!("the setting {name} = {value}"), vary::reset(nodes, name))
+        };
+        config::values(nodes).iter().map(describe).collect()
     }
 
     fn favors_scheduler(&self) -> bool {

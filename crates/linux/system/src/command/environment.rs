@@ -2,9 +2,11 @@
 //!
 //! It gets all but the *volatile* ones, which describe the terminal or the tool that has started
 //! the test. They would change its system calls, by which a saved case finds its places: libtest
-//! opens the file that `TERM` names, and with `RUST_BACKTRACE` a panic reads debug information.
+//! opens the file that `TERM` names, and with `RUST_BACKTRACE` a panic reads debug information. Nor does
+//! it get those that name a proxy.
 
 use crate::shell;
+use process_pool::command::PROXY_VARIABLES;
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt as _;
@@ -34,6 +36,23 @@ const VOLATILE: &[&str] = &[
 ];
 const VOLATILE_STARTS: [&str; 7] =
     ["NEXTEST", "__NEXTEST", "RUST_TEST_", "TERM_", "TMUX", "TRIBUNAL_", "XDG_SESSION_"];
+
+/// The variables that differ between any two shells, builds or jobs, so that naming them would hide
+/// the change that matters.
+const UNSAVED: [&str; 6] =
+    ["HOSTNAME", "INVOCATION_ID", "JOURNAL_STREAM", "LD_LIBRARY_PATH", "OUT_DIR", "PWD"];
+const UNSAVED_STARTS: [&str; 10] = [
+    "ACTIONS_",
+    "CARGO",
+    "CI_",
+    "GITHUB_",
+    "NEXTEST",
+    "RUNNER_",
+    "RUSTUP_",
+    "SSL_CERT_",
+    "VSCODE_",
+    "XDG_",
+];
 
 const FIXED: [(&str, &str); 4] = [
     (SIMULATED, "1"),
@@ -66,6 +85,19 @@ pub(super) fn variables() -> BTreeMap<OsString, OsString> {
     all
 }
 
+/// Returns the variables of which a saved case keeps a hash, each with its name as an input.
+pub(super) fn inputs(
+    variables: &BTreeMap<OsString, OsString>,
+) -> impl Iterator<Item = (String, String)> {
+    variables.iter().filter_map(|(name, value)| {
+        let name = name.to_str()?;
+        let is_unsaved = UNSAVED.contains(&name)
+            || UNSAVED_STARTS.iter().any(|start| name.starts_with(start))
+            || FIXED.iter().any(|(fixed, _)| *fixed == name);
+        (!is_unsaved).then(|| (format!("the variable {name}"), value.to_string_lossy().into()))
+    })
+}
+
 fn is_volatile(name: &str) -> bool {
     // Tests find the package's binaries through these.
     if name.starts_with("NEXTEST_BIN_EXE_") {
@@ -73,6 +105,7 @@ fn is_volatile(name: &str) -> bool {
     }
 
     VOLATILE.contains(&name)
+        || PROXY_VARIABLES.contains(&name)
         || VOLATILE_STARTS.iter().any(|start| name.starts_with(start))
         || (name.starts_with("CARGO_TARGET_") && name.ends_with("_RUNNER"))
 }

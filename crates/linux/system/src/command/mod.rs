@@ -5,35 +5,27 @@
 //! of its files, and most of its [`environment`].
 
 mod environment;
+mod verdict;
 
 use crate::config::secrets;
 use crate::shell;
-use explorer::output::describe_output;
-use explorer::signature::panic_anomaly;
 use explorer::subject::{Error, Subject};
-use explorer::{Anomaly, Budget, CaseOptions, Verdict};
+use explorer::{Budget, CaseOptions, Verdict};
 use process_pool::command::TestCommand;
 use service::driver::use_host_paths;
 use service::{Limits, Machine, Options, Service, Trial, Trials};
 use std::io;
-use std::os::unix::process::ExitStatusExt as _;
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::Command;
 use std::time::Duration;
 use test_runner::Settings;
-use test_runner::nested::DECLINED;
 use world::Faults;
-
-/// The default number of cases. It is below a system's, because a package has hundreds of tests.
-const SEEDS: u64 = 32;
-
-/// The statuses with which a shell or the dynamic linker says that a program cannot start.
-const NOT_STARTED: [i32; 2] = [126, 127];
 
 pub(crate) struct Test {
     name: String,
     command: Command,
     deadline: Duration,
+    seeds: u64,
 }
 
 impl Test {
@@ -44,15 +36,17 @@ impl Test {
 
         // The options last as long as the process.
         let found = secrets::of_environment(&variables).into_iter();
-        let leaked = found.map(|(name, value)| (&*name.leak(), &*value.leak()));
+        let leak = |(name, value): (String, String)| (&*name.leak(), &*value.leak());
         let mut options = Options::default();
         options.is_plain = true;
-        options.newer_secrets = Vec::from_iter(leaked).leak();
+        options.is_command = true;
+        options.newer_secrets = Vec::from_iter(found.map(leak)).leak();
+        options.hashed = Vec::from_iter(environment::inputs(&variables).map(leak)).leak();
         service::configure(options);
 
         let mut command = Command::new(&given.words[0]);
         command.args(&given.words[1..]).envs(variables).current_dir(shell::project());
-        Self { name: given.name, command, deadline: given.deadline }
+        Self { name: given.name, command, deadline: given.deadline, seeds: given.seeds }
     }
 
     async fn body(&self, trial: Trial) -> Verdict {
@@ -70,43 +64,10 @@ pub(crate) fn set_up(service: &mut Service, faults: Option<Faults>) -> Result<()
 /// Runs a command as a whole test.
 pub(crate) async fn run(trial: &Trial, command: &Command) -> Verdict {
     let test = async |machine: Machine| match machine.exec(command).await {
-        Ok(output) => judge(&output),
+        Ok(output) => verdict::of(&output),
         Err(error) => Verdict::Unknown(error.to_string()),
     };
     trial.run_alone(test).await
-}
-
-fn judge(output: &Output) -> Verdict {
-    if output.status.success() {
-        return Verdict::Holds;
-    }
-
-    let errors = String::from_utf8_lossy(&output.stderr);
-    if errors.lines().any(|line| line == DECLINED) {
-        return Verdict::Unknown(DECLINED.to_owned());
-    }
-
-    let message = format!("the command ends with {}", describe_output(output));
-    let place = match output.status.code() {
-        Some(status) if NOT_STARTED.contains(&status) => return Verdict::Unknown(message),
-        Some(status) => format!("status {status}"),
-        None => format!("signal {}", output.status.signal().unwrap_or_default()),
-    };
-
-    // Every failed Rust test has the same status. The panic only names the failure, so that
-    // shrinking does not slip from one assertion to another.
-    let exit = Anomaly { place: place.into(), ..Anomaly::new("test", "exit", message) };
-    Verdict::Violated(last_panic(&errors).unwrap_or(exit))
-}
-
-/// Parses the last message of Rust's panic hook. A test may have expected the earlier panics.
-fn last_panic(errors: &str) -> Option<Anomaly> {
-    let mut lines = errors.rsplit_once(" panicked at ")?.1.lines();
-    let (path_and_line, _column) = lines.next()?.strip_suffix(':')?.rsplit_once(':')?;
-    let location = path_and_line.rsplit('/').next()?;
-
-    let message = lines.take_while(|line| !line.is_empty() && !line.starts_with("note: run with"));
-    Some(panic_anomaly("", location, &Vec::from_iter(message).join("\n")))
 }
 
 impl test_runner::Test for Test {
@@ -116,7 +77,7 @@ impl test_runner::Test for Test {
 
     fn settings(&self) -> Settings {
         Settings {
-            budget: test_runner::overrides::apply(Budget::seeds(SEEDS), true),
+            budget: test_runner::overrides::apply(Budget::seeds(self.seeds), true),
             expects_pass: true,
             expected: None,
             shrinks: true,

@@ -1,6 +1,7 @@
 //! The format of a `tribunal.toml`. `docs/reference/tribunal-toml.md` describes each key.
 
 use super::compose::{Composed, Managed};
+use super::vary::Values;
 use crate::maelstrom::{Kind, Topology};
 use crate::requests::keys::{Canceled, Request, State};
 use check::Check;
@@ -76,6 +77,8 @@ pub(crate) struct File {
     pub(crate) path: Vec<String>,
     #[serde(default)]
     pub(crate) env: Variables,
+    #[serde(default)]
+    pub(crate) vary: BTreeMap<Spanned<String>, Values>,
     #[serde(default)]
     pub(crate) pass_env: Vec<Spanned<String>>,
     /// The values of `pass_env`.

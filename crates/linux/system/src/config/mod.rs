@@ -5,6 +5,7 @@
 //! - `compose`: the machines that a Compose file describes
 //! - `containers`: the images of the machines and of the workload
 //! - `secrets`: the values to mask
+//! - `vary`: the variables that differ from case to case
 
 pub(crate) mod compose;
 pub(crate) mod containers;
@@ -13,3 +14,4 @@ pub(crate) mod mistake;
 pub(crate) mod replicas;
 pub(crate) mod secrets;
 pub(crate) mod validate;
+pub(crate) mod vary;

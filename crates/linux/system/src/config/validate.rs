@@ -2,7 +2,7 @@
 
 use super::file::{Duplicate, File, Maelstrom, Ready, Script, Variables, Workload, is_reserved};
 use super::mistake::{Mistake, mistake};
-use super::{compose, containers, replicas, secrets};
+use super::{compose, containers, replicas, secrets, vary};
 use crate::maelstrom::Kind;
 use crate::requests::declared;
 use crate::shell::{self, PROJECT};
@@ -187,6 +187,7 @@ fn check(file: &File) -> Result<(), Mistake> {
             return mistake(name, "this is not a valid environment variable");
         }
     }
+    vary::check(file)?;
     file.supports(file.default_faults().and(file.all_faults().only(Faults::SERVICE)))
         .map_err(|why| Mistake(None, why))?;
     match (&file.workload, &file.maelstrom, file.machines.is_empty()) {

@@ -45,14 +45,21 @@ pub enum Tag {
     Stall,
     /// A thread is preempted at a system call.
     Preemption,
+    /// One of the two calls that have broken an invariant.
+    Claim,
+    /// An attachment like `History`: a line with the path of a file that the test has written, and
+    /// then its text.
+    File,
 }
 
-/// Separates a run's events from its [`Tag::History`].
+/// Separates a run's events from its attachments, and returns its [`Tag::History`].
 pub fn split_history(events: &[TraceEvent]) -> (&[TraceEvent], Option<&str>) {
-    match events {
-        [events @ .., last] if last.tag() == Some(Tag::History) => (events, Some(&last.text)),
-        _ => (events, None),
-    }
+    let is_attached = |event: &&TraceEvent| matches!(event.tag(), Some(Tag::History | Tag::File));
+    let attached = events.iter().rev().take_while(is_attached).count();
+    let (events, attachments) = events.split_at(events.len() - attached);
+
+    let history = attachments.iter().find(|event| event.tag() == Some(Tag::History));
+    (events, history.map(|event| &*event.text))
 }
 
 impl TraceEvent {
@@ -78,6 +85,8 @@ impl TraceEvent {
             (10, _) => Tag::Hold,
             (11, _) => Tag::Stall,
             (12, _) => Tag::Preemption,
+            (13, _) => Tag::Claim,
+            (14, _) => Tag::File,
             _ => return None,
         })
     }
@@ -99,6 +108,8 @@ impl TraceEvent {
             Tag::Hold => (10, 0, 0),
             Tag::Stall => (11, 0, 0),
             Tag::Preemption => (12, 0, 0),
+            Tag::Claim => (13, 0, 0),
+            Tag::File => (14, 0, 0),
         };
         self.nth = u32::from_be_bytes([kind, start, 0, 0]) | u32::from(number);
     }

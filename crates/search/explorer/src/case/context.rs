@@ -11,6 +11,11 @@ const PROJECT: &str = "/tribunal/.package/";
 /// The start of the name that a container image has among the inputs.
 const IMAGE: &str = "the image ";
 
+/// The start of the name that an environment variable has among them.
+pub(crate) const VARIABLE: &str = "the variable ";
+/// The start of a story's line about an input that has changed.
+pub(crate) const CHANGED_INPUT: &str = "  input    ";
+
 /// Returns the name that a container image has among a repro's inputs.
 pub fn image_input(name: &str) -> String {
     format!("{IMAGE}{name}")
@@ -79,13 +84,20 @@ impl Context {
         let current = self.inputs.iter().filter_map(|(path, hash)| match saved.inputs.get(path) {
             Some(old) if old.split(' ').next() == hash.split(' ').next() => None,
             Some(_) => Some((path, "has changed since the case was saved")),
+            None if path.starts_with(VARIABLE) => {
+                Some((path, "was not set when the case was saved"))
+            }
             None => Some((path, "was not read when the case was saved")),
         });
         // A run that halted reports no files at all, which does not mean that they are missing.
         let has_files = self.inputs.keys().any(|input| input.starts_with('/'));
         let unread =
             saved.inputs.keys().filter(move |it| has_files && !self.inputs.contains_key(*it));
-        current.chain(unread.map(|path| (path, "is missing, or no longer read")))
+        let missing = unread.map(|input| match input.starts_with(VARIABLE) {
+            true => (input, "was set when the case was saved, and is not now"),
+            false => (input, "is missing, or no longer read"),
+        });
+        missing.chain(current)
     }
 
     /// Returns story lines that name the project's changed files, and count the others.
@@ -94,12 +106,15 @@ impl Context {
         // Earlier releases recorded fewer kinds of inputs.
         let is_known = |input: &str| match input.starts_with('/') {
             true => !saved.inputs.is_empty(),
+            false if input.starts_with(VARIABLE) => {
+                saved.inputs.keys().any(|old| old.starts_with(VARIABLE))
+            }
             false => saved.inputs.contains_key(input),
         };
         let changes = self.changes(saved).filter(|(input, _)| is_known(input));
         let (own, others): (Vec<_>, Vec<_>) = changes.partition(|(input, _)| is_own(input));
         let line = |(path, how): &(&String, &str)| {
-            format!("  input    {} {how}", path.strip_prefix(PROJECT).unwrap_or(path))
+            format!("{CHANGED_INPUT}{} {how}", path.strip_prefix(PROJECT).unwrap_or(path))
         };
         let mut lines: Vec<_> = own.iter().take(MAX_LINES).map(line).collect();
         if let hidden @ 1.. = own.len().saturating_sub(MAX_LINES) {
@@ -134,9 +149,9 @@ mod tests {
         let saved = inputs(&[("a \"b\"", "1"), ("b", "2"), ("c", "3")]);
         let saved = Context::of(&format!("x = 1\n{}", saved.to_text()));
         let expected = [
+            "  input    c is missing, or no longer read",
             "  input    b has changed since the case was saved",
             "  input    d was not read when the case was saved",
-            "  input    c is missing, or no longer read",
         ];
         let now = inputs(&[("a \"b\"", "1"), ("b", "9"), ("d", "4")]);
         assert_eq!(now.describe_changes(&saved), expected);

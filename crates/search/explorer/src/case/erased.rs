@@ -286,6 +286,8 @@ pub trait Erased: Send + Sync {
     fn remove_own_fault(&self, nodes: &mut Vec<AnyConfig>, id: u32);
     /// [`Scenario::set_own_faults`]
     fn set_own_faults(&self, nodes: &mut Vec<AnyConfig>, text: &str);
+    /// [`Scenario::unusual_settings`]
+    fn unusual_settings(&self, nodes: &[AnyConfig]) -> Vec<(String, Vec<AnyConfig>)>;
     /// [`Scenario::favors_scheduler`]
     fn favors_scheduler(&self) -> bool;
     /// [`Scenario::has_script`]

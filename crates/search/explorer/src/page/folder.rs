@@ -1,4 +1,5 @@
-//! Writes the folder of a failure: its history, its messages, each machine's log, and its page.
+//! Writes the folder of a failure: its history, its messages, each machine's log, its page, and the
+//! text files that a plain test has written.
 
 use super::{Inside, Run};
 use crate::case::repro;
@@ -7,8 +8,8 @@ use crate::report::replayed::Replay;
 use checkers::Verdict;
 use html_report::write;
 use std::io;
-use std::path::{Path, PathBuf};
-use world::parts::split_history;
+use std::path::{Component, Path, PathBuf};
+use world::parts::{Tag, split_history};
 use world::{EventKind, TraceEvent};
 
 /// A failure's folder.
@@ -17,7 +18,12 @@ pub struct Folder {
     pub path: PathBuf,
     /// The flags of `tribunal check` for its history, if a checker reads that.
     flags: Option<String>,
+    /// The files that the test itself has written, relative to the directory.
+    kept: Vec<PathBuf>,
 }
+
+/// The most files of the test that a report names.
+const MAX_NAMED_FILES: usize = 3;
 
 impl Folder {
     /// Writes the folder of a new failure below `root`. `command` replays it.
@@ -54,6 +60,7 @@ impl Folder {
     }
 
     fn write(run: &Run<'_>, events: &[TraceEvent], path: PathBuf) -> io::Result<Self> {
+        let kept = write_test_files(events, &path)?;
         let history = split_history(events).1.and_then(|text| text.split_once('\n'));
         match history {
             Some((_, lines)) => write(&path.join("history.jsonl"), lines)?,
@@ -77,7 +84,7 @@ impl Folder {
             write(&page, &run.html())?;
         }
         let flags = history.map(|(flags, _)| flags.to_owned()).filter(|it| !it.is_empty());
-        Ok(Self { path, flags })
+        Ok(Self { path, flags, kept })
     }
 
     /// Returns the lines of a report that name its files. `shown` is its path for the user, and
@@ -86,12 +93,33 @@ impl Folder {
         let history = shell_words::quote(&format!("{shown}/history.jsonl")).into_owned();
         let check =
             self.flags.iter().map(|it| format!("  history  {program} check {history} {it}"));
-        let files = [
-            format!("  files    {shown}: the history, and each machine's log"),
-            format!("  view     {shown}/page.html"),
-        ];
-        check.chain(files).collect()
+        let mut files = format!("  files    {shown}: the history, and each machine's log");
+        if !self.kept.is_empty() {
+            let named = self.kept.iter().take(MAX_NAMED_FILES).map(|path| path.to_string_lossy());
+            let more = if self.kept.len() > MAX_NAMED_FILES { ", …" } else { "" };
+            files += &format!(" · the test's {}{more}", Vec::from_iter(named).join(", "));
+        }
+        check.chain([files, format!("  view     {shown}/page.html")]).collect()
     }
+}
+
+/// Writes the files that are attached to a run into its folder, and returns their paths there.
+fn write_test_files(events: &[TraceEvent], folder: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut kept = Vec::new();
+    for event in events.iter().filter(|event| event.tag() == Some(Tag::File)) {
+        let Some((name, text)) = event.text.split_once('\n') else { continue };
+        let parts = Path::new(name).components();
+        let mut path =
+            PathBuf::from_iter(parts.filter(|part| matches!(part, Component::Normal(_))));
+
+        // A plain test's only machine is called `client`.
+        if ["client.log", "history.txt", "messages.txt", "page.html"].contains(&name) {
+            path = format!("test-{name}").into();
+        }
+        write(&folder.join(&path), text)?;
+        kept.push(path);
+    }
+    Ok(kept)
 }
 
 /// Formats a virtual time with a fixed width.

@@ -182,6 +182,8 @@ fn damage(event: &TraceEvent) -> Option<Value> {
         | Tag::Hold
         | Tag::Stall
         | Tag::Preemption
+        | Tag::Claim
+        | Tag::File
         | Tag::History
         | Tag::Backlog(_) => None,
     }

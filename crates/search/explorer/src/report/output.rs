@@ -2,12 +2,16 @@
 
 pub use checkers::message::one_line;
 
+use crate::run::signature::{panic_anomaly, short_location};
+use checkers::Anomaly;
 use std::process::Output;
 
 /// The number of lines that a message shows if it finds no error.
 const LAST_LINES: usize = 12;
 /// The number of lines that it shows before and after an error, and at the end.
 const CONTEXT: usize = 3;
+/// The words before the location in a message of Rust's panic hook.
+const PANICKED: &str = " panicked at ";
 
 /// Returns the index of the line that says why a program has failed, and the error in that line.
 pub fn cause(lines: &[impl AsRef<str>]) -> Option<(usize, &str)> {
@@ -35,6 +39,50 @@ pub fn cause(lines: &[impl AsRef<str>]) -> Option<(usize, &str)> {
         let mut lines = lines.iter().map(AsRef::as_ref).enumerate().rev();
         lines.find_map(|(index, line)| Some((index, &line[find(line)?..])))
     })
+}
+
+/// A message of Rust's panic hook in a program's output.
+pub struct PrintedPanic {
+    /// The index of its first line.
+    pub line: usize,
+    /// The name of its thread.
+    pub thread: String,
+    path: String,
+    source_line: u32,
+    message: String,
+}
+
+impl PrintedPanic {
+    /// Parses all such messages.
+    pub fn all_in(lines: &[impl AsRef<str>]) -> Vec<Self> {
+        (0..lines.len()).filter_map(|line| Self::at(lines, line)).collect()
+    }
+
+    /// Parses `thread 'NAME' (ID) panicked at PATH:LINE:COLUMN:`, and the text below that.
+    fn at(lines: &[impl AsRef<str>], line: usize) -> Option<Self> {
+        let (start, location) = lines[line].as_ref().rsplit_once(PANICKED)?;
+        let (location, _column) = location.strip_suffix(':')?.rsplit_once(':')?;
+        let (path, source_line) = location.rsplit_once(':')?;
+        let thread = start.rsplit_once("thread '").and_then(|(_, rest)| rest.rsplit_once('\''));
+
+        let is_message = |text: &&str| {
+            let is_trailer = text.starts_with("note: run with") || *text == "stack backtrace:";
+            !text.is_empty() && !is_trailer && !text.contains(PANICKED)
+        };
+        let message = lines[line + 1..].iter().map(AsRef::as_ref).take_while(is_message);
+        Some(Self {
+            line,
+            thread: thread.map(|(name, _)| name.to_owned()).unwrap_or_default(),
+            path: path.to_owned(),
+            source_line: source_line.parse().ok()?,
+            message: Vec::from_iter(message.take(LAST_LINES)).join("\n"),
+        })
+    }
+
+    /// Returns the failure that it stands for. `who` may be empty.
+    pub fn anomaly(&self, who: &str) -> Anomaly {
+        panic_anomaly(who, &short_location(&self.path, self.source_line), &self.message)
+    }
 }
 
 /// Returns the line with a failed command's error. Saved signatures depend on this choice.

@@ -1,5 +1,6 @@
 //! The result of a replay, and what it means for the status of its saved case.
 
+use crate::case::context::{CHANGED_INPUT, VARIABLE};
 use crate::case::repro::{self, Repro, Status};
 use crate::run::outcome::Outcome;
 use checkers::Verdict;
@@ -90,7 +91,19 @@ impl Replay {
             }
             (Status::Open, Replayed::Reproduces) | (Status::Fixed, Replayed::Passes) => Ok(()),
             (Status::Open, Replayed::Passes) => {
-                Err(format!("{shown}: open, but it passes, which any change can cause. {mark}"))
+                let inputs = self.story.iter().filter_map(|line| line.strip_prefix(CHANGED_INPUT));
+                let (variables, others): (Vec<_>, Vec<_>) =
+                    inputs.partition(|change| change.starts_with(VARIABLE));
+                let has_same_files = others.iter().all(|change| change.starts_with("and "));
+
+                let why = match variables.join("; ") {
+                    none if none.is_empty() => format!("which any change can cause. {mark}"),
+                    changes if has_same_files => {
+                        format!("and {changes}. Restore that to see the failure again")
+                    }
+                    changes => format!("and {changes}. {mark}"),
+                };
+                Err(format!("{shown}: open, but it passes, {why}"))
             }
             (Status::Fixed, Replayed::Reproduces) => {
                 Err(format!("{shown}: fixed, but it fails: {}", self.outcome.verdict))

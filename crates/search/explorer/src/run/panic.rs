@@ -1,6 +1,6 @@
 //! Catches panics in nodes and scenarios, and turns them into violations.
 
-use super::signature::panic_anomaly;
+use super::signature::{panic_anomaly, short_location};
 use checkers::Verdict;
 use node::NodeId;
 use std::any::Any;
@@ -34,10 +34,8 @@ pub fn catch<T>(f: impl FnOnce() -> T) -> Result<T, Panic> {
             if !CATCHING.get() {
                 return before(info);
             }
-            let place = info.location().map_or(String::new(), |at| {
-                let file = at.file().rsplit(['/', '\\']).next().unwrap_or_default();
-                format!("{file}:{}", at.line())
-            });
+            let place = info.location().map(|at| short_location(at.file(), at.line()));
+            let place = place.unwrap_or_default();
             CAUGHT.set(Some(Panic { message: message(info.payload()), place }));
         }));
     });

@@ -198,6 +198,13 @@ pub trait Scenario: Send + Sync + 'static {
     #[doc(hidden)]
     fn set_own_faults(&self, _nodes: &mut [ConfigOf<Self>], _text: &str) {}
 
+    /// Describes each setting that does not have its usual value, and returns with it the
+    /// configurations in which it does.
+    #[doc(hidden)]
+    fn unusual_settings(&self, _nodes: &[ConfigOf<Self>]) -> Vec<(String, Vec<ConfigOf<Self>>)> {
+        Vec::new()
+    }
+
     /// Returns whether three in four of a campaign's cases should be scheduled, instead of half.
     #[doc(hidden)]
     fn favors_scheduler(&self) -> bool {

@@ -4,6 +4,10 @@
 //! when the panicking code moves to another line. Earlier releases used the file and the line
 //! number. Signatures saved in that form still match. So do the first signatures of `[requests]`,
 //! whose rules are in `keyed.rs`.
+//!
+//! A failure is named after its first cause, where earlier releases often named a consequence, such
+//! as the exit that follows a panic. The message then has that signature as an *alias*, which
+//! matches too.
 
 use super::keyed::{self, Parts};
 use checkers::Anomaly;
@@ -15,6 +19,10 @@ const ANY_EXIT: &str = "service / ended";
 /// Separates a pattern's signature from the text that the message must contain.
 const WITH_MESSAGE: &str = " ~ ";
 const MARKER: &str = "panics at ";
+/// The start of a message's line with an alias.
+const ALIAS: &str = "  alias    ";
+/// The start of the message of a test that has returned an error.
+const RETURNED: &str = "the test returned Err(";
 /// The maximum number of characters of a message that go into a signature.
 const MAX_CHARS: usize = 100;
 
@@ -22,6 +30,76 @@ const MAX_CHARS: usize = 100;
 pub fn panic_anomaly(who: &str, location: &str, message: &str) -> Anomaly {
     let text = format!("{who} {MARKER}{location}: {message}").trim_start().to_owned();
     Anomaly { place: place(location, message).into(), ..Anomaly::new("panic", "panic", text) }
+}
+
+/// Formats the location of a panic. A crate has many files with these two names, so they keep
+/// their directory.
+pub fn short_location(path: &str, line: u32) -> String {
+    let mut parts = path.rsplit(['/', '\\']);
+    match (parts.next().unwrap_or_default(), parts.next()) {
+        ("", _) => String::new(),
+        (file @ ("mod.rs" | "lib.rs"), Some(directory)) => format!("{directory}/{file}:{line}"),
+        (file, _) => format!("{file}:{line}"),
+    }
+}
+
+/// Creates the anomaly of a test that has returned an error with this `Debug` text.
+pub fn error_anomaly(error: &str) -> Anomaly {
+    let line = error.lines().next().unwrap_or_default();
+    let name_end = line.find(|c: char| !c.is_alphanumeric() && c != '_').unwrap_or(line.len());
+    let fields = &line[name_end..];
+
+    // The words of an error are often a string, by itself or in a field. They are no value here.
+    let words = if let Some(text) = line.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) {
+        mask(&text.replace("\\\"", "\"").replace("\\n", "\n"))
+    } else if name_end > 0 && (fields.starts_with(" {") || fields.starts_with('(')) {
+        clip(&values(line, "["))
+    } else {
+        mask(line)
+    };
+    Anomaly { place: words.into(), ..Anomaly::new("test", "error", format!("{RETURNED}{error})")) }
+}
+
+/// Adds a later failure to the one that has caused it. `text` describes the later one.
+pub fn add_consequence(cause: &mut Anomaly, text: &str, consequence: &Anomaly) {
+    cause.message += &format!("\n  then     {text}");
+    add_alias(cause, consequence);
+}
+
+/// Makes an anomaly match the signature of another failure of its run too.
+pub fn add_alias(anomaly: &mut Anomaly, other: &Anomaly) {
+    if other.signature() != anomaly.signature() {
+        anomaly.message += &format!("\n{ALIAS}{}", other.signature());
+    }
+}
+
+/// Returns an anomaly's signature, and those that earlier releases gave to its run.
+fn all_signatures(anomaly: &Anomaly) -> Vec<String> {
+    let mut all = vec![anomaly.signature()];
+    let aliases = anomaly.message.lines().filter_map(|line| line.strip_prefix(ALIAS));
+    all.extend(aliases.map(str::to_owned));
+    all.extend(panic_location(anomaly).map(|location| format!("{PREFIX}{location}")));
+
+    // No file had a directory.
+    for index in 0..all.len() {
+        let place = all[index].strip_prefix(PREFIX).unwrap_or_default();
+        if let Some((directory, rest)) = place.split_once('/')
+            && !directory.contains(' ')
+            && (rest.starts_with("mod.rs") || rest.starts_with("lib.rs"))
+        {
+            all.push(format!("{PREFIX}{rest}"));
+        }
+    }
+
+    // An error's strings were masked, and a command's error was not parsed at all.
+    if let Some(rest) = anomaly.message.strip_prefix(RETURNED) {
+        let line = rest.lines().next().unwrap_or_default();
+        for error in [line, line.strip_suffix(')').unwrap_or(line)] {
+            all.push(format!("test / error / {}", mask(error)));
+        }
+        all.push("test / exit / status 101".to_owned());
+    }
+    all
 }
 
 fn place(location: &str, message: &str) -> String {
@@ -44,6 +122,8 @@ pub(crate) fn panic_location(anomaly: &Anomaly) -> Option<&str> {
 /// Returns whether an anomaly has this signature, in the current or the legacy form.
 pub fn matches(anomaly: &Anomaly, signature: &str) -> bool {
     matches_strictly(anomaly, signature)
+        || all_signatures(anomaly).iter().any(|known| known == signature)
+        || signature == ANY_EXIT && starts_with(anomaly, ANY_EXIT)
         || Parts::of_signature(signature).is_some_and(|parts| parts.matches(&differences(anomaly)))
 }
 
@@ -56,11 +136,12 @@ fn differences(anomaly: &Anomaly) -> Vec<Difference> {
     Difference::all_in(&anomaly.message)
 }
 
-/// Like [`matches()`], but without keyed signatures. Shrinking must not change a signature.
+/// Like [`matches()`], but without keyed signatures and aliases. Shrinking must not change a
+/// signature.
 pub(crate) fn matches_strictly(anomaly: &Anomaly, signature: &str) -> bool {
     anomaly.signature() == signature
         || panic_location(anomaly).is_some_and(|at| signature.strip_prefix(PREFIX) == Some(at))
-        || signature == ANY_EXIT && starts_with(anomaly, ANY_EXIT)
+        || signature == ANY_EXIT && has_start(&anomaly.signature(), ANY_EXIT)
 }
 
 /// Returns whether an anomaly's signature starts with these whole parts.
@@ -71,7 +152,10 @@ pub fn starts_with(anomaly: &Anomaly, parts: &str) -> bool {
         return true;
     }
 
-    let signature = anomaly.signature();
+    all_signatures(anomaly).iter().any(|signature| has_start(signature, parts))
+}
+
+fn has_start(signature: &str, parts: &str) -> bool {
     signature.strip_prefix(parts).is_some_and(|rest| rest.is_empty() || rest.starts_with(" / "))
 }
 
@@ -118,18 +202,21 @@ pub(crate) fn current(signature: &str, description: &str) -> String {
 pub fn mask(message: &str) -> String {
     let line = message.lines().next().unwrap_or_default();
     // An `assert!` message quotes source code, which has no runtime values to mask.
-    let masked =
-        if line.starts_with("assertion failed: ") { line.to_owned() } else { values(line) };
-    masked.chars().take(MAX_CHARS).collect::<String>().trim_end().to_owned()
+    if line.starts_with("assertion failed: ") { clip(line) } else { clip(&values(line, "\"([{")) }
 }
 
-fn values(line: &str) -> String {
+fn clip(text: &str) -> String {
+    text.chars().take(MAX_CHARS).collect::<String>().trim_end().to_owned()
+}
+
+/// Masks the numbers in a line, and all that starts with one of the `openers`.
+fn values(line: &str, openers: &str) -> String {
     let is_word = |c: char| c.is_alphanumeric() || c == '_';
     let (mut masked, mut rest) = (String::new(), line);
     while let Some(first) = rest.chars().next() {
         let negative = first == '-' && rest[1..].starts_with(|c: char| c.is_ascii_digit());
         let length = match first {
-            '"' | '(' | '[' | '{' => {
+            _ if openers.contains(first) => {
                 let length = enclosed(rest);
                 masked.push_str(match (first, length) {
                     ('(', 2) => "()",
@@ -224,6 +311,44 @@ mod tests {
         ] {
             assert_eq!(matches_pattern(&exit, &pattern(signature, text)), is_match, "{signature}");
         }
+    }
+
+    #[test]
+    fn an_error_keeps_its_words_and_matches_its_released_signatures() {
+        for (error, words, released) in [
+            (r#""no leader after 3 s""#, "no leader after _ s", "_"),
+            (r#""key \"a\" is lost\nin 2 runs""#, "key _ is lost", "_"),
+            ("lost [1, 2] (twice)\n\nCaused by: x", "lost _ (_)", "lost _ (_)"),
+            (r#"Late("no vote", [4, 5])"#, r#"Late("no vote", _)"#, "Late(_)"),
+            ("Os { code: 2, kind: NotFound }", "Os { code: _, kind: NotFound }", "Os _"),
+        ] {
+            let anomaly = error_anomaly(error);
+            assert_eq!(anomaly.place, words);
+            assert!(matches(&anomaly, &format!("test / error / {released}")), "{error}");
+            assert!(matches_pattern(&anomaly, "test / exit"));
+            assert!(!matches(&anomaly, "test / error / other"));
+        }
+    }
+
+    #[test]
+    fn a_cause_matches_the_signature_of_its_consequence_except_in_shrinking() {
+        let exit = Anomaly { place: "db".into(), ..Anomaly::new("service", "ended", "") };
+        let mut panic = panic_anomaly("db", &short_location("a/log/mod.rs", 7), "a hole");
+        add_consequence(&mut panic, "db exits: stopped", &exit);
+
+        assert_eq!(panic.signature(), "panic / panic / log/mod.rs: a hole");
+        for released in [
+            "service / ended / db",
+            "service / ended",
+            "service ~ stopped",
+            "panic / panic / mod.rs: a hole",
+            "panic / panic / mod.rs:7",
+        ] {
+            assert!(matches_pattern(&panic, released), "{released}");
+            assert!(!matches_strictly(&panic, released), "{released}");
+        }
+        assert!(!matches_pattern(&panic, "service / ended / web"));
+        assert!(!matches_pattern(&panic, "panic / panic / net/mod.rs: a hole"));
     }
 
     #[test]

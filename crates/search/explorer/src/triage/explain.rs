@@ -116,6 +116,10 @@ impl Probe<'_> {
             let without = note(format!("without {what}"), fewer, origin);
             parts.push((start(origin), Part { what, without }));
         }
+        for (what, nodes) in self.runner.scenario().unusual_settings(&self.case.nodes) {
+            let without = self.classify(&AnyCase { nodes, ..self.case.clone() });
+            parts.push((Some(0), Part { what, without }));
+        }
         // Prefer runs that keep all calls: removing a call may only hide the failure from the
         // clients.
         let keeps_calls = |case: &AnyCase| case.calls.len() == self.case.calls.len();

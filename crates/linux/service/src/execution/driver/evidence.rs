@@ -54,6 +54,12 @@ impl EvidenceHandle<'_> {
         }
     }
 
+    /// Compares a program's claim with the earlier ones. `source` is its file and line, or empty.
+    pub fn claim(self, node: NodeId, name: &str, shape: probe::Shape<'_>, source: String) {
+        let violation = self.shared.state().claim(node, name, shape, source);
+        violation.into_iter().for_each(|violation| self.violate(violation));
+    }
+
     /// Returns whether anything has failed in the first run.
     pub fn has_failures(self) -> bool {
         !self.shared.state().driven.failures.is_empty()

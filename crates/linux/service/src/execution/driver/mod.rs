@@ -62,6 +62,7 @@ pub use kernel::{
 pub use machines::MachinesHandle;
 pub use network::{NetworkHandle, Sent};
 pub use preparation::PreparationHandle;
+pub use probe::Shape;
 pub use readiness::ReadinessHandle;
 pub use recovery_phase::RecoveryHandle;
 pub use reports::{ReportsHandle, Written};

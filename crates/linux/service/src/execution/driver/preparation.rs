@@ -9,6 +9,7 @@ use super::{Driver, generated};
 use crate::execution::machines::setup::PREPARED;
 use crate::execution::state::SharedRun;
 use crate::lifecycle::STOP_GRACE;
+use crate::scenario::vary::Varied;
 use kernel::control;
 use node::NodeId;
 use std::process::Command;
@@ -32,6 +33,11 @@ impl Driver {
 }
 
 impl PreparationHandle<'_> {
+    /// Declares a setting with at least one value, and returns the index of this run's.
+    pub fn vary(self, name: &str, values: &[String]) -> usize {
+        self.shared.vary(Varied { name: name.to_owned(), values: values.to_vec() })
+    }
+
     /// Returns whether this run only prepares the disks.
     pub fn only_prepares(self) -> bool {
         self.shared.options().only_prepares

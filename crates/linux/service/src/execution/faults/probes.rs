@@ -1,4 +1,4 @@
-//! Implements `mark` and `buggify` for the service's code.
+//! Implements the crate `probe` for the service's code.
 
 use crate::evidence::Fact;
 use crate::execution::state::{SharedRun, State};
@@ -10,7 +10,7 @@ use world::EventKind;
 /// How long a thread waits at a mark for the script to act, in nanoseconds.
 const SCRIPT_TIME: u64 = 100_000;
 
-/// Routes the calls of `mark` and `buggify` to the current run.
+/// Routes the calls of `probe` to the current run.
 pub(in crate::execution) fn install() {
     probe::install(probe::Handler {
         mark: |label| {
@@ -20,6 +20,7 @@ pub(in crate::execution) fn install() {
         },
         buggify: |site| in_run(|state, machine| state.buggify(machine, site)),
     });
+    probe::install_claims(|claim| in_run(|state, machine| state.check_claim(machine, claim)));
 }
 
 /// Runs `action` with the calling thread's machine, if the thread is part of a run.
@@ -40,6 +41,15 @@ impl State {
         let Some(node) = self.column(machine) else { return false };
         self.note(EventKind::Mark, node, self.clients.cause(), &label, || label.to_owned());
         self.reach_mark(node, label)
+    }
+
+    fn check_claim(&mut self, machine: kernel::Id, claim: &probe::Claim<'_>) {
+        // A body without a script has no column of its own, so it gets the next one.
+        let node = self.column(machine).unwrap_or(self.client(self.clients.count()));
+        let source = format!("{}:{}", claim.location.file(), claim.location.line());
+        if let Some(violation) = self.claim(node, claim.name, claim.shape, source) {
+            self.found(violation);
+        }
     }
 
     fn buggify(&mut self, machine: kernel::Id, site: &str) -> bool {

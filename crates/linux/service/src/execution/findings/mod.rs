@@ -4,10 +4,12 @@
 //!
 //! - `evidence`: the events from which a case's evidence is derived
 //! - `failovers`: whether a replicated system has had to replace a machine
+//! - `invariants`: the claims of `agree` and `never_decreases`
 //! - `panics`: the panic hook, and the main futures that it watches
 //! - `limits`: shared statics, and writes outside the disks
 
 pub(super) mod evidence;
 mod failovers;
+mod invariants;
 pub(super) mod limits;
 pub(super) mod panics;

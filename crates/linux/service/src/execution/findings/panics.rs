@@ -5,13 +5,18 @@
 //! - Any other panic is a violation. With `allow_caught_panics`, a panic is a violation only if it
 //!   ends the main future of a node, a client or the test's body.
 //!
+//! A service usually stops when its core task dies, so a panic outranks the violation that follows
+//! it. Otherwise all of a library's assertions would have the signature of that exit.
+//!
 //! A process has one panic hook, which the service may replace. [`install`] wraps the replacement.
 
-use crate::execution::state::SharedRun;
+use crate::execution::state::trace::LogLine;
+use crate::execution::state::{SharedRun, State};
 use crate::options::Options;
-use checkers::Verdict;
-use explorer::signature::panic_anomaly;
+use checkers::{Anomaly, Verdict};
+use explorer::signature::{add_consequence, panic_anomaly, short_location};
 use kernel::control;
+use node::NodeId;
 use std::any::Any;
 use std::future::{Future, poll_fn};
 use std::panic::{AssertUnwindSafe, PanicHookInfo, catch_unwind, set_hook, take_hook};
@@ -20,6 +25,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::task::{Poll, Waker};
 use tokio::runtime::Builder;
+
+/// The most lines of a panic's message that go into its machine's log.
+const MAX_LOGGED_LINES: usize = 8;
 
 type Hook = Box<dyn Fn(&PanicHookInfo<'_>) + Send + Sync>;
 
@@ -45,6 +53,10 @@ struct Panic {
     message: String,
     /// Whether the panic has ended a node's future, a client's future or the body.
     uncaught: bool,
+    machine: Option<kernel::Id>,
+    at: u64,
+    /// Whether the run had failed before.
+    is_late: bool,
 }
 
 fn panics() -> MutexGuard<'static, Panics> {
@@ -96,10 +108,10 @@ pub(in crate::execution) fn install() {
 fn observe(info: &PanicHookInfo<'_>) -> bool {
     let (file, line) = info.location().map_or(("", 0), |at| (at.file(), at.line()));
     let (file, message) = (file.to_owned(), message(info.payload()));
-    let panic = Panic { file, line, message, uncaught: false };
     // Outside a run, only forward to the inner hook. This hook is never removed, because a crashed
     // thread may still hold std's hook lock.
     let (Some(shared), Some(machine)) = (SharedRun::current(), kernel::here()) else { return true };
+    let panic = Panic { file, line, message, ..Panic::now() };
     panics().seen.push(panic.clone());
     if panic.is_internal(shared.options()) {
         fail(panic);
@@ -148,7 +160,7 @@ pub(in crate::execution) async fn supervise<T>(future: impl Future<Output = T>) 
         let Err(payload) = polled else { return polled.map_or(Poll::Pending, |it| it.map(Some)) };
         let message = message(&*payload);
         let seen = panics().seen.iter().rev().find(|seen| seen.message == message).cloned();
-        let panic = Panic { uncaught: true, message, ..seen.unwrap_or_default() };
+        let panic = Panic { uncaught: true, message, ..seen.unwrap_or_else(Panic::now) };
         let refused = kernel::here().filter(|machine| control::was_refused(*machine));
         kernel::uninterrupted(|| match (SharedRun::current(), refused) {
             (Some(shared), Some(machine)) if !panic.is_internal(shared.options()) => {
@@ -168,45 +180,108 @@ pub(in crate::execution) fn has_failed(body: &Waker) -> bool {
     panics.failure.is_some()
 }
 
-/// Returns the verdict if a panic has failed the run, and forgets the run's panics.
-pub(in crate::execution) fn take_verdict(options: &Options) -> Option<Verdict> {
-    let mut panics = panics();
-    (panics.seen, panics.body) = Default::default();
-    panics.failure.take().map(|panic| panic.verdict(options))
+impl State {
+    /// Returns the verdict if a panic has failed the run, and moves the run's panics to the trace.
+    /// That verdict replaces a later violation of the engine's.
+    pub(in crate::execution) fn take_panic(&mut self) -> Option<Verdict> {
+        let (failure, seen) = {
+            let mut panics = panics();
+            panics.body = None;
+            (panics.failure.take(), std::mem::take(&mut panics.seen))
+        };
+        // The body has no log, and its panic is the report's headline.
+        let logged = seen.iter().filter(|panic| panic.machine != Some(kernel::Id::TEST));
+        self.trace.panics = logged.flat_map(Panic::log_lines).collect();
+
+        let panic = failure?;
+        if panic.is_internal(&self.options) {
+            let why = format!("the harness cannot run this case: {}", panic.message);
+            return Some(Verdict::Unknown(why));
+        }
+
+        let mut anomaly = self.describe_panic(&panic);
+        match self.wrong.take_if(|wrong| wrong.is_violated() && !panic.is_late) {
+            // The exit of its machine has already been named after it.
+            Some(Verdict::Violated(later)) if later.signature() == anomaly.signature() => {
+                anomaly = later;
+            }
+            Some(Verdict::Violated(later)) => {
+                add_consequence(&mut anomaly, &later.to_string(), &later);
+            }
+            _ if panic.uncaught || panic.needs_threads(&self.options) => {}
+            _ => {
+                anomaly.message += " (to accept a panic that the service survives, add \
+                                    `allow_caught_panics = true` to `#[tribunal::test]`)";
+            }
+        }
+        Some(Verdict::Violated(anomaly))
+    }
+
+    /// Returns the panic that has probably made a closure exit, among those since this time: the
+    /// one that fails the run, or else the last.
+    pub(in crate::execution) fn panic_before_exit(
+        &self,
+        node: NodeId,
+        since: u64,
+    ) -> Option<Anomaly> {
+        let machine = Some(self.machines[node.index()].id);
+        let is_cause = |panic: &&Panic| {
+            panic.machine == machine && panic.at >= since && !panic.is_internal(&self.options)
+        };
+
+        let panics = panics();
+        let cause = panics.failure.iter().chain(panics.seen.iter().rev()).find(is_cause)?;
+        Some(self.describe_panic(cause))
+    }
+
+    fn describe_panic(&self, panic: &Panic) -> Anomaly {
+        let machine = panic.machine.filter(|machine| *machine != self.body_machine());
+        let who = machine.and_then(|machine| self.column(machine)).map(|node| self.name(node));
+
+        let mut anomaly =
+            panic_anomaly(&who.unwrap_or_default(), &panic.location(), &panic.message);
+        if panic.needs_threads(&self.options) {
+            anomaly.message +=
+                " (for nodes, add `flavor = \"multi_thread\"` to `#[tribunal::test]`)";
+        }
+        anomaly
+    }
 }
 
 impl Panic {
+    /// Returns a panic of the calling thread, without a location or a message.
+    fn now() -> Self {
+        let run = SharedRun::current();
+        let state = run.as_ref().and_then(SharedRun::try_state);
+        let is_late = state.is_some_and(|state| state.wrong.is_some());
+        Self { machine: kernel::here(), at: kernel::now(), is_late, ..Self::default() }
+    }
+
     /// Returns whether the harness raised the panic.
     fn is_internal(&self, options: &Options) -> bool {
         // A system has no Rust code of the user's.
         options.client_kind.is_system() || kernel::is_harness_source(&self.file)
     }
 
+    /// Returns whether tokio has refused to block a runtime that has only one thread.
+    fn needs_threads(&self, options: &Options) -> bool {
+        let blocks = self.message.contains("block_in_place")
+            || self.message.contains("only when running on the multi-threaded runtime");
+        blocks && !options.multi_thread
+    }
+
     fn location(&self) -> String {
-        match self.file.rsplit('/').next() {
-            Some("") | None => String::new(),
-            Some(name) => format!("{name}:{}", self.line),
-        }
+        short_location(&self.file, self.line)
     }
 
     fn text(&self) -> String {
         panic_anomaly("", &self.location(), &self.message).message
     }
 
-    fn verdict(&self, options: &Options) -> Verdict {
-        if self.is_internal(options) {
-            return Verdict::Unknown(format!("the harness cannot run this case: {}", self.message));
-        }
-        let mut anomaly = panic_anomaly("", &self.location(), &self.message);
-        let blocks = self.message.contains("block_in_place")
-            || self.message.contains("only when running on the multi-threaded runtime");
-        if blocks && !options.multi_thread {
-            anomaly.message +=
-                " (for nodes, add `flavor = \"multi_thread\"` to `#[tribunal::test]`)";
-        } else if !self.uncaught {
-            anomaly.message += " (to accept a panic that the service survives, add \
-                                `allow_caught_panics = true` to `#[tribunal::test]`)";
-        }
-        Verdict::Violated(anomaly)
+    fn log_lines(&self) -> Vec<LogLine> {
+        let Some(machine) = self.machine else { return Vec::new() };
+        let text = format!("panicked at {}: {}", self.location(), self.message);
+        let lines = text.lines().take(MAX_LOGGED_LINES);
+        lines.map(|line| LogLine { at: self.at, machine, text: line.to_owned() }).collect()
     }
 }

@@ -7,7 +7,8 @@ use crate::execution::state::machine::Code;
 use crate::execution::state::{SharedRun, State};
 use crate::lifecycle::Status;
 use checkers::{Anomaly, Verdict};
-use explorer::output::{cause, gist, quote};
+use explorer::output::{PrintedPanic, cause, gist, quote};
+use explorer::signature::add_consequence;
 use kernel::control;
 use node::NodeId;
 use std::time::Duration;
@@ -99,26 +100,33 @@ impl SharedRun {
                 }
                 _ => format!("{name} exited unexpectedly: {why}"),
             };
+            let is_program = matches!(state.machines[id.index()].code, Some(Code::Program(_)));
+            let panic = state.cause_of_exit(id, is_program).filter(|_| status != Some(0));
             let loss_hint = if has_failed_to_start { state.loss_hint(id) } else { String::new() };
-            if loss_hint.is_empty() && !matches!(next, Some(Status::Failed(1..))) {
+            // A closure's panic fails the test even if the node may restart.
+            let may_restart = is_program || panic.is_none();
+            if may_restart && loss_hint.is_empty() && !matches!(next, Some(Status::Failed(1..))) {
                 text += &state.restart_hint(id, status);
             }
             text += &loss_hint;
-            let is_program = matches!(state.machines[id.index()].code, Some(Code::Program(_)));
             let is_awaited = match state.options.client_kind.is_system() {
                 false => is_program || state.awaits_readiness > 0,
                 true => state.is_starting,
             };
             let place = format!("{}, {kind}", state.names[id.index()].0);
             let place = place.trim_end_matches([',', ' ']).to_owned().into();
-            let failure = Anomaly { place, ..Anomaly::new("service", "ended", text.clone()) };
+            let mut failure = Anomaly { place, ..Anomaly::new("service", "ended", text.clone()) };
+            if let Some(mut panic) = panic {
+                add_consequence(&mut panic, &text, &failure);
+                failure = panic;
+            }
             let is_task = next == Some(Status::Finished)
                 && state.machines[id.index()].life.iter().any(|life| life.rules.may_finish)
                 && state.machines.iter().filter(|it| !it.is_finished()).count() > 1;
             return match state.case {
                 _ if is_task => state.finish(id, failure),
                 // The body might wait for it forever, and never start its clients.
-                None if is_awaited => state.found(Verdict::Unknown(text)),
+                None if is_awaited => state.found(Verdict::Unknown(failure.message)),
                 _ => state.found(Verdict::Violated(failure)),
             };
         }
@@ -236,18 +244,38 @@ impl State {
     /// Quotes the end of a node's output. Also returns the first words of the error in it. Old
     /// lines do not explain a signal.
     fn last_words(&mut self, node: NodeId, is_signal: bool) -> (String, String) {
-        self.catch_up();
-        let machine = &self.machines[node.index()];
-        let since = kernel::now().saturating_sub(LAST_WORDS_TIME);
-        let events = self.trace.events.iter().rev().take_while(|event| event.at >= since);
-        let own = events.filter(|it| it.node == node && it.incarnation == machine.incarnation);
-        let mut lines: Vec<_> = own.filter(|it| it.is_log()).map(|it| it.text.clone()).collect();
-        lines.reverse();
+        let lines = self.last_lines(node);
         match cause(&lines) {
             Some((_, error)) => (quote(&lines), gist(error)),
             None if is_signal => (quote(&lines), String::new()),
-            None => (quote(&control::last_output(machine.id)), String::new()),
+            None => (quote(&control::last_output(self.machines[node.index()].id)), String::new()),
         }
+    }
+
+    /// Returns what a node's process has printed just before its exit.
+    fn last_lines(&mut self, node: NodeId) -> Vec<String> {
+        self.catch_up();
+        let incarnation = self.machines[node.index()].incarnation;
+        let since = kernel::now().saturating_sub(LAST_WORDS_TIME);
+
+        let events = self.trace.events.iter().rev().take_while(|event| event.at >= since);
+        let own = events.filter(|event| event.node == node && event.incarnation == incarnation);
+        let mut lines =
+            Vec::from_iter(own.filter(|event| event.is_log()).map(|log| log.text.clone()));
+        lines.reverse();
+        lines
+    }
+
+    /// Returns the panic that has preceded a node's exit. Of a program's, that is the first: its
+    /// `main` often panics too, when it learns that its task has.
+    fn cause_of_exit(&mut self, node: NodeId, is_program: bool) -> Option<Anomaly> {
+        if is_program {
+            let panics = PrintedPanic::all_in(&self.last_lines(node));
+            return Some(panics.first()?.anomaly(&self.name(node)));
+        }
+
+        let since = kernel::now().saturating_sub(LAST_WORDS_TIME);
+        self.panic_before_exit(node, since.max(self.machines[node.index()].started_at))
     }
 
     /// Returns whether a machine's program has failed, and has not worked since.

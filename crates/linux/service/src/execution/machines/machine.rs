@@ -177,6 +177,7 @@ impl State {
         let is_first = machine.incarnation == 0;
         if std::mem::take(&mut machine.damage.needs_wipe) {
             self.restore_first_disk(node);
+            self.forget_highest(node);
         }
         self.apply_rot(node);
         if is_first {

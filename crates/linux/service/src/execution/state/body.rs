@@ -63,6 +63,8 @@ pub(in crate::execution) struct Setups {
 /// The state of a test that is, or may turn out to be, solo.
 #[derive(Default)]
 pub(in crate::execution) struct Solo {
+    /// The path and the text of each file that the test has left, if its run is to be shown.
+    pub(in crate::execution) files: Vec<(String, String)>,
     pub(in crate::execution) tester: Option<NodeId>,
     /// The result of the test's thread.
     pub(in crate::execution) verdict: Option<Verdict>,

@@ -10,6 +10,7 @@
 //! - `faults`: the planned and the injected faults
 //! - `body`: the script, the setup steps, and a solo test's result
 //! - `driven`: what a trial from a `tribunal.toml` has recorded
+//! - `invariants`: the claims that later ones are compared with
 //! - `trace`: the events and the digest
 //! - `collector`: the facts from which the evidence is derived
 
@@ -20,6 +21,7 @@ pub(super) mod collector;
 pub(super) mod contained;
 pub(super) mod driven;
 pub(super) mod faults;
+pub(super) mod invariants;
 pub(super) mod machine;
 pub(super) mod order;
 pub(super) mod trace;
@@ -29,6 +31,7 @@ use crate::options::Options;
 use crate::scenario::config::Settings;
 use crate::scenario::starts::{self, is_wrong_clock};
 use crate::scenario::timing::recovery_time;
+use crate::scenario::vary::Varied;
 use crate::scenario::{Group, Name, ServiceCase, names, role, roles};
 use agenda::{Agenda, Anchored};
 use body::{Script, Setups, Solo};
@@ -38,6 +41,7 @@ use collector::Collector;
 use driven::{Driven, Recovery};
 use explorer::engine::Disk;
 use faults::{Adversary, ServiceFaults};
+use invariants::Invariants;
 use kernel::{Image, control};
 use machine::Machine;
 use node::NodeId;
@@ -69,6 +73,8 @@ pub(super) struct State {
     pub(super) case: Option<ServiceCase>,
     pub(super) binding: Binding,
     pub(super) groups: Vec<Group>,
+    /// The settings that the body has asked for so far.
+    pub(super) varied: Vec<Varied>,
     pub(super) names: Vec<Name>,
     pub(super) machines: Vec<Machine>,
     pub(super) clients: Clients,
@@ -81,6 +87,7 @@ pub(super) struct State {
     pub(super) decisions: Decisions,
     pub(super) trace: Trace,
     pub(super) collector: Collector,
+    pub(super) invariants: Invariants,
     /// How often each mark was reached.
     pub(super) marks: BTreeMap<String, u32>,
     /// How many times the test's body has woken up since it exceeded the default time limit. `None`
@@ -129,6 +136,7 @@ impl SharedRun {
             case: case.cloned(),
             binding: Binding::default(),
             groups: Vec::new(),
+            varied: Vec::new(),
             names: case.map_or_else(Vec::new, |case| names(&case.nodes)),
             machines: Vec::new(),
             clients: Clients::new(clients),
@@ -141,6 +149,7 @@ impl SharedRun {
             decisions: Decisions::default(),
             trace: Trace::default(),
             collector: Collector::new(options.client_kind),
+            invariants: Invariants::default(),
             marks: BTreeMap::new(),
             overtime: None,
             wrong: None,
@@ -194,6 +203,20 @@ impl SharedRun {
 
     pub(crate) fn machines(&self, name: &str, count: RangeInclusive<u16>) -> Vec<NodeId> {
         self.state().named(name, count)
+    }
+
+    /// Declares a setting, and returns the index of its value in this run.
+    pub(crate) fn vary(&self, setting: Varied) -> usize {
+        let mut state = self.state();
+        let index = state.case.as_ref().map_or(0, |case| setting.index_in(&case.nodes));
+        let (name, value) = (setting.name.clone(), setting.values[index].clone());
+
+        match state.varied.iter().find(|known| known.name == name) {
+            Some(known) => assert!(*known == setting, "vary: {name:?} has two lists of values"),
+            None => state.varied.push(setting),
+        }
+        state.collector.add(Fact::Varied { name, value });
+        index
     }
 
     pub(crate) fn limit_faults(&self, node: NodeId, kinds: Faults) {

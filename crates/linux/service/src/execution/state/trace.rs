@@ -13,6 +13,8 @@ use std::hash::Hash;
 use std::ops::{Deref, DerefMut};
 use world::{Address, Drawn, TraceEvent};
 
+const MAX_JSON_BYTES: usize = 32 << 20;
+
 /// An event with its payload.
 #[derive(Clone)]
 pub(in crate::execution) struct RunEvent {
@@ -62,6 +64,11 @@ pub(in crate::execution) struct Trace {
     pub(in crate::execution) closings: Vec<kernel::Closing>,
     /// What was sent on each stream, once the run has ended.
     pub(in crate::execution) captured: node::Map<u64, Vec<u8>>,
+    /// The sends and the writes that may be JSON, and the number of their bytes.
+    pub(in crate::execution) json: Vec<(Carrier, Vec<u8>)>,
+    pub(in crate::execution) json_bytes: usize,
+    /// The messages of the machines' panics, once the run has ended.
+    pub(in crate::execution) panics: Vec<LogLine>,
     pub(in crate::execution) lost: Vec<LostEvent>,
     /// The sends and receives between machines, including those of clients.
     pub(in crate::execution) transfers: Vec<Transfer>,
@@ -81,6 +88,14 @@ impl Trace {
         }
     }
 
+    /// Keeps bytes that may be JSON, unless the run has had too many.
+    pub(in crate::execution) fn keep_json(&mut self, carrier: Carrier, bytes: Vec<u8>) {
+        self.json_bytes += bytes.len();
+        if self.json_bytes <= MAX_JSON_BYTES {
+            self.json.push((carrier, bytes));
+        }
+    }
+
     pub(in crate::execution) fn digest(&self) -> u64 {
         self.hasher.digest.value()
     }
@@ -95,6 +110,21 @@ impl Trace {
         self.hasher.hash(event.at, event.what, event.node, about);
         self.events.push(TraceEvent { digest: self.digest(), ..event }.into());
     }
+}
+
+/// A line that a closure has logged.
+pub(in crate::execution) struct LogLine {
+    pub(in crate::execution) at: u64,
+    pub(in crate::execution) machine: kernel::Id,
+    pub(in crate::execution) text: String,
+}
+
+/// What has carried some bytes.
+pub(in crate::execution) enum Carrier {
+    /// The transfer with this index.
+    Send(usize),
+    /// The event with this index, which writes to this file.
+    Write(usize, String),
 }
 
 /// A send or a receive between two machines.

@@ -10,6 +10,9 @@ use std::collections::BTreeMap;
 use world::parts::Tag;
 use world::{EventKind, FaultKind, Origin, TraceEvent};
 
+/// The most preemptions that a story is sure to show. They are the last ones.
+const MAX_PREEMPTIONS: usize = 6;
+
 impl State {
     /// Annotates the events of a run that has ended with `verdict`.
     pub(in crate::execution) fn annotate(
@@ -20,8 +23,10 @@ impl State {
     ) {
         self.add_rereads(events, lookups);
         self.add_hangups(events);
+        self.add_claims(events, verdict);
         self.mark_cited(events, verdict);
         self.tag_holds(events);
+        fold_preemptions(events);
         self.join_rot(events);
         self.name_faults(events);
         self.reword_heal(events);
@@ -42,11 +47,36 @@ impl State {
                 ends.filter(|node| **node == body).for_each(|node| node.0 += column);
             }
         }
+        for (path, text) in std::mem::take(&mut self.solo.files) {
+            let at = events.last().map_or(0, |event| event.at);
+            let mut event =
+                TraceEvent::new(at, NodeId(0), EventKind::Mark, format!("{path}\n{text}"));
+            event.set_tag(Tag::File);
+            events.push(event.into());
+        }
         if let Some(history) = self.driven.history.take() {
             let at = events.last().map_or(0, |event| event.at);
             let mut event = TraceEvent::new(at, NodeId(0), EventKind::Mark, history);
             event.set_tag(Tag::History);
             events.push(event.into());
+        }
+    }
+
+    /// Adds an event for each of the two claims that have broken an invariant. A run has too many
+    /// claims to trace them all.
+    fn add_claims(&self, events: &mut Vec<RunEvent>, verdict: &Verdict) {
+        let is_cited = verdict.anomaly().is_some_and(|anomaly| anomaly.checker == "invariant");
+        let Some(conflict) = self.invariants.conflict.as_ref().filter(|_| is_cited) else { return };
+
+        for claim in &conflict.claims {
+            let source =
+                if claim.source.is_empty() { "" } else { &format!(" · {}", claim.source) };
+            let text = format!("{}: {}{source}", conflict.subject, claim.value);
+            let node = self.column(self.kernel_id(claim.node)).unwrap_or(NodeId(0));
+            let mut event = TraceEvent::new(claim.at, node, EventKind::Mark, text);
+            event.incarnation = claim.incarnation;
+            event.set_tag(Tag::Claim);
+            events.insert(events.partition_point(|other| other.at <= claim.at), event.into());
         }
     }
 
@@ -126,5 +156,16 @@ impl State {
                 event.set_tag(Tag::Cited);
             }
         }
+    }
+}
+
+/// Lets a story hide most preemptions, which it never does with a fault. Shrinking leaves only a
+/// few, unless it is interrupted.
+fn fold_preemptions(events: &mut [RunEvent]) {
+    let is_listed = |event: &&mut RunEvent| {
+        event.what == EventKind::Fault && event.tag() == Some(Tag::Preemption)
+    };
+    for event in events.iter_mut().filter(is_listed).rev().skip(MAX_PREEMPTIONS) {
+        event.what = EventKind::Mark;
     }
 }

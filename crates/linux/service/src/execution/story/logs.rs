@@ -3,15 +3,14 @@
 //! The capturing subscriber is installed as each simulated thread's default, so the service can
 //! still install its own global subscriber.
 
-use crate::execution::state::trace::RunEvent;
+use crate::execution::state::trace::{LogLine, RunEvent};
 use explorer::logs::Capture;
 use node::NodeId;
 use std::sync::{Mutex, OnceLock, PoisonError};
 use world::{EventKind, TraceEvent};
 
 static CAPTURE: OnceLock<Option<Capture>> = OnceLock::new();
-/// The virtual time, machine and text of each line so far.
-static LINES: Mutex<Vec<(u64, kernel::Id, String)>> = Mutex::new(Vec::new());
+static LINES: Mutex<Vec<LogLine>> = Mutex::new(Vec::new());
 
 /// Captures the events that `RUST_LOG` selects, on every thread that a simulation starts.
 pub(crate) fn capture_logs() {
@@ -24,19 +23,27 @@ fn install() {
     CAPTURE.get().into_iter().flatten().for_each(Capture::install_on_this_thread);
 }
 
-fn push(line: String) {
+fn push(text: String) {
     if let Some(machine) = kernel::here() {
-        let at = kernel::now();
-        LINES.lock().unwrap_or_else(PoisonError::into_inner).push((at, machine, line));
+        let line = LogLine { at: kernel::now(), machine, text };
+        LINES.lock().unwrap_or_else(PoisonError::into_inner).push(line);
     }
 }
 
-/// Inserts the captured lines into `events`, by time. `machines` has the nodes, then the clients.
-pub(in crate::execution) fn merge(events: Vec<RunEvent>, machines: &[kernel::Id]) -> Vec<RunEvent> {
-    let lines = std::mem::take(&mut *LINES.lock().unwrap_or_else(PoisonError::into_inner));
+/// Inserts the captured lines and those of `panics` into `events`, by time. `machines` has the
+/// nodes, then the clients.
+pub(in crate::execution) fn merge(
+    events: Vec<RunEvent>,
+    panics: Vec<LogLine>,
+    machines: &[kernel::Id],
+) -> Vec<RunEvent> {
+    let mut lines = std::mem::take(&mut *LINES.lock().unwrap_or_else(PoisonError::into_inner));
+    lines.extend(panics);
+    lines.sort_by_key(|line| line.at);
+
     let mut merged: Vec<RunEvent> = Vec::with_capacity(events.len() + lines.len());
     let mut events = events.into_iter().peekable();
-    for (at, machine, line) in lines {
+    for LogLine { at, machine, text: line } in lines {
         merged.extend(std::iter::from_fn(|| events.next_if(|event| event.at <= at)));
         let (node, line) = match machines.iter().position(|known| *known == machine) {
             Some(node) => (NodeId(node as u16), line),

@@ -300,7 +300,7 @@ impl State {
     }
 
     /// Replaces the raw bytes in a transfer's line with a decoded text.
-    fn set_text(&mut self, index: usize, text: String) {
+    pub(super) fn set_text(&mut self, index: usize, text: String) {
         let transfer = &mut self.trace.transfers[index];
         let events = &mut self.trace.events;
 

@@ -5,6 +5,7 @@
 //! - `records`: turns the kernel's records into events
 //! - `causes`: the call or fault that each event stems from
 //! - `messages`: decodes the bytes that were sent
+//! - `json`: shortens the messages and records that are JSON
 //! - `hangups`: requests that lose their connection
 //! - `repeats`: merges repeated file events in the trace
 //! - `annotations`: adds the details that only a report needs
@@ -16,6 +17,7 @@ pub(super) mod annotations;
 pub(super) mod causes;
 pub(super) mod fault_names;
 pub(super) mod hangups;
+mod json;
 pub(super) mod logs;
 pub(super) mod messages;
 pub(super) mod records;

@@ -6,7 +6,7 @@ use super::repeats::{Site, merge_repeats};
 use crate::evidence::Fact;
 use crate::execution::state::State;
 use crate::execution::state::machine::Code;
-use crate::execution::state::trace::{RunEvent, Transfer};
+use crate::execution::state::trace::{Carrier, RunEvent, Transfer};
 use crate::scenario::event::EventData;
 use explorer::engine::Meaning;
 use kernel::{Activity, PacketFault, Record, control};
@@ -47,6 +47,7 @@ impl State {
 
     fn add_record(&mut self, record: Record) {
         let Record { at, machine, activity, peer, mut text, file, payload, number, .. } = record;
+        let mut json = record.json;
         if activity == Activity::Send && peer == Some(self.body_machine()) {
             self.collector.respond(at, at);
         }
@@ -107,6 +108,9 @@ impl State {
         if let Some((message, address)) = record.message.zip(address) {
             let (is_send, is_traced) = (activity == Activity::Send, node.is_some());
             let text = if !is_traced { text.clone() } else { String::new() };
+            if let Some(bytes) = json.take() {
+                self.trace.keep_json(Carrier::Send(self.trace.transfers.len()), bytes);
+            }
             self.trace.transfers.push(Transfer {
                 index,
                 at,
@@ -123,6 +127,9 @@ impl State {
             return self.trace.hash(&(activity, &text, payload));
         };
         self.trace.sent += u64::from(what == EventKind::Send);
+        if let Some((bytes, file)) = json.zip(file.as_ref()) {
+            self.trace.keep_json(Carrier::Write(index, file.clone()), bytes);
+        }
         self.trace.records.push((index, number, file));
         match activity {
             // A machine that serves a client has started.

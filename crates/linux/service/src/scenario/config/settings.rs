@@ -9,6 +9,7 @@
 
 use super::{Anchor, Config, Start, is_default};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The settings of a case. The default is that of the oldest cases.
@@ -159,11 +160,24 @@ pub(crate) fn set_scene_of(nodes: &mut [Config], scene: Option<&str>) {
     }
 }
 
-/// Keeps the settings, the scene and the anchors of a case whose machines have been rearranged.
+/// Returns the values that a case gives to the settings that [vary](crate::scenario::vary).
+pub(crate) fn values(nodes: &[Config]) -> &BTreeMap<String, String> {
+    static NONE: BTreeMap<String, String> = BTreeMap::new();
+    nodes.first().map_or(&NONE, |first| &first.vary)
+}
+
+pub(crate) fn set_values(nodes: &mut [Config], values: BTreeMap<String, String>) {
+    if let Some(first) = nodes.first_mut() {
+        first.vary = values;
+    }
+}
+
+/// Keeps all that applies to the whole of a case whose machines have been rearranged.
 pub(crate) fn inherit(nodes: &mut [Config], old: &[Config]) {
     Settings::update(nodes, |settings| *settings = Settings::of(old));
     set_anchors(nodes, anchors(old).to_vec());
     set_scene_of(nodes, scene(old));
+    set_values(nodes, values(old).clone());
 }
 
 #[cfg(test)]

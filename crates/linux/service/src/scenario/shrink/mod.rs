@@ -8,8 +8,8 @@ mod choices;
 mod quick;
 
 use super::anchors::{self, Anchor, Fit, Timeline};
-use super::config::Settings;
-use super::{Service, ServiceCase, faults, starts};
+use super::config::{self, Settings};
+use super::{Service, ServiceCase, faults, starts, vary};
 use explorer::scenario::{Candidates, Pass};
 
 /// The most long preemptions to try in place of short ones.
@@ -37,6 +37,7 @@ pub(super) fn run(
         }
         Pass::Choices { is_minimal } => {
             shrinker.share_start();
+            shrinker.reset_settings();
             if service.runs_programs {
                 shrinker.offer(anchors::paced(&shrinker.best, &shrinker.timeline(), service));
             }
@@ -75,6 +76,14 @@ impl Shrinker<'_> {
         if self.service.shares_starts()
             && let Some(nodes) = starts::added(&self.best.nodes, self.service)
         {
+            self.offer(ServiceCase { nodes, ..self.best.clone() });
+        }
+    }
+
+    /// Gives each setting its usual value, unless the failure needs the other.
+    fn reset_settings(&mut self) {
+        for name in config::values(&self.best.nodes).clone().keys() {
+            let nodes = vary::reset(&self.best.nodes, name);
             self.offer(ServiceCase { nodes, ..self.best.clone() });
         }
     }

@@ -111,6 +111,7 @@ impl Shrinker<'_> {
         }
         self.halve_calls();
         self.calm_again();
+        self.reset_settings();
         self.drop_io_errors();
         self.simplify_faults();
         if !self.make_plain() {

@@ -4,6 +4,7 @@ use super::legend::mentions;
 use super::model::{LINE_WIDTH, LOG_WIDTH, Line, TIME_WIDTH};
 use super::words::{clip, servers, time};
 use history::sort::SortIndirectly as _;
+use world::parts::Tag;
 use world::{EventKind, TraceEvent};
 
 /// The width of a line without its time.
@@ -43,6 +44,19 @@ impl Layout<'_> {
         let mut titles = columns.nodes.iter().map(|node| self.title(*node));
         titles.all(|title| title.chars().count() < columns.width)
             && self.machine_lines().all(|line| columns.fits(line))
+    }
+
+    /// Returns the story in columns, unless they would cut off a message, a write or a claim.
+    pub(super) fn with_whole_messages(&self) -> Vec<String> {
+        let is_cut = |line: &Line| {
+            let event = &self.events[line.event];
+            let is_data = matches!(event.what, EventKind::Send | EventKind::Persist)
+                || event.tag() == Some(Tag::Claim);
+            let length = format!("{}: {}", self.name(line.node), line.text).chars().count();
+            is_data && length > TEXT_WIDTH
+        };
+
+        if self.machine_lines().any(is_cut) { self.as_list(LINE_WIDTH) } else { self.in_columns() }
     }
 
     /// Returns the story in columns. A line that does not fit is right-aligned, after its machine's

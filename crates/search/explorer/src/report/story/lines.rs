@@ -148,6 +148,9 @@ impl<'a> Narrator<'a> {
             EventKind::Force => self.write(event, "force", &about),
             EventKind::Snapshot => self.push(event, Rank::Minor, "snapshot".to_owned()),
             EventKind::Timer => self.fired_timer = Some(FiredTimer { index: self.event, event }),
+            EventKind::Mark if event.tag() == Some(Tag::Claim) => {
+                self.decisive(event, format!("INVARIANT {}", event.text));
+            }
             EventKind::Mark => self.push_by_origin(event, format!("({})", event.text)),
             EventKind::Invoke => self.invoke(event, &about),
             EventKind::Ok => self.end(event, format!("ok {about}")),

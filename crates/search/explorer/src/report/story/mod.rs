@@ -82,7 +82,7 @@ fn tell_in(
         let layout = Layout { rows: &rows, events, names, logs: &[], omitted_logs: 0 };
         // Columns would leave no room for decoded statements.
         let is_decoded = run.is_some_and(|run| !run.exchanges.is_empty());
-        return if is_decoded { layout.as_list(usize::MAX) } else { layout.in_columns() };
+        return if is_decoded { layout.as_list(usize::MAX) } else { layout.with_whole_messages() };
     }
 
     let logs = Vec::from_iter((0..events.len()).filter(|index| events[*index].is_log()));
@@ -91,7 +91,7 @@ fn tell_in(
 
     if style.has_syscalls {
         let rows = fold::shorten(lines, style.noise, names, MOST_LINES - 1);
-        return Layout { rows: &rows, events, names, logs, omitted_logs }.in_columns();
+        return Layout { rows: &rows, events, names, logs, omitted_logs }.with_whole_messages();
     }
 
     causes::add_silent_timers(&mut lines, events, style.noise);

@@ -1,0 +1,114 @@
+//! Compares the claims of `probe::agree` and `probe::never_decreases`.
+//!
+//! A claim checks something only if it meets an earlier one that could differ. So the evidence says
+//! whether each invariant was compared, and a report can tell that from one that was merely called.
+
+use crate::evidence::Fact;
+use crate::execution::state::State;
+use crate::execution::state::invariants::{Claimed, Conflict};
+use checkers::Verdict;
+use explorer::output::one_line;
+use explorer::story::time;
+use node::NodeId;
+use probe::Shape;
+
+/// The most characters of a key or a value that a report shows.
+const MAX_SHOWN: usize = 200;
+
+impl State {
+    /// Records a machine's claim. Returns a violation if it contradicts an earlier one.
+    pub(in crate::execution) fn claim(
+        &mut self,
+        node: NodeId,
+        name: &str,
+        shape: Shape<'_>,
+        source: String,
+    ) -> Option<Verdict> {
+        // A preempted thread runs on for a moment after its crash, when its writes have no effect.
+        let machine = self.machines.get(node.index());
+        if machine.is_some_and(|machine| !machine.up && machine.incarnation > 0) {
+            return None;
+        }
+        let incarnation = machine.map_or(0, |machine| machine.incarnation);
+
+        let value = match shape {
+            Shape::Agree { value, .. } => value.to_owned(),
+            Shape::NeverDecreases([number]) => number.to_string(),
+            Shape::NeverDecreases(parts) => format!("{parts:?}"),
+        };
+        let new = Claimed { node, incarnation, at: kernel::now(), value, source };
+
+        let name = one_line(name);
+        let earlier = match shape {
+            Shape::Agree { key, .. } => self.agree(&name, key, &new),
+            Shape::NeverDecreases(parts) => self.never_decrease(&name, parts, &new),
+        }?;
+        Some(self.conflict(name, shape, [earlier, new]))
+    }
+
+    /// Returns the earlier claim of this key, if that has another value.
+    fn agree(&mut self, name: &str, key: &str, new: &Claimed) -> Option<Claimed> {
+        let entry = self.invariants.agreed.entry((name.to_owned(), key.to_owned()));
+        let first = entry.or_insert_with(|| new.clone());
+
+        // One process would hardly disagree with itself.
+        let is_compared = (first.node, first.incarnation) != (new.node, new.incarnation);
+        self.collector.add(Fact::Invariant { name: name.to_owned(), is_compared });
+        (first.value != new.value).then(|| first.clone())
+    }
+
+    /// Returns the machine's earlier claim, if that has a higher value.
+    fn never_decrease(&mut self, name: &str, parts: &[u64], new: &Claimed) -> Option<Claimed> {
+        let key = (new.node, name.to_owned());
+        let known = self.invariants.highest.get(&key);
+        self.collector.add(Fact::Invariant { name: name.to_owned(), is_compared: known.is_some() });
+
+        match known {
+            Some((highest, claim)) if **highest > *parts => Some(claim.clone()),
+            Some((highest, _)) if **highest == *parts => None,
+            _ => {
+                self.invariants.highest.insert(key, (parts.to_vec(), new.clone()));
+                None
+            }
+        }
+    }
+
+    /// Forgets the values of a machine that has lost its disk. What it has agreed to still holds.
+    pub(in crate::execution) fn forget_highest(&mut self, node: NodeId) {
+        self.invariants.highest.retain(|(owner, _), _| *owner != node);
+    }
+
+    fn conflict(&mut self, name: String, shape: Shape<'_>, mut claims: [Claimed; 2]) -> Verdict {
+        claims.iter_mut().for_each(|claim| claim.value = shown(&claim.value));
+        let [old, new] = &claims;
+        let (who, when) = (self.name(new.node), time(old.at));
+        let restart = if old.incarnation < new.incarnation { ", before its restart" } else { "" };
+
+        let (subject, message) = match shape {
+            Shape::Agree { key, .. } => {
+                let (key, other) = (shown(key), self.name(old.node));
+                let restart = if old.node == new.node { restart } else { "" };
+                let message = format!(
+                    "{who} has {} for {key}, but {other} had {} at {when}{restart}",
+                    new.value, old.value
+                );
+                (format!("{name} {key}"), message)
+            }
+            Shape::NeverDecreases(_) => {
+                let message =
+                    format!("{who} has {}, but had {} at {when}{restart}", new.value, old.value);
+                (name.clone(), message)
+            }
+        };
+
+        self.invariants.conflict.get_or_insert(Conflict { subject, claims });
+        Verdict::violated("invariant", name, message)
+    }
+}
+
+/// Shortens a key or a value. Masking comes first, because it would miss a part of a secret.
+fn shown(text: &str) -> String {
+    let text = one_line(&crate::execution::secrets::masked(text));
+    let more = if text.chars().count() > MAX_SHOWN { "…" } else { "" };
+    format!("{text:.MAX_SHOWN$}{more}")
+}

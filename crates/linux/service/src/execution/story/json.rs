@@ -1,0 +1,195 @@
+//! Describes the sends and the writes that are JSON, by the fields that matter.
+//!
+//! The kernel quotes only the first bytes of each, and those are alike in all of a protocol's
+//! messages. After the run, each is printed without quotes and braces:
+//!
+//! ```text
+//! Append term 2 … entries [index 3] leader_commit 2
+//! ```
+//!
+//! A message that is too long keeps the fields that tell it from others of its *shape*: those with
+//! the same outermost keys. First come the fields that differ from the previous message on its
+//! route, then those that differ anywhere in the run.
+
+mod value;
+
+use crate::execution::secrets::SECRETS;
+use crate::execution::state::State;
+use crate::execution::state::trace::Carrier;
+use explorer::engine::Meaning;
+use std::collections::{BTreeMap, BTreeSet};
+use value::{Field, Json};
+
+/// The length to which a message is shortened.
+const WIDTH: usize = 110;
+/// The most bytes that may precede the JSON, as a length or a checksum does.
+const MAX_PREFIX: usize = 24;
+/// The most messages of one send or write that are shown. They are the last ones.
+const MAX_MESSAGES: usize = 2;
+
+/// The contents of one send or write.
+struct Parsed {
+    /// The first line of an HTTP message, or nothing.
+    title: String,
+    messages: Vec<Json>,
+}
+
+/// What a run's messages have in common.
+#[derive(Default)]
+struct Shapes {
+    /// By shape and path: the field's first value, and whether it has had another.
+    fields: BTreeMap<(String, String), (String, bool)>,
+    /// The fields of the last message, by its route and its shape.
+    previous: BTreeMap<(String, String), BTreeSet<(String, String)>>,
+}
+
+impl State {
+    /// Rewrites the text of each send and write that is JSON. Call this after decoding.
+    pub(in crate::execution) fn describe_json(&mut self) {
+        let all = std::mem::take(&mut self.trace.json).into_iter();
+        let all =
+            Vec::from_iter(all.filter_map(|(carrier, bytes)| Some((carrier, parse(&bytes)?))));
+
+        let mut shapes = Shapes::default();
+        all.iter().flat_map(|(_, parsed)| &parsed.messages).for_each(|json| shapes.learn(json));
+
+        for (carrier, parsed) in all {
+            match carrier {
+                Carrier::Send(index) => {
+                    let send = &self.trace.transfers[index];
+                    if send.meaning != Some(Meaning::Decoded) {
+                        let route = format!("{} {}", send.address.from, send.address.to);
+                        self.set_text(index, shapes.describe(&route, &parsed));
+                    }
+                }
+                Carrier::Write(index, file) => {
+                    let event = &mut self.trace.events[index];
+                    let text = shapes.describe(&format!("{} {file}", event.node), &parsed);
+                    event.text = format!("{text} to {file}");
+                }
+            }
+        }
+    }
+}
+
+/// Parses JSON objects, which may follow the head of an HTTP message or a short prefix.
+fn parse(bytes: &[u8]) -> Option<Parsed> {
+    let frame =
+        wire::http::Frame::request(bytes).or_else(|| wire::http::Frame::response(bytes, ""));
+    if let Some(frame) = frame {
+        let title = format!("{} ", SECRETS.masked(wire::preview::plain(bytes)));
+        return Some(Parsed { title, messages: Json::parse_all(frame.body())? });
+    }
+
+    // A binary length may itself contain the byte of a brace.
+    let mut starts = (0..bytes.len().min(MAX_PREFIX)).filter(|start| bytes[*start] == b'{');
+    let (start, messages) = starts.find_map(|at| Some((at, Json::parse_all(&bytes[at..])?)))?;
+    let prefix = &bytes[..start];
+    let is_word = |byte: &u8| byte.is_ascii_alphanumeric() || b" :_-".contains(byte);
+    let is_text = prefix.ends_with(b" ") && prefix.iter().all(is_word);
+    let title = if is_text { String::from_utf8_lossy(prefix).into_owned() } else { String::new() };
+    Some(Parsed { title, messages })
+}
+
+impl Shapes {
+    fn learn(&mut self, message: &Json) {
+        let shape = message.shape();
+        for Field { path, value, .. } in message.fields() {
+            let known = self.fields.entry((shape.clone(), path));
+            let (first, varies) = known.or_insert_with(|| (value.to_owned(), false));
+            *varies |= first != value;
+        }
+    }
+
+    fn describe(&mut self, route: &str, Parsed { title, messages }: &Parsed) -> String {
+        let hidden = messages.len().saturating_sub(MAX_MESSAGES);
+        let width = WIDTH / (messages.len() - hidden);
+
+        let mut parts = Vec::from_iter((hidden > 0).then(|| format!("{hidden} more")));
+        parts.extend(messages[hidden..].iter().map(|message| self.shorten(route, message, width)));
+        format!("{title}{}", parts.join("; "))
+    }
+
+    fn shorten(&mut self, route: &str, message: &Json, width: usize) -> String {
+        let (shape, fields) = (message.shape(), message.fields());
+        let current = fields.iter().map(|field| (field.path.clone(), field.value.to_owned()));
+        let previous = self.previous.insert((route.to_owned(), shape.clone()), current.collect());
+
+        let fits = |shown: &[bool]| message.format(shown).chars().count() <= width;
+        let mut shown = vec![true; fields.len()];
+        if fits(&shown) {
+            return message.format(&shown);
+        }
+
+        // A message often has one fact several times, such as a term in each id of an entry.
+        let mut facts = BTreeSet::new();
+        let mut order = Vec::from_iter(fields.iter().enumerate().map(|(index, field)| {
+            let is_repeat = !facts.insert((field.key, field.value));
+            let entry = (field.path.clone(), field.value.to_owned());
+            let is_as_before = previous.as_ref().is_none_or(|fields| fields.contains(&entry));
+            let known = self.fields.get(&(shape.clone(), field.path.clone()));
+            let is_constant = known.is_some_and(|(_, varies)| !varies);
+            let is_text = field.value.parse::<f64>().is_err();
+            ((is_repeat && is_as_before, is_text, is_as_before, is_constant), index)
+        }));
+        order.sort_unstable();
+
+        shown.fill(false);
+        for (_, index) in order {
+            shown[index] = true;
+            shown[index] = fits(&shown);
+        }
+        message.format(&shown)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Describes the messages of one route.
+    fn describe(all: &[&[u8]]) -> Vec<String> {
+        let all = Vec::from_iter(all.iter().map(|bytes| parse(bytes).expect("JSON")));
+        let mut shapes = Shapes::default();
+        all.iter().flat_map(|parsed| &parsed.messages).for_each(|json| shapes.learn(json));
+        all.iter().map(|parsed| shapes.describe("", parsed)).collect()
+    }
+
+    #[test]
+    fn a_short_message_is_whole_and_keeps_its_order() {
+        let all: [&[u8]; 6] = [
+            b"{\"Vote\":{\"term\":2,\"last\":{\"index\":7},\"for\":null}}\n",
+            b"\0\0\0{{\"set\":\"a b\\n\",\"ids\":[1,2],\"none\":[]}",
+            b"PUT {\"password\":\"sesame\"}",
+            b"{\"n\":1}\n{\"n\":2}\n{\"n\":3}\n",
+            b"POST /a HTTP/1.1\r\ncontent-length: 7\r\n\r\n{\"n\":1}",
+            b"{}",
+        ];
+        let expected = [
+            "Vote term 2 last index 7 for null",
+            "set \"a b\\n\" ids [1 2] none []",
+            "PUT password ***",
+            "1 more; n 2; n 3",
+            "\"POST /a HTTP/1.1\" … n 1",
+            "{}",
+        ];
+        assert_eq!(describe(&all), expected);
+        assert!(parse(b"fn main() {}; {x}").is_none());
+    }
+
+    #[test]
+    fn a_long_message_keeps_what_has_changed() {
+        let message = |last: u32| {
+            let padding = String::from_iter((0..30).map(|key| format!("\"field_{key}\":{key},")));
+            format!("{{\"Append\":{{{padding}\"commit\":{{\"id\":{{\"index\":{last}}}}}}}}}")
+        };
+
+        for (text, last) in
+            describe(&[message(3).as_bytes(), message(4).as_bytes()]).iter().zip(3..)
+        {
+            assert!(text.starts_with("Append field_0 0 "), "{text}");
+            assert!(text.ends_with(&format!(" … commit index {last}")), "{text}");
+            assert!(text.chars().count() <= WIDTH, "{text}");
+        }
+    }
+}

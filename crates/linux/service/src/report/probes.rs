@@ -1,0 +1,83 @@
+//! The lines of a report about the settings that vary, and about invariants.
+
+use crate::evidence::Fact;
+use crate::evidence::rules::Campaign;
+use crate::scenario::vary::Varied;
+use explorer::output::one_line;
+use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
+
+impl Campaign<'_> {
+    /// Returns each value of a setting once, with the number of its cases.
+    fn counts<'a>(&self, Varied { name, values }: &'a Varied) -> Vec<(&'a str, u64)> {
+        let mut seen = BTreeSet::new();
+        let count = |value: &'a String| {
+            let fact = Fact::Varied { name: name.clone(), value: value.clone() };
+            (value.as_str(), self.totals.cases(&fact))
+        };
+        values.iter().filter(|value| seen.insert(*value)).map(count).collect()
+    }
+
+    /// Returns a line for each setting.
+    pub(crate) fn settings(&self) -> impl Iterator<Item = String> {
+        self.varied.iter().map(|setting| {
+            let counts = self.counts(setting).into_iter();
+            let counts = Vec::from_iter(counts.map(|(value, cases)| format!("{value} in {cases}")));
+            let text = one_line(&format!("{} (cases): {}", setting.name, counts.join(", ")));
+            format!("  varied   {text}")
+        })
+    }
+
+    pub(super) fn settings_json(&self) -> Value {
+        let entry =
+            |setting: &Varied| (setting.name.clone(), Value::from_iter(self.counts(setting)));
+        self.varied.iter().map(entry).collect()
+    }
+
+    /// Returns a warning for each setting that the first run has not seen, so that no case varies.
+    pub(crate) fn undeclared_settings(&self) -> impl Iterator<Item = String> {
+        self.totals.facts.keys().filter_map(|fact| match fact {
+            Fact::Varied { name, .. } if self.varied.iter().all(|known| known.name != *name) => {
+                Some(format!(
+                    "{name:?} always had its first value: call `vary` at the start of the test, \
+                     and under no condition"
+                ))
+            }
+            _ => None,
+        })
+    }
+
+    /// Returns the number of cases that have compared two claims, for each invariant.
+    pub(super) fn compared(&self) -> BTreeMap<&str, u64> {
+        let mut compared = BTreeMap::new();
+        for (fact, count) in &self.totals.facts {
+            if let Fact::Invariant { name, is_compared } = fact {
+                *compared.entry(name.as_str()).or_default() +=
+                    u64::from(*is_compared) * count.cases;
+            }
+        }
+        compared
+    }
+
+    /// Returns the line about the invariants, if there are any.
+    pub(crate) fn invariants(&self) -> Option<String> {
+        let compared = self.compared().into_iter();
+        let counts = Vec::from_iter(compared.map(|(name, cases)| format!("{name:?} {cases}")));
+        (!counts.is_empty())
+            .then(|| format!("  invariants  compared (cases): {}", counts.join(", ")))
+    }
+
+    /// Returns a line for each value that no case had, and each invariant that checked nothing.
+    pub(crate) fn untested_probes(&self) -> impl Iterator<Item = String> {
+        let mut untested = Vec::new();
+        for setting in &self.varied {
+            for (value, _) in self.counts(setting).into_iter().filter(|(_, cases)| *cases == 0) {
+                untested.push(one_line(&format!("{} = {value}: no case had it", setting.name)));
+            }
+        }
+        for (name, _) in self.compared().into_iter().filter(|(_, cases)| *cases == 0) {
+            untested.push(format!("the invariant {name:?}: no call had another to compare with"));
+        }
+        untested.into_iter().map(|what| format!("  not exercised   {what}"))
+    }
+}

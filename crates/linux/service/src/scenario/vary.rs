@@ -1,0 +1,73 @@
+//! Settings of the system under test that vary by case, such as the threshold for a snapshot.
+//!
+//! The first run declares each setting with its values, of which the first is the *usual* one. A
+//! case stores the text of each other value that it has, and no index, so that it keeps its meaning
+//! when the list changes. Machines read their settings as they start, so the cases that share a
+//! start also share their values.
+
+use super::config::{Config, set_values, values};
+use super::{Service, ServiceCase, starts};
+use node::{Rng, mix};
+
+/// The salt that makes this module's random choices independent of other uses of a seed.
+const KEY: u64 = u64::from_be_bytes(*b"settings");
+
+/// A setting, as its test declares it.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct Varied {
+    pub(crate) name: String,
+    /// The text of each value. There is at least one.
+    pub(crate) values: Vec<String>,
+}
+
+impl Varied {
+    /// Returns the index of its value in a case. One that is no longer listed counts as the usual.
+    pub(crate) fn index_in(&self, nodes: &[Config]) -> usize {
+        let saved = values(nodes).get(&self.name);
+        self.values.iter().position(|value| Some(value) == saved).unwrap_or(0)
+    }
+}
+
+/// Draws the values of a new case, each with equal odds.
+pub(super) fn draw(case: &mut ServiceCase, service: &Service) {
+    let start = starts::of(case).and_then(|start| start.seed);
+    // The sweep has the usual values, and its snapshot serves the other cases of its start.
+    let sweep = starts::usual(service).and_then(|start| start.seed);
+    if service.sweep.is_some() && start.is_some() && start == sweep {
+        return;
+    }
+
+    let seed = start.unwrap_or(case.seed.0);
+    let unusual = service.varied.iter().filter_map(|Varied { name, values }| {
+        let key = name.bytes().fold(seed ^ KEY, |key, byte| mix(key, byte.into()));
+        let value = &values[Rng::new(key).below(values.len() as u64) as usize];
+        (*value != values[0]).then(|| (name.clone(), value.clone()))
+    });
+    set_values(&mut case.nodes, unusual.collect());
+}
+
+/// Returns a case's machines with the usual value for one setting.
+pub(super) fn reset(nodes: &[Config], name: &str) -> Vec<Config> {
+    let mut rest = values(nodes).clone();
+    rest.remove(name);
+
+    let mut nodes = nodes.to_vec();
+    set_values(&mut nodes, rest);
+    nodes
+}
+
+/// Returns the line of a failure's message that lists its unusual values, or nothing.
+pub(crate) fn describe(nodes: &[Config]) -> String {
+    let all = Vec::from_iter(values(nodes).iter().map(|(name, value)| format!("{name} = {value}")));
+    if all.is_empty() { String::new() } else { format!("\n  settings {}", all.join(", ")) }
+}
+
+/// Describes each value of a case that its run could not use, given the run's settings.
+pub(crate) fn drift(nodes: &[Config], declared: &[Varied]) -> Vec<String> {
+    let is_listed = |name: &String, value| {
+        declared.iter().any(|setting| setting.name == *name && setting.values.contains(value))
+    };
+    let lost = values(nodes).iter().filter(|(name, value)| !is_listed(name, value));
+    lost.map(|(name, value)| format!("the test no longer has the setting {name} = {value}"))
+        .collect()
+}
