@@ -56,7 +56,7 @@ fn package(suite: &str) -> Project {
 
 /// Runs a shell's command line in a project, with `tribunal` and cargo in `PATH`. The result's
 /// `err` has both streams.
-fn shell(project: &Project, line: &str) -> Ran {
+pub(super) fn shell(project: &Project, line: &str) -> Ran {
     let mut shell = command("/bin/sh", &["-c", &format!("PATH=$BIN:$PATH; {line}")]);
     shell.env("BIN", Path::new(TRIBUNAL).parent().expect("a directory"));
     for name in ["CARGO_TARGET_DIR", "CARGO_MANIFEST_DIR", "CARGO_PKG_NAME", "NEXTEST"] {
@@ -191,6 +191,112 @@ fn only_cargo_run_and_tribunals_own_tests_run_natively() {
     ]);
     assert!(!project.path("written").exists());
 
-    shell(&project, "cargo run").exits(0);
-    assert!(project.path("written").exists());
+    for line in ["cargo run", "rm -r target; CARGO_BUILD_BUILD_DIR=build cargo run"] {
+        shell(&project, line).exits(0);
+        fs::remove_file(project.path("written")).expect("it has run natively");
+    }
+}
+
+/// Tests that share a static, and that fail in ways which the last panic does not name.
+const NEIGHBORS: &str = r#"
+use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
+
+fn is_only_session() -> bool {
+    static OPEN: AtomicU32 = AtomicU32::new(0);
+    OPEN.fetch_add(1, SeqCst);
+    std::thread::sleep(std::time::Duration::from_millis(5));
+    OPEN.fetch_sub(1, SeqCst) == 1
+}
+
+#[test]
+fn reader() {
+    assert!(is_only_session());
+}
+
+#[test]
+fn writer() {
+    assert!(is_only_session());
+}
+"#;
+
+#[test]
+#[ignore = "slow"]
+fn tests_that_pass_alone_also_run_together() {
+    let project = package(NEIGHBORS);
+    let alone = "CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_RUNNER='tribunal test --alone --'";
+    for line in
+        [&format!("{alone} cargo test"), "cargo test -- --test-threads 1", "cargo test reader"]
+    {
+        let ran = shell(&project, &format!("TRIBUNAL_SEEDS=1 {line}")).exits(0);
+        assert!(!ran.out.contains("together"), "{}", ran.out);
+    }
+
+    let failed = shell(&project, "cargo test").exits(101);
+    let failed = failed.mentions(&[&guide_block("existing-tests.md", "test reader ...")]);
+    shell(&project, rerun_line(&failed)).exits(101).mentions(&["test (together) ... FAILED"]);
+    fs::remove_dir_all(project.path("target/tribunal")).expect("the notes");
+    shell(&project, "tribunal replay tests/repros/*/*/-together-/*").exits(1);
+
+    // A test that fails alone stays out, so this is another subject.
+    let project =
+        project.with("tests/suite.rs", format!("{NEIGHBORS} #[test] fn bad() {{ panic!() }}"));
+    shell(&project, "TRIBUNAL_SEEDS=2 cargo test").exits(101).mentions(&["2 passed; 2 failed"]);
+    shell(&project, "tribunal replay tests/repros/*/*/-together--*/*").exits(1);
+}
+
+const REPORTS: &str = r#"
+#[test]
+fn logs() {
+    std::fs::create_dir("logs").unwrap();
+    std::fs::write("logs/cluster.log", "node 2 stepped down").unwrap();
+    panic!("see the log");
+}
+
+#[test]
+fn needs_a_variable() -> Result<(), String> {
+    assert!(std::env::var("http_proxy").is_err());
+    std::env::var("LINK_DELAY").map_or(Ok(()), |delay| Err(format!("late by {delay} ms")))
+}
+"#;
+
+#[test]
+#[ignore = "slow"]
+fn a_failure_keeps_its_files_its_error_and_the_names_of_its_variables() {
+    let project = package(REPORTS);
+    let line = "TRIBUNAL_SEEDS=1 CARGO_NET_OFFLINE=true http_proxy=http://proxy.invalid cargo test";
+    let failed = shell(&project, &format!("LINK_DELAY=30 {line}")).exits(101);
+    failed.mentions(&["FAILED (test / error / late by _ ms)", "the test's logs/cluster.log"]);
+
+    shell(&project, "grep -x 'node 2 stepped down' target/tribunal/view/*/logs/cluster.log")
+        .exits(0);
+    assert!(!project.path("logs").exists());
+
+    let stale = shell(&project, &format!("{line} variable")).exits(2);
+    assert!(!stale.out.contains("mark-fixed"), "{}", stale.out);
+    stale.mentions(&["the variable LINK_DELAY was set when the case was saved"]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn junit_has_all_programs_of_one_cargo_command() {
+    let project = package("#[test] fn first() {}").with("tests/other.rs", "#[test] fn second() {}");
+    let count = |junit: &str, files: &str| {
+        let runner = format!("tribunal test --seeds 1 --junit {junit} --");
+        let line = format!("CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_RUNNER='{runner}' cargo test");
+        shell(&project, &line).exits(0);
+        shell(&project, &format!("cat {files}")).out.matches("<testcase ").count()
+    };
+
+    // The second command replaces the results of the first.
+    for _ in 0..2 {
+        assert_eq!(count("junit.xml", "junit.xml"), 2);
+        assert_eq!(count("reports/", "reports/suite-*.xml reports/other-*.xml"), 2);
+    }
+}
+
+#[test]
+fn a_slow_command_is_told_of_the_flag_for_its_deadline() {
+    let line = "tribunal test --json --seeds 1 --deadline 1s -- sh -c 'while :; do sleep 0; done'";
+    let ran = shell(&Project::empty(), line).exits(2).mentions(&["`--deadline`"]);
+    assert!(!ran.err.contains("deadline_s"), "{}", ran.err);
 }

@@ -34,6 +34,7 @@ mod pasted;
 mod prepared;
 mod reach;
 mod recovery;
+mod replicated;
 mod reports;
 mod request_runs;
 mod requests;

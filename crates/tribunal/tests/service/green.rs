@@ -105,7 +105,7 @@ reports!(
     #[ignore = "slow"]
     an_uncaught_panic_is_never_allowed, {seeds: 1}, {allow_caught_panics: true},
     |trial| once(trial, async || panic!("a bug")),
-    ["VIOLATED   panic: panics at green.rs:", "a bug\n"]);
+    ["VIOLATED   panic: server panics at green.rs:", "a bug\n"]);
 
 /// The node must be restarted, although its hook would exit and it sets a new one.
 #[tribunal::test(seeds = 20, faults = "failed_sync,full_disk")]

@@ -15,6 +15,7 @@ pub use server::*;
 mod trial;
 
 mod attribute;
+mod causes;
 #[path = "../common/mod.rs"]
 mod common;
 #[cfg(all(feature = "images", target_os = "linux", target_arch = "x86_64"))]
@@ -27,6 +28,7 @@ mod effects;
 mod evidence;
 mod exits;
 mod green;
+mod invariants;
 mod limits;
 mod long;
 mod old_losses;
@@ -38,6 +40,7 @@ mod replicas;
 mod restarts;
 mod schedules;
 mod scripts;
+mod settings;
 mod solo;
 mod syscalls;
 #[cfg(target_os = "linux")]

@@ -112,8 +112,8 @@ fn write_test_files(events: &[TraceEvent], folder: &Path) -> io::Result<Vec<Path
         let mut path =
             PathBuf::from_iter(parts.filter(|part| matches!(part, Component::Normal(_))));
 
-        // A plain test's only machine is called `client`.
-        if ["client.log", "history.txt", "messages.txt", "page.html"].contains(&name) {
+        // The folder's own files have these names.
+        if ["history.txt", "messages.txt", "page.html", "tester.log"].contains(&name) {
             path = format!("test-{name}").into();
         }
         write(&folder.join(&path), text)?;
