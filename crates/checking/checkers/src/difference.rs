@@ -12,9 +12,15 @@
 //!
 //! The second line is there if the case differed in another way with less time to settle. Only this
 //! module writes and reads the field. Saved cases contain it, so its format must not change.
+//!
+//! That field describes one result. A line `in all` follows it if the case as a whole differs in
+//! other keys, because an entry of `ignore` must cover them all.
+
+use std::collections::BTreeSet;
 
 const LABEL: &str = "\n  differs  ";
 const EARLIER_LABEL: &str = "  earlier  ";
+const TOTAL_LABEL: &str = "  in all   ";
 /// Separates the kind, the requests and the keys.
 const PART_SEPARATOR: &str = " / ";
 const KEY_SEPARATOR: &str = ", ";
@@ -62,13 +68,16 @@ impl Difference {
     /// Formats the field for a message, with a leading line break.
     pub fn to_field(&self) -> String {
         let requests = self.requests.replace(char::is_control, " ");
-        let mut field = format!("{LABEL}{}{PART_SEPARATOR}{requests}", self.kind.name());
+        let field = format!("{LABEL}{}{PART_SEPARATOR}{requests}", self.kind.name());
+        if self.keys.is_empty() { field } else { field + PART_SEPARATOR + &join_keys(&self.keys) }
+    }
 
-        for (index, key) in self.keys.iter().enumerate() {
-            field += if index == 0 { PART_SEPARATOR } else { KEY_SEPARATOR };
-            field += &key.replace(char::is_control, " ").replace(KEY_SEPARATOR, ESCAPED_SEPARATOR);
+    /// Like [`to_field`](Self::to_field), for a case whose results differ in these keys in all.
+    pub fn to_fields(&self, all: &BTreeSet<String>) -> String {
+        match all.iter().eq(&self.keys) {
+            true => self.to_field(),
+            false => format!("{}\n{TOTAL_LABEL}{}", self.to_field(), join_keys(all)),
         }
-        field
     }
 
     /// Returns the difference in a message's field, and then any of its earlier run.
@@ -81,10 +90,28 @@ impl Difference {
         let kind = Kind::named(parts.next()?)?;
         let requests = parts.next()?.to_owned();
 
-        let escaped = parts.flat_map(|keys| keys.split(KEY_SEPARATOR));
-        let keys = escaped.map(|key| key.replace(ESCAPED_SEPARATOR, KEY_SEPARATOR)).collect();
-        Some(Self { kind, requests, keys })
+        Some(Self { kind, requests, keys: split_keys(parts.next().unwrap_or_default()) })
     }
+}
+
+/// Formats a list of keys on one line.
+pub fn join_keys<'a>(keys: impl IntoIterator<Item = &'a String>) -> String {
+    let escape =
+        |key: &String| key.replace(char::is_control, " ").replace(KEY_SEPARATOR, ESCAPED_SEPARATOR);
+    Vec::from_iter(keys.into_iter().map(escape)).join(KEY_SEPARATOR)
+}
+
+/// Undoes [`join_keys`].
+pub fn split_keys(list: &str) -> Vec<String> {
+    let escaped = list.split(KEY_SEPARATOR).filter(|_| !list.is_empty());
+    escaped.map(|key| key.replace(ESCAPED_SEPARATOR, KEY_SEPARATOR)).collect()
+}
+
+/// Returns all keys in which a case differs, if its message has the field.
+pub fn all_keys(message: &str) -> Option<Vec<String>> {
+    let own = Difference::parse(lines_of(message).next()?)?;
+    let mut next_lines = message.split_once(LABEL)?.1.lines().skip(1).take(2);
+    Some(next_lines.find_map(|line| line.strip_prefix(TOTAL_LABEL)).map_or(own.keys, split_keys))
 }
 
 /// Returns whether a message has the field, or quotes one.

@@ -112,6 +112,8 @@ pub struct Reply {
     pub server_log: Vec<String>,
     /// Whether a fault may have cut the text short without a sign.
     pub may_be_cut: bool,
+    /// The tokens and passwords in its texts. They are compared, but no report may show them.
+    pub credentials: BTreeSet<String>,
     /// How it has ended, such as `502` or `no answer within 60s`.
     pub summary: String,
 }

@@ -63,7 +63,9 @@ impl Oracle<'_> {
             Part::Repeat(_) => difference::Kind::Repeat,
         };
         let requests = if wrong.part.is_state() { self.suspects(&log) } else { name.to_owned() };
-        message += &Difference { kind, requests, keys: self.all_keys(nearest) }.to_field();
+        let difference = Difference { kind, requests, keys: self.all_keys(nearest) };
+        let keys = nearest.differences().flat_map(|result| self.changed_keys(&result.comparison));
+        message += &difference.to_fields(&keys.collect());
 
         let damage = self.damage(&log, nearest);
         let mut anomaly = Anomaly::new(CHECKER, damage.class(), message);

@@ -32,7 +32,8 @@ impl Oracle<'_> {
 
         // Requests also change values that look the same afterwards, such as the money on hold.
         let mask_hint = || if entry.part.is_state() { None } else { self.mask_hint(comparison) };
-        let mut hints = Vec::from_iter(self.saga_hint(log, nearest).or_else(mask_hint));
+        let remedy = self.id_hint(nearest).or_else(|| self.saga_hint(log, nearest));
+        let mut hints = Vec::from_iter(remedy.or_else(mask_hint));
         if hints.is_empty()
             && comparison.wrong.iter().all(|change| change.kind == ChangeKind::Words)
         {
@@ -76,6 +77,36 @@ impl Oracle<'_> {
             }
         }
         hints
+    }
+
+    /// Suggests the paths to mask, if all wrong words may be ids for which the evidence is lacking.
+    fn id_hint(&self, nearest: &Candidate<'_>) -> Option<String> {
+        let renumbered = nearest.renumbered_ids();
+        let mut paths = BTreeSet::new();
+        for Compared { comparison, .. } in nearest.differences() {
+            for change in &comparison.wrong {
+                let words =
+                    comparison.single_words(change).filter(|_| !comparison.has_merged_ids)?;
+                let numbers = comparison.numbers(change);
+
+                // A token, such as an ETag, can be the hash of an id.
+                let is_token = words.iter().all(|word| word.form == Form::Token);
+                let may_be_id = words.iter().all(|word| word.id.is_some())
+                    || numbers.is_some_and(|numbers| renumbered.contains(&numbers))
+                    || is_token && !renumbered.is_empty();
+                let field = &words[0].field;
+                if !may_be_id || field.is_exact || field.is_key {
+                    return None;
+                }
+                paths.insert(field.path.clone());
+            }
+        }
+
+        let mask = toml::Value::from([self.requests.mask.clone(), Vec::from_iter(paths)].concat());
+        Some(format!(
+            "no run shows that these ids may differ. If they come from a sequence with gaps, or \
+             name a worker, set `mask = {mask}` in [workload]"
+        ))
     }
 
     /// Suggests `canceled` or `pending`, if the case looks like a saga that was undone.

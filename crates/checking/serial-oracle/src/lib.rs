@@ -42,6 +42,7 @@ mod survey;
 mod visibility;
 
 pub use model::{Position, Runs};
+pub use output::named_values;
 pub use replies::shape_id;
 pub use scenes::changed_by_reading;
 pub use survey::Survey;

@@ -16,6 +16,7 @@ use crate::sagas::{Fate, Step, count_canceled, with_fates};
 use checkers::Verdict;
 use history::requests::{Entry, Outcome, Part, Reply, Serial};
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 /// The most orders that are compared beyond their first difference. Each can cost further runs.
 const MAX_CANDIDATES: usize = 12;
@@ -60,6 +61,18 @@ impl<'log> Candidate<'log> {
     /// Iterates over the wrong results, in the run's order.
     pub(crate) fn differences(&self) -> impl Iterator<Item = &Compared<'log>> {
         self.results.iter().filter(|result| result.comparison.differs())
+    }
+
+    /// Returns each id that has another number in the case, with that number.
+    pub(crate) fn renumbered_ids(&self) -> BTreeSet<[u64; 2]> {
+        let mut ids = BTreeSet::new();
+        for Compared { comparison, .. } in &self.results {
+            for change in &comparison.alignment.changes {
+                let is_id = comparison.single_words(change).is_some_and(|[id, _]| id.id.is_some());
+                ids.extend(comparison.numbers(change).filter(|_| is_id));
+            }
+        }
+        ids
     }
 
     fn matches(&self) -> bool {

@@ -24,6 +24,7 @@ use crate::explain::{CHECKER, describe_failure, quote_log};
 use crate::hints::CANCELED_HINT;
 use crate::learning::{Context, Learned};
 use crate::model::{Position, Runs, followed_by};
+use crate::output::ids::Id;
 use checkers::message::one_line;
 use checkers::{Anomaly, Verdict};
 use history::requests::{Entry, Outcome, Part, Reply, Requests, STATE};
@@ -64,6 +65,12 @@ impl Survey {
     /// Says why the serial runs are no model, and how to change that.
     pub fn of(requests: &Requests, runs: Runs<'_>, allowed: &[&str]) -> Result<Self, Verdict> {
         Oracle::new(requests, runs, &Self::default()).survey(allowed)
+    }
+
+    /// Returns its texts that quote the serial runs.
+    pub fn texts_mut(&mut self) -> impl Iterator<Item = &mut String> {
+        let reports = self.not_idempotent.values_mut().map(|anomaly| &mut anomaly.message);
+        self.lines.iter_mut().chain(&mut self.warnings).chain(reports)
     }
 
     /// Returns the failure of a case that repeats a request which should be idempotent, but is not.
@@ -328,11 +335,12 @@ impl Oracle<'_> {
                 paths.entry("by `mask`").or_default().insert(path.clone());
             }
             for word in output.words.iter().filter(|word| is_from_sequence(word)) {
-                if !initial.has_id(word) && !self.learned.is_generated(word) {
-                    paths
-                        .entry("the numbering of new ids")
-                        .or_default()
-                        .insert(word.field.path.clone());
+                let what = match word.id.as_deref().is_some_and(Id::is_own) {
+                    true => "the numbering of new ids",
+                    false => "ids, only if they number new rows or follow those",
+                };
+                if !initial.has_id(&output, word) && !self.learned.is_generated(word) {
+                    paths.entry(what).or_default().insert(word.field.path.clone());
                 }
             }
         }

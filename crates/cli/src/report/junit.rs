@@ -60,22 +60,28 @@ pub(crate) struct Suite {
 }
 
 impl Suite {
-    /// Writes it to a file, or to a file of its own if the path ends with `/`.
+    /// Writes it to a file, or to a file of its own if the path is a directory or ends with `/`.
     pub(crate) fn write(&self, path: &Path) -> Result<(), Failure> {
-        let written = match &self.invocation {
-            _ if is_directory(path) => self.write_below(path),
+        let written =
+            if is_directory(path) { self.write_below(path) } else { self.write_file(path) };
+        written.map_err(|error| Failure::file(error.to_string()))
+    }
+
+    fn write_file(&self, path: &Path) -> io::Result<()> {
+        match &self.invocation {
             Some(invocation) => self.append(path, invocation),
             None => html_report::write(path, &format!("{START}{}{END}", self.xml())),
-        };
-        written.map_err(|error| Failure::file(error.to_string()))
+        }
     }
 
     fn write_below(&self, directory: &Path) -> io::Result<()> {
         // nextest starts a program once for each test, and two packages may name theirs alike.
         let names = Vec::from_iter(self.cases.iter().map(|case| &case.name));
         let id = repro::id(&format!("{:?} {names:?}", std::env::current_dir()?));
-        let file = format!("{}-{id}.xml", self.name);
-        html_report::write(&directory.join(file), &format!("{START}{}{END}", self.xml()))
+        let file = format!("{}-{id}.xml", self.name.replace("::", "-"));
+
+        // All doctests have one name, so they share a file.
+        self.write_file(&directory.join(file))
     }
 
     fn append(&self, path: &Path, invocation: &str) -> io::Result<()> {
@@ -117,7 +123,7 @@ pub(crate) fn write(path: Option<&Path>, cases: &[Case]) -> Result<(), Failure> 
 }
 
 fn is_directory(path: &Path) -> bool {
-    path.as_os_str().as_encoded_bytes().ends_with(b"/")
+    path.as_os_str().as_encoded_bytes().ends_with(b"/") || path.is_dir()
 }
 
 /// Returns whether hiding the path of `--junit` from a test hides nothing else.

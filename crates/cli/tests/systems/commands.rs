@@ -279,7 +279,10 @@ fn a_failure_keeps_its_files_its_error_and_the_names_of_its_variables() {
 #[test]
 #[ignore = "slow"]
 fn junit_has_all_programs_of_one_cargo_command() {
-    let project = package("#[test] fn first() {}").with("tests/other.rs", "#[test] fn second() {}");
+    let doctests = "//! ```\n//! assert!(true);\n//! ```\n".repeat(2);
+    let project = package("#[test] fn first() {}")
+        .with("tests/other.rs", "#[test] fn second() {}")
+        .with("src/lib.rs", &doctests.replace("```\n//! a", "```standalone_crate\n//! a"));
     let count = |junit: &str, files: &str| {
         let runner = format!("tribunal test --seeds 1 --junit {junit} --");
         let line = format!("CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_RUNNER='{runner}' cargo test");
@@ -289,8 +292,8 @@ fn junit_has_all_programs_of_one_cargo_command() {
 
     // The second command replaces the results of the first.
     for _ in 0..2 {
-        assert_eq!(count("junit.xml", "junit.xml"), 2);
-        assert_eq!(count("reports/", "reports/suite-*.xml reports/other-*.xml"), 2);
+        assert_eq!(count("junit.xml", "junit.xml"), 4);
+        assert_eq!(count("reports/", "reports/*.xml"), 4);
     }
 }
 

@@ -83,7 +83,13 @@ fn any_program_can_write_the_claims_of_the_guide() {
     let decreases = script.clone() + &script.replace("[2, 1]", "[1, 9]");
     replicas(&decreases).expect("test", 1, &["invariant / vote", "has [1, 9], but had [2, 1]"]);
 
-    for (old, new) in [("[2, 1]", "-1"), ("tribunal_agree", "tribunal_agrees"), ("key", "id")] {
+    for (old, new) in [
+        ("[2, 1]", "-1"),
+        ("tribunal_agree", "tribunal_agrees"),
+        ("key", "id"),
+        ("tribunal_agree", "agree"),
+        (": 7", ": 18446744073709551616001"),
+    ] {
         replicas(&script.replace(old, new)).expect("test", 2, &["wrote an invalid assertion"]);
     }
 }

@@ -121,3 +121,42 @@ fn a_compose_secret_from_dotenv_is_expanded() {
         .with(".env", "SECOND=two\nKEY=\"one\\n${SECOND}\"\n")
         .expect("test --seeds 4", 0, &["HOLDS"]);
 }
+
+#[test]
+#[ignore = "slow"]
+fn the_credentials_of_a_reply_are_in_no_output() {
+    const SERVER: &str = r#"
+import base64, time, web
+keys, SECRET = [], "private-" + "k3yOfTheClient"
+def issue():
+    count = len(keys)
+    time.sleep(0.1)
+    keys.append({"client_secret": f"{SECRET}{count}"})
+    basic = base64.b64encode(f"id:{SECRET}{count}".encode()).decode()
+    return 200, {"token": f"{SECRET}{count}", "header": basic}
+def show(): return 200, keys
+web.serve(issue, show)
+"#;
+    const TEST: &str = "faults = 'none'\nseeds = 6\n\
+        [machines.web]\nrun = 'python3 -S $TRIBUNAL_PROJECT/server.py'\nready = 8000\n\
+        [requests]\nissue = 'curl web:8000/issue'\n[workload]\nstate = 'curl web:8000/show'";
+    let project = Project::empty()
+        .with("tribunal.toml", TEST)
+        .with("server.py", SERVER)
+        .with("web.py", super::findings::verdicts_file("web.py"));
+
+    let failed = project.run("test --junit target/junit.xml --out target/out.jsonl").exits(1);
+    assert!(failed.out.contains("$CREDENTIAL_no2"), "{}", failed.out);
+    let replay = format!("replay {} --trace", super::images::saved_case(&project));
+    let replayed = project.run(&replay).exits(1);
+    project.edit("server.py", "time.sleep(0.1)", "keys.clear()");
+    project.edit("server.py", "len(keys)", "0");
+    let passed = project.run("test --repros target/none");
+
+    let saved = ["tests", "target"].into_iter().flat_map(|name| files(&project.path(name)));
+    let printed = [failed, replayed, passed].map(|ran| ran.out + &ran.err);
+    for text in saved.flat_map(fs::read_to_string).chain(printed) {
+        // The second is a part of the secret in Base64.
+        assert!(!text.contains("k3yOfThe") && !text.contains("cHJpdmF0ZS1r"), "{text}");
+    }
+}

@@ -3,9 +3,11 @@
 //! # Panics
 //! Every function panics if the calling thread is not part of a simulation.
 
+mod addresses;
 mod damage;
 mod threads;
 
+pub use addresses::{add_alias, ip, masquerade};
 pub use damage::{resume_syncs, rot, stall_syncs};
 pub use threads::{
     clear_schedule, has_deadlocked, is_idle, preempted_calls, preemptions, set_schedule,
@@ -38,16 +40,6 @@ use world::{Clock, Faults, Network, Uses};
 /// Adds a machine with an address and a host name.
 pub fn machine(ip: Ipv4Addr, name: &str) -> Id {
     with_kernel(|kernel| kernel.add_machine(ip, name))
-}
-
-/// Gives a machine another host name.
-pub fn add_alias(machine: Id, name: &str) {
-    with_kernel(|kernel| kernel.machines[machine.0].aliases.push(name.to_owned()));
-}
-
-/// Returns a machine's address.
-pub fn ip(machine: Id) -> Ipv4Addr {
-    with_kernel(|kernel| kernel.machines[machine.0].ip)
 }
 
 /// Moves a machine whose process is not running to another address.

@@ -73,7 +73,7 @@ pub struct Options {
     /// What the report should say about a system's configuration.
     #[doc(hidden)]
     pub notes: &'static [&'static str],
-    /// When the wall clocks start, in seconds since 1970.
+    /// When the wall clocks start, in seconds since 1970, unless that is [`NOON`].
     #[doc(hidden)]
     pub date: Option<u64>,
     /// Whether a service has a dependency that only has to start.
@@ -235,3 +235,8 @@ pub fn configure(options: Options) {
 pub(crate) fn current() -> Options {
     CURRENT.get().copied().unwrap_or_default().with_recording()
 }
+
+/// When the wall clocks of a new case start: at noon on 1 January 2026. A clock that is a little
+/// off then still shows that day. A saved case without a date starts at the midnight before.
+#[doc(hidden)]
+pub const NOON: u64 = 1_767_268_800;

@@ -75,6 +75,8 @@ pub(crate) enum Patience {
     None,
     /// The final command starts after the case's extra wait.
     Waits,
+    /// See [`Run::Prompt`](crate::judging::Run::Prompt).
+    Hurries,
     /// The recovery phase goes on until the system is as well as in these controls.
     Repeats(Box<Controls>),
 }

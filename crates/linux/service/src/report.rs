@@ -221,6 +221,9 @@ impl Campaign<'_> {
         let [struck, missed] = [true, false].map(|it| self.totals.cases(&Fact::Swept(it)));
         let count = if struck == all { "all".to_owned() } else { format!("{struck} of") };
         let mut line = format!("  swept    {count} {all} single-fault cases");
+        if !self.varied.is_empty() {
+            line += ", with the first value of each setting";
+        }
         if missed > 0 {
             line += &format!(" · in {missed} more, the step did not occur");
         }

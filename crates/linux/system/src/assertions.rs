@@ -4,7 +4,7 @@
 use explorer::Verdict;
 use explorer::output::one_line;
 use node::NodeId;
-use serde::de::IgnoredAny;
+use serde::de::{Error as _, IgnoredAny};
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 use service::driver::{Actor, Driver, Event, Fact, Shape};
@@ -61,8 +61,24 @@ enum Numbers {
 /// Reads any JSON as a text that does not depend on the order of its keys.
 fn text<'de, D: Deserializer<'de>>(deserializer: D) -> Result<String, D::Error> {
     let mut value = Value::deserialize(deserializer)?;
+    if has_rounded_number(&value) {
+        return Err(D::Error::custom("a number beyond 64 bits must be written as a string"));
+    }
+
     value.sort_all_objects();
     Ok(value.as_str().map_or_else(|| value.to_string(), str::to_owned))
+}
+
+/// Returns whether parsing may have made two different integers equal.
+fn has_rounded_number(value: &Value) -> bool {
+    match value {
+        Value::Number(number) if number.is_f64() => {
+            number.as_f64().is_some_and(|number| number.abs() >= i64::MAX as f64)
+        }
+        Value::Array(items) => items.iter().any(has_rounded_number),
+        Value::Object(fields) => fields.values().any(has_rounded_number),
+        _ => false,
+    }
 }
 
 #[derive(Deserialize)]
@@ -132,7 +148,10 @@ impl Assertions {
 
     fn handle(&self, driver: &Driver, node: NodeId, record: Record) -> Result<(), String> {
         // A mistyped invariant would check nothing.
-        if let Some(key) = record.others.keys().find(|key| key.starts_with("tribunal_")) {
+        let is_mistyped = |key: &&String| {
+            key.starts_with("tribunal_") || ["agree", "never_decreases"].contains(&key.as_str())
+        };
+        if let Some(key) = record.others.keys().find(is_mistyped) {
             let known = "`tribunal_agree` or `tribunal_never_decreases`";
             return Err(format!("unknown key {key:?}, expected {known}"));
         }

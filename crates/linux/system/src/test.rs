@@ -82,7 +82,7 @@ fn options(file: &File) -> Options {
     let leak = |text: &String| &*text.clone().leak();
     options.allow_unchecked = file.allow_unchecked.iter().map(leak).collect::<Vec<_>>().leak();
     let known =
-        file.ignore.iter().map(|known| (leak(known.signature.get_ref()), leak(&known.message)));
+        file.ignore.iter().map(|known| (leak(known.signature.get_ref()), leak(&known.condition())));
     options.ignore = known.collect::<Vec<_>>().leak();
     let errors = file.unsimulated.iter().map(|(call, error)| (leak(call), leak(error.get_ref())));
     options.unsimulated = errors.collect::<Vec<_>>().leak();
@@ -101,7 +101,9 @@ fn options(file: &File) -> Options {
     let hosts = file.machines.keys().chain(aliases).map(|name| leak(name.get_ref()));
     options.hosts = hosts.collect::<Vec<_>>().leak();
     options.available_during = file.available_during.map_or("", |kinds| leak(&kinds.list(",")));
-    (options.date, options.adapts_deadline) = (file.date, file.deadline_s.is_none());
+    // A prepared system goes on from the end of its preparation.
+    options.date = file.date.or(file.prepare.then_some(service::NOON));
+    options.adapts_deadline = file.deadline_s.is_none();
     let mut conditions = file.machines.values().flat_map(|group| group.managed.conditions.values());
     options.has_plain_dependency = conditions.any(|it| *it == Condition::Started);
     options.says_partition = !file.text.parse().is_ok_and(|table| lists_cut(&table));
@@ -198,7 +200,8 @@ impl test_runner::Test for Test {
         let usual_seeds = if self.is_journey() { 0 } else { 100 };
         let seeds = file.and_then(|file| file.seeds).map_or(usual_seeds, u64::from);
         let known = file.iter().flat_map(|it| &it.ignore);
-        let except = known.map(|it| signature::pattern(it.signature.get_ref(), &it.message));
+        let except =
+            known.map(|known| signature::pattern(known.signature.get_ref(), &known.condition()));
         // Failures are masked before they are compared with the patterns.
         let options = file.map(options).unwrap_or_default();
         let mask = |pattern: &str| mask_signature(&options, pattern);

@@ -106,7 +106,7 @@ impl Aligner<'_> {
 
     fn weight(&self, word: &Word) -> u64 {
         match &word.id {
-            Some(id) if id.is_own => weight::OWN_ID,
+            Some(id) if id.is_own() => weight::OWN_ID,
             Some(_) => weight::REFERENCE,
             None if word.form == Form::Time => weight::TIME,
             None if self.may_vary(word) => weight::GENERATED,

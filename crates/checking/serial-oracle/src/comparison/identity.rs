@@ -1,22 +1,22 @@
-//! Checks that renamed and generated ids still identify the same things as in the serial run.
+//! Checks that renumbered and generated ids still identify the same things as in the serial run.
 //!
 //! - **Ids do not merge.** A column has at least as many different ids as in the serial run, or
-//!   else two guests have got one room. It may have more, such as those of concurrent workers.
+//!   else two guests have got one room.
 //! - **References stay intact.** If a reply or a row has the id of some row in the serial run, it
 //!   has that row's id in the case too. Otherwise a caller has been given someone else's order.
 //!
 //! Equal UUIDs always mean the same thing. Equal numbers often do not, because each sequence starts
-//! at 1. So a number counts as a reference only if the names fit, as `order_id` and `orders` do.
+//! at 1. So a number may refer to any row that has it, and one of those must fit.
 
-use super::{Comparison, Initial};
+use super::renumbering::{Trend, field_of, number_in, value_of};
+use super::{Comparison, Effort};
 use crate::Oracle;
 use crate::align::{Change, ChangeKind};
 use crate::output::ids::{is_id, is_own};
 use crate::output::words::Form;
 use crate::output::{Output, Span, Word, hash};
 use checkers::Verdict;
-use history::requests::STATE;
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// An id in more places, such as a tenant's in each row, would take quadratic time to follow.
@@ -26,63 +26,143 @@ const MAX_PLACES: usize = 64;
 const MIN_TOKEN_LEN: usize = 8;
 const MIN_RANDOM_LEN: usize = 16;
 
-/// An id in the model, with the word that stands for it in the case.
-struct Occurrence<'a> {
-    /// The index of its comparison.
+/// An id or a number in the model, with the word that stands for it in the case.
+pub(super) struct Occurrence<'a> {
+    pub(super) comparison: &'a Comparison,
+    /// The index of that.
     result: usize,
-    is_in_state: bool,
-    /// Its words on both sides, the hashes of their texts, and its first word in the model.
-    pair: Change,
-    model: u64,
-    actual: u64,
-    word: &'a Word,
+    /// Its words on both sides, their values, and its first word in the model.
+    pub(super) pair: Change,
+    pub(super) model: u64,
+    pub(super) actual: u64,
+    pub(super) word: &'a Word,
+    /// See [`field_of`].
+    pub(super) field: u64,
+    /// Whether its column has had it from the start.
+    is_old: bool,
     /// Whether it is too long to equal another by chance.
     is_unique: bool,
     /// Whether it also differs from all others that are generated in the same second.
     is_random: bool,
-    /// Whether `state` lists what it identifies, in a table that may have no name.
-    is_listed: bool,
     /// Identifies its field in all rows that differ only in ids and generated words. Such rows are
     /// paired arbitrarily, so any of their ids may stand for this one.
     place: u64,
 }
 
+/// The occurrences in all results of one run.
+#[derive(Default)]
+pub(super) struct Identities<'a> {
+    all: Vec<Occurrence<'a>>,
+    /// The index of each single word's occurrence, by its result's address and its index there.
+    by_word: FxHashMap<(*const Comparison, usize), usize>,
+    /// By a value of the model, the index of an id with that value in each place.
+    by_value: FxHashMap<u64, BTreeMap<u64, usize>>,
+    /// The values that the model has in each place.
+    model_values: FxHashMap<u64, BTreeSet<u64>>,
+    /// Each value of the case with its place, and with whether the model's row there is old.
+    actual_values: FxHashSet<(u64, u64, bool)>,
+}
+
+/// An id that no longer identifies what it did.
+pub(super) struct Broken {
+    pub(super) result: usize,
+    pub(super) change: Change,
+    /// Whether it repeats another. Otherwise it names the wrong row.
+    pub(super) has_merged: bool,
+}
+
 impl Oracle<'_> {
-    /// Returns, for each comparison, the ids that have merged or that refer to the wrong row.
+    pub(super) fn identities<'a>(
+        &self,
+        comparisons: &[&'a Comparison],
+    ) -> Result<Identities<'a>, Verdict> {
+        let mut identities = Identities::default();
+        for (result, comparison) in comparisons.iter().enumerate() {
+            for occurrence in self.occurrences(result, comparison)? {
+                identities.add(occurrence);
+            }
+        }
+        Ok(identities)
+    }
+
+    /// Returns the ids that have merged, or else those that refer to the wrong row, in the results
+    /// that are right otherwise. Next to a wrong row, the pairing of ids means little.
     pub(super) fn broken_identities(
         &self,
-        comparisons: &[&Comparison],
-    ) -> Result<Vec<Vec<Change>>, Verdict> {
-        let initial = self.initial()?;
-        let mut occurrences = Vec::new();
-        for (result, comparison) in comparisons.iter().enumerate() {
-            occurrences.extend(self.occurrences(result, comparison, initial));
+        identities: &Identities<'_>,
+        is_right: impl Fn(usize) -> bool,
+        effort: Effort,
+    ) -> Result<Vec<Broken>, Verdict> {
+        let broken = |id: &Occurrence<'_>, has_merged| Broken {
+            result: id.result,
+            change: id.pair.clone(),
+            has_merged,
+        };
+        let ids = Vec::from_iter(identities.all.iter().filter(|id| is_right(id.result)));
+
+        // Numbers that are drawn at random can be equal by chance.
+        let mut merged = merged(&ids);
+        merged.retain(|id| id.is_identifier() || !self.learned.is_generated(id.word));
+        if !merged.is_empty() {
+            return Ok(merged.into_iter().map(|id| broken(id, true)).collect());
         }
 
-        let mut broken = merged(&occurrences);
-        if broken.is_empty() {
+        let renumbered = ids.iter().filter(|id| id.differs());
+        let renumbered =
+            BTreeSet::from_iter(renumbered.filter_map(|id| Some((id.name()?, id.model))));
+
+        let mut dangling = Vec::new();
+        for id in ids.into_iter().filter(|id| id.is_identifier()) {
+            let mut targets = identities.targets(id);
+            targets.retain(|target| is_right(target.result));
+            let is_followed = id.name().is_some_and(|name| renumbered.contains(&(name, id.model)));
+            if self.dangles(identities, id, &targets, is_followed, effort)? {
+                dangling.push(broken(id, false));
+            }
+        }
+        Ok(dangling)
+    }
+
+    /// Returns whether an id refers to a new row in the model, and not to that row in the case.
+    /// `is_followed` says that another id with its key and its value has changed.
+    fn dangles(
+        &self,
+        identities: &Identities<'_>,
+        id: &Occurrence<'_>,
+        targets: &[&Occurrence<'_>],
+        is_followed: bool,
+        effort: Effort,
+    ) -> Result<bool, Verdict> {
+        let has_new_target =
+            targets.iter().any(|target| target.model == id.model && !target.is_old);
+        let fits = |target: &&Occurrence<'_>| {
+            identities.case_has(target, id.actual) && !(target.is_old && is_followed)
+        };
+        if !has_new_target || targets.iter().any(fits) {
+            return Ok(false);
+        }
+
+        if id.is_unique {
             // A name from the start may be that of a process, which changes at each restart.
-            broken = dangling(&occurrences);
-            broken.retain(|id| {
-                let words = comparisons[id.result].model.output.words_of(&id.pair.model);
-                !words.iter().any(|word| initial.has_name(word))
-            });
+            let words = id.comparison.model.output.words_of(&id.pair.model);
+            let initial = self.initial()?;
+            return Ok(!words.iter().any(|word| initial.has_name(word)));
         }
 
-        let mut changes = vec![Vec::new(); comparisons.len()];
-        for id in broken {
-            changes[id.result].push(id.pair.clone());
-        }
-        Ok(changes)
+        // A number that has stayed as it was may refer to a table that the state does not show.
+        let stands_for_reply = !id.is_in_state() && (id.is_own() || id.is_only_number());
+        Ok(id.differs()
+            || is_followed
+            || stands_for_reply
+            || !id.is_old && self.shows(id, Trend::Advances, effort)?)
     }
 
     fn occurrences<'a>(
         &self,
         result: usize,
         comparison: &'a Comparison,
-        initial: &Initial,
-    ) -> Vec<Occurrence<'a>> {
-        let output = &*comparison.model.output;
+    ) -> Result<Vec<Occurrence<'a>>, Verdict> {
+        let (initial, output) = (self.initial()?, &*comparison.model.output);
         let changes = comparison.alignment.changes.iter();
         let changed_words = changes.flat_map(|change| output.words_of(&change.model));
         let changed_slots: BTreeSet<u64> = changed_words.map(|word| word.field.slot).collect();
@@ -101,7 +181,7 @@ impl Oracle<'_> {
 
         let mut outlines = BTreeMap::new();
         let mut occurrences = Vec::new();
-        for pair in self.id_pairs(comparison) {
+        for pair in self.id_pairs(comparison, &changed_slots) {
             let word = &output.words[pair.model.words.start];
             let text = output.text_of(&pair.model);
             let is_token = is_token(output, &pair.model);
@@ -109,25 +189,27 @@ impl Oracle<'_> {
             let outline = *outlines.entry(word.row).or_insert_with(|| outline(word.row));
 
             occurrences.push(Occurrence {
+                comparison,
                 result,
-                is_in_state: comparison.position.part.is_state(),
-                model: hash(text),
-                actual: hash(comparison.actual.output.text_of(&pair.actual)),
+                model: value_of(text),
+                actual: value_of(comparison.actual.output.text_of(&pair.actual)),
                 word,
-                is_unique: word.form.is_unique() || is_token,
+                field: field_of(output, pair.model.words.start),
+                is_old: initial.has_id(output, word),
+                is_unique: word.form.is_unique() && number_in(text).is_none() || is_token,
                 // A signed token with dots, such as a JWT, may depend only on the time.
                 is_random: word.form == Form::Uuid
                     || is_token && is_whole && text.len() >= MIN_RANDOM_LEN && !text.contains('.'),
-                is_listed: word.id.as_ref().is_some_and(|id| initial.listed.contains(&id.entity)),
                 place: hash((result, outline, word.field.slot)),
                 pair,
             });
         }
-        occurrences
+        Ok(occurrences)
     }
 
-    /// Returns the model's ids, UUIDs and tokens, each with its counterpart.
-    fn id_pairs(&self, comparison: &Comparison) -> Vec<Change> {
+    /// Returns the model's ids, UUIDs and tokens, and the numbers in its changed fields, each with
+    /// its counterpart.
+    fn id_pairs(&self, comparison: &Comparison, changed_slots: &BTreeSet<u64>) -> Vec<Change> {
         let Comparison { model, actual, alignment, .. } = comparison;
         let mut pairs = alignment.tokens.clone();
         pairs.retain(|pair| is_token(&model.output, &pair.model));
@@ -141,7 +223,9 @@ impl Oracle<'_> {
         for (index, word) in model.output.words.iter().enumerate() {
             // Small ids that are drawn at random can be equal by chance.
             let may_collide = word.bytes.len() <= 3 && self.learned.is_generated(word);
-            if (word.id.is_some() && !may_collide || word.form.is_unique())
+            let is_number = changed_slots.contains(&word.field.slot)
+                && number_in(model.output.spell(word)).is_some();
+            if ((word.id.is_some() || is_number) && !may_collide || word.form.is_unique())
                 && !in_tokens.contains(&index)
                 && !is_part_of_token(comparison, index)
                 && let Some(partner) = alignment.partner(index)
@@ -155,6 +239,66 @@ impl Oracle<'_> {
             }
         }
         pairs
+    }
+}
+
+impl<'a> Identities<'a> {
+    fn add(&mut self, id: Occurrence<'a>) {
+        let index = self.all.len();
+        if let Some([word, _]) = id.pair.single_words() {
+            self.by_word.insert((id.comparison, word), index);
+        }
+        if id.is_identifier() {
+            self.by_value.entry(id.model).or_default().insert(id.place, index);
+            self.actual_values.insert((id.actual, id.place, id.is_old));
+        }
+        self.model_values.entry(id.place).or_default().insert(id.model);
+        self.all.push(id);
+    }
+
+    /// Returns the occurrence that a change replaces, if its letters stay, as in `INV2` and `INV34`.
+    pub(super) fn number_at(
+        &self,
+        result: &Comparison,
+        change: &Change,
+    ) -> Option<&Occurrence<'a>> {
+        let number = &self.all[*self.by_word.get(&(result, change.single_words()?[0]))?];
+        let Comparison { model, actual, .. } = result;
+        let [model, actual] =
+            [model.output.text_of(&change.model), actual.output.text_of(&change.actual)]
+                .map(|text| text.trim_end_matches(char::is_numeric));
+        (model == actual || number.is_own()).then_some(number)
+    }
+
+    /// Returns the ids to which one may refer in the model. References in equal rows are paired
+    /// arbitrarily too, so they pool their targets.
+    fn targets(&self, id: &Occurrence<'_>) -> Vec<&Occurrence<'a>> {
+        let pooled = Some(&self.model_values[&id.place]).filter(|all| all.len() <= MAX_PLACES);
+        let values = pooled.into_iter().flatten().filter(|value| **value != id.model);
+
+        let places = values.chain([&id.model]).filter_map(|value| self.by_value.get(value));
+        let others = places.filter(|places| places.len() <= MAX_PLACES).flat_map(BTreeMap::values);
+        others.map(|index| &self.all[*index]).filter(|other| id.may_refer_to(other)).collect()
+    }
+
+    /// Returns whether the case has a value in place of an id, or of one in an equal row.
+    fn case_has(&self, id: &Occurrence<'_>, value: u64) -> bool {
+        self.actual_values.contains(&(value, id.place, id.is_old))
+    }
+
+    /// Returns the ids of the new rows that have a number's value in the model and in the case.
+    pub(super) fn rows_followed_by(&self, number: &Occurrence<'_>) -> Vec<&Occurrence<'a>> {
+        let mut rows = self.targets(number);
+        rows.retain(|row| !row.is_old && self.case_has(row, number.actual));
+        rows
+    }
+
+    /// Returns whether a column has a number in the case that it lacks in the model.
+    pub(super) fn has_gap(&self, id: &Occurrence<'_>) -> bool {
+        let column =
+            || self.all.iter().filter(|other| (other.result, other.field) == (id.result, id.field));
+        let model = BTreeSet::from_iter(column().map(|other| other.model));
+        column().any(|other| !model.contains(&other.actual))
     }
 }
 
@@ -190,64 +334,79 @@ fn is_part_of_token(comparison: &Comparison, index: usize) -> bool {
 }
 
 impl Occurrence<'_> {
-    fn is_own_id(&self) -> bool {
-        self.word.id.as_ref().map_or(is_own(&self.word.field.key), |id| id.is_own)
+    pub(super) fn is_in_state(&self) -> bool {
+        self.comparison.position.part.is_state()
+    }
+
+    fn differs(&self) -> bool {
+        self.model != self.actual
+    }
+
+    /// Returns whether it is more than a plain number.
+    fn is_identifier(&self) -> bool {
+        self.word.id.is_some() || self.is_unique
+    }
+
+    pub(super) fn is_own(&self) -> bool {
+        self.word.id.as_ref().map_or(is_own(&self.word.field.key), |id| id.is_own())
+    }
+
+    /// Returns whether it is the `id` of a row of the state.
+    pub(super) fn is_row_number(&self) -> bool {
+        self.is_in_state() && self.is_own()
+    }
+
+    /// Returns whether its output has no other number, like `{"result": 34}`.
+    pub(super) fn is_only_number(&self) -> bool {
+        let mut words = self.comparison.model.output.words.iter();
+        words.all(|word| word.form != Form::Integer || word.hash == self.word.hash)
+    }
+
+    fn name(&self) -> Option<u64> {
+        self.word.id.as_ref()?.name
     }
 
     /// Identifies the ids with which this one must not merge: those of its column in one reading of
     /// the state, or in all replies.
-    fn column(&self) -> Option<u64> {
-        let reading = self.is_in_state.then_some(self.result);
-        if self.is_random {
-            return Some(hash((reading, &self.word.field.key)));
-        }
-
-        match self.word.id.as_ref()? {
-            id if id.is_own || self.is_in_state => Some(hash((reading, id.column))),
-            id => Some(hash(&id.entity)),
+    fn column(&self) -> u64 {
+        let reading = self.is_in_state().then_some(self.result);
+        match self.name() {
+            _ if self.is_random => hash((reading, &self.word.field.key)),
+            Some(name) if !self.is_in_state() => name,
+            _ => hash((reading, self.field)),
         }
     }
 
-    /// Returns whether this id refers to another with the same text in the model.
-    fn refers_to(&self, target: &Self) -> bool {
-        let is_candidate = match (self.is_in_state, target.is_in_state) {
-            (true, true) => self.result == target.result && !self.is_own_id() && target.is_own_id(),
+    /// Returns whether this may be a reference to another, if both have one value in the model.
+    fn may_refer_to(&self, target: &Occurrence<'_>) -> bool {
+        // A row without an `id` may be numbered by a key such as `order_id`, or by a link.
+        let is_numbered = !target.word.field.table.has_own_id && target.field != self.field;
+        let has_its_name = self.word.id.is_none() || self.name() == target.name();
+        let is_row = target.is_own() || !self.is_unique && is_numbered && has_its_name;
+
+        let [own, other] = [self.comparison, target.comparison].map(|result| &result.position);
+        match (self.is_in_state(), target.is_in_state()) {
+            (true, true) => self.result == target.result && !self.is_own() && is_row,
             (true, false) => false,
-            (false, true) => true,
-            // A repeated request with an idempotency key gets the first one's id.
+            // The initial state has a run of its own, which draws the tokens of a first reply.
+            (false, true) => own.request_count <= other.request_count && (is_row || self.is_unique),
+            // A repeated request with an idempotency key gets the first one's id, and a reply may
+            // spell out its own.
+            (false, false) if self.result == target.result => !self.is_identifier(),
             (false, false) => {
                 let has_same_path = self.word.field.slot == target.word.field.slot;
-                target.result < self.result && target.is_own_id() && has_same_path
+                target.result < self.result && target.is_own() && has_same_path
             }
-        };
-
-        is_candidate && (self.is_unique || self.has_name_of(target))
-    }
-
-    fn has_name_of(&self, target: &Self) -> bool {
-        let Some((own, other)) = self.word.id.as_ref().zip(target.word.id.as_ref()) else {
-            return false;
-        };
-
-        // A reply usually has the new row, or a part of it.
-        let keys = &self.word.field.table.keys;
-        let other_keys = &target.word.field.table.keys;
-        let is_same_row = own.is_own && other.is_own && keys.is_subset(other_keys);
-
-        let table = &target.word.field.table;
-        let is_unnamed =
-            other.is_own && table.name == STATE && table.id != self.word.field.table.id;
-        is_same_row || own.entity == other.entity || self.is_listed && is_unnamed
+        }
     }
 }
 
 /// Returns the ids that stand for several of the model's, in columns that have too few.
-fn merged<'o, 'a>(occurrences: &'o [Occurrence<'a>]) -> Vec<&'o Occurrence<'a>> {
+fn merged<'o, 'a>(occurrences: &[&'o Occurrence<'a>]) -> Vec<&'o Occurrence<'a>> {
     let mut columns = BTreeMap::<u64, Vec<&Occurrence<'a>>>::new();
-    for occurrence in occurrences {
-        if let Some(column) = occurrence.column() {
-            columns.entry(column).or_default().push(occurrence);
-        }
+    for id in occurrences.iter().filter(|id| id.is_random || id.word.id.is_some() || !id.is_unique)
+    {
+        columns.entry(id.column()).or_default().push(id);
     }
 
     let mut merged = Vec::new();
@@ -260,39 +419,8 @@ fn merged<'o, 'a>(occurrences: &'o [Occurrence<'a>]) -> Vec<&'o Occurrence<'a>> 
         let expected: BTreeSet<&u64> = meanings.values().flatten().collect();
         if meanings.len() < expected.len() {
             let is_shared = |id: &&Occurrence<'a>| meanings[&id.actual].len() > 1;
-            let shared = column.into_iter().filter(is_shared);
-            merged.extend(shared.filter(|id| id.model != id.actual));
+            merged.extend(column.into_iter().filter(is_shared).filter(|id| id.differs()));
         }
     }
     merged
-}
-
-/// Returns the references whose targets have other ids in the case.
-fn dangling<'o, 'a>(occurrences: &'o [Occurrence<'a>]) -> Vec<&'o Occurrence<'a>> {
-    let mut by_text = FxHashMap::<u64, BTreeMap<u64, &Occurrence<'a>>>::default();
-    let mut places_in_case = FxHashMap::<u64, BTreeSet<u64>>::default();
-    for id in occurrences {
-        by_text.entry(id.model).or_default().insert(id.place, id);
-        places_in_case.entry(id.actual).or_default().insert(id.place);
-    }
-
-    // References in equal rows are paired arbitrarily too, so they pool their targets.
-    let mut references = Vec::new();
-    let mut targets = FxHashMap::<u64, BTreeSet<u64>>::default();
-    for id in occurrences {
-        let equal_ids = &by_text[&id.model];
-        if equal_ids.len() > MAX_PLACES || !equal_ids.values().any(|other| id.refers_to(other)) {
-            continue;
-        }
-
-        // A reply's `"id": 1` may mean any column of the state that has a 1.
-        let may_be_meant =
-            |other: &&&Occurrence<'a>| id.refers_to(other) || !id.is_in_state && other.is_in_state;
-        let places = equal_ids.values().filter(may_be_meant).map(|other| other.place);
-        targets.entry(id.place).or_default().extend(places);
-        references.push(id);
-    }
-
-    references.retain(|id| targets[&id.place].is_disjoint(&places_in_case[&id.actual]));
-    references
 }

@@ -6,16 +6,16 @@
 //!
 //! - It is *generated*: that very word also differs between variants of the serial run, as a token
 //!   or a timestamp does. See [`generated`].
-//! - It is a new id with another number, or it repeats such an id. See [`renaming`].
+//! - It is the number of a row that the case has created, or follows that. See [`renumbering`].
 //!
 //! Neither excuses a word that a request should have replaced, or lets two ids merge
 //! ([`identity`]). A missing or extra row has no excuse at all.
 
 mod generated;
 mod identity;
-mod renaming;
+mod renumbering;
 
-pub(crate) use renaming::{Initial, is_from_sequence, number_in};
+pub(crate) use renumbering::{Initial, is_from_sequence, number_in};
 
 use crate::Oracle;
 use crate::align::{Alignment, Change, ChangeKind};
@@ -23,9 +23,10 @@ use crate::learning::VARIANTS;
 use crate::model::{Position, Reading};
 use crate::output::Word;
 use checkers::Verdict;
-use renaming::Renaming;
+use identity::Identities;
+use renumbering::Trend;
 use std::cell::OnceCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -40,10 +41,13 @@ pub(crate) struct Comparison {
     pub(crate) wrong: Vec<Change>,
     /// Whether an id is wrong only in its relation to another.
     pub(crate) breaks_identity: bool,
+    /// Whether it repeats another, which no setting should accept.
+    pub(crate) has_merged_ids: bool,
     /// The model's variants, and the states before it. Each may cost a run, so they are lazy.
     variants: [OnceCell<Other>; VARIANTS.len()],
     earlier_states: Vec<OnceCell<Other>>,
     lasting_words: Vec<OnceCell<BTreeSet<u64>>>,
+    trends: OnceCell<BTreeMap<u64, Trend>>,
 }
 
 /// Another result of a serial run, aligned with the model.
@@ -65,7 +69,7 @@ pub(crate) struct Circumstances {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Effort {
-    /// Runs no variants, and assumes that they would excuse each change in a varying field. That is
+    /// Makes no further runs, and assumes that they would excuse each change that they can. That is
     /// enough to rule out an order, but not to accept one.
     Quick,
     Full,
@@ -91,9 +95,15 @@ impl Comparison {
     }
 
     /// Returns the model's word and the actual one, if a change replaces just one.
-    fn single_words(&self, change: &Change) -> Option<[&Word; 2]> {
+    pub(crate) fn single_words(&self, change: &Change) -> Option<[&Word; 2]> {
         let [model, actual] = change.single_words()?;
         Some([&self.model.output.words[model], &self.actual.output.words[actual]])
+    }
+
+    /// Returns the model's number and the actual one, if a change replaces just a number.
+    pub(crate) fn numbers(&self, change: &Change) -> Option<[u64; 2]> {
+        let model = number_in(self.model.output.text_of(&change.model))?;
+        Some([model, number_in(self.actual.output.text_of(&change.actual))?])
     }
 }
 
@@ -112,6 +122,8 @@ impl Oracle<'_> {
             variants: Default::default(),
             wrong: Vec::new(),
             breaks_identity: false,
+            has_merged_ids: false,
+            trends: OnceCell::new(),
             position,
             model,
             actual,
@@ -124,12 +136,12 @@ impl Oracle<'_> {
         !comparison.alignment.changes.iter().all(|change| {
             is_excusable(comparison, change)
                 && (self.is_in_varying_field(comparison, change)
-                    || renaming::may_apply(comparison, change, case))
+                    || may_be_renumbered(comparison, change, case))
         })
     }
 
     /// Finds the wrong changes in the results of one run. They are checked together, because ids
-    /// must be renamed alike in the replies and the state.
+    /// must be renumbered alike in the replies and the state.
     pub(crate) fn verify(
         &self,
         comparisons: &mut [&mut Comparison],
@@ -141,27 +153,28 @@ impl Oracle<'_> {
         }
 
         let all: Vec<&Comparison> = comparisons.iter().map(|comparison| &**comparison).collect();
-        let renaming = Renaming::new(self.initial()?, &all);
-        let mut unexcused = Vec::new();
-        for comparison in &all {
-            let mut wrong = Vec::new();
+        let identities = self.identities(&all)?;
+        let mut unexcused = vec![Vec::new(); all.len()];
+        for (result, comparison) in all.iter().enumerate() {
             for change in &comparison.alignment.changes {
-                if !self.has_excuse(comparison, change, &renaming, case, effort)? {
-                    wrong.push(change.clone());
+                if !self.has_excuse(&identities, comparison, change, case, effort)? {
+                    unexcused[result].push(change.clone());
                 }
             }
-            unexcused.push(wrong);
         }
-
-        // Next to a wrong row, the pairing of ids means little.
-        let right = all.iter().zip(&unexcused).filter(|(_, wrong)| wrong.is_empty());
-        let right: Vec<&Comparison> = right.map(|(comparison, _)| *comparison).collect();
-        let mut broken = self.broken_identities(&right)?.into_iter();
+        let broken =
+            self.broken_identities(&identities, |result| unexcused[result].is_empty(), effort)?;
 
         for (comparison, wrong) in comparisons.iter_mut().zip(unexcused) {
-            let is_right = wrong.is_empty();
-            comparison.wrong = if is_right { broken.next().unwrap_or_default() } else { wrong };
-            comparison.breaks_identity = is_right && comparison.differs();
+            comparison.wrong = wrong;
+            comparison.breaks_identity = false;
+            comparison.has_merged_ids = false;
+        }
+        for id in broken {
+            let comparison = &mut *comparisons[id.result];
+            comparison.wrong.push(id.change);
+            comparison.breaks_identity = true;
+            comparison.has_merged_ids |= id.has_merged;
         }
         Ok(())
     }
@@ -180,21 +193,19 @@ impl Oracle<'_> {
 
     fn has_excuse(
         &self,
+        identities: &Identities<'_>,
         comparison: &Comparison,
         change: &Change,
-        renaming: &Renaming<'_>,
         case: &Circumstances,
         effort: Effort,
     ) -> Result<bool, Verdict> {
         if !is_excusable(comparison, change) {
             return Ok(false);
         }
-        if self.is_renamed(comparison, change, renaming, case)? {
-            return Ok(true);
-        }
 
-        Ok(self.is_in_varying_field(comparison, change)
-            && (effort == Effort::Quick || self.is_generated(comparison, change, case)?))
+        let is_generated = self.is_in_varying_field(comparison, change)
+            && (effort == Effort::Quick || self.is_generated(comparison, change, case)?);
+        Ok(is_generated || self.is_renumbered(identities, comparison, change, effort)?)
     }
 
     /// Returns the number of requests after which the serial run still had the actual words here.
@@ -284,4 +295,11 @@ impl Other {
 
 fn is_excusable(comparison: &Comparison, change: &Change) -> bool {
     change.kind == ChangeKind::Words && !comparison.words_of(change).any(|word| word.field.is_exact)
+}
+
+/// Returns whether a renumbering could excuse a change, judging only by its words.
+fn may_be_renumbered(comparison: &Comparison, change: &Change, case: &Circumstances) -> bool {
+    let Some([model, actual]) = comparison.single_words(change) else { return false };
+    let number = number_in(comparison.actual.output.spell(actual));
+    model.id.is_some() || number.is_some_and(|number| case.ids.contains(&number))
 }

@@ -1,8 +1,8 @@
 //! Shortens a row that is too wide for a report.
 //!
 //! Cut at its end, a row with thirty settings would lose its title. So an object keeps the fields
-//! that differ, and then those that tell it apart from other rows. A line keeps its start, and the
-//! words around its first difference.
+//! that differ, and then those that tell it apart from other rows. A list within it keeps its
+//! length and its changed items. A line keeps its start, and the words around its first difference.
 
 use super::{Row, Side};
 use crate::output::{Kind, Output, Span, Tree};
@@ -56,7 +56,7 @@ pub(super) fn distinguishing_slots(outputs: [&Output; 2]) -> BTreeSet<u64> {
 
 impl Side<'_> {
     pub(super) fn abridge(&self, row: &Row<'_>, distinguishing: &BTreeSet<u64>) -> String {
-        if !matches!(row.parts[0].kind, Kind::Object | Kind::Entry) {
+        if row.parts[0].children.is_empty() {
             return self.abridge_text(&row.parts[0].span);
         }
 
@@ -67,10 +67,17 @@ impl Side<'_> {
         let mut fields = Vec::new();
         let mut width = 0;
         for Leaf { keys, value } in &leaves {
-            let mut field = format!("{keys:?}: {}", self.format(&value.span));
-            if field.chars().count() > FIELD_WIDTH {
-                field = format!("{field:.FIELD_WIDTH$}…");
+            let mut text = self.format(&value.span);
+            if text.chars().count() > FIELD_WIDTH {
+                text = match &value.children[..] {
+                    [] => format!("{:.WIDTH$}", self.abridge_text(&value.span)),
+                    items => format!("[… {} in all]", items.len()),
+                };
             }
+            if text.chars().count() > FIELD_WIDTH && !self.differs(value) {
+                text = format!("{text:.FIELD_WIDTH$}…");
+            }
+            let field = format!("{keys:?}: {text}");
 
             width += field.len();
             if width > WIDTH && !fields.is_empty() {
@@ -91,8 +98,21 @@ impl Side<'_> {
             (Kind::Object, entries @ [_, ..]) => {
                 entries.iter().for_each(|entry| self.add_leaves(entry, keys, leaves));
             }
-            _ => leaves.push(Leaf { keys: keys.to_owned(), value: tree }),
+            (_, items) => {
+                leaves.push(Leaf { keys: keys.to_owned(), value: tree });
+
+                let is_long = self.format(&tree.span).chars().count() > FIELD_WIDTH;
+                for (index, item) in items.iter().enumerate().filter(|_| is_long) {
+                    if self.differs(item) {
+                        self.add_leaves(item, &format!("{keys}[{index}]"), leaves);
+                    }
+                }
+            }
         }
+    }
+
+    fn differs(&self, value: &Tree) -> bool {
+        self.changed.range(value.span.bytes.clone()).next().is_some()
     }
 
     /// Ranks a field. In a row that only one side has, all fields differ, and the second rank
@@ -101,7 +121,6 @@ impl Side<'_> {
         let words = self.output.words_of(&value.span);
         let is_generated = words.iter().any(|word| self.learned.placeholder(word).is_some());
         let is_distinct = words.iter().any(|word| distinguishing.contains(&word.field.slot));
-        let differs = self.changed.range(value.span.bytes.clone()).next().is_some();
 
         let as_name = match value.kind {
             _ if is_generated || words.is_empty() => Rank::Other,
@@ -109,20 +128,34 @@ impl Side<'_> {
             Kind::String => Rank::HasText,
             _ => Rank::Other,
         };
-        [if differs { Rank::Differs } else { Rank::Other }, as_name]
+        [if self.differs(value) { Rank::Differs } else { Rank::Other }, as_name]
     }
 
     fn abridge_text(&self, span: &Span) -> String {
         let Span { words, bytes } = span;
-        let first_wrong = self.wrong_words.range(words.clone()).next();
-        let Some(wrong) = first_wrong.filter(|wrong| **wrong > words.start + 2 * CONTEXT) else {
+        let first_byte = self.changed.range(bytes.start..=bytes.end).next().unwrap_or(&bytes.start);
+        let before =
+            self.output.words_of(span).partition_point(|word| word.bytes.start < *first_byte);
+        if before <= 2 * CONTEXT {
             return self.format(span);
-        };
+        }
 
         let byte_of = |word: usize| self.output.words[word].bytes.start;
-        let gap = words.start + CONTEXT..wrong - CONTEXT;
+        let gap = words.start + CONTEXT..words.start + before - CONTEXT;
         let start = Span { words: words.start..gap.start, bytes: bytes.start..byte_of(gap.start) };
         let rest = Span { words: gap.end..words.end, bytes: byte_of(gap.end)..bytes.end };
         format!("{} … {}", self.format(&start), self.format(&rest))
     }
+}
+
+/// Returns the texts of two outputs around their first difference from these offsets on.
+pub(super) fn excerpts(sides: [(&Output, usize); 2]) -> [String; 2] {
+    let [model, actual] = sides.map(|(output, start)| &output.text[start..]);
+    let equal = model.chars().zip(actual.chars()).take_while(|(one, other)| one == other).count();
+
+    [model, actual].map(|text| {
+        let shown = text.chars().skip(equal.saturating_sub(CONTEXT)).take(FIELD_WIDTH);
+        let escape = |c: char| if c.is_control() { c.escape_debug().to_string() } else { c.into() };
+        format!("…{}…", String::from_iter(shown.map(escape)))
+    })
 }

@@ -251,7 +251,20 @@ impl<'a> Diff<'a> {
 
     /// Formats the differences as further lines of a message.
     pub(crate) fn text(&self) -> String {
-        self.lines().iter().map(|line| format!("\n    {}", one_line(line))).collect()
+        let mut lines = Vec::from_iter(self.lines().iter().map(|line| one_line(line)));
+
+        // Shortening can hide a difference, as at the end of a long word.
+        let side = |sign| lines.iter().filter_map(move |line| line.strip_prefix(sign));
+        if let Some(Change { model, actual, .. }) = self.comparison.wrong.first()
+            && side('-').eq(side('+'))
+        {
+            let [model, actual] = abridge::excerpts([
+                (self.model.output, model.bytes.start),
+                (self.actual.output, actual.bytes.start),
+            ]);
+            lines.extend([format!("- {model}"), format!("+ {actual}")]);
+        }
+        lines.iter().map(|line| format!("\n    {line}")).collect()
     }
 
     fn lines(&self) -> Vec<String> {

@@ -168,7 +168,8 @@ impl Builder<'_> {
             Node::Text(text) => self.add_value(Kind::String, &text, field),
             Node::Word(text) => self.add_value(Kind::Text, &text, field),
             Node::List(items) => {
-                let inner = Rc::new(Field { is_in_list: true, ..Field::clone(field) });
+                let inner =
+                    Rc::new(Field { is_in_list: true, is_item: true, ..Field::clone(field) });
                 let add_item = |builder: &mut Self, item| builder.add_row(item, &inner);
                 self.add_joined(Kind::List(field.clone()), ["[", ", ", "]"], items, add_item)
             }
@@ -322,25 +323,29 @@ impl Builder<'_> {
             return None;
         }
 
-        let is_own = ids::is_own(name);
-        let column = if has_id_key || is_own { hash((table.id, key)) } else { hash(name) };
-        Some(Id { column, entity: ids::entity(if is_own { &table.name } else { name }), is_own })
+        let column =
+            if has_id_key || ids::is_own(name) { hash((table.id, key)) } else { hash(name) };
+        let name = match ids::is_own(name) {
+            true => table.is_reference.then_some(word.field.slot),
+            false => Some(hash(name)),
+        };
+        Some(Id { column, name })
     }
 
     fn table_of(&self, style: Style, values: &[(String, Node)], outer: &Field) -> Rc<Table> {
         let keys: BTreeSet<String> = values.iter().map(|(key, _)| key.clone()).collect();
         let has_ids = keys.iter().any(|key| ids::is_id(key));
-        let name = match (style, values.first()) {
+        let label = match (style, values.first()) {
             (Style::Line(_), Some((key, Node::Word(label)))) if key == "#1" && has_ids => label,
-            _ => sections::subject(&outer.key),
+            _ => "",
         };
 
         // Two arrays of `{"id", "name"}` are different tables, but such lines of JSON are one.
         let document = outer.is_in_list.then_some(self.document_count);
         Rc::new(Table {
-            id: hash((outer.slot, document, name, &keys)),
-            name: name.to_owned(),
-            keys,
+            id: hash((outer.slot, document, label, &keys)),
+            has_own_id: keys.iter().any(|key| ids::is_own(key)),
+            is_reference: outer.table.has_own_id && !outer.is_item,
         })
     }
 
@@ -375,6 +380,7 @@ impl Builder<'_> {
             key,
             is_key: false,
             is_in_list: outer.is_in_list,
+            is_item: false,
             table: table.clone(),
         });
         self.fields.insert(id, field.clone());

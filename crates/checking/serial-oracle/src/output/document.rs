@@ -70,6 +70,23 @@ pub(super) fn parse(text: &str, columns: &[&str]) -> Vec<Node> {
     documents.finish()
 }
 
+/// Returns each single value of an output with its key, whatever the output's format.
+pub fn named_values(text: &str) -> Vec<(String, String)> {
+    let mut pending =
+        Vec::from_iter(parse(text, &[]).into_iter().map(|node| (String::new(), node)));
+    let mut values = Vec::new();
+    while let Some((key, node)) = pending.pop() {
+        match node {
+            Node::Text(value) | Node::Word(value) => values.push((key, value)),
+            Node::List(items) | Node::Element(items) => {
+                pending.extend(items.into_iter().map(|item| (key.clone(), item)));
+            }
+            Node::Record(_, fields) => pending.extend(fields),
+        }
+    }
+    values
+}
+
 /// Consumes the next document. Returns `None` if it has only skipped a horizontal rule.
 fn take_document(rest: &mut &str, columns: &[&str]) -> Option<Node> {
     if let Some(value) = take_json(rest) {

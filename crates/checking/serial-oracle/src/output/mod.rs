@@ -12,6 +12,7 @@ mod sections;
 pub(crate) mod time;
 pub(crate) mod words;
 
+pub use document::named_values;
 use ids::Id;
 pub(crate) use sections::is_read;
 use std::collections::{BTreeMap, BTreeSet};
@@ -112,6 +113,8 @@ pub(crate) struct Field {
     pub(crate) is_exact: bool,
     /// Whether it is within an array or a table.
     pub(crate) is_in_list: bool,
+    /// Whether it is the place of such a list's items themselves.
+    pub(crate) is_item: bool,
     pub(crate) table: Rc<Table>,
 }
 
@@ -119,9 +122,9 @@ pub(crate) struct Field {
 #[derive(Default)]
 pub(crate) struct Table {
     pub(crate) id: u64,
-    /// The key that holds its rows, or the first word of its lines.
-    pub(crate) name: String,
-    pub(crate) keys: BTreeSet<String>,
+    pub(crate) has_own_id: bool,
+    /// Whether its one row is a field of a row that has an id, as in `"owner": {"id": 2}`.
+    pub(crate) is_reference: bool,
 }
 
 impl Output {

@@ -45,10 +45,3 @@ pub(super) fn parse(text: &str, columns: &[&str], patterns: &[Pattern]) -> Secti
 pub(crate) fn is_read(key: &str) -> bool {
     key.starts_with(READ)
 }
-
-/// Returns what the values under a key are: `orders` for the read `GET /api/orders/* #2`. Any other
-/// key says that itself.
-pub(super) fn subject(key: &str) -> &str {
-    let path = key.strip_prefix(READ).and_then(|rest| rest.split(' ').next()).unwrap_or_default();
-    path.rsplit('/').find(|segment| !["", "*"].contains(segment)).unwrap_or(key)
-}

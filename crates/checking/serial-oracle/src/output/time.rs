@@ -5,11 +5,13 @@
 //! of ordinary words on which the serial runs agree, so it is compared too.
 
 use jiff::civil::Date;
+use jiff::fmt::strtime::BrokenDownTime;
 
-const MINUTE: i64 = 60;
-const HOUR: i64 = 60 * MINUTE;
-const MONTHS: [&str; 12] =
-    ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
+const HOUR: i64 = 3600;
+/// The formats of ISO 8601, SQL and HTTP, and a time of day. Seconds may follow each.
+const FORMATS: [&str; 4] = ["%Y-%m-%dT%H:%M", "%Y-%m-%d %H:%M", "%a, %d %b %Y %H:%M", "%H:%M"];
+/// The furthest that the first colon is from the start of those.
+const MAX_BEFORE_COLON: usize = 19;
 /// The digits of a Unix timestamp in seconds, milliseconds, microseconds and nanoseconds.
 const UNIX_DIGITS: [usize; 4] = [10, 13, 16, 19];
 
@@ -28,16 +30,9 @@ pub(crate) struct Time {
 impl Time {
     /// Reads the timestamp with which a text starts.
     pub(crate) fn parse(text: &str) -> Option<Self> {
-        if let Some((date, len)) = parse_date(text) {
-            let time = parse_time_of_day(&text[len..])?;
-            let midnight = date.duration_since(Date::constant(1970, 1, 1)).as_secs();
-            let seconds = midnight + time.seconds;
-            return Some(Self { len: len + time.len, seconds, has_date: true, ..time });
-        }
-
         // Otherwise the start of a hexadecimal token could pass for a timestamp.
         let ends_word = |time: &Self| !text[time.len..].starts_with(char::is_alphanumeric);
-        parse_time_of_day(text).or_else(|| parse_unix_time(text).filter(ends_word))
+        parse_civil_time(text).or_else(|| parse_unix_time(text).filter(ends_word))
     }
 
     /// Returns how many seconds this is after another time.
@@ -60,37 +55,28 @@ impl Time {
     }
 }
 
-/// Reads a date of ISO 8601 or HTTP. The length includes the separator before the time of day.
-fn parse_date(text: &str) -> Option<(Date, usize)> {
-    const ISO: [&str; 2] = ["0000-00-00T", "0000-00-00 "];
-    const HTTP: &str = "aaa, 00 aaa 0000 ";
-
-    if let Some(pattern) = ISO.iter().find(|pattern| starts_like(text, pattern)) {
-        let year = text[..4].parse().ok()?;
-        let date = Date::new(year, text[5..7].parse().ok()?, text[8..10].parse().ok()?);
-        return Some((date.ok()?, pattern.len()));
-    }
-    if starts_like(text, HTTP) {
-        let month = MONTHS.iter().position(|month| *month == &text[8..11])? + 1;
-        let date = Date::new(text[12..16].parse().ok()?, month as i8, text[5..7].parse().ok()?);
-        return Some((date.ok()?, HTTP.len()));
-    }
-    None
-}
-
-fn parse_time_of_day(text: &str) -> Option<Time> {
-    let patterns = ["00:00:00", "0:00:00", "00:00", "0:00"];
-    let len = patterns.iter().find(|pattern| starts_like(text, pattern))?.len();
-    if count_digits(&text[len..]) > 0 {
+fn parse_civil_time(text: &str) -> Option<Time> {
+    // This skips most words quickly. jiff would also take `3:2` for a time.
+    let colon = text.bytes().take(MAX_BEFORE_COLON + 1).position(|byte| byte == b':')?;
+    if count_digits(&text[colon + 1..]) != 2 {
         return None;
     }
 
-    let mut time = Time { len, seconds: 0, has_date: false, resolution: HOUR };
-    for (digits, unit) in text[..len].split(':').zip([HOUR, MINUTE, 1]) {
-        time.seconds += digits.parse::<i64>().ok()? * unit;
-        time.resolution = unit;
+    let parse = |format: &&str| BrokenDownTime::parse_prefix(format, text).ok();
+    let (mut fields, mut len) = FORMATS.iter().find_map(parse)?;
+    let mut resolution = 60;
+    if let Ok((seconds, more)) = BrokenDownTime::parse_prefix(":%S", &text[len..])
+        && count_digits(&text[len + 1..]) == 2
+    {
+        fields.set_second(seconds.second()).ok()?;
+        (len, resolution) = (len + more, 1);
     }
-    Some(time.with_fraction(text))
+
+    let epoch = Date::constant(1970, 1, 1);
+    let date = fields.year().map(|_| fields.to_date()).transpose().ok()?;
+    let time = date.unwrap_or(epoch).to_datetime(fields.to_time().ok()?);
+    let seconds = time.duration_since(epoch.into()).as_secs();
+    Some(Time { len, seconds, has_date: date.is_some(), resolution }.with_fraction(text))
 }
 
 fn parse_unix_time(text: &str) -> Option<Time> {
@@ -107,16 +93,4 @@ fn parse_unix_time(text: &str) -> Option<Time> {
 /// Returns the number of digits with which a text starts.
 pub(super) fn count_digits(text: &str) -> usize {
     text.bytes().take_while(u8::is_ascii_digit).count()
-}
-
-/// Matches the start of a text. In the pattern, `0` is a digit, `f` a hexadecimal one, and `a` a
-/// letter.
-pub(super) fn starts_like(text: &str, pattern: &str) -> bool {
-    text.len() >= pattern.len()
-        && pattern.bytes().zip(text.bytes()).all(|(wanted, byte)| match wanted {
-            b'0' => byte.is_ascii_digit(),
-            b'f' => byte.is_ascii_hexdigit(),
-            b'a' => byte.is_ascii_alphabetic(),
-            _ => wanted == byte,
-        })
 }

@@ -4,7 +4,7 @@
 //! leaves the count of attempts alone. A word's [`Form`] helps to pair rows and to name a mask. It
 //! never masks the word: a balance of 1500000000 has the form of a time, and is still compared.
 
-use super::time::{Time, count_digits, starts_like};
+use super::time::{Time, count_digits};
 use std::ops::Range;
 
 const UUID: &str = "ffffffff-ffff-ffff-ffff-ffffffffffff";
@@ -76,7 +76,10 @@ fn first_word(text: &str) -> Option<(usize, Form)> {
         let form = if is_joiner(first) { Form::Joiner } else { Form::Separator };
         return Some((first.len_utf8(), form));
     }
-    if starts_like(text, UUID) {
+    let fits = |(wanted, byte): (u8, u8)| {
+        if wanted == b'f' { byte.is_ascii_hexdigit() } else { wanted == byte }
+    };
+    if text.len() >= UUID.len() && UUID.bytes().zip(text.bytes()).all(fits) {
         return Some((UUID.len(), Form::Uuid));
     }
     if let Some(time) = Time::parse(text) {

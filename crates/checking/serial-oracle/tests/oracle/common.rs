@@ -20,6 +20,8 @@ pub struct System {
     pub requests: Requests,
     /// The state after no request, after one, and so on. The last one repeats.
     states: Vec<String>,
+    /// The state after more requests than `states` covers, which shows what a second copy adds.
+    doubled: Option<String>,
     /// The reply to the first request, to the second, and so on.
     replies: Vec<String>,
     /// The state once two minutes have passed after a request, if that is another.
@@ -36,7 +38,11 @@ impl System {
             ..Requests::default()
         };
         let states = states.iter().map(ToString::to_string).collect();
-        Self { requests, states, replies: vec![String::new()], aged_state: None }
+        Self { requests, states, doubled: None, replies: vec![String::new()], aged_state: None }
+    }
+
+    pub fn doubling_to(self, state: &str) -> Self {
+        Self { doubled: Some(state.to_owned()), ..self }
     }
 
     pub fn replying(self, replies: &[&str]) -> Self {
@@ -48,7 +54,10 @@ impl System {
         let nth = |all: &'_ [String], index: usize| all[index.min(all.len() - 1)].clone();
         let template = match &self.aged_state {
             Some(aged) if serial.late > Some(Duration::from_secs(120)) => aged.clone(),
-            _ if part.is_state() => nth(&self.states, *request_count),
+            _ if part.is_state() => match &self.doubled {
+                Some(doubled) if *request_count >= self.states.len() => doubled.clone(),
+                _ => nth(&self.states, *request_count),
+            },
             _ => nth(&self.replies, request_count - 1),
         };
         entry(*part, 0..9000, ok(fill(&template, serial.variant)))

@@ -1,7 +1,9 @@
 //! New ids may be renamed, but not merged, alike in the replies and the state.
 
-use crate::common::System;
+use crate::common::{System, log, pick};
 use node::Rng;
+use serde_json::json;
+use serial_oracle::Finding;
 
 /// Formats one row for each id.
 fn rows(form: &str, ids: &[&str]) -> String {
@@ -20,7 +22,8 @@ fn new_ids_may_have_gaps_but_may_not_merge() {
         "order id=ID paid",
         "Order #ID",
     ] {
-        let system = System::new(&["", &rows(form, &["1"]), &rows(form, &["1", "2"])]);
+        let system = System::new(&["", &rows(form, &["1"]), &rows(form, &["1", "2"])])
+            .doubling_to(&rows(form, &["1", "2", "3", "4"]));
         system.check(
             &[&rows(form, &["2", "3"]), &rows(form, &["34", "1"])],
             &[&rows(form, &["1", "1"]), &rows(form, &["7", "7"])],
@@ -44,9 +47,61 @@ fn tables_have_ids_too() {
 }
 
 #[test]
-fn concurrent_workers_may_have_more_ids() {
-    let jobs = |ids| rows(r#"{"worker_id": ID}"#, ids);
-    System::new(&["", &jobs(&["1"]), &jobs(&["1", "1"])]).check(&[&jobs(&["1", "2"])], &[]);
+fn an_id_that_no_run_varies_is_reported_with_the_mask_that_accepts_it() {
+    let jobs = |ids| rows(r#"{"job": "x", "worker_id": ID}"#, ids);
+    let mut system = System::new(&["", &jobs(&["1"]), &jobs(&["1", "1"])]);
+    let case = log(&["", ""], &jobs(&["1", "2"]));
+
+    let Finding::Differs { anomaly, .. } = system.judge(&case) else { panic!("it matches") };
+    assert!(anomaly.message.contains(r#"`mask = ["state.worker_id"]`"#), "{}", anomaly.message);
+
+    system.requests.mask.push("state.worker_id".into());
+    assert_eq!(system.judge(&case), Finding::Matches);
+}
+
+#[test]
+fn the_names_of_tables_and_references_do_not_matter() {
+    const NAMES: [&str; 8] =
+        ["owner", "owners", "users", "people", "categories", "task", "tasks", "zq"];
+
+    for seed in 0..200 {
+        let rng = &mut Rng::new(seed);
+        let [parents, children, reference] = [0; 3].map(|_| pick(rng, &NAMES));
+        let children = if children == parents { "rows" } else { children };
+
+        // Each child is an id and that of its parent.
+        let state = |parent_ids: &[u64], child_ids: &[[u64; 2]]| {
+            let parent = |id: &u64| json!({"id": id, "name": if *id < 3 { *id } else { 0 }});
+            let child =
+                |[id, parent]: &[u64; 2]| json!({"id": id, format!("{reference}_id"): parent});
+            let parent_rows = Vec::from_iter(parent_ids.iter().map(parent));
+            json!({parents: parent_rows, children: Vec::from_iter(child_ids.iter().map(child))})
+                .to_string()
+        };
+        let initial = state(&[1, 2], &[]);
+
+        // The request adds a child to an old parent.
+        System::new(&[&initial, &state(&[1, 2], &[[1, 1]])])
+            .doubling_to(&state(&[1, 2], &[[1, 1], [2, 1]]))
+            .check(
+                &[&state(&[1, 2], &[[2, 1]])],
+                &[[1, 2], [2, 2], [1, 7]]
+                    .map(|child| state(&[1, 2], &[child]))
+                    .each_ref()
+                    .map(String::as_str),
+            );
+
+        // It adds the parent too.
+        System::new(&[&initial, &state(&[1, 2, 3], &[[1, 3]])])
+            .doubling_to(&state(&[1, 2, 3, 4], &[[1, 3], [2, 4]]))
+            .check(
+                &[&state(&[1, 2, 5], &[[1, 5]]), &state(&[1, 2, 4], &[[2, 4]])],
+                &[[1, 3], [1, 2], [2, 6]]
+                    .map(|child| state(&[1, 2, 5], &[child]))
+                    .each_ref()
+                    .map(String::as_str),
+            );
+    }
 }
 
 #[test]
@@ -67,7 +122,8 @@ fn a_count_does_not_follow_the_ids() {
     let item = System::new(&["", r#"{"id": 1, "quantity": 1}"#]);
     item.check(&[], &[r#"{"id": 2, "quantity": 2}"#]);
 
-    let page = System::new(&["<p>0 orders</p>", "<p>1 orders</p>\n/orders/1"]);
+    let page = System::new(&["<p>0 orders</p>", "<p>1 orders</p>\n/orders/1"])
+        .doubling_to("<p>2 orders</p>\n/orders/1\n/orders/2");
     page.check(&["<p>1 orders</p>\n/orders/2"], &["<p>2 orders</p>\n/orders/2"]);
 
     System::new(&["last_id=0", "last_id=1", "last_id=2"]).check(&[], &["last_id=1"]);
@@ -142,9 +198,11 @@ fn a_token_with_dashes_is_one_id() {
 }
 
 #[test]
-fn the_command_of_the_state_names_its_table() {
-    let order = |id| format!(r#"[{{"id": {id}, "items": [{{"order": {id}}}]}}]"#);
-    let system = System::new(&["[]", &order(1)]).replying(&["-> /orders/1"]);
+fn a_plain_number_follows_the_row_with_which_it_advances() {
+    let order = |id| format!(r#"{{"id": {id}, "items": [{{"order": {id}}}]}}"#);
+    let system = System::new(&["", &order(1)])
+        .doubling_to(&(order(1) + &order(2)))
+        .replying(&["-> /orders/1", "-> /orders/2"]);
 
     assert!(system.accepts(&["-> /orders/2"], &order(2)));
     assert!(!system.accepts(&["-> /orders/1"], &order(2)));

@@ -1,6 +1,7 @@
 //! Tests the oracle against models of small systems, whose serial runs cost nothing.
 
 mod common;
+mod diffs;
 mod generated;
 mod ids;
 mod json;

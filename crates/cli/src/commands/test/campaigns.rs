@@ -64,8 +64,13 @@ impl<'a> Campaigns<'a> {
         }
 
         let is_runner = program.target.is_some() || cargo::is_doctest(&program.path);
+        let name = match std::env::var("CARGO_PKG_NAME") {
+            _ if !is_runner => junit::SUITE.to_owned(),
+            Ok(package) => format!("{package}::{}", program.name()),
+            Err(_) => program.name(),
+        };
         let suite = junit::Suite {
-            name: if is_runner { program.name() } else { junit::SUITE.to_owned() },
+            name,
             invocation: is_runner.then(cargo::invocation_id).flatten(),
             cases: Vec::new(),
         };

@@ -89,6 +89,8 @@ pub(super) struct Ports {
     tickets: u64,
     /// The last ephemeral port of each machine.
     last: Map<Id, u16>,
+    /// The machines that use another's entry in `last`, because they share its address.
+    pub(super) shared: Map<Id, Id>,
 }
 
 impl Ports {
@@ -99,10 +101,11 @@ impl Ports {
     /// Returns the next usable ephemeral port. A port is usable if it is free, or if `shares`
     /// returns true for every socket that is bound to it.
     pub(super) fn ephemeral(&mut self, machine: Id, shares: impl Fn(usize) -> bool) -> Option<u16> {
-        let last = self.last.get(&machine).copied().unwrap_or(*EPHEMERAL.end());
+        let owner = self.shared.get(&machine).copied().unwrap_or(machine);
+        let last = self.last.get(&owner).copied().unwrap_or(*EPHEMERAL.end());
         let mut ports = (last + 1..=*EPHEMERAL.end()).chain(*EPHEMERAL.start()..=last);
         let port = ports.find(|port| self.holders(machine, *port).all(&shares))?;
-        self.last.insert(machine, port);
+        self.last.insert(owner, port);
         Some(port)
     }
 

@@ -26,6 +26,7 @@ use inet::Ports;
 use link::{LinkKey, Packet};
 use node::{Map, Set};
 use std::collections::VecDeque;
+use std::net::IpAddr;
 
 #[derive(Default)]
 pub(crate) struct Net {
@@ -41,6 +42,8 @@ pub(crate) struct Net {
     pub(crate) has_name_server: bool,
     /// The machines whose names containers find only while they run.
     pub(crate) hidden_while_down: Set<Id>,
+    /// The addresses that a TCP socket reports in place of its peer's own.
+    pub(crate) shown_addresses: Map<IpAddr, IpAddr>,
     /// The position of the address that came first in the last reply for each asker and name.
     rotations: Map<(Id, String), usize>,
     pub(crate) name_faults: Vec<dns::NameFault>,

@@ -209,12 +209,20 @@ impl Net {
 
     pub(crate) fn peer_address(&self, socket: Socket) -> Result<Address, Errno> {
         let address = match socket {
-            Socket::Tcp(id) => self.tcp[id].peer().map(Address::Inet),
+            Socket::Tcp(id) => self.tcp[id].peer().map(|mut peer| {
+                self.shown_addresses.get(&peer.ip()).inspect(|shown| peer.set_ip(**shown));
+                Address::Inet(peer)
+            }),
             Socket::Udp(id) => self.udp[id].peer.filter(|to| to.port() != 0).map(Address::Inet),
             Socket::Unix(id) => self.unix[id].peer.map(|id| self.local_address(Socket::Unix(id))),
             Socket::Netlink(_) => Some(KERNEL),
         };
         address.ok_or(Errno(libc::ENOTCONN))
+    }
+
+    /// Makes a machine draw its ephemeral TCP ports from another's sequence.
+    pub(crate) fn share_ports(&mut self, machine: Id, other: Id) {
+        self.tcp_ports.shared.insert(machine, other);
     }
 
     /// Returns whether a socket holds a port or a name.

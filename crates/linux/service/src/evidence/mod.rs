@@ -313,7 +313,7 @@ impl Fact {
     }
 
     /// Returns its text, if it has one.
-    pub(crate) fn text_mut(&mut self) -> Option<&mut String> {
+    pub fn text_mut(&mut self) -> Option<&mut String> {
         use Fact::*;
         match self {
             Unchecked(text)

@@ -13,7 +13,7 @@ use super::story::logs;
 use super::story::messages::{Decoded, commit_times};
 use crate::evidence::Fact;
 use crate::job::{Job, Server};
-use crate::options::Options;
+use crate::options::{NOON, Options};
 use crate::protocol::{Detail, Ran, Shown};
 use crate::scenario::anchors::Insight;
 use crate::scenario::config::Settings;
@@ -72,13 +72,15 @@ fn first_run(
         kernel::check_error_name(error).map_err(|why| format!("`unsimulated`, {call}: {why}"))?;
     }
     let mask = Secrets::for_kernel(&options);
+    // Setups stay at midnight, because saved cases that start then use their disks too.
+    let has_no_setups = options.client_kind.is_system() && !options.only_prepares;
     let config = Config {
         deadline,
         strace,
         mask,
         unsimulated,
         snapshots: true,
-        date: options.resumes_at.or(options.date),
+        date: options.resumes_at.or(options.date).or(has_no_setups.then_some(NOON)),
         logs_host_reads: options.only_prepares,
         extends_deadline: options.adapts_deadline,
         // As in `time_step`, prepared disks must not depend on the revision.
@@ -147,6 +149,8 @@ fn first_run(
         facts,
         marks: state.marks.keys().cloned().collect(),
     };
+    // The body of a Rust test goes on from the time of its setups.
+    let may_start_at_noon = has_no_setups || state.setups.images.is_empty();
     setup::keep(&mut state);
     let groups = std::mem::take(&mut state.groups);
     let last_call = Duration::from_millis(
@@ -163,6 +167,7 @@ fn first_run(
         (Some(workload), _) => Ok(Service {
             name: name.to_owned(),
             options: options.with_recording(),
+            date: options.date.or(may_start_at_noon.then_some(NOON)),
             groups,
             varies_starts: state.driven.varies_starts || !state.varied.is_empty(),
             varied: std::mem::take(&mut state.varied),
@@ -340,7 +345,7 @@ fn configure(
         echo: shown.echo,
         strace: shown.strace.clone(),
         mask: Secrets::for_kernel(options),
-        label_mask: Some(Secrets::for_labels(Settings::of(&case.nodes).revision)),
+        label_mask: Some(Secrets::for_labels(options, Settings::of(&case.nodes).revision)),
         is_old_case: is_old,
         exact_sleeps: Settings::of(&case.nodes).revision < 3,
         lacks_aio: Settings::of(&case.nodes).revision < 3,

@@ -4,17 +4,22 @@
 //! then a value may have been escaped, split into lines or packets, or cut off. So this looks for
 //! pieces of it, and compares texts without their escapes and whitespace.
 
+mod credentials;
 mod escapes;
+
+pub(in crate::execution) use credentials::add_credential;
+pub use credentials::mask_credentials;
 
 use crate::evidence::Fact;
 use crate::options::{self, Options};
 use crate::protocol::Ran;
 use checkers::{Anomaly, Verdict};
-use escapes::{Decoded, Reading};
+use credentials::credentials;
+use escapes::{Decoded, Reading, base64_forms};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
+use std::sync::LazyLock;
 use wire::opaque;
 use world::EventKind;
 use world::parts::Tag;
@@ -41,27 +46,6 @@ static OLDER: LazyLock<[Secrets; 2]> = LazyLock::new(|| {
         .map(|values| Secrets::of(values, hosts, &[Reading::Quoted]))
 });
 
-/// The passwords, tokens and cookies of a journey. A run adds those that it generates.
-static CREDENTIALS: Mutex<Option<Secrets>> = Mutex::new(None);
-
-fn credentials() -> MutexGuard<'static, Option<Secrets>> {
-    CREDENTIALS.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-pub(in crate::execution) fn add_credential(value: &str) {
-    let mut credentials = credentials();
-    let known = credentials.get_or_insert_with(|| Secrets::of(&[], options::current().hosts, &[]));
-
-    for reading in [Reading::Quoted, Reading::Encoded] {
-        let bytes = reading.decode(value).bytes;
-        if !known.values.iter().any(|secret| secret.reading == reading && secret.bytes == bytes)
-            && let Some(secret) = Secret::new("CREDENTIAL", value, 0, reading)
-        {
-            known.add(Secret { spares_words: true, ..secret });
-        }
-    }
-}
-
 /// Returns a text without the secrets of this process's trial.
 pub fn masked(text: &str) -> String {
     SECRETS.masked(text)
@@ -77,6 +61,8 @@ pub(in crate::execution) struct Secrets {
     values: Vec<Secret>,
     /// By the hash of a few bytes, whether a piece can start with them. That skips most of a text.
     starts: Vec<bool>,
+    /// By that hash, the indexes of the values that have such a piece.
+    by_start: BTreeMap<usize, BTreeSet<usize>>,
     /// Whether a value is too short for that.
     has_tiny_value: bool,
     hosts: &'static [&'static str],
@@ -168,19 +154,22 @@ fn start_index(text: &[u8]) -> Option<usize> {
     Some((bytes.wrapping_mul(GOLDEN_RATIO) >> (u32::BITS - START_BITS)) as usize)
 }
 
-/// Masks the label of an effect. A send's label has its first two words, and in Redis's inline
-/// `AUTH` the second is a password.
-fn mask_label(text: &mut String) {
+/// A send's label has its first two words, and in Redis's inline `AUTH` the second is a password.
+fn cut_login(text: &mut String) -> &mut String {
     const LOGIN: &str = "\"AUTH ";
     if text.get(..LOGIN.len()).is_some_and(|start| start.eq_ignore_ascii_case(LOGIN)) {
         text.truncate(LOGIN.len());
     }
-    SECRETS.mask(text);
+    text
 }
 
 impl Secrets {
     fn new(options: &Options) -> Self {
-        let all = [options.variables, options.secrets, options.newer_secrets].concat();
+        let mut all = [options.variables, options.secrets, options.newer_secrets].concat();
+        let encoded = Vec::from_iter(all.iter().map(|&(name, value)| (name, base64_forms(value))));
+        for (name, forms) in &encoded {
+            all.extend(forms.iter().map(|form| (*name, form.as_str())));
+        }
         let mut secrets = Self::of(&all, options.hosts, &[Reading::Quoted, Reading::Encoded]);
 
         // Saved signatures may have the masked words of the other secrets.
@@ -197,7 +186,13 @@ impl Secrets {
         readings: &[Reading],
     ) -> Self {
         let starts = vec![false; 1 << START_BITS];
-        let mut secrets = Self { values: Vec::new(), starts, has_tiny_value: false, hosts };
+        let mut secrets = Self {
+            values: Vec::new(),
+            starts,
+            by_start: BTreeMap::new(),
+            has_tiny_value: false,
+            hosts,
+        };
         for (index, &(name, value)) in all.iter().enumerate() {
             let namesakes = all[..index].iter().filter(|(other, _)| *other == name).count();
             for &reading in readings {
@@ -212,7 +207,10 @@ impl Secrets {
     fn add(&mut self, secret: Secret) {
         for piece in secret.pieces.keys() {
             match start_index(piece) {
-                Some(index) => self.starts[index] = true,
+                Some(index) => {
+                    self.starts[index] = true;
+                    self.by_start.entry(index).or_default().insert(self.values.len());
+                }
                 None => self.has_tiny_value = true,
             }
         }
@@ -222,23 +220,27 @@ impl Secrets {
     /// Returns [`Config::mask`](kernel::Config::mask).
     pub(in crate::execution) fn for_kernel(options: &Options) -> Option<fn(&mut String)> {
         let count = options.variables.len() + options.secrets.len() + options.newer_secrets.len();
-        (count > 0 || options.is_journey()).then_some(|text| SECRETS.mask(text))
+        (count > 0 || options.requests.is_some()).then_some(|text| SECRETS.mask(text))
     }
 
     /// Returns the mask for the labels of a case with this revision.
-    pub(in crate::execution) fn for_labels(revision: u32) -> fn(&mut String) {
+    pub(in crate::execution) fn for_labels(options: &Options, revision: u32) -> fn(&mut String) {
         match revision {
-            0 => |text| OLDER[0].mask(text),
-            1 => |text| OLDER[1].mask(text),
-            _ => mask_label,
+            0 => |text| OLDER[0].mask_own(text),
+            1 => |text| OLDER[1].mask_own(text),
+            2 | 3 if !options.is_journey() => |text| SECRETS.mask_own(cut_login(text)),
+            _ => |text| SECRETS.mask(cut_login(text)),
         }
     }
 
     /// Replaces each secret in a text by its variable's name.
     pub(in crate::execution) fn mask(&self, text: &mut String) {
-        for secrets in [self].into_iter().chain(&*credentials()) {
-            secrets.replace(text, |found| found.secret.name.to_owned());
-        }
+        [self].into_iter().chain(&*credentials()).for_each(|secrets| secrets.mask_own(text));
+    }
+
+    /// Like [`mask`](Self::mask), but leaves the credentials that the run has met.
+    fn mask_own(&self, text: &mut String) {
+        self.replace(text, |found| found.secret.name.to_owned());
     }
 
     /// Masks a text that will be compared. `"customer-1"` and `"customer-12"` must still differ,
@@ -289,12 +291,17 @@ impl Secrets {
         let mut all = Vec::new();
         let mut start = 0;
         while start < bytes.len() {
-            if !self.has_tiny_value
-                && start_index(&bytes[start..]).is_none_or(|index| !self.starts[index])
-            {
-                start += 1;
-                continue;
-            }
+            let likely: Vec<&Secret> = match start_index(&bytes[start..]) {
+                _ if self.has_tiny_value => secrets.clone(),
+                Some(index) if self.starts[index] => {
+                    let all = self.by_start[&index].iter().map(|&index| &self.values[index]);
+                    all.filter(|secret| secret.reading == reading).collect()
+                }
+                _ => {
+                    start += 1;
+                    continue;
+                }
+            };
 
             let is_cut = |len: usize| {
                 let (before, after) = bytes.split_at(start + len);
@@ -304,7 +311,7 @@ impl Secrets {
                     _ => after.is_empty() || marks.any(|mark| after.starts_with(mark)),
                 }
             };
-            let candidates = secrets.iter().filter_map(|&secret| {
+            let candidates = likely.into_iter().filter_map(|secret| {
                 let piece = secret.find(&bytes[start..], is_cut)?;
                 let place = places[start].start..places[start + piece.len() - 1].end;
                 Some(Found { secret, piece, place })

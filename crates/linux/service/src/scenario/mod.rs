@@ -106,6 +106,8 @@ impl Group {
 pub struct Service {
     pub(crate) name: String,
     pub(crate) options: Options,
+    /// When the wall clocks of its new cases start, unless that is the kernel's default.
+    pub(crate) date: Option<u64>,
     pub(crate) groups: Vec<Group>,
     pub(crate) varied: Vec<vary::Varied>,
     pub(crate) workload: Workload,
@@ -156,7 +158,7 @@ impl Service {
     /// Gives a new case the settings that all cases of the test have.
     fn set_rules(&self, nodes: &mut [Config]) {
         Settings::update(nodes, |it| {
-            (it.revision, it.exact_calls, it.date) = (Settings::REVISION, true, self.options.date);
+            (it.revision, it.exact_calls, it.date) = (Settings::REVISION, true, self.date);
             it.name_server = self.options.name_server || !self.faults.only(NAME_FAULTS).is_empty();
             it.pins_versions = self.faults.includes(ServiceKind::Upgrade);
         });

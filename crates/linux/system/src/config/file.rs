@@ -154,7 +154,19 @@ pub(crate) struct Known {
     pub(crate) signature: Spanned<String>,
     /// A text that its message contains.
     #[serde(default)]
-    pub(crate) message: String,
+    message: String,
+    /// The only keys in which it may differ from a serial run.
+    differs: Option<Vec<String>>,
+}
+
+impl Known {
+    /// Returns the text of its pattern.
+    pub(crate) fn condition(&self) -> String {
+        match &self.differs {
+            Some(keys) => explorer::signature::limit_to_keys(&self.message, keys),
+            None => self.message.clone(),
+        }
+    }
 }
 
 /// Machines that run the same program.

@@ -5,6 +5,7 @@
 //! faults and makes one request at a time. Serial runs are slow, and the same for every case that
 //! shares their start, so this remembers them.
 
+use super::watched::{Watched, message_mut};
 use checkers::{Anomaly, Verdict};
 use explorer::output::one_line;
 use history::requests::{Entry, Outcome, Part, Requests, Serial};
@@ -114,13 +115,20 @@ impl SerialJudge {
             return known;
         }
 
-        let study = self.new_study(runs, &cast).map(Arc::new);
+        let runs = &Watched::new(runs);
+        let mut study = self.new_study(runs, &cast);
+        match &mut study {
+            Ok(study) => runs.mask(study.survey.texts_mut()),
+            Err(verdict) => runs.mask(message_mut(verdict)),
+        }
+
+        let study = study.map(Arc::new);
         self.with_model(runs, |model| model.studies.insert(cast, study.clone()));
         study
     }
 
-    fn new_study(&self, runs: &dyn Runs, cast: &[usize]) -> Result<Study, Verdict> {
-        let observe = |position: &Position| self.observe(runs, position);
+    fn new_study(&self, runs: &Watched<'_>, cast: &[usize]) -> Result<Study, Verdict> {
+        let observe = |position: &Position| runs.note(self.observe(runs.runs, position));
         let mut requests = self.requests().clone();
         if !requests.is_journey {
             return Ok(Study {
@@ -164,8 +172,7 @@ impl SerialJudge {
 
     /// Notes that a verdict is that of a serial run. A user would blame the case's faults.
     fn blame(&self, serial: &Serial, mut verdict: Verdict) -> Verdict {
-        if let Verdict::Violated(Anomaly { message, .. }) | Verdict::Unknown(message) = &mut verdict
-        {
+        if let Some(message) = message_mut(&mut verdict) {
             let order = self.requests().describe(&serial.order);
             *message +=
                 &format!("\n  note     this happened without faults, in the serial run of {order}");
@@ -179,9 +186,11 @@ impl Judge for SerialJudge {
         let study = self.study(runs, self.cast(runs, runs.calls())?)?;
         let Study { requests, survey } = &*study;
 
-        let observe = |position: &Position| self.observe(runs, position);
+        let watched = Watched::new(runs);
+        let observe = |position: &Position| watched.note(self.observe(runs, position));
         let mut oracle = Oracle::new(requests, &observe, survey);
-        let mut ruling = compare(&mut oracle, survey, runs).unwrap_or_else(Ruling::from);
+        let mut ruling = compare(&mut oracle, survey, &watched).unwrap_or_else(Ruling::from);
+        watched.mask_ruling(&mut ruling);
 
         // A report must say what was compared, and what was left out.
         if requests.is_journey {
@@ -233,8 +242,7 @@ fn compare(oracle: &mut Oracle<'_>, survey: &Survey, runs: &dyn Runs) -> Result<
     }
 
     let holds_with = |fact| Ruling { facts: vec![fact], ..Verdict::Holds.into() };
-    let case = Case { log: &log, shares_start: runs.shares_start(), may_expire: true };
-    let mut ruling = match oracle.judge(case)? {
+    let mut ruling = match find_difference(oracle, survey, runs, &log)? {
         Finding::Matches => Verdict::Holds.into(),
 
         Finding::Aging(keys) => holds_with(Fact::Warning(format!(
@@ -263,8 +271,45 @@ fn compare(oracle: &mut Oracle<'_>, survey: &Survey, runs: &dyn Runs) -> Result<
     };
 
     ruling.facts.extend(unfamiliar);
-    ruling.facts.extend(oracle.has_canceled(&log)?.then_some(Fact::Canceled));
+    ruling.facts.extend(oracle.has_canceled(until_late_reading(&log))?.then_some(Fact::Canceled));
     Ok(ruling)
+}
+
+fn until_late_reading(log: &[Entry]) -> &[Entry] {
+    log.split_inclusive(|entry| entry.part == Part::LateState).next().unwrap_or_default()
+}
+
+/// Judges a log up to its late reading, and then the repeat that follows that.
+fn find_difference(
+    oracle: &mut Oracle<'_>,
+    survey: &Survey,
+    runs: &dyn Runs,
+    log: &[Entry],
+) -> Result<Finding, Verdict> {
+    let shares_start = runs.shares_start();
+    let head = until_late_reading(log);
+    let first = oracle.judge(Case { log: head, shares_start, may_expire: true })?;
+    let is_final = match &first {
+        Finding::Differs { damage, .. } => !damage.has_only_replies,
+        _ => false,
+    };
+    if is_final || head.len() == log.len() {
+        return Ok(first);
+    }
+
+    let rest = Vec::from_iter(log.iter().filter(|entry| entry.part != Part::LateState).cloned());
+    let repeated = oracle.judge(Case { log: &rest, shares_start, may_expire: false })?;
+    if repeated == Finding::Matches {
+        return Ok(first);
+    }
+
+    // The repeat came minutes later than in a serial run, and a session may have expired by then.
+    let mut prompt = runs.log(Run::Prompt)?;
+    correct_outcomes(oracle, survey, &mut prompt)?;
+    match oracle.judge(Case { log: &prompt, shares_start, may_expire: true })? {
+        Finding::Differs { .. } => Ok(repeated),
+        _ => Ok(first),
+    }
 }
 
 /// Gives an unknown outcome to each request that only seems to have succeeded. Returns the facts

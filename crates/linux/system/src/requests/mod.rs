@@ -16,3 +16,4 @@ pub(crate) mod judge;
 pub(crate) mod keys;
 mod pasted;
 pub(crate) mod requester;
+mod watched;

@@ -342,6 +342,10 @@ impl Workers<'_> {
         }
         let lossy = |reason| Broken::File { seed: case.seed, reason };
         let again = self.runner.monitor(case).map_err(lossy)?;
+        if repeat::is_aborted(self.runner, &again) {
+            return Ok(None);
+        }
+
         // Only the second run measures pending work, and measuring can itself fail. So compare the
         // verdicts only if the first run failed.
         let lost = outcome.verdict.is_violated() && !repeat::agree(outcome, &again);

@@ -17,7 +17,15 @@ const SHORT_STEPS: u64 = 100_000;
 /// heap engine, because other engines end it with a wall-clock timeout.
 pub(crate) fn is_repeatable(runner: Runner<'_>, outcome: &Outcome) -> bool {
     let is_livelock = outcome.verdict.anomaly().is_some_and(|found| found.class == "livelock");
-    runner.is_deterministic() && !(is_livelock && runner.engine().is_some())
+    let is_timed_out = is_livelock && runner.engine().is_some();
+    runner.is_deterministic() && !is_timed_out && !is_aborted(runner, outcome)
+}
+
+/// Returns whether an engine has given up on a run, which then has no trace to compare. A case
+/// that takes about as long as its deadline may finish in one run and not in the next.
+pub(crate) fn is_aborted(runner: Runner<'_>, outcome: &Outcome) -> bool {
+    let is_unknown = matches!(outcome.verdict, Verdict::Unknown(_));
+    runner.engine().is_some() && is_unknown && outcome.digest == 0
 }
 
 /// Returns whether two runs have the same digest and the same kind of verdict.
@@ -44,7 +52,7 @@ pub(crate) fn check_replay(
     let fails_alike = !first.verdict.holds() && kind(&first.verdict) == kind(&replay.verdict);
     // A scheduled run that ends early skips the scenario's measurements, which can fail too.
     let passed_same_events = first.verdict.holds() && first.digest == replay.digest;
-    if fails_alike || passed_same_events {
+    if fails_alike || passed_same_events || is_aborted(runner, first) {
         return Ok(());
     }
     check(runner, case, replay)?;
@@ -70,7 +78,7 @@ pub(crate) fn check(runner: Runner<'_>, case: &AnyCase, first: &Outcome) -> Resu
     }
     let is_cheap = runner.engine().is_none() && first.steps <= SHORT_STEPS;
     let runs = (0..if is_cheap { REPEATS } else { 1 }).map(|_| runner.judge(case));
-    match runs.into_iter().find(|again| !agree(first, again)) {
+    match runs.into_iter().find(|again| !agree(first, again) && !is_aborted(runner, again)) {
         Some(again) => Err(explain(runner, case, first, &again)),
         None => Ok(()),
     }

@@ -18,6 +18,8 @@ const PREFIX: &str = "panic / panic / ";
 const ANY_EXIT: &str = "service / ended";
 /// Separates a pattern's signature from the text that the message must contain.
 const WITH_MESSAGE: &str = " ~ ";
+/// Starts a pattern's last part, which lists the only keys in which a case may differ.
+const ONLY_KEYS: &str = "differs only in: ";
 const MARKER: &str = "panics at ";
 /// The start of a message's line with an alias.
 const ALIAS: &str = "  alias    ";
@@ -164,8 +166,28 @@ pub fn pattern(signature: &str, text: &str) -> String {
     if text.is_empty() { signature.to_owned() } else { format!("{signature}{WITH_MESSAGE}{text}") }
 }
 
+/// Narrows the `text` of a [`pattern`] to cases that differ from a serial run in no other keys.
+#[doc(hidden)]
+pub fn limit_to_keys(text: &str, keys: &[String]) -> String {
+    let separator = if text.is_empty() { "" } else { WITH_MESSAGE };
+    format!("{text}{separator}{ONLY_KEYS}{}", difference::join_keys(keys))
+}
+
+/// Returns whether the `text` of a [`pattern`] is from [`limit_to_keys`].
+#[doc(hidden)]
+pub fn is_limited_to_keys(text: &str) -> bool {
+    text.contains(ONLY_KEYS)
+}
+
 /// Returns whether an anomaly matches a [`pattern`].
 pub fn matches_pattern(anomaly: &Anomaly, pattern: &str) -> bool {
+    if let Some((rest, keys)) = pattern.split_once(&format!("{WITH_MESSAGE}{ONLY_KEYS}")) {
+        let accepted = difference::split_keys(keys);
+        let is_covered = |keys: Vec<String>| keys.iter().all(|key| accepted.contains(key));
+        return matches_pattern(anomaly, rest)
+            && difference::all_keys(&anomaly.message).is_some_and(is_covered);
+    }
+
     let mut splits = pattern.match_indices(WITH_MESSAGE).map(|(at, _)| pattern.split_at(at));
     let has = |signature| matches(anomaly, signature) || starts_with(anomaly, signature);
     has(pattern)

@@ -25,6 +25,8 @@ pub enum Run<'a> {
         /// unknown outcome, and is attempted again: a dead connection may cause an error in a 200.
         error_shapes: &'a [u64],
     },
+    /// The case without its late reading, so that it repeats a request before anything expires.
+    Prompt,
     /// The case's machines, with these requests in place of its calls and faults.
     Serial(&'a Serial),
 }

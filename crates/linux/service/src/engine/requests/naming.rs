@@ -16,7 +16,7 @@ use super::judging::Ruling;
 use crate::engine::processes::{Processes, hash};
 use crate::protocol::{Course, Detail};
 use crate::scenario::{ServiceCase, anchors, config, scenes, sweep};
-use checkers::{Anomaly, Verdict};
+use checkers::{Anomaly, Verdict, difference};
 use explorer::shrink::edit::drop_call;
 use explorer::{Finding, Scenario as _};
 use history::requests::{Damage, DamageKind};
@@ -75,11 +75,15 @@ impl Name {
         anomaly.class = self.class.into();
         anomaly.place = format!("{} / {cause}", self.requests.join(" + ")).into();
 
+        // The same requests may have a worse bug, which the signature alone would hide.
+        let mut entry = format!("signature = {}", toml::Value::from(anomaly.signature()));
+        if let Some(keys) = difference::all_keys(&anomaly.message) {
+            entry += &format!(", differs = {}", toml::Value::from(keys));
+        }
+
         // The line must start the file, or TOML puts it in the last table.
-        let signature = toml::Value::from(anomaly.signature());
         anomaly.message += &format!(
-            "\n  hint     to search past it, start the test's file with \
-             `ignore = [{{ signature = {signature} }}]`"
+            "\n  hint     to search past it, start the test's file with `ignore = [{{ {entry} }}]`"
         );
     }
 }

@@ -4,6 +4,7 @@
 //! they continue from the snapshot of a *start*: the time in which the machines get ready.
 
 use super::judging::{Judge, Rehearsals, Ruling, Run, Runs};
+use crate::driver::mask_credentials;
 use crate::engine::processes::{Processes, hash};
 use crate::engine::reruns::{case_as_run, idle};
 use crate::evidence::Fact;
@@ -15,7 +16,7 @@ use checkers::difference::with_earlier;
 use checkers::{Anomaly, Verdict};
 use explorer::campaign::Rank;
 use explorer::output::one_line;
-use explorer::signature::{matches_pattern, pattern};
+use explorer::signature::{is_limited_to_keys, matches_pattern, pattern};
 use explorer::{Finding, Outcome};
 use history::requests::{self, Damage, Entry, OTHER_START, OTHER_START_DELAY, Part, Reply, Serial};
 use std::cell::OnceCell;
@@ -101,9 +102,13 @@ impl<'a> CaseRuns<'a> {
         let first = ruling.verdict.anomaly()?;
 
         // An entry of `ignore` may quote a text that only the first run's message has.
-        // But an accepted reply must not hide a state that goes wrong later.
+        // But an accepted reply must not hide a state that goes wrong later, and an entry that
+        // lists its keys must cover those of the later run.
         let hides_worse = Rank::of(first) == Rank::Reply && Rank::of(&later.anomaly) < Rank::Reply;
-        if self.engine.ignores(first) && !hides_worse {
+        let is_accepted = self.engine.options.ignore.iter().any(|(signature, text)| {
+            !is_limited_to_keys(text) && matches_pattern(first, &pattern(signature, text))
+        });
+        if is_accepted && !hides_worse {
             return None;
         }
 
@@ -132,14 +137,14 @@ impl<'a> CaseRuns<'a> {
         }
     }
 
-    /// Repeats the case with the same faults and choices, but waits longer before it reads the
-    /// state. Few such runs are shown, so it records no events, and may use a snapshot.
-    fn run_patiently(&self, error_shapes: &[u64]) -> Ran {
+    /// Repeats the case with the same faults and choices, but other waits after them. Few such
+    /// runs are shown, so it records no events, and may use a snapshot.
+    fn run_again(&self, attempt: Attempt) -> Ran {
         let original = &self.request;
         let warm = self.engine.warm_request(&self.text, Detail::Outcome);
 
         self.engine.patient_run(Request {
-            attempt: self.patient_attempt(error_shapes),
+            attempt,
             course: original.course,
             snapshots: original.snapshots.or(warm.snapshots),
             ..warm
@@ -176,8 +181,10 @@ impl Runs for CaseRuns<'_> {
         let ran = match run {
             Run::Case => self.ran.get_or_init(|| self.engine.run_once(self.request.clone())),
             Run::Patient { error_shapes } => {
-                self.patient.get_or_init(|| self.run_patiently(error_shapes))
+                self.patient.get_or_init(|| self.run_again(self.patient_attempt(error_shapes)))
             }
+            Run::Prompt => &self
+                .run_again(Attempt { patience: Patience::Hurries, ..self.request.attempt.clone() }),
             Run::Serial(serial) => &self.run_serially(serial),
         };
 
@@ -348,7 +355,10 @@ impl Processes {
 /// Returns the lines of a report that show a reply and its server's log.
 fn quote(reply: &Reply) -> String {
     let words = reply.summary.split_whitespace().chain(reply.text.split_whitespace());
-    let mut lines = format!("    reply  {}", one_line(&Vec::from_iter(words).join(" ")));
+    let mut text = Vec::from_iter(words).join(" ");
+    mask_credentials(&reply.credentials, [&mut text]);
+
+    let mut lines = format!("    reply  {}", one_line(&text));
     for line in &reply.server_log {
         lines += &format!("\n    log    {line}");
     }

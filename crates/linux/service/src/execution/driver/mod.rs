@@ -47,7 +47,7 @@ pub use crate::evidence::Fact;
 pub use crate::evidence::judge::{Actor, Event, Parts, Role};
 pub use crate::evidence::recovery::{Asked, LIMIT, Response, WELL};
 pub use crate::execution::images::{Image, find_image, load_image};
-pub use crate::execution::secrets::masked;
+pub use crate::execution::secrets::{mask_credentials, masked};
 pub use crate::kinds::LATENCY;
 pub use crate::scenario::roles::{Assignment, CallRole};
 pub use calls::{CallsHandle, Operation, PLAN, Turn};

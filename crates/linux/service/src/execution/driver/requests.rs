@@ -73,7 +73,7 @@ impl RequestsHandle<'_> {
         self.shared.state().tell_scene()
     }
 
-    /// Masks one of a journey's credentials in all that leaves the run, apart from its log.
+    /// Masks a credential in all that leaves the run, apart from its log.
     pub fn hide(self, credential: &str) {
         add_credential(credential);
     }
@@ -86,6 +86,16 @@ impl RequestsHandle<'_> {
     /// Returns whether this run gives the system all the time that it may take.
     pub fn is_patient(self) -> bool {
         self.shared.state().patience() == Patience::Waits
+    }
+
+    /// Returns whether this is a [prompt run](crate::judging::Run::Prompt).
+    pub fn is_prompt(self) -> bool {
+        self.shared.state().patience() == Patience::Hurries
+    }
+
+    /// Returns whether the case was saved when a repeat still preceded the late reading.
+    pub fn repeats_early(self) -> bool {
+        self.shared.state().settings().revision < 4
     }
 
     /// Returns whether the case is from the sweep.

@@ -79,14 +79,15 @@ impl State {
     }
 
     fn conflict(&mut self, name: String, shape: Shape<'_>, mut claims: [Claimed; 2]) -> Verdict {
-        claims.iter_mut().for_each(|claim| claim.value = shown(&claim.value));
+        [claims[0].value, claims[1].value] =
+            excerpts(claims.each_ref().map(|claim| cleaned(&claim.value)));
         let [old, new] = &claims;
         let (who, when) = (self.name(new.node), time(old.at));
         let restart = if old.incarnation < new.incarnation { ", before its restart" } else { "" };
 
         let (subject, message) = match shape {
             Shape::Agree { key, .. } => {
-                let (key, other) = (shown(key), self.name(old.node));
+                let (key, other) = (clipped(&cleaned(key)), self.name(old.node));
                 let restart = if old.node == new.node { restart } else { "" };
                 let message = format!(
                     "{who} has {} for {key}, but {other} had {} at {when}{restart}",
@@ -106,9 +107,40 @@ impl State {
     }
 }
 
-/// Shortens a key or a value. Masking comes first, because it would miss a part of a secret.
-fn shown(text: &str) -> String {
-    let text = one_line(&crate::execution::secrets::masked(text));
+/// Masks a key or a value. That precedes any cut, because it would miss a part of a secret.
+fn cleaned(text: &str) -> String {
+    one_line(&crate::execution::secrets::masked(text))
+}
+
+fn clipped(text: &str) -> String {
     let more = if text.chars().count() > MAX_SHOWN { "…" } else { "" };
     format!("{text:.MAX_SHOWN$}{more}")
+}
+
+/// Shortens two values, and keeps their first difference.
+fn excerpts(values: [String; 2]) -> [String; 2] {
+    let pairs = values[0].chars().zip(values[1].chars());
+    let shared = pairs.take_while(|(one, other)| one == other).count();
+    values.map(|value| match shared.checked_sub(MAX_SHOWN * 3 / 4) {
+        Some(skipped @ 1..) => {
+            clipped(&String::from_iter("…".chars().chain(value.chars().skip(skipped))))
+        }
+        _ => clipped(&value),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_values_keep_their_difference() {
+        for shared in [0, 150, 151, 199, 200, 900] {
+            let value = |middle| format!("{}{middle}{}", "é".repeat(shared), "z".repeat(500));
+            let [one, other] = excerpts([value("old"), value("new")]);
+
+            assert!(one.contains("old") && other.contains("new"), "{shared}");
+            assert_eq!(one.chars().count(), MAX_SHOWN + 1);
+        }
+    }
 }

@@ -3,6 +3,8 @@
 //! A secret and the text around it are read in the same way, and then compared. Each reading drops
 //! whitespace, control characters, backslashes and single quotes, which quoting adds and removes.
 
+use base64::prelude::{BASE64_STANDARD_NO_PAD, BASE64_URL_SAFE_NO_PAD, Engine as _};
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 /// The length of the longest escape, `&DiacriticalGrave;`.
@@ -175,4 +177,21 @@ fn entity(name: &str) -> Option<char> {
 
     let index = LATIN_ENTITIES.split(' ').position(|entry| entry == name)?;
     ('\u{a0}'..='\u{ff}').nth(index)
+}
+
+/// Returns the characters that a value has in Base64, at each of the three offsets at which it may
+/// start, and in both alphabets. Those that also depend on its neighbors are left out.
+pub(super) fn base64_forms(value: &str) -> BTreeSet<String> {
+    /// A longer value is usually encoded already, like a key in PEM.
+    const MAX_LEN: usize = 512;
+
+    let mut forms = BTreeSet::new();
+    for offset in (0..3).filter(|_| (super::MIN_LEN..=MAX_LEN).contains(&value.len())) {
+        let bytes = [&[0; 2][..offset], value.as_bytes()].concat();
+        let own = (offset * 8).div_ceil(6)..bytes.len() * 8 / 6;
+        for alphabet in [BASE64_STANDARD_NO_PAD, BASE64_URL_SAFE_NO_PAD] {
+            forms.insert(alphabet.encode(&bytes)[own.clone()].to_owned());
+        }
+    }
+    forms
 }

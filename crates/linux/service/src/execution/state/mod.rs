@@ -357,6 +357,14 @@ impl State {
             let address = ip(self.client(client).index());
             self.clients.machines.push(control::machine(address, &format!("client-{client}")));
         }
+
+        // A serial run has only the first client, and a server may store its client's address.
+        if self.options.requests.is_some()
+            && self.settings().revision >= 4
+            && let [first, others @ ..] = &self.clients.machines[..]
+        {
+            others.iter().for_each(|other| control::masquerade(*other, *first));
+        }
     }
 
     /// Wakes every task that waits for the state to change.

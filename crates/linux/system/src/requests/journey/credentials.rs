@@ -1,17 +1,21 @@
-//! Finds the credentials in a journey's messages, so that reports and saved files can mask them.
+//! Finds the credentials in requests and replies, so that reports and saved files can mask them.
 //!
 //! They are each cookie, each `Authorization`, and each header or field whose name suggests a
 //! password or a token. A `key` alone does not: that is usually an idempotency key, which a story
 //! must show.
 
 use super::Exchange;
-use super::message::{Field, Request, Response, json_fields};
+use super::message::{Destination, Field, Request, Response, json_fields};
 use super::rewrite::Replacements;
+use service::driver::Transcript;
 use std::collections::BTreeSet;
+use wire::http::{self, Connection};
 use wire::names::is_credential;
 
 /// A shorter value occurs by chance. Stories still hide it where it follows a key for a password.
 const MIN_LEN: usize = 6;
+/// The start of each of the [`placeholders`].
+const PLACEHOLDER: &str = "$CREDENTIAL_";
 /// The endings of names that stand for a credential here, besides those of [`is_credential`].
 const TOKEN_NAMES: [&str; 10] = [
     "auth",
@@ -45,6 +49,23 @@ pub(crate) fn of_request(request: &Request) -> Vec<String> {
 
 pub(crate) fn of_response(response: &Response) -> Vec<String> {
     select(&response.headers.0, json_fields(&response.text), response.cookies())
+}
+
+/// Returns those in what a command has sent and read on a connection.
+pub(crate) fn of_transcript(Transcript { sent, read, .. }: &Transcript) -> Vec<String> {
+    let to = Destination { machine: String::new(), port: 0 };
+    let requests = Connection::default().add(sent).unwrap_or_default().into_iter();
+    let responses = http::responses(sent, read).into_iter().flatten();
+
+    let sent = requests.flat_map(|request| of_request(&Request::new(&request.frame, to.clone())));
+    sent.chain(responses.flat_map(|frame| of_response(&Response::new(&frame)))).collect()
+}
+
+/// Returns those in an output, whatever its format, apart from the names that stand for others.
+pub(crate) fn of_output(text: &str) -> Vec<String> {
+    let values = serial_oracle::named_values(text).into_iter();
+    let fields = values.filter(|(_, value)| !value.starts_with(PLACEHOLDER));
+    select(&[], fields.map(|(name, value)| Field { name, value }).collect(), std::iter::empty())
 }
 
 fn select(
@@ -97,7 +118,7 @@ pub(crate) fn placeholders(recorded: &[String], live: &Replacements) -> Replacem
         // Letters, because the oracle may take a word with a number for an id.
         let digits = number.to_string().into_bytes().into_iter();
         let letters = String::from_iter(digits.map(|digit| char::from(digit - b'0' + b'a')));
-        names.insert(live.apply(credential), format!("$CREDENTIAL_{letters}"));
+        names.insert(live.apply(credential), format!("{PLACEHOLDER}{letters}"));
     }
     names
 }

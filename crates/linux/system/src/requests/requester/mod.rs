@@ -5,8 +5,8 @@
 //! *serial run* makes them one at a time without faults. The *oracle* later accepts a case if some
 //! serial run explains its log.
 //!
-//! This file decides which commands run, and when. After the faults, it repeats a request, in order
-//! to find a lock or a key that a fault has left behind. Minutes later, it reads the state again.
+//! This file decides which commands run, and when. After the faults, it reads the state at once and
+//! minutes later. Then it repeats a request, to find a lock or a key that a fault has left behind.
 //! `perform` runs one command, and classifies its result. A journey has `record`, `replay` and
 //! `send` instead.
 
@@ -151,7 +151,7 @@ impl Requester<'_> {
     pub(crate) async fn finish(self) -> u16 {
         let driver = self.run.driver;
         let log = driver.requests().logged();
-        let late_time = self.late_time();
+        let mut late_time = self.late_time();
         driver.commands().take_role(Role::Final);
 
         // Until its caller has repeated it, a request with `retry` may be half done. So the state
@@ -160,6 +160,14 @@ impl Requester<'_> {
         if repeats.is_empty() {
             self.insist(Part::State).await;
             repeats.extend(self.request_to_repeat(&log));
+
+            // No real caller makes that repeat, so it must not repair what the late reading would
+            // show. A patient run has waited for longer before the reading above.
+            let handle = driver.requests();
+            if let Some(at) = late_time.take_if(|_| !handle.repeats_early() && !handle.is_patient())
+            {
+                self.read_late_state(at).await;
+            }
         }
 
         for &index in &repeats {
@@ -191,7 +199,8 @@ impl Requester<'_> {
         let handle = driver.requests();
 
         // `tribunal exec` must show what the workload has seen, before anything expires.
-        if handle.is_old_case() || !handle.has_had_fault() || driver.inspection().is_at_end() {
+        let is_inspected = driver.inspection().is_at_end();
+        if handle.is_old_case() || !handle.has_had_fault() || is_inspected || handle.is_prompt() {
             return None;
         }
 

@@ -6,6 +6,7 @@
 
 use super::send::TIMEOUT;
 use super::{Requester, Scene};
+use crate::requests::journey::credentials;
 use crate::workload::Run;
 use explorer::output::{describe_output, one_line};
 use history::requests::{Entry, Outcome, Part, Reply, STATE, section};
@@ -46,7 +47,13 @@ impl Requester<'_> {
         }
 
         let mut reply = match self.run.scene.get() {
-            Some(scene) => self.execute_in(scene, part, client, crash).await,
+            Some(scene) => {
+                let mut reply = self.execute_in(scene, part, client, crash).await;
+                let printed = credentials::of_output(&reply.text);
+                self.hide(&printed);
+                reply.credentials.extend(printed);
+                reply
+            }
             None => self.execute(part, client, crash).await,
         };
         reply.follows_fault = driver.requests().has_had_fault();
@@ -148,11 +155,17 @@ impl Requester<'_> {
             return unanswered("its machine is down");
         };
 
+        // They must be known before the reply's summary is cut.
+        let mut secrets = credentials::of_output(&String::from_utf8_lossy(&recorded.output.stdout));
+        secrets.extend(recorded.connections.iter().flat_map(credentials::of_transcript));
+        self.hide(&secrets);
+
         let connections = recorded.connections.iter();
         let responses =
             connections.flat_map(|connection| http::responses(&connection.sent, &connection.read));
         let mut reply = reply_of(&recorded.output, responses.collect());
         reply.may_be_cut &= self.can_be_cut(part);
+        reply.credentials.extend(secrets);
 
         match self.find_mistake(&recorded.output, &reply, machine) {
             Some(why) => driver.refuse(format!("`{}` {why}", self.requests.name(part))).await,

@@ -1,0 +1,268 @@
+//! Decides whether a number that differs from the model is that of a new row, or refers to one.
+//!
+//! A failed request can use up a number of a sequence, and concurrent requests can draw theirs in
+//! either order. Serial runs show neither. So **a row that the case has created may have another
+//! number, and any other number may differ only as such a row's does.**
+//!
+//! A key such as `owner_id` does not say whether it numbers its row, or which table it refers to.
+//! The evidence for that is the field's [`Trend`], in a serial run that makes each request twice:
+//! a second task gets a new `task_id`, but the same `owner_id`.
+
+use super::identity::{Identities, Occurrence};
+use super::{Comparison, Effort};
+use crate::Oracle;
+use crate::align::Change;
+use crate::output::words::Form;
+use crate::output::{Output, Word, hash};
+use checkers::Verdict;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The ids that exist before any request.
+#[derive(Default)]
+pub(crate) struct Initial {
+    /// The values of each column of ids.
+    ids: BTreeMap<u64, BTreeSet<u64>>,
+    /// Those columns that number their own rows.
+    own_columns: BTreeSet<u64>,
+    /// The hashes of the stored UUIDs, codes and tokens.
+    names: BTreeSet<u64>,
+}
+
+/// What a second copy of each request does to a field.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Trend {
+    /// It gets a new value, as from a sequence.
+    Advances,
+    /// It gets more rows, but no new value. So it refers to rows that were there before.
+    Repeats,
+    /// Nothing, as when the requests are idempotent. That is no evidence either way.
+    Stays,
+}
+
+impl Initial {
+    pub(super) fn has_name(&self, word: &Word) -> bool {
+        self.names.contains(&word.hash)
+    }
+
+    /// Returns whether an id's column has had it from the start.
+    pub(crate) fn has_id(&self, output: &Output, word: &Word) -> bool {
+        let column = word.id.as_ref().and_then(|id| self.ids.get(&id.column));
+        column.is_some_and(|ids| ids.contains(&value_of(output.spell(word))))
+    }
+
+    /// Returns whether some table has had rows with all of these numbers from the start.
+    fn has_rows(&self, numbers: &[u64]) -> bool {
+        let has_all = |column: &u64| numbers.iter().all(|number| self.ids[column].contains(number));
+        self.own_columns.iter().any(has_all)
+    }
+}
+
+impl Oracle<'_> {
+    pub(crate) fn initial(&self) -> Result<&Initial, Verdict> {
+        if let Some(known) = self.initial.get() {
+            return Ok(known);
+        }
+
+        let mut initial = Initial::default();
+        let output = self.reading_at(&self.state_after(&[]))?.output;
+        for word in &output.words {
+            if let Some(id) = &word.id {
+                initial.ids.entry(id.column).or_default().insert(value_of(output.spell(word)));
+                initial.own_columns.extend(id.is_own().then_some(id.column));
+            }
+            if word.form.is_unique() {
+                initial.names.insert(word.hash);
+            }
+        }
+
+        if !initial.names.is_empty() {
+            initial.names = &initial.names & &self.lasting_words(&[])?;
+        }
+        Ok(self.initial.get_or_init(|| initial))
+    }
+
+    /// Returns whether the renumbering of new rows explains a change.
+    pub(super) fn is_renumbered(
+        &self,
+        identities: &Identities<'_>,
+        comparison: &Comparison,
+        change: &Change,
+        effort: Effort,
+    ) -> Result<bool, Verdict> {
+        let Comparison { model, actual, .. } = comparison;
+        let Some(number) = identities.number_at(comparison, change) else { return Ok(false) };
+        let Some([old, new]) = comparison.single_words(change) else { return Ok(false) };
+
+        let initial = self.initial()?;
+        let is_initial = |output, word| initial.has_id(output, word) || initial.has_name(word);
+        if is_initial(&model.output, old) || is_initial(&actual.output, new) {
+            return Ok(false);
+        }
+
+        Ok(is_from_sequence(old)
+            && is_from_sequence(new)
+            && self.numbers_new_row(number, effort)?
+            || self.follows_new_row(identities, number, effort)?)
+    }
+
+    /// Returns whether an id is the number of a row that the case has created.
+    fn numbers_new_row(&self, id: &Occurrence<'_>, effort: Effort) -> Result<bool, Verdict> {
+        if self.replaces_number(id)? {
+            return Ok(false);
+        }
+        if id.is_row_number() {
+            return Ok(!self.shows(id, Trend::Repeats, effort)?);
+        }
+
+        // A reply may have an old row's number, such as that of the room that a guest has got.
+        let initial = self.initial()?;
+        if id.is_own() && !initial.has_rows(&[id.model]) {
+            return Ok(true);
+        }
+        Ok(!initial.has_rows(&[id.model, id.actual])
+            && (effort == Effort::Quick || self.shows(id, Trend::Advances, effort)?))
+    }
+
+    /// Returns whether a number differs just as a new row's does, and that is no coincidence.
+    fn follows_new_row(
+        &self,
+        identities: &Identities<'_>,
+        number: &Occurrence<'_>,
+        effort: Effort,
+    ) -> Result<bool, Verdict> {
+        let is_id = number.word.id.is_some();
+        // In `2 orders`, the 2 has replaced a 1. An id may replace another, as in `last_order_id`.
+        if !is_id && self.replaces_number(number)? {
+            return Ok(false);
+        }
+
+        for row in identities.rows_followed_by(number) {
+            if !row.is_row_number() && !self.numbers_new_row(row, effort)? {
+                continue;
+            }
+            if effort == Effort::Quick {
+                return Ok(true);
+            }
+
+            // A quantity often equals an id by chance, so a plain field needs evidence. So does a
+            // reference if two rows have only swapped their numbers, which any order may show.
+            let is_in_text = !number.word.is_whole_value || number.word.form != Form::Integer;
+            let is_likely = match number.is_in_state() {
+                true => is_in_text || is_id && identities.has_gap(row),
+                false => is_in_text || is_id || number.is_only_number(),
+            };
+
+            let trends = [self.trend(number)?, self.trend(row)?];
+            if trends == [Trend::Advances; 2]
+                || is_likely && trends != [Trend::Repeats, Trend::Advances]
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Returns whether an earlier state had another number in the same row and field.
+    fn replaces_number(&self, number: &Occurrence<'_>) -> Result<bool, Verdict> {
+        for request_count in 0..number.comparison.position.request_count {
+            let earlier = self.earlier_text(number.comparison, &number.pair, request_count)?;
+            // Equal rows are paired arbitrarily, so a row's own number can seem to replace another.
+            let is_stale = earlier.is_some_and(|text| value_of(text) == number.actual);
+            if is_stale || !number.is_own() && earlier.is_some_and(|text| number_in(text).is_some())
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Returns whether a field is known to have this trend. A quick comparison knows none.
+    pub(super) fn shows(
+        &self,
+        number: &Occurrence<'_>,
+        trend: Trend,
+        effort: Effort,
+    ) -> Result<bool, Verdict> {
+        Ok(effort == Effort::Full && self.trend(number)? == trend)
+    }
+
+    fn trend(&self, number: &Occurrence<'_>) -> Result<Trend, Verdict> {
+        let Comparison { position, model, trends, .. } = number.comparison;
+        if trends.get().is_none() {
+            let twice = position.order().repeat(2);
+            let again = match twice.split_last() {
+                Some((last, others)) if !number.is_in_state() => self.reply_after(others, *last),
+                _ => self.state_after(&twice),
+            };
+            let after = self.reading_at(&again)?.output;
+            trends.get_or_init(|| compare_fields(&model.output, &after));
+        }
+
+        let known = trends.get().and_then(|trends| trends.get(&number.field));
+        Ok(known.copied().unwrap_or(Trend::Stays))
+    }
+}
+
+/// Returns the trend of each field of numbers, from an output to that of a run twice as long.
+fn compare_fields(before: &Output, after: &Output) -> BTreeMap<u64, Trend> {
+    let values_by_field = |output: &Output| {
+        let mut fields = BTreeMap::<u64, Vec<u64>>::new();
+        for (index, word) in output.words.iter().enumerate() {
+            if word.id.is_some() || number_in(output.spell(word)).is_some() {
+                fields.entry(field_of(output, index)).or_default().push(word.hash);
+            }
+        }
+        fields
+    };
+
+    let mut before = values_by_field(before);
+    let trend = |(field, values): (u64, Vec<u64>)| {
+        let old = before.remove(&field).unwrap_or_default();
+        let distinct = BTreeSet::from_iter(&old);
+        let trend = if values.iter().any(|value| !distinct.contains(value)) {
+            Trend::Advances
+        } else if values.len() > old.len() {
+            Trend::Repeats
+        } else {
+            Trend::Stays
+        };
+        (field, trend)
+    };
+    values_by_field(after).into_iter().map(trend).collect()
+}
+
+/// Returns whether a word is an id that may have another value although all serial runs agree on
+/// it. A UUID on which they agree is no such id.
+pub(crate) fn is_from_sequence(word: &Word) -> bool {
+    word.id.as_ref().is_some_and(|id| match word.form {
+        Form::Uuid => false,
+        Form::Code | Form::Token => id.is_own(),
+        _ => true,
+    })
+}
+
+/// Reads a number, which may follow some letters, as in `INV0034`.
+pub(crate) fn number_in(word: &str) -> Option<u64> {
+    word.trim_start_matches(char::is_alphabetic).parse().ok()
+}
+
+/// Returns the number in an id, or else a hash of it.
+pub(super) fn value_of(text: &str) -> u64 {
+    number_in(text).unwrap_or_else(|| hash(text))
+}
+
+/// Identifies the numbers that mean the same: a column of ids, or else the numbers with one path
+/// that follow one word.
+pub(super) fn field_of(output: &Output, index: usize) -> u64 {
+    const MAX_DISTANCE: usize = 4;
+
+    let word = &output.words[index];
+    if let Some(id) = &word.id {
+        return id.column;
+    }
+
+    let mut before = output.words[..index].iter().rev().take(MAX_DISTANCE);
+    let is_label = |other: &&Word| other.row == word.row && other.form == Form::Plain;
+    let label = before.find(is_label).filter(|_| !word.is_whole_value);
+    hash((word.field.slot, label.map(|label| label.hash)))
+}
