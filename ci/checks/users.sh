@@ -34,7 +34,7 @@ check_packages() {
   (cd "$work/my-protocol" && fix_planted_bug)
   (cd "$work/my-protocol" && time cargo run -- explore --engine madsim --seeds 300 transfers)
 
-  for service in templates/own-{service,store,service-axum} services/{payments,bore,sqlite}; do
+  for service in templates/own-{service,store,service-axum} services/{payments,bore,sqlite,raft-kv}; do
     (cd "examples/$service" && time cargo test)
   done
   (enter_copy tests/conformance/tonic && time cargo test)
@@ -53,6 +53,40 @@ check_packages() {
   "$tribunal" view "$saved" --out "$work/store.html"
   "$tribunal" export "$saved" "$work/crashed"
   [ -f "$work/crashed/wal" ]
+}
+
+# The test of examples/services/raft-kv must hold for CASES cases, by default 2,000. With the
+# example's bugs.patch, it must find each bug within 200 cases, apart from at most one. Prints the
+# table of the example's README.
+#
+# Usage: ci/check raft-bugs [CASES]
+check_raft_bugs() {
+  local bugs bug report cases signature rows=() missed=0
+  need patch
+  enter_copy examples/services/raft-kv
+  time TRIBUNAL_SEEDS=${1:-2000} step cargo test --test trial -- --nocapture
+
+  patch --strip 1 --fuzz 0 <bugs.patch
+  cargo test --test trial --no-run
+  mapfile -t bugs < <(sed -nE 's/^bug ([a-z_]+): .*/\1/p' bugs.patch)
+  [ ${#bugs[@]} -gt 0 ] || fail 'bugs.patch lists no bugs'
+  for bug in "${bugs[@]}"; do
+    printf '\n== %s\n' "$bug"
+    report=$work/$bug.txt
+    if RAFT_BUG=$bug TRIBUNAL_SEEDS=200 cargo test --test trial -- --nocapture &>"$report"; then
+      rows+=("| \`$bug\` | not found in 200 | |")
+      missed=$((missed + 1))
+      continue
+    fi
+    cases=$(sed -nE 's/^  tried +([0-9]+) case.*/\1/p' "$report")
+    signature=$(sed -n 's/^  signature  //p' "$report")
+    [[ -n $cases && -n $signature ]] || { cat "$report" && fail "$bug: the test has no verdict"; }
+    grep -m1 ' VIOLATED ' "$report"
+    rows+=("| \`$bug\` | $cases | \`${signature//\`/}\` |")
+  done
+
+  printf '%s\n' '' '| bug | cases to the failure | signature |' '|---|---|---|' "${rows[@]}"
+  [ "$missed" -le 1 ] || fail "$missed bugs were not found"
 }
 
 # The gate and the other checks run the documents' other commands, and crates/cli/tests/documents.rs
