@@ -25,6 +25,9 @@ pub const OTHER_START_DELAY: Duration = Duration::from_secs(71);
 /// The marks around the heading of a [`section`].
 pub const SECTION_MARKS: [&str; 2] = ["\n==> ", " <==\n"];
 
+/// Ends the name of a scene in which no read has run yet.
+pub const COLD: &str = ", with cold caches";
+
 /// Formats one named part of a journey's state.
 pub fn section(name: &str, text: &str) -> String {
     let [opener, closer] = SECTION_MARKS;
@@ -65,6 +68,8 @@ pub struct Request {
     pub name: String,
     /// The name that signatures use instead, if a journey has several writes of its kind.
     pub kind: Option<String>,
+    /// The name and the kind that earlier releases gave it, if they had no operation in them.
+    pub former: Option<[String; 2]>,
     /// Its script, or the text of a recorded request.
     pub run: String,
     /// Whether real callers retry the request until it succeeds, as with a webhook. If so, it must
@@ -236,6 +241,20 @@ impl Part {
     }
 }
 
+impl Request {
+    /// Returns whether it has this name, or once had it.
+    pub fn is_called(&self, name: &str) -> bool {
+        self.name == name || self.former.as_ref().is_some_and(|[former, _]| former == name)
+    }
+
+    /// Returns whether a name in a setting stands for it, or for its kind.
+    pub fn is_among(&self, names: &[String]) -> bool {
+        let mut own =
+            [&self.name].into_iter().chain(&self.kind).chain(self.former.iter().flatten());
+        own.any(|name| names.contains(name))
+    }
+}
+
 impl Requests {
     /// Returns the name of a command.
     pub fn name(&self, part: Part) -> &str {
@@ -244,7 +263,18 @@ impl Requests {
 
     /// Returns the index of the request with this name.
     pub fn index_of(&self, name: &str) -> Option<usize> {
-        self.list.iter().position(|request| request.name == name)
+        self.list.iter().position(|request| request.is_called(name))
+    }
+
+    /// Returns the index of the write that a scene precedes.
+    pub fn write_of(&self, scene: &str) -> Option<usize> {
+        self.index_of(scene.strip_suffix(COLD).unwrap_or(scene))
+    }
+
+    /// Returns what the signatures of earlier releases called the request with this name.
+    pub fn former_kind_of<'a>(&'a self, name: &'a str) -> &'a str {
+        let former = self.index_of(name).and_then(|index| self.list[index].former.as_ref());
+        former.map_or_else(|| self.kind_of(name), |[_, kind]| kind)
     }
 
     /// Returns what signatures call the request with this name.

@@ -82,7 +82,23 @@ impl Oracle<'_> {
         let wrong = main_difference(nearest).entry;
         let is_success =
             |result: &Compared<'_>| result.entry.reply.outcome == Outcome::Acknowledged;
+
+        // A failed request after the first reading is only an attempt at the repeat.
+        let has_unknown_outcome =
+            log.iter().take_while(|entry| !entry.part.is_state()).any(is_open);
+        let follows_fault = log.iter().any(|entry| entry.reply.follows_fault);
+
+        // If nothing has failed, only a link is repeated. That reads the state: its target.
+        let reads_link = |result: &Compared<'_>| {
+            matches!(result.entry.part, Part::Repeat(_))
+                && !(follows_fault
+                    || has_unknown_outcome
+                    || result.entry.reply.locations.is_empty())
+        };
+        let has_wrong_link = nearest.differences().any(reads_link);
+
         let kind = match wrong.part {
+            _ if has_wrong_link => DamageKind::State,
             Part::Repeat(_) => DamageKind::Repeat,
             Part::Request(_) if nearest.differences().all(is_success) => DamageKind::Reply,
             // An order may leave out a refused request. If the nearest has it, it took effect.
@@ -93,12 +109,10 @@ impl Oracle<'_> {
         let mut possible_paths = paths.clone();
         possible_paths.extend(nearest.rivals.iter().flat_map(|rival| self.damaged_paths(rival)));
 
-        // A failed request after the first reading is only an attempt at the repeat.
-        let has_unknown_outcome =
-            log.iter().take_while(|entry| !entry.part.is_state()).any(is_open);
-        let follows_fault = log.iter().any(|entry| entry.reply.follows_fault);
-        let has_only_replies =
-            nearest.differences().all(|result| !result.entry.part.is_state() && is_success(result));
+        let has_only_replies = !has_wrong_link
+            && nearest
+                .differences()
+                .all(|result| !result.entry.part.is_state() && is_success(result));
         Damage { kind, paths, possible_paths, has_unknown_outcome, follows_fault, has_only_replies }
     }
 

@@ -69,6 +69,11 @@ impl Survey {
             // The other writes get these checks in their own scenes.
             if rank == 0 {
                 oracle.check_state_settles(&state)?;
+                for position in
+                    [&oracle.state_after(&[]), &state[0], &oracle.reply_after(&[], write)]
+                {
+                    survey.used_masks.extend(oracle.reading_at(position)?.output.masks.clone());
+                }
                 if requests.list[write].retry {
                     let failure = oracle.check_idempotent(&context.order, write)?;
                     survey.not_idempotent.extend(failure.map(|anomaly| (write, anomaly)));

@@ -46,6 +46,8 @@ pub struct Survey {
     pub lines: Vec<String>,
     /// The warnings about requests and settings that have had no effect.
     pub warnings: Vec<String>,
+    /// The entries of `mask` that leave something out in a journey's scene.
+    pub used_masks: BTreeSet<String>,
     /// The requests with `retry` whose second copy changes the state, each with its report.
     pub(crate) not_idempotent: BTreeMap<usize, Anomaly>,
     /// The requests that are answered over plain HTTP/1, so that their status is visible.
@@ -65,6 +67,14 @@ impl Survey {
     /// Says why the serial runs are no model, and how to change that.
     pub fn of(requests: &Requests, runs: Runs<'_>, allowed: &[&str]) -> Result<Self, Verdict> {
         Oracle::new(requests, runs, &Self::default()).survey(allowed)
+    }
+
+    /// Returns the warning about an entry of `mask` that matches nothing.
+    pub fn unused_mask(key: &str) -> String {
+        format!(
+            "`mask` has {key:?}, which matches nothing in the serial runs: check its spelling, \
+             unless only a fault or a race produces that key"
+        )
     }
 
     /// Returns its texts that quote the serial runs.
@@ -145,7 +155,7 @@ impl Oracle<'_> {
             survey.lines.push(format!("serial   {title}: {result}"));
         }
         survey.lines.extend(self.list_masks(&seen)?);
-        survey.warnings.extend(self.warn_of_unused_exact(&seen)?);
+        survey.warnings.extend(self.warn_of_unused_keys(&seen)?);
         if self.learned.contexts.iter().all(|context| context.is_canceled) {
             survey
                 .warnings
@@ -299,22 +309,22 @@ impl Oracle<'_> {
         }))
     }
 
-    /// Returns a warning for each key in the setting `exact` that matches nothing.
-    ///
-    /// `exact` turns masks off, so a typo there leaves a value masked, and can hide a bug. `mask`
-    /// gets no warning: a typo there hides nothing, and its keys may appear only after a fault.
-    fn warn_of_unused_exact(&self, seen: &[Position]) -> Result<Vec<String>, Verdict> {
-        let mut used = BTreeSet::new();
-        for position in seen {
-            used.extend(self.reading_at(position)?.output.exact.iter().cloned());
-        }
+    /// Returns a warning for each entry of `exact` or `mask` that matches nothing, as after a typo.
+    fn warn_of_unused_keys(&self, seen: &[Position]) -> Result<Vec<String>, Verdict> {
+        let outputs = seen.iter().map(|position| Ok(self.reading_at(position)?.output));
+        let outputs = outputs.collect::<Result<Vec<_>, Verdict>>()?;
 
         let mut warnings = Vec::new();
         for key in &self.requests.exact {
-            if !used.contains(key) {
+            if !outputs.iter().any(|output| output.exact.contains(key)) {
                 warnings.push(format!(
                     "`exact` has {key:?}, which matches no value or array in the serial runs"
                 ));
+            }
+        }
+        for key in &self.requests.mask {
+            if !outputs.iter().any(|output| output.masks.contains(key)) {
+                warnings.push(Survey::unused_mask(key));
             }
         }
         Ok(warnings)

@@ -199,3 +199,89 @@ fn keys_that_conflict_with_a_journey_are_refused() {
     }
     Project::of_client("true", "replies = true").expect("test", 65, &["replies", "journey"]);
 }
+
+/// Adds an item in two steps, unless it has it. Its tokens last for a minute.
+const RPC: &str = r#"
+import json, os, time, web
+items, sessions = [], {}
+def answer(connection):
+    time.sleep(0.01)
+    text = connection.recv(9999).decode()
+    if "/login" in text:
+        token = os.urandom(12).hex()
+        sessions[token] = time.time() + 60
+        return web.send(connection, (200, {"token": token}))
+    if not any(token in text and time.time() < end for token, end in sessions.items()):
+        return web.send(connection, (401, "no such session"))
+    if "/rpc" in text and "news" not in items:
+        with open("log", "a") as log:
+            print("add", file=log, flush=True)
+            os.fsync(log.fileno())
+        items.append("news")
+    web.send(connection, (200, items if "/items" in text else "done"))
+web.listen(answer)
+"#;
+
+fn rpc(keys: &str) -> Project {
+    const SCRIPT: &str = r#"set -e
+auth="Authorization: Bearer $(curl -fsS -X POST web:8000/login | cut -d'"' -f4)"
+curl -fsS -H "$auth" web:8000/rpc -d '{"method": "addTag", "params": []}'
+curl -fsS -H "$auth" web:8000/items
+"#;
+    let file = format!(
+        "{keys}\nshrink = false\n[machines.web]\nrun = 'python3 -S $TRIBUNAL_PROJECT/rpc.py'\n\
+         ready = 8000\n[workload]\njourney = 'sh journey.sh'\n"
+    );
+    let project = Project::empty().with("tribunal.toml", file).with("journey.sh", SCRIPT);
+    project.with("rpc.py", RPC).with("web.py", verdicts_file("web.py"))
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_call_is_named_by_its_method_and_keeps_its_former_name() {
+    let project = rpc("faults = 'none'");
+    project.expect("test", 1, &["POST /rpc addTag + POST /rpc addTag / race"]);
+
+    let saved = files(&project.path("tests")).remove(0);
+    let text = fs::read_to_string(&saved).expect("a case");
+    fs::write(&saved, text.replace("/rpc addTag", "/rpc")).expect("a case");
+    project.expect(&format!("replay {}", saved.display()), 1, &["addTag / race"]);
+
+    project.set("ignore = [{ signature = 'serial / wrong state / POST /rpc + POST /rpc / race' }]");
+    project.expect("test", 0, &["ignored failures in"]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_late_reading_gets_a_new_session() {
+    let project = rpc("faults = 'reset'");
+    project.edit("rpc.py", r#""news" not in items"#, "True");
+    let warning = "even after a new login";
+    assert!(!project.run("test").exits(0).out.contains(warning));
+
+    project.edit("rpc.py", "time.time() + 60", "min([time.time() + 60, *sessions.values()])");
+    project.expect("test", 0, &[warning]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_retry_must_be_idempotent() {
+    let with_key = ADD_AND_SHOW.replace("add/one", "add/one -H X-Idempotency-Key:a");
+    for project in [list(&with_key, ""), list(ADD_AND_SHOW, "retry = ['POST /add/one']")] {
+        project.expect("test", 1, &["serial / retry / POST /add/one"]);
+    }
+    list(ADD_AND_SHOW, "retry = ['POST /ad']").expect("test", 2, &["`retry` has", "POST /add/one"]);
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_failed_script_gets_its_cause() {
+    let refused = list(&format!("{ADD_AND_SHOW}; curl -fX POST web:8000/once"), "");
+    refused.expect("test", 2, &["refused  POST /once to web: 403 {}"]);
+
+    let flawed = list("./journey.sh", "").with("journey.sh", "\u{feff}set -e\r\n");
+    flawed.expect("test", 2, &["chmod +x ./journey.sh", "byte-order mark", "CRLF"]);
+
+    let tolerated = list(&format!("{ADD_AND_SHOW}; curl -X POST web:8000/once"), "");
+    tolerated.expect("test", 0, &["`POST /once (refused)` got a 403"]);
+}

@@ -37,6 +37,8 @@ pub struct Config {
     pub backtraces: bool,
     /// Whether to log [`Effect`](crate::Effect)s, which cues need too.
     pub logs_effects: bool,
+    /// Whether those include the reads of a file that has a shared lock.
+    pub logs_locked_reads: bool,
     /// Whether to collect [`host_reads`](crate::control::host_reads). This does not affect the run.
     pub logs_host_reads: bool,
     /// The limit in real time, after which the simulation ends with a [`Halt`](crate::Halt).

@@ -46,6 +46,9 @@ pub struct Effect {
     pub stop: Option<usize>,
     /// For a send over TCP, its receiver and its [stream](crate::Message::stream).
     pub sent: Option<(Id, u64)>,
+    /// How often its machine has released a file lock, or emptied a file by opening it. The first
+    /// ends a transaction of SQLite, and after the second a crash would leave that file empty.
+    pub epoch: u64,
 }
 
 /// Waits for one of a machine's future [`Effect`]s.
@@ -127,6 +130,8 @@ pub(crate) struct Triggers {
     pub(crate) cues: Vec<Cue>,
     /// The effects so far, if [`Config::logs_effects`](crate::Config::logs_effects) is set.
     pub(crate) effects: Vec<Effect>,
+    /// See [`Effect::epoch`].
+    pub(crate) epochs: node::Map<Id, u64>,
     pub(crate) packets: Vec<PacketTrigger>,
     pub(crate) connections: Vec<ConnectionFault>,
     /// The fault that a cue has placed on the send in progress.

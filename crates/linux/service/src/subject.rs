@@ -163,9 +163,22 @@ impl Subject for Trials<'_> {
         self.service.ledger.set_patterns(budget);
         self.service.ledger.clear();
 
-        let needs_more = |report: &Report| budget.time.is_none() && needs_more_cases(report);
-        let report =
-            explorer::explore_while(self.service, &self.resolve(budget), progress, &needs_more);
+        // A plan takes long, so its first cases run before the rest of it exists.
+        let sweep = self.service.sweep.as_ref().filter(|_| budget.seeds == 0);
+        let planned_after = |done| sweep?.plan_beyond(self.service, done);
+        let next_length = |report: &Report| {
+            let has_stopped = report.interrupted
+                || report.broken.is_some()
+                || progress.stop.load(Ordering::Relaxed)
+                || report.findings.iter().any(|finding| budget.stops_at(&finding.anomaly));
+            let planned = (!has_stopped).then(|| planned_after(report.cases)).flatten();
+            planned
+                .or((budget.time.is_none() && needs_more_cases(report)).then_some(2 * report.cases))
+        };
+
+        let first = planned_after(0).map(|seeds| Budget { seeds, ..budget.clone() });
+        let first = first.unwrap_or_else(|| self.resolve(budget));
+        let report = explorer::explore_while(self.service, &first, progress, &next_length);
         self.conclude(report)
     }
 

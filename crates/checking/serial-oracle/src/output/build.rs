@@ -368,7 +368,9 @@ impl Builder<'_> {
         let width = if key.starts_with('#') { format!("/{width}") } else { String::new() };
         let path = format!("{}.{key}{width}", outer.path);
 
-        if self.requests.mask.iter().any(|entry| names(entry, &path, &key)) {
+        let entries = self.requests.mask.iter().filter(|entry| names(entry, &path, &key));
+        if entries.clone().next().is_some() {
+            self.output.masks.extend(entries.cloned());
             self.output.masked.insert(path);
             return None;
         }

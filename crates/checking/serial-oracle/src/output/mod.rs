@@ -47,7 +47,8 @@ pub(crate) struct Output {
     pub(crate) canceled: usize,
     /// The paths that `mask` has left out.
     pub(crate) masked: BTreeSet<String>,
-    /// The entries of `exact` that apply to it.
+    /// The entries of `mask` and of `exact` that apply to it.
+    pub(crate) masks: BTreeSet<String>,
     pub(crate) exact: BTreeSet<String>,
 }
 

@@ -54,6 +54,11 @@ impl Locks {
         self.held.iter().filter(conflicts).min_by_key(|held| held.start).copied()
     }
 
+    /// Returns whether a part of a file has a shared lock.
+    pub(crate) fn is_shared(&self, inode: Ino) -> bool {
+        self.held.iter().any(|held| held.inode == inode && !held.exclusive)
+    }
+
     /// Returns whether waiting for a POSIX lock would close a cycle of processes that wait for each
     /// other. `waiting` has the threads that wait for a lock now. Like Linux, this follows only one
     /// conflict of each process, and ignores the other kinds of locks.

@@ -209,15 +209,18 @@ impl Net {
 
     pub(crate) fn peer_address(&self, socket: Socket) -> Result<Address, Errno> {
         let address = match socket {
-            Socket::Tcp(id) => self.tcp[id].peer().map(|mut peer| {
-                self.shown_addresses.get(&peer.ip()).inspect(|shown| peer.set_ip(**shown));
-                Address::Inet(peer)
-            }),
+            Socket::Tcp(id) => self.tcp[id].peer().map(|peer| self.shown(peer)),
             Socket::Udp(id) => self.udp[id].peer.filter(|to| to.port() != 0).map(Address::Inet),
             Socket::Unix(id) => self.unix[id].peer.map(|id| self.local_address(Socket::Unix(id))),
             Socket::Netlink(_) => Some(KERNEL),
         };
         address.ok_or(Errno(libc::ENOTCONN))
+    }
+
+    /// Returns the address that a TCP socket reports for its peer.
+    fn shown(&self, mut peer: SocketAddr) -> Address {
+        self.shown_addresses.get(&peer.ip()).inspect(|shown| peer.set_ip(**shown));
+        Address::Inet(peer)
     }
 
     /// Makes a machine draw its ephemeral TCP ports from another's sequence.
@@ -303,7 +306,7 @@ impl Kernel {
     ) -> Result<(Socket, Address), Errno> {
         match socket {
             Socket::Tcp(id) => {
-                self.tcp_accept(id).map(|(id, peer)| (Socket::Tcp(id), Address::Inet(peer)))
+                self.tcp_accept(id).map(|(id, peer)| (Socket::Tcp(id), self.net.shown(peer)))
             }
             Socket::Udp(_) | Socket::Netlink(_) => fail(libc::EOPNOTSUPP),
             Socket::Unix(id) => {

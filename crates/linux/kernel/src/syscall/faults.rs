@@ -113,7 +113,9 @@ impl Call<'_> {
         hold.into_iter().for_each(|delay| kernel.hold(self.thread, delay, &label));
         let (thread, stop) = (kernel.scheduler.threads[self.thread].ordinal, stops.last());
         let (at, machine, stop) = (kernel.now, self.here, stop.map(|(_, number)| *number));
-        kernel.triggers.effects.push(Effect { at, machine, thread, label, stop, sent: None });
+        let epoch = kernel.triggers.epochs.get(&machine).copied().unwrap_or(0);
+        let effect = Effect { at, machine, thread, label, stop, sent: None, epoch };
+        kernel.triggers.effects.push(effect);
         self.progress.restarted |= hold.is_some();
         hold.map_or(Ok(()), |_| Err(Stop::Block))
     }

@@ -167,6 +167,7 @@ fn note_faults(case: &ServiceCase, Ran { outcome, evidence, struck, log, .. }: &
         .facts
         .extend(sweep::has(case).then_some(Fact::Swept(step.is_none() || !struck.is_empty())));
     let scene = scenes::scene_of(case);
+    evidence.facts.extend(scene.map(|write| Fact::Scene(write.to_owned())));
     for write in scenes::calls_of(case).into_iter().filter(|_| scene.is_some()) {
         evidence.facts.insert(Fact::Sent { write, result: CaseResult::Holds });
     }

@@ -213,6 +213,8 @@ pub enum Fact {
     Preempted,
     /// It was preempted for long, because of the fault `pause`.
     LongPreemption,
+    /// The case is in the scene of this write of a journey.
+    Scene(String),
     /// The case has sent one of a journey's writes.
     Sent {
         /// Its name.
@@ -359,6 +361,7 @@ impl Fact {
             | LateReading
             | Preempted
             | LongPreemption
+            | Scene(_)
             | Sent { .. }
             | Matched { .. }
             | Varied { .. }

@@ -291,6 +291,7 @@ fn run_unmasked(body: Body<'_>, job: Job, shown: Shown, server: Option<&Server>)
         if detail == Detail::Calls {
             state.merge_calls(&calls, &mut events);
         } else {
+            state.join_transactions(&mut events, &insight.effects);
             state.annotate(&mut events, &outcome.verdict, &lookups);
         }
     }
@@ -342,6 +343,7 @@ fn configure(
         backtraces: *detail == Detail::Sources,
         snapshots: snapshots.is_some(),
         logs_effects: true,
+        logs_locked_reads: options.requests.is_some() && Settings::of(&case.nodes).revision >= 4,
         echo: shown.echo,
         strace: shown.strace.clone(),
         mask: Secrets::for_kernel(options),

@@ -63,6 +63,6 @@ impl Service {
         let case = repro::parse(&AnyService, &saved.path, &saved.text).ok()?.case;
 
         let mut names = calls_of(&case).into_iter().chain(scene_of(&case).map(str::to_owned));
-        names.find(|name| requests.index_of(name).is_none())
+        names.find(|name| requests.write_of(name).is_none())
     }
 }

@@ -8,7 +8,7 @@
 //! and replay without the plan. Only their seeds set them apart.
 
 pub use super::anchors::{Anchor, Effect, Event, Insight, Invocation, LONGEST_WAIT, Transmission};
-pub use super::anchors::{of as anchors_of, with as with_anchors};
+pub use super::anchors::{SideFile, of as anchors_of, with as with_anchors};
 pub use super::programs::OPERATION;
 pub use super::timing::{length as fault_length, setup_time};
 pub use crate::evidence::CaseResult;
@@ -63,6 +63,12 @@ pub trait Sweep: Send + Sync {
         seeds
     }
 
+    /// Plans some more of the cases that it would choose, and returns how many there now are.
+    /// Returns `None` if there are only `done`.
+    fn plan_beyond(&self, _: &Service, _done: u64) -> Option<u64> {
+        None
+    }
+
     /// Changes a random case to suit the plan.
     fn adapt(&self, _: &Service, _: &mut ServiceCase) {}
 
@@ -89,17 +95,26 @@ pub struct Tallies {
     /// Those whose step did not occur.
     pub missed: u64,
     by_write: BTreeMap<String, BTreeMap<CaseResult, u64>>,
+    by_scene: BTreeMap<String, u64>,
 }
 
 impl Tallies {
     pub(crate) fn new(cases: u64, totals: &Totals) -> Self {
         let mut by_write = BTreeMap::<_, BTreeMap<_, _>>::new();
+        let mut by_scene = BTreeMap::new();
         for (fact, count) in &totals.facts {
             if let Fact::Sent { write, result } = fact {
                 by_write.entry(write.clone()).or_default().insert(*result, count.cases);
+            } else if let Fact::Scene(write) = fact {
+                by_scene.insert(write.clone(), count.cases);
             }
         }
-        Self { cases, missed: totals.cases(&Fact::Swept(false)), by_write }
+        Self { cases, missed: totals.cases(&Fact::Swept(false)), by_write, by_scene }
+    }
+
+    /// Returns the number of cases in the scene of a write.
+    pub fn in_scene(&self, write: &str) -> u64 {
+        self.by_scene.get(write).copied().unwrap_or(0)
     }
 
     /// Iterates over the results of the cases that have sent a write, with their numbers.

@@ -272,6 +272,9 @@ pub(crate) struct Workload {
     /// The writes of a journey whose success may still be canceled.
     #[serde(default)]
     pub(crate) pending: Vec<String>,
+    /// Those that their callers repeat until they succeed, although they have no idempotency key.
+    #[serde(default)]
+    pub(crate) retry: Vec<String>,
     pub(crate) state: Option<Spanned<State>>,
     #[serde(default)]
     pub(crate) mask: Vec<String>,

@@ -5,6 +5,7 @@ use super::mistake::{Mistake, mistake};
 use super::{compose, containers, replicas, secrets, vary};
 use crate::maelstrom::Kind;
 use crate::requests::declared;
+use crate::requests::script_files;
 use crate::shell::{self, PROJECT};
 use explorer::subject::Error;
 use std::collections::BTreeSet;
@@ -134,6 +135,8 @@ pub(crate) fn warnings(file: &File) -> Vec<String> {
             warnings.push(format!("`{key}` goes on if `{line}` fails: start it with `set -e`"));
         }
     }
+    let journeys = file.workload.iter().flat_map(|workload| &workload.journey);
+    warnings.extend(journeys.flat_map(|command| script_files::flaws(command.get_ref())));
     let has_script = file.workload.iter().any(|it| it.script.is_some());
     for (name, group) in file.machines.iter().filter(|(_, it)| it.upgrade.is_some() && !has_script)
     {

@@ -101,6 +101,10 @@ fn check_journey(file: &File, workload: &Workload) -> Result<(), Mistake> {
         Some(journey) if !workload.pending.is_empty() && workload.canceled.is_none() => {
             mistake(journey, "`pending` needs `canceled`, which describes a canceled row")
         }
+        None if !workload.retry.is_empty() => Err(Mistake(
+            None,
+            "`retry` in [workload] needs a `journey`: in [requests], set `retry = true`".into(),
+        )),
         None if workload.replies.is_some() || !workload.pending.is_empty() => {
             Err(Mistake(None, "`replies` and `pending` in [workload] need a `journey`".into()))
         }

@@ -85,6 +85,16 @@ impl SerialJudge {
         Ok(self.study(runs, cast)?.survey.is_visible(write))
     }
 
+    /// Returns the entries of `mask` that leave something out in a scene.
+    pub(crate) fn used_masks(&self, runs: &dyn Runs) -> Result<BTreeSet<String>, Verdict> {
+        Ok(self.study(runs, self.cast(runs, &[])?)?.survey.used_masks.clone())
+    }
+
+    /// Returns the entries of `mask` in the test's file.
+    pub(crate) fn declared_masks(&self) -> &'static [String] {
+        &self.declared.mask
+    }
+
     /// Returns the writes of a journey that a survey must cover: the scene's own, and then these.
     /// For `[requests]` it is empty, because one survey covers them all.
     fn cast(&self, runs: &dyn Runs, names: &[String]) -> Result<Vec<usize>, Verdict> {
@@ -94,13 +104,16 @@ impl SerialJudge {
 
         let own =
             runs.scene().ok_or_else(|| Verdict::Unknown("the case is from no journey".into()))?;
-        let others: BTreeSet<&str> =
-            names.iter().map(String::as_str).filter(|name| *name != own).collect();
-        let index_of = |name| {
+        let index_of = |name: &str| {
             let missing = || Verdict::Unknown(format!("the journey has no write `{name}`"));
-            self.requests().index_of(name).ok_or_else(missing)
+            self.requests().write_of(name).ok_or_else(missing)
         };
-        [own].into_iter().chain(others).map(index_of).collect()
+
+        let mut cast = vec![index_of(own)?];
+        for name in BTreeSet::from_iter(names) {
+            cast.extend(Some(index_of(name)?).filter(|index| *index != cast[0]));
+        }
+        Ok(cast)
     }
 
     /// Reads or updates a start's model. No run may happen in `access`, since other threads wait.

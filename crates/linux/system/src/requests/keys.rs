@@ -89,6 +89,7 @@ impl Request {
         requests::Request {
             name: name.to_owned(),
             kind: None,
+            former: None,
             run: self.script().to_owned(),
             retry: matches!(self, Self::Table { retry: Some(true), .. }),
             pending: matches!(self, Self::Table { pending: Some(true), .. }),

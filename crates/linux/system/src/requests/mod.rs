@@ -16,4 +16,5 @@ pub(crate) mod judge;
 pub(crate) mod keys;
 mod pasted;
 pub(crate) mod requester;
+pub(crate) mod script_files;
 mod watched;

@@ -30,6 +30,8 @@ const SHORT_HOLD: Duration = Duration::from_millis(50);
 const LONGEST_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a machine is down.
 const DOWN: Duration = Duration::from_millis(200);
+/// The faults after which a machine may have lost data, the harshest first.
+const LOSSES: [FaultKind; 3] = [FaultKind::PowerLoss, FaultKind::Crash, FaultKind::Restart];
 /// The time from the end of a fault to the heal.
 const MARGIN: Duration = Duration::from_secs(1);
 /// The most cases that start the same two requests together. Each may miss a narrow race.
@@ -49,6 +51,8 @@ pub(crate) enum Deviation {
     Duplicate,
     /// The step waits while the request with this index runs, or else the clients' next operation.
     Hold(Option<usize>),
+    /// The same for a store's reply, which its caller will put in a cache.
+    HoldReply(usize),
     /// The step waits until the state has settled, and then while a second copy runs. By then, a
     /// lock of the first copy may have expired.
     Stall,
@@ -68,6 +72,8 @@ pub(crate) enum Deviation {
     /// After the step, its machine loses all that is not durable. If the test allows no power
     /// loss, a crash at least loses what was only in memory.
     PowerLoss,
+    /// The same happens to this other machine, which has stored the request's data.
+    StoreLoss(NodeId),
 }
 
 /// Returns the case with a deviation at the target's step with this index, if there is one.
@@ -94,7 +100,8 @@ pub(crate) fn case(
 
     // A fault after a message must follow all of it: a head without its body acknowledges nothing.
     let step = target.steps.get(index)?;
-    let follows_step = matches!(deviation, Deviation::PowerLoss | Deviation::IdleReset);
+    let follows_step =
+        matches!(deviation, Deviation::PowerLoss | Deviation::StoreLoss(_) | Deviation::IdleReset);
     let step = if follows_step { &step.at_end() } else { step };
 
     let mut builder = Builder { service, target, step, index, case, anchors: Vec::new() };
@@ -103,15 +110,20 @@ pub(crate) fn case(
         Deviation::Retry | Deviation::Together(_) | Deviation::Duplicate | Deviation::Hold(_) => {
             builder.overtake(Duration::ZERO)
         }
+        Deviation::HoldReply(_) => builder.overtake_reply(),
         Deviation::Stall => builder.stall(requests?.wait),
         Deviation::Timeout => builder.time_out(requests?.wait),
         Deviation::Reset => builder.reset(),
         Deviation::IdleReset => builder.reset_idle(),
-        Deviation::Crash => {
-            builder.stop(Edge::Before, &[FaultKind::Crash, FaultKind::Restart], DOWN)
-        }
+        Deviation::Crash => builder.stop(
+            step.effect.node,
+            Edge::Before,
+            &[FaultKind::Crash, FaultKind::Restart],
+            DOWN,
+        ),
         Deviation::Outage => builder.outage(requests?.wait),
         Deviation::PowerLoss => builder.power_loss(),
+        Deviation::StoreLoss(store) => builder.stop(store, Edge::After, &LOSSES, DOWN),
     }?;
 
     Some(builder.finish(length + MARGIN))
@@ -125,7 +137,9 @@ fn with_calls(
 ) -> Option<ServiceCase> {
     let rival = match (deviation, requests) {
         (Deviation::Retry | Deviation::Duplicate | Deviation::Stall, Some(_)) => Some(&target.name),
-        (Deviation::Together(other), _) => Some(&requests?.list[other].name),
+        (Deviation::Together(other) | Deviation::HoldReply(other), _) => {
+            Some(&requests?.list[other].name)
+        }
         // A request that races with itself is `Duplicate`.
         (Deviation::Hold(Some(other)), Some(Requests { list, .. }))
             if list[other].name != target.name =>
@@ -219,7 +233,17 @@ impl Builder<'_> {
     /// Holds the step, and starts the next call after `wait`.
     fn overtake(&mut self, wait: Duration) -> Option<Duration> {
         let length = self.hold(wait)?;
+        self.start_rival(wait).and(Some(length))
+    }
 
+    /// Holds a reply on its way, and starts the next call.
+    fn overtake_reply(&mut self) -> Option<Duration> {
+        self.anchor(None, Edge::During, HOLD);
+        self.start_rival(Duration::ZERO).and(Some(HOLD))
+    }
+
+    /// Starts the next call this long after the step.
+    fn start_rival(&mut self, wait: Duration) -> Option<()> {
         // A client makes one call at a time, so it cannot overtake itself.
         let held = &self.target.call;
         let next = self.case.calls.iter().find(|call| call.at > held.at)?.clone();
@@ -235,7 +259,7 @@ impl Builder<'_> {
         for call in self.case.calls.iter_mut().filter(|call| call.at == next.at) {
             call.at = due;
         }
-        Some(length)
+        Some(())
     }
 
     /// Like [`Self::overtake`], for so long that it amounts to a pause.
@@ -312,7 +336,7 @@ impl Builder<'_> {
             return None;
         }
 
-        self.stop(Edge::Before, &[FaultKind::Crash], down)
+        self.stop(self.step.effect.node, Edge::Before, &[FaultKind::Crash], down)
     }
 
     /// Stops a machine after its last message or its last write. Only those can leave a promise
@@ -326,12 +350,17 @@ impl Builder<'_> {
             return None;
         }
 
-        self.stop(Edge::After, &[FaultKind::PowerLoss, FaultKind::Crash, FaultKind::Restart], DOWN)
+        self.stop(self.step.effect.node, Edge::After, &LOSSES, DOWN)
     }
 
-    /// Stops the step's machine, with the first of these kinds that it allows.
-    fn stop(&mut self, edge: Edge, kinds: &[FaultKind], down: Duration) -> Option<Duration> {
-        let node = self.step.effect.node;
+    /// Stops a machine at the step, with the first of these kinds that it allows.
+    fn stop(
+        &mut self,
+        node: NodeId,
+        edge: Edge,
+        kinds: &[FaultKind],
+        down: Duration,
+    ) -> Option<Duration> {
         let kind = match kinds.iter().find(|kind| self.allows(node, **kind))? {
             FaultKind::PowerLoss => {
                 self.case.nodes[node.index()].lose_all_unsynced_writes();

@@ -5,7 +5,7 @@
 //! system has too, and those that only continue the message or the writes before them.
 
 use node::NodeId;
-use service::scenario::sweep::{Effect, Insight};
+use service::scenario::sweep::{Effect, Insight, SideFile};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
@@ -27,13 +27,13 @@ impl Activity {
     }
 }
 
-/// A message of a machine, or the first of its consecutive writes.
+/// A message of a machine, or the first of its consecutive writes to one file.
 #[derive(Clone, Debug)]
 pub(crate) struct Step {
     pub(crate) effect: Effect,
     /// Its position among the call's effects with that machine and label, from 1.
     pub(crate) nth: u32,
-    /// The last send of a message that has several, or else `effect` again.
+    /// The last send of a message that has several, the write after a read, or else `effect` again.
     pub(crate) last_effect: Effect,
     /// Like `nth`, for `last_effect`.
     pub(crate) last_nth: u32,
@@ -120,19 +120,39 @@ pub(crate) fn commits(steps: &[Step]) -> Vec<usize> {
         Vec::from_iter((0..steps.len()).filter(|index| selects(&steps[*index])))
     };
 
-    // SQLite syncs its journal and then its data. Only the former begins a further transaction.
-    let first_write = steps.iter().find(|step| step.is_commit && step.peer().is_none());
-    let is_like_first =
-        |step: &Step| first_write.is_some_and(|first| first.effect.label == step.effect.label);
-    let commits = indices(&|step| step.is_commit && (step.peer().is_some() || is_like_first(step)));
+    // SQLite commits atomically, however it syncs and copies its pages. So only the first write of
+    // each transaction counts, which is to its log. It releases a lock before the next one.
+    let logs = || steps.iter().filter_map(|step| Some((&step.effect, step.effect.side_file()?.0)));
+    let is_commit = |step: &Step| {
+        let own = &step.effect;
+        let Some((database, _)) = own.side_file() else {
+            return step.is_commit && logs().all(|(_, database)| own.file() != Some(database));
+        };
+
+        let mut same_lock = logs().filter(|(other, name)| {
+            (other.node, other.epoch, *name) == (own.node, own.epoch, database)
+        });
+        // With an exclusive lock, only syncs separate the transactions.
+        let never_unlocks = steps
+            .iter()
+            .all(|other| other.effect.node != own.node || other.effect.epoch == own.epoch);
+        let is_first = same_lock.next().is_some_and(|(first, _)| std::ptr::eq(first, own));
+        own.label.starts_with("write") && (is_first || never_unlocks && step.is_commit)
+    };
+    let commits = indices(&is_commit);
     if !commits.is_empty() {
         return commits;
     }
 
-    match steps.iter().rposition(|step| step.peer().is_some() && !step.is_reply()) {
+    match requests(steps).last() {
         Some(last_message) => vec![last_message],
         None => indices(&|step| step.peer().is_none()),
     }
+}
+
+/// Returns the indices of the messages with which a server asks another.
+pub(crate) fn requests(steps: &[Step]) -> impl Iterator<Item = usize> {
+    (0..steps.len()).filter(|index| steps[*index].peer().is_some() && !steps[*index].is_reply())
 }
 
 /// Returns the index of the step that answers a message.
@@ -146,20 +166,34 @@ pub(crate) fn reply_to(steps: &[Step], message: usize) -> Option<usize> {
 #[derive(Default)]
 struct Finder {
     steps: Vec<Step>,
-    /// The machines that are in a series of writes.
-    writing: BTreeSet<NodeId>,
+    /// The last write of each machine that is in a series of them.
+    writing: BTreeMap<NodeId, Effect>,
     /// The machines that have synced since their last step.
     synced: BTreeSet<NodeId>,
+    /// Each machine's first read under its current lock, and that read's `nth`.
+    reads: BTreeMap<NodeId, (Effect, u32)>,
 }
 
 impl Finder {
     fn visit(&mut self, run: &Insight, effect: &Effect, nth: u32) {
         let node = effect.node;
         let is_step = match effect.label.split(' ').next() {
-            Some("write" | "remove") => self.writing.insert(node),
+            _ if matches!(effect.side_file(), Some((_, SideFile::Index))) => false,
+            // A crash can separate two files or two transactions, even without a sync between them.
+            Some("write") => self
+                .writing
+                .insert(node, effect.clone())
+                .is_none_or(|last| (&last.label, last.epoch) != (&effect.label, effect.epoch)),
+            Some("read") => {
+                if self.reads.get(&node).is_none_or(|(first, _)| first.epoch != effect.epoch) {
+                    self.reads.insert(node, (effect.clone(), nth));
+                }
+                false
+            }
+            Some("remove") => self.writing.insert(node, effect.clone()).is_none(),
             // A rename publishes the writes before it. A restart would find that state, so the
             // next write is a new step.
-            Some("rename") => !self.writing.remove(&node),
+            Some("rename") => self.writing.remove(&node).is_none(),
             Some("sync") => {
                 self.note_sync(node);
                 false
@@ -173,10 +207,18 @@ impl Finder {
 
         if is_step {
             let is_near_sync = self.synced.remove(&node);
+            // Without a journal on disk, SQLite writes only once it has locked out all readers. So
+            // that step begins with its read of the same file, where a rival can still read too.
+            let read = self
+                .reads
+                .remove(&node)
+                .filter(|(read, _)| read.file() == effect.file() && read.epoch == effect.epoch);
+            let (first, first_nth) = read.unwrap_or_else(|| (effect.clone(), nth));
+
             let text = describe(run, effect);
             self.steps.push(Step {
-                effect: effect.clone(),
-                nth,
+                effect: first,
+                nth: first_nth,
                 last_effect: effect.clone(),
                 last_nth: nth,
                 is_near_sync,
@@ -198,8 +240,13 @@ impl Finder {
         let request =
             self.steps.iter().rposition(|step| step.peer() == Some(node) && !step.is_reply());
         let is_own_write = |step: &Step| step.effect.node == node && step.peer().is_none();
-        if let Some(commit) = request.or(self.steps.iter().rposition(is_own_write)) {
-            self.steps[commit].is_commit = true;
+        let Some(commit) = request.or(self.steps.iter().rposition(is_own_write)) else { return };
+        self.steps[commit].is_commit = true;
+
+        // A file that is rewritten has two steps: it is emptied, and then filled.
+        if let [.., emptied, filled] = &mut self.steps[..=commit] {
+            let file = filled.effect.file();
+            emptied.is_commit |= file.is_some() && emptied.effect.file() == file;
         }
     }
 

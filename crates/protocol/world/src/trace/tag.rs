@@ -50,6 +50,8 @@ pub enum Tag {
     /// An attachment like `History`: a line with the path of a file that the test has written, and
     /// then its text.
     File,
+    /// A write that stands for a whole transaction of an embedded database.
+    Transaction,
 }
 
 /// Separates a run's events from its attachments, and returns its [`Tag::History`].
@@ -87,6 +89,7 @@ impl TraceEvent {
             (12, _) => Tag::Preemption,
             (13, _) => Tag::Claim,
             (14, _) => Tag::File,
+            (15, _) => Tag::Transaction,
             _ => return None,
         })
     }
@@ -110,6 +113,7 @@ impl TraceEvent {
             Tag::Preemption => (12, 0, 0),
             Tag::Claim => (13, 0, 0),
             Tag::File => (14, 0, 0),
+            Tag::Transaction => (15, 0, 0),
         };
         self.nth = u32::from_be_bytes([kind, start, 0, 0]) | u32::from(number);
     }

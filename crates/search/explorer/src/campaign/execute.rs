@@ -32,24 +32,24 @@ pub(crate) fn run(scenario: &dyn Erased, budget: &Budget, progress: &Progress) -
     merged.total.report(scenario, budget, elapsed, interrupted)
 }
 
-/// Like [`explore`], but doubles the number of cases for as long as the report `needs_more`.
+/// Like [`explore`], but goes on for as long as `next_length` asks for more cases in all.
 #[doc(hidden)]
 pub fn explore_while<S: Scenario>(
     scenario: &S,
     budget: &Budget,
     progress: &Progress,
-    needs_more: &dyn Fn(&Report) -> bool,
+    next_length: &dyn Fn(&Report) -> Option<u64>,
 ) -> Report {
     let mut budget = budget.clone();
     let mut done = execute(scenario, &budget, progress, Part::From(0));
     loop {
         let report =
             done.merged.total.clone().report(scenario, &budget, done.elapsed, done.interrupted);
-        if budget.only.is_some() || !needs_more(&report) {
+        let Some(seeds) = budget.only.is_none().then(|| next_length(&report)).flatten() else {
             return report;
-        }
+        };
 
-        budget.seeds = 2 * report.cases;
+        budget.seeds = seeds;
         let more = execute(scenario, &budget, progress, Part::From(report.cases));
         done.merged.total.append(more.merged.total);
         done.elapsed += more.elapsed;

@@ -185,6 +185,7 @@ fn damage(event: &TraceEvent) -> Option<Value> {
         | Tag::Claim
         | Tag::File
         | Tag::History
+        | Tag::Transaction
         | Tag::Backlog(_) => None,
     }
 }

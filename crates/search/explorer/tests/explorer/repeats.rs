@@ -62,7 +62,9 @@ fn runs(planned: u64, needed: u64) -> Vec<LoggedRun> {
     let budget = Budget { jobs: NonZero::new(1), narrow, ..Budget::seeds(planned) };
 
     let progress = Progress::default();
-    let report = explorer::explore_while(&Leaky, &budget, &progress, &|done| done.cases < needed);
+    let report = explorer::explore_while(&Leaky, &budget, &progress, &|done| {
+        (done.cases < needed).then_some(2 * done.cases)
+    });
     assert_eq!(report.cases, needed);
 
     logger.0.lock().expect("no run panics").clone()

@@ -471,7 +471,7 @@ impl Kernel {
         }
         let socket = &self.net.tcp[id];
         let (machine, peer) = (socket.common.machine, socket.peer_machine());
-        if let Some((flow, peer)) = socket.flow.zip(peer).filter(|(flow, _)| flow.initiator) {
+        if let Some((flow, peer)) = socket.flow.zip(peer) {
             self.tap((machine, peer), (flow.stream(true), flow.remote), &bytes);
         }
         self.record_transfer(machine, Activity::Send, peer, position, &bytes);

@@ -171,6 +171,7 @@ fn wait_for_lock(call: &mut Call<'_>, lock: Lock) -> SysResult {
 }
 
 fn release(call: &mut Call<'_>, lock: &Lock) -> usize {
+    *call.kernel.triggers.epochs.entry(call.here).or_default() += 1;
     call.kernel.fs.locks.remove(lock);
     call.kernel.wake_all(Channel::FileLock);
     0

@@ -154,6 +154,11 @@ pub(super) fn read_at(
     if offset < call.kernel.fs[opened.inode].file()?.len() {
         check_alignment(opened, offset, len)?;
     }
+    let is_effect =
+        call.kernel.config.logs_locked_reads && call.kernel.fs.locks.is_shared(opened.inode);
+    if is_effect && !call.progress.restarted {
+        call.note_effect(|call| format!("read {}", call.file_label(opened.inode)))?;
+    }
     call.enter_disk(Syscall::Read, opened.inode)?;
     call.kernel.fs.note_sighting(call.here, opened.inode, true);
     if opened.has(libc::O_DIRECT) {

@@ -126,6 +126,7 @@ fn open_existing(call: &mut Call<'_>, inode: Ino, flags: i32) -> SysResult<Ino> 
     call.enter_disk(if truncates { Syscall::Write } else { Syscall::Open }, inode)?;
     if truncates {
         call.kernel.write_file(call.here, inode, Write::Length(0))?;
+        *call.kernel.triggers.epochs.entry(call.here).or_default() += 1;
     }
     if call.kernel.current().is_some() {
         call.kernel.fs.note_input(inode);

@@ -18,8 +18,9 @@ use crate::protocol::{Course, Detail};
 use crate::scenario::{ServiceCase, anchors, config, scenes, sweep};
 use checkers::{Anomaly, Verdict, difference};
 use explorer::shrink::edit::drop_call;
+use explorer::signature::add_alias;
 use explorer::{Finding, Scenario as _};
-use history::requests::{Damage, DamageKind};
+use history::requests::{Damage, DamageKind, Requests};
 use std::sync::Weak;
 use world::Origin;
 
@@ -70,10 +71,17 @@ impl Failure {
 
 impl Name {
     /// Gives an anomaly this signature, and the hint to ignore it.
-    fn apply(&self, anomaly: &mut Anomaly) {
+    fn apply(&self, anomaly: &mut Anomaly, declared: &Requests) {
         let cause = if self.needs_fault { "fault" } else { "race" };
+        let [place, former] = [Requests::kind_of, Requests::former_kind_of].map(|kind_of| {
+            let mut kinds = Vec::from_iter(self.requests.iter().map(|own| kind_of(declared, own)));
+            kinds.sort_unstable();
+            format!("{} / {cause}", kinds.join(" + "))
+        });
+
         anomaly.class = self.class.into();
-        anomaly.place = format!("{} / {cause}", self.requests.join(" + ")).into();
+        anomaly.place = place.into();
+        add_alias(anomaly, &Anomaly { place: former.into(), ..anomaly.clone() });
 
         // The same requests may have a worse bug, which the signature alone would hide.
         let mut entry = format!("signature = {}", toml::Value::from(anomaly.signature()));
@@ -93,18 +101,14 @@ impl Processes {
     pub(super) fn name_failure(&self, case: ServiceCase, ruling: &mut Ruling) {
         let Some(damage) = ruling.damage.clone() else { return };
         let reduced = self.reduce(Failure { case, damage });
-        let mut name = self.stand_in(&reduced).map_or_else(|| reduced.name(), |swept| swept.name);
-        if let Some(declared) = self.options.requests {
-            name.requests =
-                name.requests.iter().map(|own| declared.kind_of(own).to_owned()).collect();
-            name.requests.sort();
-        }
+        let name = self.stand_in(&reduced).map_or_else(|| reduced.name(), |swept| swept.name);
+        let Some(declared) = self.options.requests else { return };
 
         if let Verdict::Violated(anomaly) = &mut ruling.verdict {
-            name.apply(anomaly);
+            name.apply(anomaly, declared);
         }
         if let Some(later) = &mut ruling.later {
-            name.apply(&mut later.anomaly);
+            name.apply(&mut later.anomaly, declared);
         }
     }
 

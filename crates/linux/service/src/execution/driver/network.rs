@@ -110,9 +110,18 @@ impl NetworkHandle<'_> {
         self.shared.state().unreachable_listener()
     }
 
-    /// Makes [`sent_by`](Self::sent_by) return what a client sends to a machine over TCP.
+    /// Taps both directions of the TCP connections between a client and a machine.
     pub fn tap(self, client: u16, node: NodeId) {
-        control::tap(self.driver.machine(Some(client)), self.kernel_id(node));
+        let [client, node] = [self.driver.machine(Some(client)), self.kernel_id(node)];
+        control::tap(client, node);
+        control::tap(node, client);
+    }
+
+    /// Takes a machine's next bytes on a tapped link. Their `stream` is that of the client's.
+    pub fn take_reply(self, node: NodeId) -> Option<Sent> {
+        let report = control::take_report(TAP, Some(self.kernel_id(node)))?;
+        let (stream, to) = report.connection?;
+        Some(Sent { stream: stream ^ 1, to, bytes: report.bytes })
     }
 
     /// Waits for a client's next bytes on a tapped link.

@@ -93,8 +93,9 @@ impl RequestsHandle<'_> {
         self.shared.state().patience() == Patience::Hurries
     }
 
-    /// Returns whether the case was saved when a repeat still preceded the late reading.
-    pub fn repeats_early(self) -> bool {
+    /// Returns whether the case was saved when a repeat still preceded the late reading, no link
+    /// was repeated, and no session was renewed.
+    pub fn has_old_ending(self) -> bool {
         self.shared.state().settings().revision < 4
     }
 

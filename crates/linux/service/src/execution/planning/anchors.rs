@@ -112,11 +112,11 @@ impl State {
         verdict: &Verdict,
     ) -> Insight {
         let plan = &self.faults.plan;
-        let convert = |kernel::Effect { at, machine, thread, label, stop, sent }| {
+        let convert = |kernel::Effect { at, machine, thread, label, stop, sent, epoch }| {
             let fault = stop.filter(|index| *index < plan.len()).map(|index| plan.fault(index).id);
             let sent = sent
                 .and_then(|(peer, stream)| Some(Transmission { to: self.column(peer)?, stream }));
-            Some(Effect { at, node: self.column(machine)?, thread, label, fault, sent })
+            Some(Effect { at, node: self.column(machine)?, thread, label, fault, sent, epoch })
         };
         let effects = effects.into_iter().filter_map(convert).collect();
         let taken = std::mem::take(&mut self.clients.queues.taken);

@@ -8,6 +8,7 @@
 //! - `json`: shortens the messages and records that are JSON
 //! - `hangups`: requests that lose their connection
 //! - `repeats`: merges repeated file events in the trace
+//! - `transactions`: merges those of SQLite
 //! - `annotations`: adds the details that only a report needs
 //! - `fault_names`: names faults as the test does, and tells them from holds
 //! - `logs`: the service's own `tracing` events
@@ -23,3 +24,4 @@ pub(super) mod messages;
 pub(super) mod records;
 pub(super) mod repeats;
 pub(super) mod start_logs;
+mod transactions;

@@ -19,7 +19,7 @@ pub(super) use derive::{Fit, anchored, anchored_breaks, holds, isolated, paced};
 pub(crate) use drift::{lost_anchors, witnesses};
 pub(super) use neighbors::neighbors;
 pub(super) use run_times::Timeline;
-pub use run_times::{Effect, Insight, Invocation, Transmission};
+pub use run_times::{Effect, Insight, Invocation, SideFile, Transmission};
 
 use super::{ServiceCase, config, faults, starts};
 use serde::{Deserialize, Serialize};

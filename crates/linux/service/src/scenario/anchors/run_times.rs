@@ -25,6 +25,34 @@ pub struct Effect {
     pub(crate) fault: Option<u32>,
     /// Where it goes, if it is a send over TCP.
     pub sent: Option<Transmission>,
+    /// How often its machine has released a file lock, or emptied a file by opening it.
+    pub epoch: u64,
+}
+
+/// The files that SQLite keeps beside a database.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum SideFile {
+    /// The journal or the write-ahead log. A transaction writes there first.
+    Log,
+    /// The index of that log, which holds no data.
+    Index,
+}
+
+impl Effect {
+    /// Returns the file that it reads, writes, syncs or removes.
+    pub fn file(&self) -> Option<&str> {
+        let (verb, file) = self.label.split_once(' ')?;
+        ["read", "write", "sync", "remove"].contains(&verb).then_some(file)
+    }
+
+    /// Returns the database to which that file belongs, if it is one of SQLite's.
+    pub fn side_file(&self) -> Option<(&str, SideFile)> {
+        match self.file()?.rsplit_once('-')? {
+            (database, "wal" | "journal") => Some((database, SideFile::Log)),
+            (database, "shm") => Some((database, SideFile::Index)),
+            _ => None,
+        }
+    }
 }
 
 /// The way of a send over TCP.

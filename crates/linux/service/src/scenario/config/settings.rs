@@ -80,8 +80,8 @@ impl Settings {
     /// value from `.env`, and Compose services had no life cycle. Before 2, `[requests]` had no
     /// late reading of the state, and a fixed number of attempts after the faults. Before 3,
     /// the short sleeps of programs had no timer slack, and `io_setup` failed with `ENOSYS`. Before
-    /// 4, each client of `[requests]` had its own address, and a request was repeated before the
-    /// late reading.
+    /// 4, each client of `[requests]` had its own address, a request was repeated before the late
+    /// reading, and no read was an effect.
     pub(crate) const REVISION: u32 = 4;
 
     /// Returns the settings of the case with these machines.

@@ -138,7 +138,7 @@ impl Request {
         [head.as_bytes(), b"\r\n", &self.body].concat()
     }
 
-    pub(super) fn path(&self) -> &str {
+    pub(crate) fn path(&self) -> &str {
         self.target.split('?').next().unwrap_or_default()
     }
 
@@ -171,6 +171,14 @@ impl Request {
             fields.extend(body.split("form-data; name=\"").skip(1).filter_map(multipart_field));
         }
         [fields, json_fields(&body)].concat()
+    }
+
+    /// Returns whether a header, a field or a parameter is named like `Idempotency-Key`.
+    pub(super) fn has_idempotency_key(&self) -> bool {
+        self.fields().iter().chain(&self.headers.0).any(|Field { name, value }| {
+            let is_key = !["", "null", "true", "false"].contains(&value.as_str());
+            is_key && name.to_lowercase().contains("idempoten")
+        })
     }
 
     /// Returns all that the request says, without its encodings.

@@ -5,8 +5,11 @@
 //! before a write is a *scene*: a test of `[requests]` whose setup is the steps so far, whose
 //! requests are the writes, and whose state is the reads.
 //!
-//! This module only holds and transforms the recording. `workload::requests` records and replays
-//! it, and `sweep::journey` plans the cases.
+//! Two more kinds of requests have no scene, and only race with the writes: those that the script
+//! saw *refused*, such as a second customer's for the last seat, and one that makes all [`READS`].
+//!
+//! This module only holds and transforms the recording. `requester` records and replays it, and
+//! `journey_sweep` plans the cases.
 //!
 //! - `message`: requests and responses
 //! - `names`: what reports and saved cases call each step
@@ -24,16 +27,22 @@ pub(crate) mod rewrite;
 mod tests;
 mod values;
 
+use crate::config::file::Workload;
 use history::requests::{self, Requests};
 use message::{Request, Response};
 use serde::{Deserialize, Serialize};
 use service::recording::{self, Recording};
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::OnceLock;
 use std::time::Duration;
 
 /// The most writes of a journey. Each is a scene, which replays all earlier ones.
 pub(crate) const MAX_WRITES: usize = 100;
+/// The most refused requests that are tried in other scenes.
+const MAX_REFUSED: usize = 20;
+/// The name of the request that makes all reads of a scene.
+pub(crate) const READS: &str = "reads";
 /// How much of a request the oracle searches for the values that it spells out.
 const MAX_SPELLED_OUT: usize = 4096;
 
@@ -68,8 +77,10 @@ pub(crate) struct Read {
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Journey {
     pub(crate) steps: Vec<Step>,
-    /// For each of the test's requests, the index of its step.
+    /// The indices of the writes' steps. The test's requests are these, then the `refused` ones,
+    /// and then [`READS`].
     pub(crate) writes: Vec<usize>,
+    pub(crate) refused: Vec<usize>,
     pub(crate) reads: Vec<Read>,
     pub(crate) credentials: Vec<String>,
     /// For each value of a cookie, the first step whose response sets it.
@@ -88,6 +99,12 @@ impl Exchange {
             && !ASSETS.iter().any(|kind| self.response.headers.has_type(kind))
     }
 
+    /// Returns whether it would be a write, had the server not declined it.
+    fn is_refused(&self) -> bool {
+        !["GET", "HEAD", "OPTIONS"].contains(&self.request.method.as_str())
+            && matches!(self.response.status, 400..500)
+    }
+
     fn is_write(&self) -> bool {
         match (self.request.method.as_str(), self.response.status) {
             ("HEAD" | "OPTIONS", _) => false,
@@ -96,6 +113,13 @@ impl Exchange {
             // After a 307 or a 308, the client sends the real write to the new address.
             (_, status) => matches!(status, 200..=303),
         }
+    }
+}
+
+impl Step {
+    /// Returns whether it is a read that later requests do not need.
+    pub(crate) fn only_reads(&self) -> bool {
+        self.exchange.is_read() && self.introduces.is_empty()
     }
 }
 
@@ -121,6 +145,7 @@ impl Journey {
             credentials: credentials::of_exchanges(&exchanges),
             steps: without_repeated_polls(exchanges),
             writes: Vec::new(),
+            refused: Vec::new(),
             reads: Vec::new(),
             cookie_setters: BTreeMap::new(),
             omissions,
@@ -130,6 +155,7 @@ impl Journey {
 
         let indices = 0..journey.steps.len();
         journey.writes = indices.filter(|index| journey.exchange(*index).is_write()).collect();
+        journey.find_refused();
         match journey.writes.len() {
             0 => Err("the journey has no write that succeeds. Add a request that changes \
                       something, such as a POST, and check its status with `curl -f`"
@@ -142,6 +168,44 @@ impl Journey {
         }
     }
 
+    /// Lists the refused requests. A copy of a write adds nothing, because that races with itself.
+    fn find_refused(&mut self) {
+        let key = |step: usize| (self.exchange(step).request.identity(), self.first_cookies(step));
+        let mut seen = BTreeSet::from_iter(self.writes.iter().map(|step| key(*step)));
+        let is_new = |step: &usize| self.exchange(*step).is_refused() && seen.insert(key(*step));
+        self.refused = (0..self.steps.len()).filter(is_new).collect();
+
+        if self.refused.len() > MAX_REFUSED {
+            self.refused.truncate(MAX_REFUSED);
+            self.omissions.insert(format!("the races of all but {MAX_REFUSED} refused requests"));
+        }
+    }
+
+    /// Returns the step of one of the test's requests, unless that is [`READS`].
+    pub(crate) fn step_of(&self, request: usize) -> Option<usize> {
+        self.writes.iter().chain(&self.refused).nth(request).copied()
+    }
+
+    /// Returns whether a request is a GET that redirects. Its reply shows data that no read may.
+    pub(crate) fn is_link(&self, request: usize) -> bool {
+        self.step_of(request).is_some_and(|step| self.exchange(step).request.method == "GET")
+    }
+
+    /// Returns the indices of the refused requests among the test's. That of [`READS`] is their end.
+    pub(crate) fn refused_requests(&self) -> Range<usize> {
+        self.writes.len()..self.writes.len() + self.refused.len()
+    }
+
+    /// Returns the writes before `position` that have issued a credential of a step.
+    pub(crate) fn logins_for(&self, step: usize, position: usize) -> Vec<usize> {
+        let needed = credentials::of_request(&self.exchange(step).request);
+        let is_login = |write: &usize| {
+            *write < position
+                && needed.iter().any(|value| self.steps[*write].introduces.contains(value))
+        };
+        self.writes.iter().copied().filter(is_login).collect()
+    }
+
     /// Returns the journey of this process's test, once it has been recorded.
     pub(crate) fn current() -> Option<&'static Self> {
         static CURRENT: OnceLock<Journey> = OnceLock::new();
@@ -149,15 +213,18 @@ impl Journey {
         Some(CURRENT.get_or_init(|| serde_json::from_str(script).expect("`keep` has written it")))
     }
 
-    /// Makes this the test's journey, and its writes the test's requests. `pending` names those
-    /// whose success may still be canceled.
-    pub(crate) fn keep(mut self, declared: &Requests, pending: &[String]) -> Result<(), String> {
+    /// Makes this the test's journey, and its writes the test's requests.
+    pub(crate) fn keep(mut self, declared: &Requests, workload: &Workload) -> Result<(), String> {
         let reads = self.reads.iter().map(|read| read.name.as_str());
         let state = Vec::from_iter(reads.chain([declared.state.as_str()])).join("\n");
-        let requests = Requests { list: self.requests(pending), state, ..declared.clone() };
-        if let Some(name) = pending.iter().find(|name| requests.index_of(name).is_none()) {
-            let names = Vec::from_iter(requests.list.iter().map(|write| write.name.as_str()));
-            return Err(format!("`pending` has {name:?}: expected some of {}", names.join(", ")));
+        let requests = Requests { list: self.requests(workload), state, ..declared.clone() };
+
+        for (key, listed) in [("pending", &workload.pending), ("retry", &workload.retry)] {
+            if let Some(name) = listed.iter().find(|name| requests.index_of(name).is_none()) {
+                let writes = &requests.list[..self.writes.len()];
+                let names = Vec::from_iter(writes.iter().map(|write| write.name.as_str()));
+                return Err(format!("`{key}` has {name:?}: expected some of {}", names.join(", ")));
+            }
         }
 
         // Every process of the test gets a copy, and needs only the bodies that it learns from.
@@ -179,19 +246,25 @@ impl Journey {
         later.filter(|step| !self.steps[*step].introduces.is_empty()).collect()
     }
 
-    fn requests(&self, pending: &[String]) -> Vec<requests::Request> {
+    fn requests(&self, workload: &Workload) -> Vec<requests::Request> {
         let mut list = Vec::new();
-        for (step, name) in self.writes.iter().zip(self.named_writes()) {
-            let request = &self.exchange(*step).request;
-            list.push(requests::Request {
-                pending: pending.contains(&name.own) || pending.contains(&name.kind),
+        for (step, name) in self.writes.iter().chain(&self.refused).zip(self.named_writes()) {
+            let sent = &self.exchange(*step).request;
+            let mut request = requests::Request {
                 name: name.own,
                 kind: Some(name.kind),
-                run: format!("{:.MAX_SPELLED_OUT$}", request.plain_text()),
-                retry: request.headers.get("idempotency-key").is_some(),
+                former: name.former,
+                run: format!("{:.MAX_SPELLED_OUT$}", sent.plain_text()),
                 reply: true,
-            });
+                ..requests::Request::default()
+            };
+            request.pending = request.is_among(&workload.pending);
+            request.retry = request.is_among(&workload.retry) || sent.has_idempotency_key();
+            list.push(request);
         }
+
+        // Several reads are not atomic, so only what they leave behind is compared.
+        list.push(requests::Request { name: READS.to_owned(), ..requests::Request::default() });
         list
     }
 }

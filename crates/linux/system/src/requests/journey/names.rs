@@ -2,6 +2,7 @@
 //!
 //! Saved cases and `ignore` refer to these names, so they must survive an edit of the script. A
 //! *title* therefore has only the method and the path, with `*` for what may change or is secret.
+//! A call of JSON-RPC or GraphQL also has its *operation*, as in `POST /rpc addTag`.
 //! A number distinguishes the later requests with one title. No verdict depends on a name.
 //!
 //! Writes with the same title, server and fields are of one *kind*, which has the name of the
@@ -10,6 +11,7 @@
 use super::message::{Request, json_fields};
 use super::{Journey, Read};
 use explorer::output::one_line;
+use serde_json::Value;
 use service::driver::masked;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,6 +23,8 @@ const CONDITIONS: [&str; 3] = ["idempotency-key", "if-match", "if-none-match"];
 pub(super) struct WriteName {
     pub(super) own: String,
     pub(super) kind: String,
+    /// The two without an operation, as earlier releases had them.
+    pub(super) former: Option<[String; 2]>,
 }
 
 /// Gives each use of a title its number.
@@ -36,19 +40,41 @@ impl Numbering {
 }
 
 impl Journey {
+    /// Names the writes, and then the refused requests.
     pub(super) fn named_writes(&self) -> Vec<WriteName> {
+        let [current, former] = [true, false].map(|has_operation| self.names(has_operation));
+        let name = |([own, kind], former): ([String; 2], [String; 2])| WriteName {
+            former: (former[0] != own).then_some(former),
+            own,
+            kind,
+        };
+        current.into_iter().zip(former).map(name).collect()
+    }
+
+    /// Returns the name and the kind of each of those.
+    fn names(&self, has_operation: bool) -> Vec<[String; 2]> {
         let made = self.made_by_server();
         let mut numbering = Numbering::default();
         let mut kinds = BTreeMap::new();
 
         let mut names = Vec::new();
-        for step in &self.writes {
+        for step in self.writes.iter().chain(&self.refused) {
             let request = &self.exchange(*step).request;
-            let title = title(request, &made);
-            let own = numbering.next(&title);
+            let mut title = title(request, &made);
+            if self.refused.contains(step) {
+                title += " (refused)";
+            }
+
+            // Each call uses up a plain number, so that no name has another request than before.
+            let mut own = numbering.next(&title);
+            if let Some(operation) = operation(request).filter(|_| has_operation) {
+                title = format!("{title} {operation}");
+                own = numbering.next(&title);
+            }
+
             let key = (title, &request.to.machine, outline(request));
-            let kind = kinds.entry(key).or_insert_with(|| own.clone());
-            names.push(WriteName { own, kind: kind.clone() });
+            let kind = kinds.entry(key).or_insert_with(|| own.clone()).clone();
+            names.push([own, kind]);
         }
         names
     }
@@ -98,6 +124,34 @@ fn title(request: &Request, made: &BTreeSet<String>) -> String {
     one_line(&format!("{} {}", request.method, path.join("/")))
 }
 
+/// Returns the method of a JSON-RPC call, or the name of a GraphQL operation. Of a batch, the first.
+fn operation(request: &Request) -> Option<String> {
+    const MAX_LEN: usize = 60;
+
+    let body: Value = serde_json::from_slice(&request.body).ok()?;
+    let call = body.get(0).unwrap_or(&body);
+    let name = match call["query"].as_str() {
+        Some(query) => call["operationName"].as_str().or_else(|| name_in_query(query))?,
+        // A payment may have a `method` too.
+        None => call.get("jsonrpc").or(call.get("params")).and(call["method"].as_str())?,
+    };
+
+    let is_plain = name.chars().all(|c| c.is_ascii_alphanumeric() || "_-./:".contains(c));
+    (is_plain && (1..=MAX_LEN).contains(&name.len()) && masked(name) == name).then(|| name.into())
+}
+
+/// Returns the name of a GraphQL document's operation, or else that of its first field.
+fn name_in_query(query: &str) -> Option<&str> {
+    fn first_word(text: &str) -> Option<&str> {
+        let mut words = text.trim_start().split(|c: char| !c.is_alphanumeric() && c != '_');
+        words.next().filter(|word| !word.is_empty())
+    }
+
+    let (head, fields) = query.trim_start().split_once('{')?;
+    let named = ["mutation", "query"].iter().find_map(|keyword| head.strip_prefix(keyword));
+    first_word(named.or(head.is_empty().then_some(""))?).or_else(|| first_word(fields))
+}
+
 /// Returns whether a segment of a path has a digit, and is no version such as `v2`.
 fn has_number(segment: &str) -> bool {
     let is_version = segment.strip_prefix('v').is_some_and(|rest| rest.parse::<u8>().is_ok());
@@ -116,4 +170,16 @@ fn outline(request: &Request) -> BTreeSet<String> {
         parts.insert(field.name);
     }
     parts
+}
+
+#[test]
+fn a_graphql_operation_has_its_own_name_or_its_first_field() {
+    for (query, name) in [
+        ("mutation AddTag($name: String) { add(name: $name) }", Some("AddTag")),
+        (" mutation($name: String) { addTag(name: $name) }", Some("addTag")),
+        ("{ tags { name } }", Some("tags")),
+        ("red shoes {size 9}", None),
+    ] {
+        assert_eq!(name_in_query(query), name);
+    }
 }

@@ -14,7 +14,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 /// A map from values to the ones that replace them.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Replacements(BTreeMap<String, String>);
 
 impl Journey {

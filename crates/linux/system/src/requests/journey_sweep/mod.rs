@@ -4,15 +4,21 @@
 //! commit. So a campaign has three parts, and by default runs only the first:
 //!
 //! 1. The *first pass* has holds and faults only at commits, for a bounded number of pairs.
-//! 2. The *rest* has the other pairs, and all other steps. It is planned only if it is reached.
+//! 2. The *rest* has the other pairs, and all other steps.
 //! 3. Random cases.
 //!
-//! A fork server keeps the snapshot of one scene, so the cases of a scene are consecutive.
+//! Planning takes several runs in each scene, so the first pass is planned in *stages*, each just
+//! before it runs. A stage is one scene in one [`Round`]. A fork server keeps the snapshot of one
+//! scene, which then serves both the planning and the cases.
 //!
 //! - `scenes`: tries each write in its own scene, and in those of other writes
-//! - `passes`: the cases for those that succeed
+//! - `caches`: races the reads with each write
+//! - `footprint`: the tables that a write touches
+//! - `passes`: the cases for the writes that succeed
 //! - `table`: the report
 
+mod caches;
+mod footprint;
 mod passes;
 mod scenes;
 mod table;
@@ -32,14 +38,31 @@ use std::sync::{Arc, OnceLock};
 use test_runner::Outlook;
 use world::Seed;
 
+/// The parts of the first pass, in their order. Each visits all scenes.
+#[derive(Clone, Copy)]
+enum Round {
+    /// The write alone, if a read shows it. So each write gets some cases early.
+    Own,
+    /// The write with the reads, with refused requests, and with later writes.
+    Later,
+    /// The write with the earlier ones that it could not meet in their scenes.
+    Earlier,
+}
+
+const ROUNDS: [Round; 3] = [Round::Own, Round::Later, Round::Earlier];
+
 pub(crate) struct JourneySweep {
     scenes: Scenes,
     pairs: Pairs,
-    first: OnceLock<Pass>,
-    rest: OnceLock<Pass>,
+    /// The first pass, round by round.
+    stages: Vec<OnceLock<Stage>>,
+    rest: OnceLock<Stage>,
+    outlook: Arc<Outlook>,
+    jobs: usize,
 }
 
-struct Pass {
+#[derive(Default)]
+struct Stage {
     /// The pairs that are new in it.
     meetings: Vec<Meeting>,
     cases: Vec<PlannedCase>,
@@ -53,45 +76,130 @@ impl JourneySweep {
         outlook: Arc<Outlook>,
         jobs: usize,
     ) -> Self {
+        let scenes = Scenes::new(engine, judge);
         Self {
-            pairs: Pairs::new(&judge.requests().list),
-            scenes: Scenes::new(engine, judge, outlook, jobs),
-            first: OnceLock::new(),
+            pairs: Pairs::new(scenes.writes()),
+            stages: (0..ROUNDS.len() * scenes.writes().len()).map(|_| OnceLock::new()).collect(),
+            scenes,
             rest: OnceLock::new(),
+            outlook,
+            jobs,
         }
     }
 
-    fn first(&self, service: &Service) -> &Pass {
-        self.first.get_or_init(|| {
-            let meetings = self.scenes.meet(service, &self.pairs.first);
-            let scenes = self.scenes.usable(service);
-
-            // Without a visible write, no case could show a wrong state.
-            let has_visible = scenes.iter().any(|scene| scene.own.is_visible);
-            let cases =
-                if has_visible { passes::first(service, &scenes, &meetings) } else { Vec::new() };
-            Pass { meetings, cases }
+    fn stage(&self, service: &Service, index: usize) -> &Stage {
+        let count = self.scenes.writes().len();
+        self.stages[index].get_or_init(|| {
+            self.plan_stage(service, ROUNDS[index / count], index % count).unwrap_or_default()
         })
     }
 
-    fn rest(&self, service: &Service) -> &Pass {
+    fn plan_stage(&self, service: &Service, round: Round, write: usize) -> Option<Stage> {
+        let scene = self.scenes.get(service, write).as_ref().ok()?;
+        let pairs = &self.pairs.first;
+        let mut cases = Vec::new();
+
+        let meetings = match round {
+            Round::Own => {
+                cases.extend(
+                    scene.own.is_visible.then(|| passes::own(service, scene)).into_iter().flatten(),
+                );
+                Vec::new()
+            }
+            // Without a visible write, no case could show a wrong state.
+            _ if !self.scenes.usable(service).iter().any(|scene| scene.own.is_visible) => {
+                Vec::new()
+            }
+            Round::Later => {
+                cases.extend(passes::further_own(service, scene));
+                cases.extend(caches::races(service, &self.scenes, scene));
+                let mut meetings = self.scenes.meet_refused(scene);
+                meetings.extend(self.scenes.meet_later(scene, pairs));
+                meetings
+            }
+            Round::Earlier => {
+                let count = self.scenes.writes().len();
+                let earlier = (count..count + write).map(|index| self.stage(service, index));
+                let met = Vec::from_iter(earlier.flat_map(|stage| &stage.meetings));
+                self.scenes.meet_earlier(service, scene, pairs, &met)
+            }
+        };
+
+        for Meeting { partner, .. } in &meetings {
+            cases.extend(passes::races_at_commits(service, &scene.own, partner));
+        }
+        Some(Stage { meetings, cases })
+    }
+
+    /// Returns the stages that have been planned, up to the first that has not.
+    fn known_stages(&self) -> impl Iterator<Item = &Stage> {
+        self.stages.iter().map_while(OnceLock::get)
+    }
+
+    fn known_cases(&self) -> impl Iterator<Item = &PlannedCase> {
+        self.known_stages().flat_map(|stage| &stage.cases)
+    }
+
+    /// Plans until the first pass has more than `done` cases, or is complete. Returns their number.
+    fn plan_until(&self, service: &Service, done: u64) -> u64 {
+        let count = self.scenes.writes().len();
+        loop {
+            // Another thread may be planning too, so both numbers must come from one look.
+            let known = Vec::from_iter(self.known_stages());
+            let cases = known.iter().map(|stage| stage.cases.len() as u64).sum();
+            let next = known.len();
+            if cases > done || next == self.stages.len() {
+                return cases;
+            }
+
+            self.outlook.set_stage(Some(format!(
+                "planning: write {} of {count}, round {} of {}",
+                next % count + 1,
+                next / count + 1,
+                ROUNDS.len()
+            )));
+            let batch = Vec::from_iter(next..(next + self.jobs).min((next / count + 1) * count));
+            process_pool::parallel_map(self.jobs, &batch, |index| _ = self.stage(service, *index));
+            self.outlook.set_stage(None);
+        }
+    }
+
+    fn first_meetings(&self, service: &Service) -> Vec<&Meeting> {
+        self.plan_until(service, u64::MAX);
+        self.known_stages().flat_map(|stage| &stage.meetings).collect()
+    }
+
+    fn rest(&self, service: &Service) -> &Stage {
         self.rest.get_or_init(|| {
-            let first = self.first(service);
-            let meetings = self.scenes.meet(service, &self.pairs.left_out);
-            let cases = passes::rest(service, &self.scenes.usable(service), first, &meetings);
-            Pass { meetings, cases }
+            let first = self.first_meetings(service);
+            let (scenes, pairs) = (self.scenes.usable(service), &self.pairs.left_out);
+
+            self.outlook.set_stage(Some("planning: the other pairs".to_owned()));
+            let later = process_pool::parallel_map(self.jobs, &scenes, |scene| {
+                self.scenes.meet_later(scene, pairs)
+            });
+            let met = Vec::from_iter(later.iter().flatten());
+            let earlier = process_pool::parallel_map(self.jobs, &scenes, |scene| {
+                self.scenes.meet_earlier(service, scene, pairs, &met)
+            });
+            self.outlook.set_stage(None);
+
+            let meetings = Vec::from_iter(later.into_iter().chain(earlier).flatten());
+            let new = Vec::from_iter(&meetings);
+            let cases = passes::rest(service, &scenes, &first, &new, self.known_cases());
+            Stage { meetings, cases }
         })
     }
 
     /// Returns the case at a position, or as the error the number of planned cases.
     fn planned(&self, service: &Service, position: u64) -> Result<&PlannedCase, u64> {
-        let first = &self.first(service).cases;
-        if let Some(case) = first.get(position as usize) {
-            return Ok(case);
+        let first = self.plan_until(service, position);
+        if position < first {
+            return self.known_cases().nth(position as usize).ok_or(first);
         }
 
         let rest = &self.rest(service).cases;
-        rest.get(position as usize - first.len()).ok_or((first.len() + rest.len()) as u64)
+        rest.get((position - first) as usize).ok_or(first + rest.len() as u64)
     }
 
     /// Returns the cases with the calls of a saved one, at each step. That needs no other scene.
@@ -110,7 +218,7 @@ impl JourneySweep {
 
 impl Sweep for JourneySweep {
     fn size(&self, service: &Service) -> Size {
-        let cases = self.first(service).cases.len() as u64;
+        let cases = self.plan_until(service, u64::MAX);
         Size { cases, seeds: cases }
     }
 
@@ -128,7 +236,14 @@ impl Sweep for JourneySweep {
     }
 
     fn other_steps(&self, service: &Service, saved: &ServiceCase) -> Vec<ServiceCase> {
-        most_similar(saved, || self.cases_like(service, saved).unwrap_or_default())
+        // The case may call its writes by their former names.
+        let requests = self.scenes.requests();
+        let mut renamed = saved.clone();
+        for (call, name) in renamed.calls.iter_mut().zip(calls_of(saved)) {
+            let current = requests.index_of(&name).map(|index| requests.list[index].name.clone());
+            call.op = Data::Text(current.unwrap_or(name));
+        }
+        most_similar(&renamed, || self.cases_like(service, saved).unwrap_or_default())
     }
 
     fn swept_finding(&self, _: &Finding) -> Option<Finding> {
@@ -136,18 +251,26 @@ impl Sweep for JourneySweep {
     }
 
     fn campaign_length(&self, service: &Service, seeds: u64) -> u64 {
-        let first_pass = self.size(service).cases;
-        if seeds > 0 && first_pass > 0 {
+        if seeds > 0 && self.plan_until(service, 0) > 0 {
             return seeds;
         }
 
-        self.scenes.outlook.expect(first_pass);
+        let first_pass = self.size(service).cases;
+        self.outlook.expect(first_pass);
         first_pass
+    }
+
+    fn plan_beyond(&self, service: &Service, done: u64) -> Option<u64> {
+        let cases = self.plan_until(service, done);
+        if self.known_stages().count() == self.stages.len() {
+            self.outlook.expect(cases);
+        }
+        (cases > done).then_some(cases)
     }
 
     /// Puts a random case in the scene of its batch, with the writes that meet there.
     fn adapt(&self, service: &Service, case: &mut ServiceCase) {
-        let meetings = &self.first(service).meetings;
+        let meetings = &self.first_meetings(service);
         let mut scenes = self.scenes.usable(service);
         scenes.retain(|scene| scene.own.is_visible);
 
@@ -165,6 +288,6 @@ impl Sweep for JourneySweep {
     }
 
     fn account(&self, service: &Service, tallies: &Tallies) -> Option<Account> {
-        Some(table::account(self, self.first.get()?, service, tallies))
+        self.known_stages().next().map(|_| table::account(self, service, tallies))
     }
 }

@@ -5,14 +5,15 @@
 //! breaks a write off at each commit, which shows work that is half done. Only a scene's own write
 //! gets faults, because each partner has a scene of its own.
 
-use super::Pass;
+use super::footprint;
 use super::scenes::{Meeting, Probed, Scene};
 use crate::sweep::deviation::{self, ATTEMPTS_TOGETHER, Deviation};
 use crate::sweep::plan::ordered_steps;
 use crate::sweep::steps;
 use crate::sweep::targets::Target;
 use Deviation::{
-    Crash, Duplicate, Hold, IdleReset, Outage, PowerLoss, Reset, Retry, Stall, Timeout, Together,
+    Crash, Duplicate, Hold, IdleReset, Outage, PowerLoss, Reset, Retry, Stall, StoreLoss, Timeout,
+    Together,
 };
 use history::requests::Request;
 use service::Service;
@@ -78,40 +79,56 @@ impl PlannedCase {
     }
 }
 
-pub(super) fn first(
-    service: &Service,
-    scenes: &[&Scene],
-    meetings: &[Meeting],
-) -> Vec<PlannedCase> {
+/// Returns the first cases of a write that a read shows.
+pub(super) fn own(service: &Service, scene: &Scene) -> Vec<PlannedCase> {
+    let target = &scene.own.target;
+    let mut cases = at_steps(service, target, &[Retry], &[0]);
+    cases.extend(at_steps(service, target, &[Duplicate], &commits(target)));
+    cases.extend(at_steps(service, target, &[Together(scene.own.index)], &[0]));
+    cases.extend(faults_at_commits(service, target, commits(target)));
+    cases.extend(store_losses(service, target));
+    cases
+}
+
+/// Returns the other cases of a scene that need no partner.
+pub(super) fn further_own(service: &Service, scene: &Scene) -> Vec<PlannedCase> {
+    let Probed { target, index, is_visible } = &scene.own;
     let mut cases = Vec::new();
-    for scene in scenes {
-        let Probed { target, index, .. } = &scene.own;
-        cases.extend(at_steps(service, target, &[Retry], &[0]));
-        for target in [target].into_iter().chain(&scene.repeated) {
-            cases.extend(at_steps(service, target, &[Duplicate], &commits(target)));
-        }
+    if *is_visible {
         cases.extend(at_steps(
             service,
             target,
             &[Together(*index)],
-            &attempts_together(&scene.own),
+            &attempts_together(&scene.own)[1..],
         ));
+    } else {
+        // Only its replies and a lock that it leaves behind can show a bug.
+        let last_commit = Vec::from_iter(commits(target).pop());
+        let race = if last_commit.is_empty() { Together(*index) } else { Duplicate };
+        cases.extend(at_steps(service, target, &[Retry], &[0]));
+        cases.extend(at_steps(
+            service,
+            target,
+            &[race],
+            &[last_commit.first().copied().unwrap_or(0)],
+        ));
+        cases.extend(faults_at_commits(service, target, last_commit).into_iter().take(1));
+    }
 
-        for partner in scene.partners(meetings) {
-            cases.extend(races_at_commits(service, &scene.own, partner));
-        }
-        cases.extend(faults_at_commits(service, target));
+    for target in &scene.repeated {
+        cases.extend(at_steps(service, target, &[Duplicate], &commits(target)));
     }
     cases
 }
 
-/// Returns all cases that the first pass lacks: the commits of the `new` pairs, then the holds at
-/// other steps, and then the faults there.
-pub(super) fn rest(
+/// Returns all cases that the first pass has not `done`: the commits of the `new` pairs, then the
+/// holds at other steps, and then the faults there.
+pub(super) fn rest<'a>(
     service: &Service,
     scenes: &[&Scene],
-    first: &Pass,
-    new: &[Meeting],
+    first: &[&Meeting],
+    new: &[&Meeting],
+    done: impl Iterator<Item = &'a PlannedCase>,
 ) -> Vec<PlannedCase> {
     let mut commits = Vec::new();
     let mut holds = Vec::new();
@@ -125,7 +142,7 @@ pub(super) fn rest(
         for target in [&own.target].into_iter().chain(&scene.repeated) {
             holds.extend(at_each_step(service, target, &[Duplicate]));
         }
-        for partner in scene.partners(&first.meetings).chain(scene.partners(new)) {
+        for partner in scene.partners(first).chain(scene.partners(new)) {
             let races = [Together(partner.index), Hold(Some(partner.index))];
             holds.extend(at_each_step(service, &own.target, &races));
             holds.extend(at_each_step(service, &partner.target, &[Hold(Some(own.index))]));
@@ -134,41 +151,52 @@ pub(super) fn rest(
     }
 
     let key = |case: &PlannedCase| (Arc::as_ptr(&case.target), case.deviation, case.step);
-    let mut seen: BTreeSet<_> = first.cases.iter().map(key).collect();
+    let mut seen: BTreeSet<_> = done.map(key).collect();
     let mut cases = [commits, holds, faults].concat();
     cases.retain(|case| seen.insert(key(case)));
     cases
 }
 
-fn races_at_commits(service: &Service, own: &Probed, partner: &Probed) -> Vec<PlannedCase> {
-    let mut cases = Vec::new();
-    for (held, rival) in [(own, partner), (partner, own)] {
-        cases.extend(at_steps(
-            service,
-            &held.target,
-            &[Hold(Some(rival.index))],
-            &commits(&held.target),
-        ));
+pub(super) fn races_at_commits(
+    service: &Service,
+    own: &Probed,
+    partner: &Probed,
+) -> Vec<PlannedCase> {
+    let are_apart = footprint::are_apart(&own.target.steps, &partner.target.steps);
+
+    let mut holds = Vec::new();
+    for (held, rival) in [(own, partner), (partner, own)].into_iter().filter(|_| !are_apart) {
+        // No read would show that this rival's update is lost. But it can still put old data in a
+        // cache, or write it back, and one hold shows that.
+        let mut steps = commits(&held.target);
+        if !rival.is_visible {
+            steps = Vec::from_iter(steps.pop());
+        }
+        holds.extend(at_steps(service, &held.target, &[Hold(Some(rival.index))], &steps));
     }
 
-    // A server that keeps its data in memory has no step to hold.
-    if cases.is_empty() {
-        return at_steps(service, &own.target, &[Together(partner.index)], &attempts_together(own));
-    }
-    cases
+    // No hold separates two uses of a variable that threads share. A server that keeps all of its
+    // data in memory has no step to hold at all.
+    let attempts = match holds.is_empty() {
+        true => attempts_together(own),
+        false => Vec::from_iter((own.is_visible && partner.is_visible).then_some(0)),
+    };
+    [holds, at_steps(service, &own.target, &[Together(partner.index)], &attempts)].concat()
 }
 
 /// Numbers the attempts to race a write by preemptions. If its data is in the server's own memory
 /// or files, no message lies between its check and its update, so holds may not separate the two.
 fn attempts_together(write: &Probed) -> Vec<usize> {
-    let asks_store =
-        write.target.steps.iter().any(|step| step.peer().is_some() && !step.is_reply());
+    let asks_store = steps::requests(&write.target.steps).next().is_some();
     Vec::from_iter(0..if write.is_visible && !asks_store { ATTEMPTS_TOGETHER } else { 1 })
 }
 
-fn faults_at_commits(service: &Service, target: &Arc<Target>) -> Vec<PlannedCase> {
+fn faults_at_commits(
+    service: &Service,
+    target: &Arc<Target>,
+    mut commits: Vec<usize>,
+) -> Vec<PlannedCase> {
     // A report shows the first case of each finding, and a later commit leaves more damage behind.
-    let mut commits = commits(target);
     commits.reverse();
     let mut cases = at_steps(service, target, &[Reset, Crash], &commits);
 
@@ -178,9 +206,7 @@ fn faults_at_commits(service: &Service, target: &Arc<Target>) -> Vec<PlannedCase
 
     // A crash just after the reply shows whether the write was durable by then. If the test allows
     // no crash, and the server has no connection to a store, a reset can only lose that reply.
-    let is_for_client =
-        |step: &steps::Step| step.peer().is_some_and(|to| to.index() >= target.case.nodes.len());
-    let reply = Vec::from_iter(target.steps.iter().rposition(is_for_client));
+    let reply = reply_to_client(target);
     cases.extend(at_steps(service, target, &[PowerLoss], &reply));
     if cases.is_empty() {
         cases = at_steps(service, target, &[Reset], &reply);
@@ -189,8 +215,23 @@ fn faults_at_commits(service: &Service, target: &Arc<Target>) -> Vec<PlannedCase
     cases
 }
 
+/// Stops each machine that has got a commit, once the client has its reply.
+fn store_losses(service: &Service, target: &Arc<Target>) -> Vec<PlannedCase> {
+    let commits = steps::commits(&target.steps).into_iter();
+    let stores = BTreeSet::from_iter(commits.filter_map(|commit| target.steps[commit].peer()));
+    let losses = Vec::from_iter(stores.into_iter().map(StoreLoss));
+    at_steps(service, target, &losses, &reply_to_client(target))
+}
+
+/// Returns the step that ends a target's reply, if it has one.
+fn reply_to_client(target: &Target) -> Vec<usize> {
+    let is_for_client =
+        |step: &steps::Step| step.peer().is_some_and(|to| to.index() >= target.case.nodes.len());
+    Vec::from_iter(target.steps.iter().rposition(is_for_client))
+}
+
 /// Returns the first and the last commits of a target.
-fn commits(target: &Target) -> Vec<usize> {
+pub(super) fn commits(target: &Target) -> Vec<usize> {
     let mut commits = steps::commits(&target.steps);
     if commits.len() > MAX_COMMITS {
         commits.drain(MAX_COMMITS / 2..commits.len() - MAX_COMMITS / 2);
@@ -212,7 +253,7 @@ pub(super) fn at_each_step(
 }
 
 /// Returns the cases with these deviations at these steps, as far as the test allows them.
-fn at_steps(
+pub(super) fn at_steps(
     service: &Service,
     target: &Arc<Target>,
     deviations: &[Deviation],

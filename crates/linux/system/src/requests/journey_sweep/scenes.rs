@@ -14,15 +14,14 @@ use crate::requests::judge::SerialJudge;
 use crate::sweep::targets::{Rehearsal, Target};
 use checkers::Verdict;
 use explorer::output::one_line;
-use history::requests::{Outcome, Requests};
+use history::requests::{COLD, Outcome, Request, Requests};
 use service::Service;
 use service::judging::Rehearsals;
 use service::scenario::scenes::set_scene;
 use service::scenario::sweep::setup_time;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use test_runner::Outlook;
 
 /// A write that succeeds in some scene.
 pub(super) struct Probed {
@@ -38,7 +37,10 @@ pub(super) struct Scene {
     /// Writes that have run once already. A second copy may take another path, such as an update in
     /// place of an insert, so two further copies overlap.
     pub(super) repeated: Vec<Arc<Target>>,
-    rehearsal: Rehearsal,
+    pub(super) rehearsal: Rehearsal,
+    /// The time in which its write settles.
+    pub(super) time: Duration,
+    used_masks: BTreeSet<String>,
 }
 
 /// The reason why a write is not tested.
@@ -59,20 +61,19 @@ pub(super) struct Meeting {
 pub(super) struct Scenes {
     engine: Arc<dyn Rehearsals>,
     judge: Arc<SerialJudge>,
-    pub(super) outlook: Arc<Outlook>,
-    jobs: usize,
     all: Vec<OnceLock<Result<Scene, Obstacle>>>,
 }
 
 impl Probed {
-    /// Returns whether it can interfere with another write. A login that only reads cannot.
-    fn has_effect(&self) -> bool {
-        self.is_visible || self.target.has_commit()
+    /// Returns whether it can interfere with another write. A login that only reads cannot, but a
+    /// link may fill a cache.
+    pub(super) fn has_effect(&self) -> bool {
+        self.is_visible || self.target.has_commit() || journey().is_link(self.index)
     }
 }
 
 impl Scene {
-    pub(super) fn partners<'a>(&self, all: &'a [Meeting]) -> impl Iterator<Item = &'a Probed> {
+    pub(super) fn partners<'a>(&self, all: &[&'a Meeting]) -> impl Iterator<Item = &'a Probed> {
         all.iter().filter(|meeting| meeting.scene == self.own.index).map(|meeting| &meeting.partner)
     }
 }
@@ -87,14 +88,29 @@ impl From<Verdict> for Obstacle {
 }
 
 impl Scenes {
-    pub(super) fn new(
-        engine: Arc<dyn Rehearsals>,
-        judge: Arc<SerialJudge>,
-        outlook: Arc<Outlook>,
-        jobs: usize,
-    ) -> Self {
-        let all = judge.requests().list.iter().map(|_| OnceLock::new()).collect();
-        Self { engine, judge, outlook, jobs, all }
+    pub(super) fn new(engine: Arc<dyn Rehearsals>, judge: Arc<SerialJudge>) -> Self {
+        let count = Journey::current().map_or(0, |journey| journey.writes.len());
+        Self { engine, judge, all: (0..count).map(|_| OnceLock::new()).collect() }
+    }
+
+    /// Returns the requests that have a scene.
+    pub(super) fn writes(&self) -> &'static [Request] {
+        &self.requests().list[..self.all.len()]
+    }
+
+    /// Returns the entries of `mask` that name no read, and leave nothing out in these scenes.
+    pub(super) fn unused_masks(&self, scenes: &[&Scene]) -> Vec<&'static String> {
+        let reads = &journey().reads;
+        let is_used = |entry: &String| {
+            reads.iter().any(|read| read.name == *entry)
+                || scenes.iter().any(|scene| scene.used_masks.contains(entry))
+        };
+        self.judge.declared_masks().iter().filter(|entry| !is_used(entry)).collect()
+    }
+
+    /// Returns a scene only if it has been prepared.
+    pub(super) fn known(&self, write: usize) -> Option<&Result<Scene, Obstacle>> {
+        self.all[write].get()
     }
 
     pub(super) fn requests(&self) -> &'static Requests {
@@ -115,8 +131,7 @@ impl Scenes {
         set_scene(&mut idle, Some(&self.requests().list[index].name));
         let runs = self.engine.runs(&idle);
 
-        let journey = Journey::current().expect("only a recorded journey has writes");
-        let recorded = journey.exchange(journey.writes[index]).response.status;
+        let recorded = journey().exchange(journey().writes[index]).response.status;
         let entry = self.judge.alone(&*runs, index)?;
         if entry.reply.status != Some(recorded) {
             let words = Vec::from_iter(entry.reply.text.split_whitespace()).join(" ");
@@ -126,6 +141,7 @@ impl Scenes {
             )));
         }
         let is_visible = self.judge.is_visible(&*runs, index)?;
+        let used_masks = self.judge.used_masks(&*runs)?;
 
         let time = self.requests().wait + (entry.end - entry.start);
         let rehearsal = Rehearsal::new(&*self.engine, idle, entry.start, time);
@@ -136,8 +152,8 @@ impl Scenes {
             return Err(Obstacle::NoModel(why.to_owned()));
         };
 
-        let mut scene =
-            Scene { own: Probed { index, is_visible, target }, repeated: Vec::new(), rehearsal };
+        let own = Probed { index, is_visible, target };
+        let mut scene = Scene { own, repeated: Vec::new(), rehearsal, time, used_masks };
         let previous = index.checked_sub(1).and_then(|previous| self.probe(&scene, previous));
         scene.repeated.extend(previous.filter(|write| write.is_visible).map(|write| write.target));
 
@@ -149,7 +165,21 @@ impl Scenes {
         Ok(scene)
     }
 
-    fn rehearse(
+    /// Watches a scene's twin with cold caches. Returns `None` unless its write succeeds there.
+    pub(super) fn cold(&self, scene: &Scene) -> Option<Rehearsal> {
+        let mut idle = scene.rehearsal.idle_case.clone();
+        set_scene(&mut idle, Some(&format!("{}{COLD}", scene.own.target.name)));
+
+        let runs = self.engine.runs(&idle);
+        let entry = self.judge.alone(&*runs, scene.own.index).ok()?;
+        let is_visible = self.judge.is_visible(&*runs, scene.own.index).ok()?;
+        if entry.reply.outcome != Outcome::Acknowledged || !is_visible {
+            return None;
+        }
+        Rehearsal::new(&*self.engine, idle, entry.start, scene.time)
+    }
+
+    pub(super) fn rehearse(
         &self,
         rehearsal: &Rehearsal,
         context: &[usize],
@@ -171,60 +201,58 @@ impl Scenes {
         Some(Probed { index, is_visible, target: self.rehearse(&scene.rehearsal, &[index], time)? })
     }
 
-    /// Finds a scene for each of these pairs that has one.
-    pub(super) fn meet(&self, service: &Service, pairs: &[Pair]) -> Vec<Meeting> {
-        let mut meetings = self.in_each_scene(service, "later", |own| {
-            pairs.iter().filter(|pair| pair.earlier == own).map(|pair| pair.later).collect()
-        });
-
-        // A write can succeed too early and do nothing, as the deletion of a missing row does.
-        let own = |write| self.get(service, write).as_ref().ok().map(|scene| &scene.own);
-        let has_met = |pair: &Pair| {
-            let is_ever_visible = own(pair.later).is_some_and(|write| write.is_visible);
-            meetings.iter().any(|Meeting { scene, partner }| {
-                *scene == pair.earlier
-                    && partner.index == pair.later
-                    && (partner.is_visible || !is_ever_visible)
-            })
-        };
-        let mut unmet = pairs.to_vec();
-        unmet.retain(|pair| own(pair.earlier).is_some_and(Probed::has_effect) && !has_met(pair));
-
-        meetings.extend(self.in_each_scene(service, "earlier", |own| {
-            unmet.iter().filter(|pair| pair.later == own).map(|pair| pair.earlier).collect()
-        }));
-        self.outlook.set_stage(None);
-        meetings
+    /// Tries the later writes of a scene's pairs there.
+    pub(super) fn meet_later(&self, scene: &Scene, pairs: &[Pair]) -> Vec<Meeting> {
+        let own = pairs.iter().filter(|pair| pair.earlier == scene.own.index);
+        self.meet(scene, own.map(|pair| pair.later))
     }
 
-    /// Tries the `candidates` for the partners of each write. The progress line says `which`.
-    fn in_each_scene(
+    /// Tries the earlier writes of a scene's pairs there, unless the two have `met`.
+    pub(super) fn meet_earlier(
         &self,
         service: &Service,
-        which: &str,
-        candidates: impl Fn(usize) -> Vec<usize> + Sync,
+        scene: &Scene,
+        pairs: &[Pair],
+        met: &[&Meeting],
     ) -> Vec<Meeting> {
-        let count = self.all.len();
-        let started = AtomicUsize::new(0);
-
-        let visit = |&write: &usize| {
-            let number = started.fetch_add(1, Ordering::Relaxed) + 1;
-            let stage = format!("planning: write {number} of {count}, with {which} ones");
-            self.outlook.set_stage(Some(stage));
-
-            let scene = self.get(service, write).as_ref().ok();
-            let Some(scene) = scene.filter(|scene| scene.own.has_effect()) else {
-                return Vec::new();
-            };
-
-            let mut partners = Vec::from_iter(
-                candidates(write).into_iter().filter_map(|other| self.probe(scene, other)),
-            );
-            partners.retain(|other| other.is_visible || other.has_effect() && scene.own.is_visible);
-            partners.into_iter().map(|partner| Meeting { scene: write, partner }).collect()
+        // A write can succeed too early and do nothing, as the deletion of a missing row does.
+        let has_met = |earlier: usize| {
+            met.iter().any(|Meeting { scene: place, partner }| {
+                (*place, partner.index) == (earlier, scene.own.index)
+                    && (partner.is_visible || !scene.own.is_visible)
+            })
         };
+        let has_effect =
+            |write| self.get(service, write).as_ref().is_ok_and(|scene| scene.own.has_effect());
 
-        let writes = Vec::from_iter(0..count);
-        process_pool::parallel_map(self.jobs, &writes, visit).into_iter().flatten().collect()
+        let own = pairs.iter().filter(|pair| pair.later == scene.own.index);
+        let earlier = own.map(|pair| pair.earlier);
+        self.meet(scene, earlier.filter(|write| has_effect(*write) && !has_met(*write)))
     }
+
+    /// Tries the requests that the script saw refused near a scene.
+    pub(super) fn meet_refused(&self, scene: &Scene) -> Vec<Meeting> {
+        /// In how many scenes before and after its own moment each is tried.
+        const REACH: [usize; 2] = [10, 2];
+
+        let is_near = |request: &usize| {
+            let step = journey().step_of(*request);
+            let next = journey().writes.partition_point(|write| Some(*write) < step);
+            (next.saturating_sub(REACH[0])..next + REACH[1]).contains(&scene.own.index)
+        };
+        self.meet(scene, journey().refused_requests().filter(is_near))
+    }
+
+    fn meet(&self, scene: &Scene, candidates: impl Iterator<Item = usize>) -> Vec<Meeting> {
+        candidates
+            .filter(|_| scene.own.has_effect())
+            .filter_map(|other| self.probe(scene, other))
+            .filter(|other| other.is_visible || other.has_effect() && scene.own.is_visible)
+            .map(|partner| Meeting { scene: scene.own.index, partner })
+            .collect()
+    }
+}
+
+pub(super) fn journey() -> &'static Journey {
+    Journey::current().expect("only a recorded journey has scenes")
 }

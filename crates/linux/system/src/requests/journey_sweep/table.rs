@@ -1,15 +1,15 @@
 //! Reports what a campaign has done with each write of a journey, and what it has left out.
 //!
-//! A write that could not be tested makes a pass unknown, unless `allow_unchecked` names it. One
+//! A write that was not tested makes a pass unknown, unless `allow_unchecked` names it. One
 //! that no read shows is only listed, because nearly every journey has such a write: its login.
 
+use super::JourneySweep;
 use super::passes::MAX_COMMITS;
-use super::scenes::{Meeting, Obstacle, Scene};
-use super::{JourneySweep, Pass};
-use crate::requests::journey::Journey;
+use super::scenes::{Meeting, Obstacle, Scene, journey};
 use crate::sweep::steps;
 use explorer::story::plural;
 use serde::Serialize;
+use serial_oracle::Survey;
 use service::Service;
 use service::scenario::sweep::{Account, CaseResult, Tallies};
 use std::collections::BTreeSet;
@@ -24,24 +24,43 @@ struct Row {
     result: String,
 }
 
-pub(super) fn account(
-    sweep: &JourneySweep,
-    first: &Pass,
-    service: &Service,
-    tallies: &Tallies,
-) -> Account {
-    let passes = [first].into_iter().chain(sweep.rest.get());
-    let meetings = Vec::from_iter(passes.flat_map(|pass| &pass.meetings));
+/// How far a campaign has got with a write.
+#[derive(Clone, Copy, PartialEq)]
+enum Reach {
+    /// Some of its own cases have not run.
+    None,
+    /// Those have, but not the whole first pass.
+    Own,
+    All,
+}
+
+pub(super) fn account(sweep: &JourneySweep, service: &Service, tallies: &Tallies) -> Account {
+    let stages = sweep.known_stages().chain(sweep.rest.get());
+    let meetings = Vec::from_iter(stages.flat_map(|stage| &stage.meetings));
+    let length = sweep.known_cases().count() as u64;
+    let is_planned = sweep.known_stages().count() == sweep.stages.len();
+    let is_empty = is_planned && length == 0;
+    let is_complete = is_planned && tallies.cases >= length;
 
     let mut rows = Vec::new();
     let mut problems = Vec::new();
-    for (index, request) in sweep.scenes.requests().list.iter().enumerate() {
+    let mut unreached = Vec::new();
+    for (index, request) in sweep.scenes.writes().iter().enumerate() {
         let name = request.name.as_str();
-        let scene = sweep.scenes.get(service, index);
-        if let Err(obstacle) = scene
-            && (first.cases.is_empty() || !service.options().allow_unchecked.contains(&name))
-        {
-            problems.push(describe_obstacle(name, obstacle));
+        let own_cases = sweep.stages[index].get().map(|stage| stage.cases.len().max(1) as u64);
+        let reach = match own_cases {
+            _ if is_complete => Reach::All,
+            Some(count) if tallies.in_scene(name) >= count => Reach::Own,
+            _ => Reach::None,
+        };
+
+        let scene = sweep.scenes.known(index);
+        let is_allowed = service.options().allow_unchecked.iter().any(|own| request.is_called(own));
+        match scene {
+            _ if is_allowed && !is_empty => {}
+            Some(Err(obstacle)) => problems.push(describe_obstacle(name, obstacle)),
+            Some(Ok(scene)) if !scene.own.is_visible => {}
+            _ => unreached.extend((reach == Reach::None).then_some(name)),
         }
 
         rows.push(Row {
@@ -49,26 +68,72 @@ pub(super) fn account(
             name,
             partners: partners(index, &meetings),
             cases: tallies.of(name).map(|(_, cases)| cases).sum(),
-            result: result(name, scene, tallies),
+            result: result(name, scene, reach, tallies),
         });
     }
 
-    if first.cases.is_empty() && problems.is_empty() {
+    if is_empty && problems.is_empty() {
         let names = Vec::from_iter(rows.iter().map(|row| row.name)).join(", ");
         problems.push(format!(
             "no read shows any write of the journey: {names}. Add a GET that works before a write \
              and shows its effect, such as a list, or add a `state` command"
         ));
     }
+    if !unreached.is_empty() {
+        problems.push(format!(
+            "the search ended before the cases of {}: leave out `--seeds` and `--budget` to run \
+             the whole first pass",
+            unreached.join(", ")
+        ));
+    }
+
+    let mut warnings = Vec::new();
+    for index in journey().refused_requests() {
+        let name = sweep.scenes.requests().list[index].name.as_str();
+        let partners = partners(index, &meetings);
+        let cases = tallies.of(name).map(|(_, cases)| cases).sum();
+
+        let mut parts = results(name, tallies);
+        if partners.is_empty() && is_planned {
+            parts.push("succeeds nowhere".to_owned());
+            warnings.push(describe_refusal(name, index));
+        } else if parts.is_empty() {
+            parts.push(if is_complete { "holds" } else { "not reached" }.to_owned());
+        }
+        rows.push(Row { number: index + 1, name, partners, cases, result: parts.join(", ") });
+    }
+
+    let scenes = (0..sweep.scenes.writes().len()).filter_map(|write| sweep.scenes.known(write));
+    let scenes = Vec::from_iter(scenes.flatten());
+    if is_planned && !is_empty {
+        let unused = sweep.scenes.unused_masks(&scenes).into_iter();
+        warnings.extend(unused.map(|entry| Survey::unused_mask(entry)));
+    }
+    for omission in &journey().omissions {
+        warnings.push(format!("replays of the journey leave out {omission}"));
+    }
 
     let mut lines = format_table(&rows);
-    lines.extend(coverage(sweep, first, service, tallies));
+    lines.push(swept(sweep, is_planned.then_some(length), tallies));
+    lines.extend(left_out(sweep, &scenes));
+    lines.extend(warnings.iter().map(|warning| format!("  warning  {warning}")));
     let json = serde_json::json!({
         "writes": rows,
-        "first_pass": first.cases.len(),
+        "first_pass": length,
+        "is_first_pass_complete": is_complete,
         "pairs_left_out": sweep.pairs.left_out.len(),
+        "warnings": warnings,
     });
     Account { lines, problems, json }
+}
+
+fn describe_refusal(name: &str, request: usize) -> String {
+    let status = journey().step_of(request).map(|step| journey().exchange(step).response.status);
+    format!(
+        "`{name}` got a {} in the script, and changes nothing before other writes either, so it \
+         was not tested",
+        status.unwrap_or_default()
+    )
 }
 
 /// Returns the numbers of the other writes that meet one, in any scene.
@@ -79,7 +144,8 @@ fn partners(write: usize, meetings: &[&Meeting]) -> Vec<usize> {
     all.into_iter().map(|index| index + 1).collect()
 }
 
-fn result(name: &str, scene: &Result<Scene, Obstacle>, tallies: &Tallies) -> String {
+/// Describes the cases of a request that did not simply hold.
+fn results(name: &str, tallies: &Tallies) -> Vec<String> {
     let mut parts = Vec::new();
     for (result, cases) in tallies.of(name) {
         match result {
@@ -90,13 +156,24 @@ fn result(name: &str, scene: &Result<Scene, Obstacle>, tallies: &Tallies) -> Str
             CaseResult::Holds => {}
         }
     }
+    parts
+}
 
-    let remark = match scene {
-        Err(Obstacle::NotReplayed(_)) => Some("could not be replayed"),
-        Err(Obstacle::NoModel(_)) => Some("could not be tested"),
-        Ok(scene) if !scene.own.is_visible => Some("no read shows it"),
-        Ok(_) if tallies.of(name).next().is_none() => Some("not reached"),
-        Ok(_) => parts.is_empty().then_some("holds"),
+fn result(
+    name: &str,
+    scene: Option<&Result<Scene, Obstacle>>,
+    reach: Reach,
+    tallies: &Tallies,
+) -> String {
+    let mut parts = results(name, tallies);
+    let remark = match (scene, reach) {
+        (Some(Err(Obstacle::NotReplayed(_))), _) => Some("could not be replayed"),
+        (Some(Err(Obstacle::NoModel(_))), _) => Some("could not be tested"),
+        (Some(Ok(scene)), _) if !scene.own.is_visible => Some("no read shows it"),
+        _ if !parts.is_empty() => None,
+        (_, Reach::None) => Some("not reached"),
+        (_, Reach::Own) => Some("no failure so far"),
+        (_, Reach::All) => Some("holds"),
     };
     parts.extend(remark.map(str::to_owned));
     parts.join(", ")
@@ -146,33 +223,35 @@ fn ranges(numbers: &[usize]) -> String {
     if numbers.is_empty() { "none".to_owned() } else { Vec::from_iter(runs).join(", ") }
 }
 
-/// Returns the lines that say how far the campaign has got, and what it has left out.
-fn coverage(
-    sweep: &JourneySweep,
-    first: &Pass,
-    service: &Service,
-    tallies: &Tallies,
-) -> Vec<String> {
-    let length = first.cases.len() as u64;
+/// Says how far the campaign has got. The first pass has no `length` until all of it is planned.
+fn swept(sweep: &JourneySweep, length: Option<u64>, tallies: &Tallies) -> String {
     let share = |done: u64, all: u64| {
         if done < all { format!("{done} of {all}") } else { format!("all {all}") }
     };
 
-    let mut swept = format!("  swept    {} cases of the first pass", share(tallies.cases, length));
-    swept += &match sweep.rest.get() {
-        Some(rest) => {
-            let done = tallies.cases.saturating_sub(length);
-            format!(", and {} further ones", share(done, rest.cases.len() as u64))
+    let mut line = match (length, sweep.rest.get()) {
+        (None, _) => {
+            format!("{} of the first pass, which has more", plural(tallies.cases as usize, "case"))
         }
-        None => format!(
-            ", at commits · `--budget`, or `--seeds` above {length}, goes on to other steps"
+        (Some(length), Some(rest)) => format!(
+            "all {length} cases of the first pass, and {} further ones",
+            share(tallies.cases.saturating_sub(length), rest.cases.len() as u64)
+        ),
+        (Some(length), None) => format!(
+            "{} cases of the first pass, at commits · `--budget`, or `--seeds` above {length}, \
+             goes on to other steps",
+            share(tallies.cases, length)
         ),
     };
     if tallies.missed > 0 {
-        swept += &format!(" · in {}, the step did not occur", tallies.missed);
+        line += &format!(" · in {}, the step did not occur", tallies.missed);
     }
+    format!("  swept    {line}")
+}
 
-    let mut lines = vec![swept];
+/// Returns the lines that say what the first pass leaves out.
+fn left_out(sweep: &JourneySweep, scenes: &[&Scene]) -> Vec<String> {
+    let mut lines = Vec::new();
     if let left_out @ 1.. = sweep.pairs.left_out.len() {
         let all = left_out + sweep.pairs.first.len();
         lines.push(format!(
@@ -181,7 +260,6 @@ fn coverage(
         ));
     }
 
-    let scenes = sweep.scenes.usable(service);
     for target in scenes.iter().map(|scene| &scene.own.target) {
         if let extra @ 1.. = steps::commits(&target.steps).len().saturating_sub(MAX_COMMITS) {
             let commits = plural(extra, "commit");
@@ -192,10 +270,6 @@ fn coverage(
         let hint = "  hint     to show a write, add a GET that already works before it, such as a \
                     list, or print it in `state`";
         lines.push(hint.to_owned());
-    }
-
-    for omission in Journey::current().iter().flat_map(|journey| &journey.omissions) {
-        lines.push(format!("  warning  replays of the journey leave out {omission}"));
     }
     lines
 }

@@ -164,7 +164,8 @@ impl Requester<'_> {
             // No real caller makes that repeat, so it must not repair what the late reading would
             // show. A patient run has waited for longer before the reading above.
             let handle = driver.requests();
-            if let Some(at) = late_time.take_if(|_| !handle.repeats_early() && !handle.is_patient())
+            if let Some(at) =
+                late_time.take_if(|_| !handle.has_old_ending() && !handle.is_patient())
             {
                 self.read_late_state(at).await;
             }
@@ -219,7 +220,8 @@ impl Requester<'_> {
     }
 
     /// Chooses the request that has most likely left something behind: the first with an unknown
-    /// outcome, or else the last one, if there was a fault.
+    /// outcome, or else the last one, if there was a fault. After a race, it is a journey's link,
+    /// whose target may have gone stale.
     fn request_to_repeat(self, log: &[Entry]) -> Option<usize> {
         let last = log.iter().rev().find_map(|entry| entry.part.request())?;
         let has_had_fault = self.run.driver.faults().has_injected();
@@ -228,7 +230,13 @@ impl Requester<'_> {
         match unknown.find_map(|entry| entry.part.request()) {
             Some(first) => Some(first),
             None if has_had_fault => Some(last),
-            None => None,
+            None if self.run.driver.requests().has_old_ending() => None,
+            None => {
+                let scene = self.run.scene.get()?;
+                log.iter()
+                    .filter_map(|entry| entry.part.request())
+                    .find(|index| scene.is_link(*index))
+            }
         }
     }
 

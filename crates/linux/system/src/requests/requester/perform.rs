@@ -116,7 +116,7 @@ impl Requester<'_> {
             return Reply { may_be_cut: reply.may_be_cut && self.can_be_cut(part), ..reply };
         }
 
-        let reads = self.read(scene).await;
+        let reads = self.read(scene, part).await;
         if self.run.workload.state.is_none() || reads.outcome == Outcome::Unknown {
             return reads;
         }

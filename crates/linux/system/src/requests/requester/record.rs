@@ -8,7 +8,7 @@ use super::Requester;
 use crate::requests::journey::message::{Destination, MAX_BYTES, Request, Response};
 use crate::requests::journey::{Exchange, Journey, credentials};
 use crate::workload::Run;
-use explorer::output::describe_output;
+use explorer::output::{describe_output, one_line};
 use service::driver::{Recorded, Sent, Transcript, masked};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -47,15 +47,21 @@ impl Requester<'_> {
 
     async fn try_to_record(self, script: &str) -> Result<(), String> {
         let mut recorder = Recorder::default();
-        let Recorded { output, connections } = self.run_tapped(script, &mut recorder).await?;
+        let Recorded { output, mut connections } = self.run_tapped(script, &mut recorder).await?;
         recorder.count_bytes(connections.iter().map(|connection| connection.read.len()).sum())?;
+
+        // `curl -f` does not read the body of an error, which says why the script has failed.
+        let mut replies = self.take_replies();
+        for connection in connections.iter_mut().filter(|_| !output.status.success()) {
+            connection.read = replies.remove(&connection.stream).unwrap_or_default();
+        }
 
         let mut omissions = BTreeSet::new();
         let exchanges = recorder.finish(&connections, &mut omissions)?;
         self.hide(&credentials::of_exchanges(&exchanges));
 
         if !output.status.success() {
-            return Err(self.describe_failure(output));
+            return Err(self.describe_failure(output, &exchanges));
         }
         if exchanges.is_empty() {
             return Err(format!(
@@ -64,7 +70,7 @@ impl Requester<'_> {
                 self.advice_on_hosts()
             ));
         }
-        Journey::new(exchanges, omissions)?.keep(self.requests, &self.run.workload.pending)
+        Journey::new(exchanges, omissions)?.keep(self.requests, self.run.workload)
     }
 
     /// Runs the script to its end, and passes on what it sends.
@@ -77,7 +83,9 @@ impl Requester<'_> {
         let listen = async {
             loop {
                 let sent = network.sent_by(CLIENT).await;
-                let Some(to) = self.destination(sent.to) else { continue };
+                // On an even stream, the script answers a machine, as for a webhook.
+                let to = self.destination(sent.to).filter(|_| sent.stream % 2 == 1);
+                let Some(to) = to else { continue };
                 match recorder.add(&sent, to, driver.now() - began) {
                     Ok(credentials) => self.hide(&credentials),
                     Err(why) => return why,
@@ -99,6 +107,17 @@ impl Requester<'_> {
         }
     }
 
+    /// Returns all that the machines have sent to the script, by the stream of its requests.
+    fn take_replies(self) -> BTreeMap<u64, Vec<u8>> {
+        let mut replies = BTreeMap::<_, Vec<u8>>::new();
+        for member in &self.run.machines.members {
+            while let Some(sent) = self.run.driver.network().take_reply(member.id) {
+                replies.entry(sent.stream).or_default().extend(sent.bytes);
+            }
+        }
+        replies
+    }
+
     /// Returns the machine that has an address.
     fn destination(self, address: SocketAddr) -> Option<Destination> {
         let Run { driver, machines, .. } = self.run;
@@ -108,16 +127,36 @@ impl Requester<'_> {
         Some(Destination { machine: driver.name(node), port })
     }
 
-    fn describe_failure(self, mut output: Output) -> String {
+    fn describe_failure(self, mut output: Output, exchanges: &[Exchange]) -> String {
         // Mask before shortening, which could cut a credential in two.
         for stream in [&mut output.stdout, &mut output.stderr] {
             *stream = masked(&String::from_utf8_lossy(stream)).into_bytes();
         }
+        let mut text = format!("the journey fails with {}", describe_output(&output));
+
+        // A script may expect the first refusal, and then the last one has probably ended it.
+        let mut refused = exchanges.iter().filter(|exchange| exchange.response.status >= 400);
+        for (label, exchange) in [("refused", refused.next()), ("last", refused.next_back())] {
+            let Some(Exchange { request, response, .. }) = exchange else { continue };
+            let Request { method, to, .. } = request;
+            let body = Vec::from_iter(response.text.split_whitespace()).join(" ");
+            let line = format!(
+                "{method} {} to {}: {} {body}",
+                request.path(),
+                to.machine,
+                response.status
+            );
+            text += &format!("\n  {label:9}{}", one_line(&masked(&line)));
+        }
 
         let advice = self.run.driver.network().unreachable_listener().unwrap_or_else(|| {
-            format!("it must pass on a new system, and connect to {}", self.advice_on_hosts())
+            let start = "it must pass on a new system";
+            match exchanges {
+                [] => format!("{start}, and connect to {}", self.advice_on_hosts()),
+                _ => format!("{start}, so create the data and the users that it needs in `setup`"),
+            }
         });
-        format!("the journey fails with {}\n  hint     {advice}", describe_output(&output))
+        format!("{text}\n  hint     {advice}")
     }
 
     fn advice_on_hosts(self) -> String {

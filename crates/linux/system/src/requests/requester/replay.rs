@@ -4,16 +4,17 @@
 //! write is the same request in every run of the scene, as the oracle expects.
 //!
 //! The state is the reads that already succeed in the scene. Any other asks for something that a
-//! write has yet to create, whose id may differ after a fault.
+//! write has yet to create, whose id may differ after a fault. Trying them warms the server's
+//! caches, so a *cold* scene sends no read in advance, and has them all in its state.
 
 use super::send::{self, Answer};
 use super::{RETRY_DELAY, Requester};
 use crate::requests::journey::message::{Request, Response};
 use crate::requests::journey::rewrite::Replacements;
-use crate::requests::journey::{Journey, credentials};
+use crate::requests::journey::{Journey, Read, credentials};
 use futures_util::future::join_all;
-use history::requests::{Outcome, Part, Reply, section};
-use service::driver::Role;
+use history::requests::{COLD, Outcome, Part, Reply, section};
+use service::driver::{Fact, Role};
 use std::time::Duration;
 
 const TOO_MANY_REQUESTS: u16 = 429;
@@ -32,8 +33,16 @@ pub(crate) struct Scene {
 
 struct SceneRead {
     name: &'static str,
+    /// The index of the step that it repeats.
+    step: usize,
     request: Request,
     is_page: bool,
+}
+
+impl Scene {
+    pub(super) fn is_link(&self, request: usize) -> bool {
+        self.journey.is_link(request)
+    }
 }
 
 impl Requester<'_> {
@@ -44,15 +53,21 @@ impl Requester<'_> {
         self.hide(&journey.credentials);
 
         let name = driver.requests().scene().unwrap_or_default();
-        let Some(write) = self.requests.index_of(&name) else {
+        let Some(write) =
+            self.requests.write_of(&name).filter(|write| *write < journey.writes.len())
+        else {
             return driver.refuse(format!("the journey has no write `{name}`")).await;
         };
         let position = journey.writes[write];
-        let mut values = self.replay(journey, position).await;
+        let is_cold = name.ends_with(COLD);
+        let mut values = self.replay(journey, position, is_cold).await;
         driver.requests().settle(self.requests.wait).await;
 
-        let reads = self.select_reads(journey, position, &values).await;
-        self.prepare_later_writes(journey, position, &mut values).await;
+        let mut reads = self.all_reads(journey, position, &values);
+        if !is_cold {
+            self.keep_successful(&mut reads).await;
+            self.prepare_later_writes(journey, position, &mut values).await;
+        }
 
         let live = journey.credentials.iter().map(|credential| values.apply(credential));
         self.hide(&Vec::from_iter(live));
@@ -62,7 +77,7 @@ impl Requester<'_> {
 
     /// Sends the steps before `position`, no faster than the script did. A step that fails ends
     /// nothing: the writes that need it then fail in their own scenes, and are reported there.
-    async fn replay(self, journey: &Journey, position: usize) -> Replacements {
+    async fn replay(self, journey: &Journey, position: usize, is_cold: bool) -> Replacements {
         let driver = self.run.driver;
         let mut values = Replacements::default();
         let mut recorded_start = Duration::ZERO;
@@ -76,7 +91,7 @@ impl Requester<'_> {
             recorded_start = step.exchange.at;
             live_start = driver.now();
 
-            if index < position {
+            if index < position && !(is_cold && step.only_reads()) {
                 let request = journey.rewritten(index, index, &values);
                 if let Ok(response) = self.send(&request, None).await {
                     journey.learn(index, &response, &mut values);
@@ -106,22 +121,31 @@ impl Requester<'_> {
         }
     }
 
-    async fn select_reads(
+    fn all_reads(
         self,
         journey: &'static Journey,
         position: usize,
         values: &Replacements,
     ) -> Vec<SceneRead> {
-        let mut reads = Vec::new();
-        for read in journey.reads.iter().filter(|read| !self.requests.mask.contains(&read.name)) {
-            let request = journey.rewritten(read.step_near(position), position, values);
-            if let Ok(Response { status: 200..300, headers, .. }) = self.send(&request, None).await
+        let unmasked = journey.reads.iter().filter(|read| !self.requests.mask.contains(&read.name));
+        let prepare = |read: &'static Read| {
+            let step = read.step_near(position);
+            SceneRead {
+                name: &read.name,
+                step,
+                request: journey.rewritten(step, position, values),
+                is_page: journey.exchange(step).response.headers.has_type("html"),
+            }
+        };
+        unmasked.map(prepare).collect()
+    }
+
+    async fn keep_successful(self, reads: &mut Vec<SceneRead>) {
+        for read in std::mem::take(reads) {
+            if let Ok(Response { status: 200..300, headers, .. }) =
+                self.send(&read.request, None).await
             {
-                reads.push(SceneRead {
-                    name: &read.name,
-                    request,
-                    is_page: headers.has_type("html"),
-                });
+                reads.push(SceneRead { is_page: headers.has_type("html"), ..read });
             }
         }
 
@@ -130,13 +154,13 @@ impl Requester<'_> {
         if let Some(read) = reads.first() {
             join_all([&read.request; 2].map(|request| self.send(request, None))).await;
         }
-        reads
     }
 
     /// Sends one of the journey's writes from a client's machine.
     pub(super) async fn write(self, scene: &Scene, write: usize, client: Option<u16>) -> Reply {
         let Scene { journey, position, values, placeholders, .. } = scene;
-        let request = journey.rewritten(journey.writes[write], *position, values);
+        let Some(step) = journey.step_of(write) else { return self.visit(scene, client).await };
+        let request = journey.rewritten(step, *position, values);
         let response = match self.send(&request, client).await {
             Ok(response) => response,
             Err(summary) => return Reply { summary, ..Reply::default() },
@@ -154,16 +178,33 @@ impl Requester<'_> {
         }
     }
 
+    /// Sends the scene's reads from a client's machine, and ignores what they show.
+    async fn visit(self, scene: &Scene, client: Option<u16>) -> Reply {
+        for read in &scene.reads {
+            if let Err(summary) = self.send(&read.request, client).await {
+                return Reply { summary, ..Reply::default() };
+            }
+        }
+        Reply { outcome: Outcome::Acknowledged, ..Reply::default() }
+    }
+
     /// Sends the scene's reads, and returns a section of text for each.
-    pub(super) async fn read(self, scene: &Scene) -> Reply {
+    pub(super) async fn read(self, scene: &Scene, part: Part) -> Reply {
         let mut text = String::new();
-        for SceneRead { name, request, is_page } in &scene.reads {
+        let mut renewed = None;
+        for read @ SceneRead { name, request, is_page, .. } in &scene.reads {
             // A page shows the notices of all writes since the last one, which are no state.
             if *is_page {
                 let _with_notices = self.send(request, None).await;
             }
 
-            text += &match self.read_patiently(request).await {
+            let mut answer = self.read_patiently(request).await;
+            if part == Part::LateState && self.has_expired(read, &answer) {
+                let renewed = renewed.get_or_insert_with(|| scene.values.clone());
+                answer = self.read_with_new_session(scene, read, renewed).await;
+            }
+
+            text += &match answer {
                 Ok(Response { status: 200..300, text, .. }) => {
                     section(name, &scene.placeholders.apply(&text))
                 }
@@ -172,6 +213,47 @@ impl Requester<'_> {
             };
         }
         Reply { outcome: Outcome::Acknowledged, text, ..Reply::default() }
+    }
+
+    /// Returns whether a read is no longer authorized, although it was at the last reading. Without
+    /// a new session, a case and a serial run would then agree on nothing but that refusal.
+    fn has_expired(self, read: &SceneRead, answer: &Answer) -> bool {
+        let Ok(Response { status: status @ (302 | 303 | 401 | 403), .. }) = answer else {
+            return false;
+        };
+        let log = self.run.driver.requests().logged();
+        let refusal = section(read.name, &format!("status={status}"));
+        let earlier = log.iter().rfind(|entry| entry.part == Part::State);
+        !self.run.driver.requests().has_old_ending()
+            && earlier.is_some_and(|entry| !entry.reply.text.contains(&refusal))
+    }
+
+    /// Repeats a read with the `values` of the latest login, and logs in again if that fails.
+    async fn read_with_new_session(
+        self,
+        Scene { journey, position, .. }: &Scene,
+        read: &SceneRead,
+        values: &mut Replacements,
+    ) -> Answer {
+        let answer = self.read_patiently(&journey.rewritten(read.step, *position, values)).await;
+        if !self.has_expired(read, &answer) {
+            return answer;
+        }
+
+        for login in journey.logins_for(read.step, *position) {
+            let response = self.send(&journey.rewritten(login, login, values), None).await?;
+            journey.learn(login, &response, values);
+        }
+
+        let answer = self.read_patiently(&journey.rewritten(read.step, *position, values)).await;
+        if self.has_expired(read, &answer) {
+            self.run.driver.evidence().add_fact(Fact::Warning(format!(
+                "`{}` is refused minutes after a fault, even after a new login, so it cannot show \
+                 late damage: let its session last for ten minutes",
+                read.name
+            )));
+        }
+        answer
     }
 
     /// Repeats a read while a fault or a rate limit may explain its error. An error that remains is

@@ -238,7 +238,9 @@ impl<'a> Chooser<'a> {
             let meaning = self.meanings.get(&line.event).copied();
             let is_preemption =
                 meaning == Some(Meaning::Preemption) && event.what == EventKind::Mark;
-            let is_unique = event.what == EventKind::Fault || meaning == Some(Meaning::Resent);
+            let is_unique = event.what == EventKind::Fault
+                || meaning == Some(Meaning::Resent)
+                || event.tag() == Some(Tag::Transaction);
             let group = match is_operation(event) || is_unique || self.placed[index].is_some() {
                 true => index,
                 false => *firsts.entry((line.node, call, shape)).or_insert(index),
@@ -256,7 +258,7 @@ impl<'a> Chooser<'a> {
                 _ if meaning == Some(Meaning::Hangup) && group == index => Reason::Related,
                 _ if group != index || line.event < start || is_first_request => Reason::None,
                 (EventKind::Boot | EventKind::Heal | EventKind::Lifted, _) => Reason::Context,
-                (EventKind::Fault, _) => Reason::Related,
+                (EventKind::Fault, _) | (_, Some(Tag::Transaction)) => Reason::Related,
                 _ if is_disk(event) => Reason::Disk,
                 _ => Reason::Background,
             });
