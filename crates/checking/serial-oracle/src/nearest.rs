@@ -136,7 +136,17 @@ impl Oracle<'_> {
             mismatches.push(candidate);
         }
 
+        // A quick comparison excuses more, so a run can seem nearer than one that had a full one.
         mismatches.sort_by_cached_key(Candidate::distance);
+        for _ in 0..mismatches.len() {
+            let seemed = mismatches[0].distance();
+            self.verify_all(&mut mismatches[0].results, case, Effort::Full)?;
+            if mismatches[0].distance() <= seemed {
+                break;
+            }
+            mismatches.sort_by_cached_key(Candidate::distance);
+        }
+
         let mut mismatches = mismatches.into_iter();
         let Some(mut nearest) = mismatches.next() else { return Ok(None) };
 

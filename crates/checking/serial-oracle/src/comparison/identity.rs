@@ -10,14 +10,16 @@
 
 use super::renumbering::{Trend, field_of, number_in, value_of};
 use super::{Comparison, Effort};
-use crate::Oracle;
 use crate::align::{Change, ChangeKind};
 use crate::output::ids::{is_id, is_own};
 use crate::output::words::Form;
 use crate::output::{Output, Span, Word, hash};
+use crate::{Oracle, Position};
 use checkers::Verdict;
+use history::requests::Part;
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 /// An id in more places, such as a tenant's in each row, would take quadratic time to follow.
 const MAX_PLACES: usize = 64;
@@ -103,8 +105,14 @@ impl Oracle<'_> {
         // Numbers that are drawn at random can be equal by chance.
         let mut merged = merged(&ids);
         merged.retain(|id| id.is_identifier() || !self.learned.is_generated(id.word));
-        if !merged.is_empty() {
-            return Ok(merged.into_iter().map(|id| broken(id, true)).collect());
+        let mut repeated = Vec::new();
+        for id in merged {
+            if !self.may_repeat(id, effort)? {
+                repeated.push(broken(id, true));
+            }
+        }
+        if !repeated.is_empty() {
+            return Ok(repeated);
         }
 
         let renumbered = ids.iter().filter(|id| id.differs());
@@ -121,6 +129,36 @@ impl Oracle<'_> {
             }
         }
         Ok(dangling)
+    }
+
+    /// Returns whether a token also repeats in a serial run without pauses. It then depends on the
+    /// time and is not random, like an ETag that hashes a row with its date.
+    fn may_repeat(&self, id: &Occurrence<'_>, effort: Effort) -> Result<bool, Verdict> {
+        if !id.is_random || id.word.form == Form::Uuid || id.word.id.is_some() {
+            return Ok(false);
+        }
+        if effort == Effort::Quick {
+            return Ok(true);
+        }
+
+        let count_repeats = |position: &Position| -> Result<usize, Verdict> {
+            let serial = &position.serial;
+            let replies = (1..).zip(&serial.order).map(|(count, request)| {
+                Position::new(serial.clone(), count, Part::Request(*request))
+            });
+            let results = if id.is_in_state() { vec![position.clone()] } else { replies.collect() };
+
+            let mut values = Vec::new();
+            for result in results {
+                let output = self.reading_at(&result)?.output;
+                let is_alike =
+                    |word: &&Word| word.field.key == id.word.field.key && word.form == id.word.form;
+                values.extend(output.words.iter().filter(is_alike).map(|word| word.hash));
+            }
+            Ok(values.len() - BTreeSet::from_iter(&values).len())
+        };
+        let usual = &id.comparison.position;
+        Ok(count_repeats(&usual.with_wait(Some(Duration::ZERO)))? > count_repeats(usual)?)
     }
 
     /// Returns whether an id refers to a new row in the model, and not to that row in the case.

@@ -262,6 +262,7 @@ impl<'a> Diff<'a> {
                 (self.model.output, model.bytes.start),
                 (self.actual.output, actual.bytes.start),
             ]);
+            lines.push("  they first differ here:".to_owned());
             lines.extend([format!("- {model}"), format!("+ {actual}")]);
         }
         lines.iter().map(|line| format!("\n    {line}")).collect()

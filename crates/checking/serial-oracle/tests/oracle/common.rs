@@ -26,6 +26,8 @@ pub struct System {
     replies: Vec<String>,
     /// The state once two minutes have passed after a request, if that is another.
     pub aged_state: Option<String>,
+    /// The last state of a run without pauses between its requests, if that is another.
+    pub hasty_state: Option<String>,
 }
 
 impl System {
@@ -38,7 +40,14 @@ impl System {
             ..Requests::default()
         };
         let states = states.iter().map(ToString::to_string).collect();
-        Self { requests, states, doubled: None, replies: vec![String::new()], aged_state: None }
+        Self {
+            requests,
+            states,
+            doubled: None,
+            replies: vec![String::new()],
+            aged_state: None,
+            hasty_state: None,
+        }
     }
 
     pub fn doubling_to(self, state: &str) -> Self {
@@ -52,8 +61,11 @@ impl System {
     fn run(&self, position: &Position) -> Entry {
         let Position { serial, request_count, part, .. } = position;
         let nth = |all: &'_ [String], index: usize| all[index.min(all.len() - 1)].clone();
-        let template = match &self.aged_state {
-            Some(aged) if serial.late > Some(Duration::from_secs(120)) => aged.clone(),
+        let template = match (&self.aged_state, &self.hasty_state) {
+            (Some(aged), _) if serial.late > Some(Duration::from_secs(120)) => aged.clone(),
+            (_, Some(hasty)) if part.is_state() && serial.wait == Some(Duration::ZERO) => {
+                hasty.clone()
+            }
             _ if part.is_state() => match &self.doubled {
                 Some(doubled) if *request_count >= self.states.len() => doubled.clone(),
                 _ => nth(&self.states, *request_count),

@@ -215,3 +215,26 @@ fn a_reference_of_an_old_row_needs_a_gap_elsewhere() {
     let paid = System::new(&["last_id=0", "last_id=1\npayment id=1"]);
     paid.check(&["last_id=2\npayment id=2"], &[]);
 }
+
+#[test]
+fn a_token_may_repeat_only_if_it_does_in_a_run_without_pauses() {
+    let [one, other] = ["1", "2"].map(|n| format!(r#"{{"etag": "$CODE{n}$CODE{n}"}}"#));
+    let mut system = System::new(&["", &one, &format!("{one}{other}")]);
+    let repeated = one.repeat(2);
+    system.check(&[], &[&repeated]);
+
+    system.hasty_state = Some(repeated.clone());
+    system.check(&[&repeated], &[]);
+}
+
+#[test]
+fn a_number_without_evidence_gets_its_mask() {
+    let booked =
+        |id| format!(r#"{{"bookings": [{{"id": {id}}}], "events": [{{"booking": {id}}}]}}"#);
+    let system = System::new(&[r#"{"bookings": [], "events": []}"#, &booked(1)]);
+
+    let Finding::Differs { anomaly, .. } = system.judge(&log(&[""], &booked(2))) else {
+        panic!("the number may be a quantity");
+    };
+    assert!(anomaly.message.contains("mask = [\"state.events"), "{}", anomaly.message);
+}

@@ -113,7 +113,7 @@ pub(super) fn account(sweep: &JourneySweep, service: &Service, tallies: &Tallies
         warnings.push(format!("replays of the journey leave out {omission}"));
     }
 
-    let mut lines = format_table(&rows);
+    let mut lines = format_table(&rows, is_planned);
     lines.push(swept(sweep, is_planned.then_some(length), tallies));
     lines.extend(left_out(sweep, &scenes));
     lines.extend(warnings.iter().map(|warning| format!("  warning  {warning}")));
@@ -190,13 +190,13 @@ fn describe_obstacle(name: &str, obstacle: &Obstacle) -> String {
     format!("`{name}` {what}\n  hint     to go on without it, set `allow_unchecked = [{name:?}]`")
 }
 
-fn format_table(rows: &[Row]) -> Vec<String> {
+fn format_table(rows: &[Row], is_planned: bool) -> Vec<String> {
     let mut cells = vec![["#", "write", "partners", "cases", "result"].map(str::to_owned)];
     for Row { number, name, partners, cases, result } in rows {
         cells.push([
             number.to_string(),
             (*name).to_owned(),
-            ranges(partners),
+            if is_planned || !partners.is_empty() { ranges(partners) } else { "none yet".into() },
             cases.to_string(),
             result.clone(),
         ]);
