@@ -43,7 +43,7 @@ pub(super) fn account(sweep: &JourneySweep, service: &Service, tallies: &Tallies
     let is_complete = is_planned && tallies.cases >= length;
 
     let mut rows = Vec::new();
-    let mut problems = Vec::new();
+    let mut obstacles = Vec::new();
     let mut unreached = Vec::new();
     for (index, request) in sweep.scenes.writes().iter().enumerate() {
         let name = request.name.as_str();
@@ -58,7 +58,7 @@ pub(super) fn account(sweep: &JourneySweep, service: &Service, tallies: &Tallies
         let is_allowed = service.options().allow_unchecked.iter().any(|own| request.is_called(own));
         match scene {
             _ if is_allowed && !is_empty => {}
-            Some(Err(obstacle)) => problems.push(describe_obstacle(name, obstacle)),
+            Some(Err(obstacle)) => obstacles.push(describe_obstacle(name, obstacle)),
             Some(Ok(scene)) if !scene.own.is_visible => {}
             _ => unreached.extend((reach == Reach::None).then_some(name)),
         }
@@ -72,6 +72,7 @@ pub(super) fn account(sweep: &JourneySweep, service: &Service, tallies: &Tallies
         });
     }
 
+    let mut problems = obstacles.clone();
     if is_empty && problems.is_empty() {
         let names = Vec::from_iter(rows.iter().map(|row| row.name)).join(", ");
         problems.push(format!(
@@ -116,6 +117,12 @@ pub(super) fn account(sweep: &JourneySweep, service: &Service, tallies: &Tallies
     let mut lines = format_table(&rows, is_planned);
     lines.push(swept(sweep, is_planned.then_some(length), tallies));
     lines.extend(left_out(sweep, &scenes));
+
+    // The problems are printed only in place of a pass.
+    let is_violated = |row: &Row| tallies.of(row.name).any(|(own, _)| own == CaseResult::Violated);
+    if rows.iter().any(is_violated) {
+        lines.extend(obstacles.iter().map(|obstacle| format!("  warning  {obstacle}")));
+    }
     lines.extend(warnings.iter().map(|warning| format!("  warning  {warning}")));
     let json = serde_json::json!({
         "writes": rows,
