@@ -64,7 +64,14 @@ impl Oracle<'_> {
         };
         let requests = if wrong.part.is_state() { self.suspects(&log) } else { name.to_owned() };
         let difference = Difference { kind, requests, keys: self.all_keys(nearest) };
-        let keys = nearest.differences().flat_map(|result| self.changed_keys(&result.comparison));
+        let keys =
+            nearest.differences().map(|result| self.diff(&result.comparison)).flat_map(|diff| {
+                if diff.has(ChangeKind::Head) {
+                    [OUTCOME.to_owned()].into()
+                } else {
+                    diff.precise_keys()
+                }
+            });
         message += &difference.to_fields(&keys.collect());
 
         let damage = self.damage(&log, nearest);

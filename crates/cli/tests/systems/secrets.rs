@@ -135,11 +135,13 @@ def issue():
     basic = base64.b64encode(f"id:{SECRET}{count}".encode()).decode()
     return 200, {"token": f"{SECRET}{count}", "header": basic}
 def show(): return 200, keys
-web.serve(issue, show)
+def login(): return 200, {"token": f"{SECRET}OfSetup"}
+web.serve(issue, show, login)
 "#;
     const TEST: &str = "faults = 'none'\nseeds = 6\n\
         [machines.web]\nrun = 'python3 -S $TRIBUNAL_PROJECT/server.py'\nready = 8000\n\
-        [requests]\nissue = 'curl web:8000/issue'\n[workload]\nstate = 'curl web:8000/show'";
+        [requests]\nissue = 'curl web:8000/issue'\n[workload]\nstate = 'curl web:8000/show'\n\
+        setup = 'curl web:8000/login >/dev/null'";
     let project = Project::empty()
         .with("tribunal.toml", TEST)
         .with("server.py", SERVER)

@@ -9,7 +9,8 @@ mod abridge;
 use crate::align::{Change, ChangeKind};
 use crate::comparison::Comparison;
 use crate::learning::Learned;
-use crate::output::{Kind, Output, Span, Tree, is_read};
+use crate::output::words::Form;
+use crate::output::{Kind, Output, Span, Tree, Word, is_read};
 use checkers::message::one_line;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -189,6 +190,23 @@ impl<'a> Side<'a> {
         lines
     }
 
+    /// Names the line of HTML that has a word by its first fixed words, as in `<p comments p>`.
+    fn html_line(&self, word: &Word) -> Option<String> {
+        const MAX_WORDS: usize = 6;
+        let Output { text, words, .. } = self.output;
+        let start = text[..word.bytes.start].rfind('\n').map_or(0, |index| index + 1);
+        let line = text[start..].lines().next()?;
+        line.trim_start().strip_prefix('<')?;
+
+        let own = words[words.partition_point(|other| other.bytes.start < start)..].iter();
+        let fixed = own
+            .take_while(|other| other.bytes.start < start + line.len())
+            .filter(|other| other.form == Form::Plain && self.learned.placeholder(other).is_none())
+            .map(|other| self.output.spell(other))
+            .filter(|word| word.chars().all(char::is_alphabetic));
+        Some(format!("<{}>", Vec::from_iter(fixed.take(MAX_WORDS)).join(" ")))
+    }
+
     /// Maps the path of each value in the changed rows to its key.
     fn fields_of_changed_rows(&self) -> BTreeMap<&'a str, &'a str> {
         let parts = self.rows(true).into_iter().flat_map(|row| row.parts);
@@ -247,6 +265,27 @@ impl<'a> Diff<'a> {
             );
         }
         keys.into_iter().map(one_line).collect()
+    }
+
+    /// Like [`keys`](Self::keys), but names a value in HTML by its line. A page has few keys, and
+    /// `#1` or `href` would stand for most of its values.
+    pub(crate) fn precise_keys(&self) -> BTreeSet<String> {
+        let mut lines = BTreeSet::new();
+        let mut replaced = BTreeSet::new();
+        let mut kept = BTreeSet::new();
+        for change in &self.comparison.wrong {
+            for (side, span) in [(&self.model, &change.model), (&self.actual, &change.actual)] {
+                for word in side.output.words_of(span) {
+                    let line = side.html_line(word);
+                    if line.is_some() { &mut replaced } else { &mut kept }.insert(&word.field.key);
+                    lines.extend(line);
+                }
+            }
+        }
+
+        let mut keys = self.keys();
+        keys.retain(|key| !replaced.contains(key) || kept.contains(key));
+        &keys | &lines
     }
 
     /// Formats the differences as further lines of a message.

@@ -56,3 +56,18 @@ fn the_removed_and_the_added_lines_are_never_the_same() {
     }
     assert!(report_count > 350, "{report_count}");
 }
+
+#[test]
+fn the_keys_for_ignore_tell_the_lines_of_a_page_apart() {
+    let page = |comments, credits| {
+        format!("<html>\n<p>{comments} comments</p>\n<div>{credits} credits left</div>\n</html>")
+    };
+    let system = System::new(&[&page(1, 90), &page(2, 80)]);
+    let keys = |state: String| match system.judge(&log(&[""], &state)) {
+        Finding::Differs { anomaly, .. } => checkers::difference::all_keys(&anomaly.message),
+        other => panic!("{other:?}"),
+    };
+
+    assert_eq!(keys(page(3, 80)).expect("keys"), ["<p comments p>"]);
+    assert_eq!(keys(page(3, 70)).expect("keys"), ["<div credits left div>", "<p comments p>"]);
+}

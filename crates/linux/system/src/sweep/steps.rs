@@ -125,6 +125,10 @@ pub(crate) fn commits(steps: &[Step]) -> Vec<usize> {
     let logs = || steps.iter().filter_map(|step| Some((&step.effect, step.effect.side_file()?.0)));
     let is_commit = |step: &Step| {
         let own = &step.effect;
+        // A rename publishes a file, such as an upload whose row has just been committed.
+        if own.label.starts_with("rename") {
+            return true;
+        }
         let Some((database, _)) = own.side_file() else {
             return step.is_commit && logs().all(|(_, database)| own.file() != Some(database));
         };
@@ -193,7 +197,9 @@ impl Finder {
             Some("remove") => self.writing.insert(node, effect.clone()).is_none(),
             // A rename publishes the writes before it. A restart would find that state, so the
             // next write is a new step.
-            Some("rename") => self.writing.remove(&node).is_none(),
+            Some("rename") => {
+                self.writing.remove(&node).is_none_or(|last| last.epoch != effect.epoch)
+            }
             Some("sync") => {
                 self.note_sync(node);
                 false

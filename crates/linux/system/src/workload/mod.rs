@@ -103,8 +103,10 @@ pub(crate) async fn run(
     let has_template = workload.template.is_some();
     run.requester().into_iter().for_each(Requester::keep_setup_whole);
     if let Some(setup) = workload.setup.as_ref().filter(|_| !machines.is_prepared()) {
+        run.requester().into_iter().for_each(Requester::hide_recent_credentials);
         run.within_limit("the workload's setup", run.exec(Role::Setup, Some(setup.get_ref()), 0))
             .await;
+        run.requester().into_iter().for_each(Requester::hide_recent_credentials);
     } else if let Some(requester) = run
         .requester()
         .filter(|_| !driver.preparation().only_prepares() && workload.journey.is_none())

@@ -186,10 +186,15 @@ impl CommandsHandle<'_> {
     pub async fn exec_recorded(self, client: Option<u16>, command: &Command) -> Recorded {
         let machine = self.driver.machine(client);
         // Start with an empty transcript.
-        control::take_transcript(machine);
+        self.take_transcripts(client);
         let is_quiet = true;
         let output = self.shared.run_job(machine, &self.program(command), is_quiet).await;
-        let streams = control::take_transcript(machine);
+        Recorded { output, connections: self.take_transcripts(client) }
+    }
+
+    /// Returns the traffic of a client, or else of the workload's own machine, since the last call.
+    pub fn take_transcripts(self, client: Option<u16>) -> Vec<Transcript> {
+        let streams = control::take_transcript(self.driver.machine(client));
 
         // A client sends on an odd stream, and reads from the even one before it.
         let mut connections = Vec::new();
@@ -197,6 +202,6 @@ impl CommandsHandle<'_> {
             let read = streams.get(&(stream - 1)).cloned().unwrap_or_default();
             connections.push(Transcript { stream: *stream, sent: sent.clone(), read });
         }
-        Recorded { output, connections }
+        connections
     }
 }

@@ -22,8 +22,8 @@ pub(super) fn races(service: &Service, scenes: &Scenes, scene: &Scene) -> Vec<Pl
 
     let reads = journey().refused_requests().end;
     let write = &scene.own.target;
-    let last_commit = Vec::from_iter(commits(write).pop());
-    let mut cases = at_steps(service, write, &[Hold(Some(reads))], &last_commit);
+    // The last commit would not do: that is often only the session's.
+    let mut cases = at_steps(service, write, &[Hold(Some(reads))], &commits(write));
     cases.extend(held_misses(service, scenes, scene, reads).into_iter().flatten());
     cases
 }

@@ -6,7 +6,7 @@
 //! gets faults, because each partner has a scene of its own.
 
 use super::footprint;
-use super::scenes::{Meeting, Probed, Scene};
+use super::scenes::{Meeting, Probed, Scene, journey};
 use crate::sweep::deviation::{self, ATTEMPTS_TOGETHER, Deviation};
 use crate::sweep::plan::ordered_steps;
 use crate::sweep::steps;
@@ -166,10 +166,10 @@ pub(super) fn races_at_commits(
 
     let mut holds = Vec::new();
     for (held, rival) in [(own, partner), (partner, own)].into_iter().filter(|_| !are_apart) {
-        // No read would show that this rival's update is lost. But it can still put old data in a
-        // cache, or write it back, and one hold shows that.
+        // No read would show that this rival's update is lost. But it can still write old data
+        // back, which one hold shows. A link may fill a cache before any commit.
         let mut steps = commits(&held.target);
-        if !rival.is_visible {
+        if !rival.is_visible && !journey().is_link(rival.index) {
             steps = Vec::from_iter(steps.pop());
         }
         holds.extend(at_steps(service, &held.target, &[Hold(Some(rival.index))], &steps));

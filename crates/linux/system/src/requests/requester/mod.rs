@@ -17,6 +17,7 @@ mod send;
 
 pub(crate) use replay::Scene;
 
+use crate::requests::journey::credentials;
 use crate::workload::Run;
 use crate::workload::turns::Turns;
 use futures_util::future::join_all;
@@ -53,6 +54,13 @@ impl Requester<'_> {
         let driver = self.run.driver;
         if !driver.requests().is_old_case() && !driver.preparation().only_prepares() {
             driver.requests().split_writes(false);
+        }
+    }
+
+    /// Masks the credentials in the traffic of `setup` since the last call, such as a login's token.
+    pub(crate) fn hide_recent_credentials(self) {
+        for connection in self.run.driver.commands().take_transcripts(None) {
+            self.hide(&credentials::of_transcript(&connection));
         }
     }
 
