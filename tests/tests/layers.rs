@@ -65,7 +65,8 @@ fn upward_imports(layers: &[&str], file: &str, text: &str) -> Vec<String> {
 #[test]
 fn kernel_is_layered() {
     let base = ["errno", "id", "memory", "payload", "os", "credentials", "load", "sources"];
-    let machines = ["log", "readiness", "eventfd", "resources", "machine", "signal", "trigger"];
+    let machines =
+        ["stepping", "log", "readiness", "eventfd", "resources", "machine", "signal", "trigger"];
     let storage = ["disk", "watch", "file", "space", "aio", "progress", "elf"];
     let model = "clock descriptor epoll fs net pipe program scheduler state timerfd transcript";
     let layers = [&base[..], &machines, &storage, &[model, "syscall", "host", "control"]].concat();

@@ -46,7 +46,7 @@ fn slow() {
 "#;
 
 /// Creates a package whose runner is set as in the guide.
-fn package(suite: &str) -> Project {
+pub(super) fn package(suite: &str) -> Project {
     let config = guide_block("existing-tests.md", "[target.");
     Project::empty()
         .with("Cargo.toml", MANIFEST)

@@ -24,6 +24,7 @@ mod faults;
 mod findings;
 mod guides;
 mod images;
+mod instructions;
 mod journeys;
 mod lifecycle;
 mod machines;

@@ -18,7 +18,7 @@ mod vdso;
 use core::arch::{asm, global_asm};
 use core::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use protocol::{CALL, CLONE, EXIT, FORK, HOST, MAP, PROGRAM, RESUME, REVIVE};
-use protocol::{CONTEXT_WORDS, INTERRUPT, SHARED, SLOTS, STACK_SIZE, Shared, Slot, VDSO};
+use protocol::{CONTEXT_WORDS, INTERRUPT, Opcode, SHARED, SLOTS, STACK_SIZE, Shared, Slot, VDSO};
 
 /// The address of the stacks on which traps are handled. Each slot has one.
 const STACKS: usize = VDSO + 0x2000_0000;
@@ -211,7 +211,16 @@ fn slot_of(context: *const Context) -> usize {
 ///
 /// # Safety
 /// Only the real kernel may call it.
-unsafe extern "C" fn on_trap(_: i32, info: &[u64; 4], context: *mut Context) {
+unsafe extern "C" fn on_trap(signal: i32, info: &[u64; 4], context: *mut Context) {
+    const SIGTRAP: i32 = 5;
+    const TRAP_TRACE: i32 = 2;
+    const RIP: usize = 16;
+    // SAFETY: the real kernel passes this thread's signal frame.
+    let next = unsafe { (*context).words[RIP] } as usize;
+    if signal == SIGTRAP && info[1] as i32 == TRAP_TRACE && counts_step(next) {
+        return;
+    }
+
     let slot = &shared().slots[slot_of(context)];
     slot.words.iter().zip(info).for_each(|(to, word)| to.store(*word, Relaxed));
     // SAFETY: the real kernel passes this thread's signal frame.
@@ -220,6 +229,22 @@ unsafe extern "C" fn on_trap(_: i32, info: &[u64; 4], context: *mut Context) {
         pass(slot);
         serve(slot, context);
     }
+}
+
+/// Counts a single step against [`Shared::steps_left`], and returns whether the thread goes on to
+/// the instruction at `next`. Reporting each step would take twice as long.
+fn counts_step(next: usize) -> bool {
+    const NULL_PAGE: usize = 4096;
+    let Some(left) = shared().steps_left.load(Relaxed).checked_sub(1) else { return false };
+    if (VDSO..SHARED).contains(&next) {
+        return true;
+    }
+
+    shared().steps_left.store(left, Relaxed);
+    // SAFETY: the processor is about to fetch the same bytes. If it cannot, then the program has
+    // jumped astray, and this read raises the signal that the fetch would.
+    let byte_at = |offset: usize| unsafe { ((next + offset) as *const u8).read_volatile() };
+    left > 0 && (next < NULL_PAGE || Opcode::of(byte_at) == Opcode::Plain)
 }
 
 /// Starts a new thread or fork.

@@ -57,6 +57,9 @@ pub struct Shared {
     pub max_reads: AtomicU32,
     /// The core on which the running thread appears to run.
     pub core: AtomicU32,
+    /// How many more instructions a thread with the trap flag may run before it reports a step. It
+    /// also reports before each [`Opcode`] that is not plain. The loader's own code does not count.
+    pub steps_left: AtomicU32,
     /// The NUL-terminated paths of the files for [`MAP`] and [`FORK`].
     pub paths: [[AtomicU8; 64]; 2],
     /// One slot per thread. The main thread uses slot 0.
@@ -76,4 +79,35 @@ pub struct Slot {
     pub frame: AtomicU64,
     /// The thread's registers at its last trap.
     pub context: [AtomicU64; CONTEXT_WORDS],
+}
+
+/// The kinds of instructions that matter while a thread is single-stepped.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Opcode {
+    /// It has the prefix `lock`, or exchanges a register with memory.
+    Atomic,
+    /// It ends the stepping. `pushf` would store the trap flag, which the program could restore at
+    /// any time. `pause` belongs to a loop that waits for a lock, and would use up many steps.
+    Barrier,
+    /// Any other.
+    Plain,
+}
+
+impl Opcode {
+    /// Classifies an instruction, and asks for no byte beyond its end.
+    pub fn of(byte_at: impl Fn(usize) -> u8) -> Self {
+        const MAX_LENGTH: usize = 15;
+        for offset in 0..MAX_LENGTH {
+            match byte_at(offset) {
+                0xf0 => return Self::Atomic,
+                0x86 | 0x87 if byte_at(offset + 1) >> 6 != 3 => return Self::Atomic,
+                0x9c => return Self::Barrier,
+                0xf3 if byte_at(offset + 1) == 0x90 => return Self::Barrier,
+                // The other prefixes.
+                0x26 | 0x2e | 0x36 | 0x3e | 0x40..=0x4f | 0x64..=0x67 | 0xf2 | 0xf3 => {}
+                _ => break,
+            }
+        }
+        Self::Plain
+    }
 }

@@ -2,7 +2,9 @@
 
 use crate::id::{Id, PidNamespace};
 use crate::load::Load;
+use crate::os::child::Instruction;
 use crate::resources::Resources;
+use crate::stepping::{Stepped, Stepping};
 use node::{Rng, mix};
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -39,6 +41,7 @@ pub(crate) struct Machine {
     pub(crate) pids: PidNamespace,
     pub(crate) clock: Clock,
     pub(crate) schedule: Schedule,
+    pub(crate) stepped: Stepped,
     /// The resources of its closure. A program's processes have their own.
     pub(crate) resources: Resources,
     /// The number of draws in this incarnation, for each purpose.
@@ -56,11 +59,13 @@ pub struct Schedule {
     pub is_slow: bool,
     /// The load on its host, which causes long preemptions.
     pub load: Option<Load>,
+    /// The random preemptions of its programs between two instructions.
+    pub stepping: Option<Stepping>,
     /// The calls at which threads are always preempted.
     pub preemptions: Vec<Preemption>,
 }
 
-/// A preemption of a thread at one of its system calls.
+/// A preemption of a thread at one of its system calls, or between two of them.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Preemption {
     /// The machine's incarnation, counted from 0.
@@ -71,6 +76,8 @@ pub struct Preemption {
     pub call: u32,
     /// Whether the thread is preempted after the call, rather than before it.
     pub after: bool,
+    /// If set, it is a program's thread, and first runs on from that call to this instruction.
+    pub instruction: Option<Instruction>,
     /// How long the thread is suspended. With zero, it only yields to the ready threads.
     pub delay: Duration,
 }
@@ -104,6 +111,7 @@ impl Machine {
             pids: PidNamespace::default(),
             clock: Clock::default(),
             schedule: Schedule::default(),
+            stepped: Stepped::default(),
             resources: Resources::default(),
             draws: BTreeMap::new(),
         }

@@ -2,12 +2,13 @@
 //!
 //! By default a thread runs until it blocks or its time slice ends, and ready threads run in the
 //! order in which they became ready. A machine's [`Schedule`] can also preempt its threads at
-//! system calls.
+//! system calls, and those of a program between two instructions.
 
 use crate::id::{FileId, Id, Ino, Pid, ThreadId};
 use crate::log::Activity;
 use crate::machine::{Preemption, Schedule};
 use crate::memory::Addr;
+use crate::os::symbols::Stack;
 use crate::resources::{Attributes, Resources};
 use crate::state::{Event, Kernel, TimerId};
 use node::Rng;
@@ -100,6 +101,8 @@ pub(crate) struct Thread {
     /// Whether a signal has stopped its process. It stays in the ready queue, but does not run.
     pub(crate) is_stopped: bool,
     pub(crate) attributes: Attributes,
+    /// Whether it has started another thread.
+    pub(crate) is_parent: bool,
     /// Its CPU time, in nanoseconds.
     pub(crate) cpu: u64,
     /// Whether its last wait ended at the deadline.
@@ -115,7 +118,7 @@ pub(crate) struct Thread {
     /// machines share, such as one in `parking_lot`'s global table. So a pause or a crash takes
     /// effect only after the thread has run on and blocked.
     interrupted: bool,
-    calls: u32,
+    pub(crate) calls: u32,
     /// The number of the system call that was last counted in `calls`.
     pub(crate) last_call: Option<i64>,
     /// The number of calls since it last blocked or yielded.
@@ -148,6 +151,8 @@ pub(crate) struct Scheduler {
     pub(crate) preempted: Vec<(Id, Preemption)>,
     /// The system call of each of them.
     pub(crate) preempted_calls: Vec<Option<i64>>,
+    /// The stack at each that is between two instructions, by its index, if stacks are wanted.
+    pub(crate) preempted_stacks: Vec<(usize, Stack)>,
     /// The lengths of those that are due to a [`Load`](crate::Load).
     long_preemptions: Vec<Duration>,
     pub(crate) deadlock: DeadlockWatch,
@@ -166,6 +171,7 @@ impl Kernel {
             status: Status::Runnable,
             is_stopped: false,
             attributes: Attributes::default(),
+            is_parent: false,
             cpu: 0,
             timed_out: false,
             timer: None,
@@ -360,7 +366,13 @@ impl Kernel {
     /// Preempts a thread before or after its current call, if that is due. Returns whether it was.
     pub(crate) fn preempt(&mut self, id: ThreadId, after: bool) -> bool {
         let due = self.draw_long_preemption(id, after);
-        let delay = due.or_else(|| self.scheduled_preemption(id, after)).map(|preemption| {
+        let due = due.or_else(|| self.scheduled_preemption(id, after));
+        self.suspend(id, due, after)
+    }
+
+    /// Carries out a preemption, or ends a time slice that is used up. Returns whether it has.
+    pub(crate) fn suspend(&mut self, id: ThreadId, due: Option<Preemption>, after: bool) -> bool {
+        let delay = due.map(|preemption| {
             let (machine, Preemption { thread, delay, .. }) =
                 (self.scheduler.threads[id].machine, preemption);
             self.scheduler.preempted.push((machine, preemption));
@@ -430,7 +442,8 @@ impl Kernel {
         let earlier = &mut self.scheduler.long_preemptions;
         let delay = load.delay(call, machine.threads < 2, earlier, &mut rng)?;
         earlier.push(delay);
-        Some(Preemption { incarnation: machine.incarnation, thread, call, after, delay })
+        let incarnation = machine.incarnation;
+        Some(Preemption { incarnation, thread, call, after, instruction: None, delay })
     }
 
     fn scheduled_preemption(&self, id: ThreadId, after: bool) -> Option<Preemption> {
@@ -446,8 +459,8 @@ impl Kernel {
             return None;
         }
         let address = (incarnation, thread, call, after);
-        let listed =
-            preemptions.iter().find(|p| (p.incarnation, p.thread, p.call, p.after) == address);
+        let mut at_calls = preemptions.iter().filter(|listed| listed.instruction.is_none());
+        let listed = at_calls.find(|p| (p.incarnation, p.thread, p.call, p.after) == address);
         // Preempting a process's only thread would show nothing that a pause does not.
         if listed.is_some() || *one_in == 0 || machine.threads < 2 && !is_slow {
             return listed.copied();
@@ -470,7 +483,7 @@ impl Kernel {
         };
         let delays = if *is_slow && delays == DELAYS_US { SLOW_DELAYS_US } else { delays };
         let delay = Duration::from_micros(delays[rng.below(4) as usize]);
-        chosen.then_some(Preemption { incarnation, thread, call, after, delay })
+        chosen.then_some(Preemption { incarnation, thread, call, after, instruction: None, delay })
     }
 
     /// Returns the resources of a program's process, or else of the closure on the machine `here`.
@@ -513,6 +526,7 @@ impl Kernel {
     pub(crate) fn inherit(&mut self, parent: ThreadId, child: ThreadId) {
         let threads = &mut self.scheduler.threads;
         threads[child].attributes = threads[parent].attributes.inherited();
+        threads[parent].is_parent = true;
         if self.signals.mask(parent) != 0 {
             self.signals.set_mask(child, self.signals.mask(parent));
         }

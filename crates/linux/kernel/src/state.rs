@@ -127,7 +127,7 @@ pub(crate) enum Event {
 /// A pending timer. Timers for the same time fire in the order in which they were set.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) struct TimerId {
-    at: u64,
+    pub(crate) at: u64,
     order: u64,
 }
 

@@ -72,6 +72,9 @@ impl Campaign<'_> {
 
         let preempted = self.totals.cases(&Fact::Preempted);
         let mut line = format!("  tried    {cases}, with preemptions in {preempted}");
+        if let stepped @ 1.. = self.totals.cases(&Fact::Stepped) {
+            line += &format!(" ({stepped} between instructions)");
+        }
         if self.kinds.has(FaultKind::Pause) {
             line += &format!(", and long ones in {}", self.totals.cases(&Fact::LongPreemption));
         }
@@ -83,14 +86,21 @@ impl Campaign<'_> {
 
     /// Returns report lines that list what a test without machines has not tested.
     pub(crate) fn untested_alone(&self) -> Vec<String> {
-        let [threads, ..] = NOT_EXERCISED;
-        let mut untested = vec![threads];
+        let mut untested = vec![self.untested_races()];
         if !self.kinds.has(FaultKind::Pause) {
             untested.push("long preemptions, as on a loaded host: the fault `pause` adds them");
         } else if !self.totals.has(&Fact::LongPreemption) {
             untested.push("pause: it took effect in no case");
         }
         untested.iter().map(|what| format!("  not exercised   {what}")).collect()
+    }
+
+    fn untested_races(&self) -> &'static str {
+        let [between_instructions, ..] = NOT_EXERCISED;
+        match self.totals.has(&Fact::Stepped) && !self.totals.has(&Fact::Closure) {
+            true => "two threads at once: one runs at a time, so memory orderings have no effect",
+            false => between_instructions,
+        }
     }
 
     /// Returns the number of cases with each kind of check.
@@ -493,7 +503,8 @@ impl Campaign<'_> {
     /// Returns report lines that list what trials never test, or what this host cannot.
     pub(crate) fn limits(&self) -> Vec<String> {
         let disk = self.options.disk_model();
-        let [threads, posix, statics, corruption] = NOT_EXERCISED.map(|it| Some(it.to_owned()));
+        let [_, posix, statics, corruption] = NOT_EXERCISED.map(|it| Some(it.to_owned()));
+        let threads = Some(self.untested_races().to_owned());
         let posix = posix.filter(|_| disk != DiskModel::Posix);
         let statics = statics.filter(|_| self.totals.has(&Fact::Closure));
         let is_narrowed = !matches!(disk, DiskModel::Default | DiskModel::Posix);

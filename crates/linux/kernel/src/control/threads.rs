@@ -3,8 +3,10 @@
 use crate::host::with_kernel;
 use crate::id::Id;
 use crate::machine::{Preemption, Schedule};
+use crate::os::symbols::Symbols;
 use crate::scheduler::DeadlockWatch;
 use crate::syscall;
+use std::collections::BTreeMap;
 
 /// Sets where a machine's threads are preempted.
 pub fn set_schedule(machine: Id, schedule: Schedule) {
@@ -31,6 +33,20 @@ pub fn preemptions() -> Vec<(Id, Preemption)> {
 pub fn preempted_calls() -> Vec<Option<String>> {
     with_kernel(|kernel| {
         kernel.scheduler.preempted_calls.iter().map(|number| number.map(syscall::name)).collect()
+    })
+}
+
+/// Names the code at the last few [`preemptions`] that are between two instructions, by index.
+/// This needs [`Config::backtraces`](crate::Config::backtraces).
+pub fn preempted_places() -> BTreeMap<usize, String> {
+    /// Each takes about 0.1 s, and a story shows no more.
+    const MAX_PLACES: usize = 6;
+    with_kernel(|kernel| {
+        let (mut symbols, project) = (Symbols::default(), kernel.fs.host_path("".as_ref()));
+        let stacks = kernel.scheduler.preempted_stacks.iter().rev().take(MAX_PLACES);
+        stacks
+            .filter_map(|(index, stack)| Some((*index, symbols.describe(stack, &project)?)))
+            .collect()
     })
 }
 

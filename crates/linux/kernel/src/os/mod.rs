@@ -12,6 +12,7 @@ pub(crate) mod hidden;
 pub(crate) mod maps;
 pub(crate) mod memory;
 pub(crate) mod raw;
+pub(crate) mod symbols;
 
 use std::sync::atomic::{AtomicBool, Ordering};
 

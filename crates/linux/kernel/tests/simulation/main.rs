@@ -168,7 +168,14 @@ fn a_crash_or_a_pause_does_not_strand_a_lock_in_a_preempted_thread() {
         let is_free = kernel::simulate(seeded(0), || {
             let machine = server();
             let delay = Duration::from_millis(10);
-            let at = |call| Preemption { incarnation: 0, thread: 0, call, after: true, delay };
+            let at = |call| Preemption {
+                incarnation: 0,
+                thread: 0,
+                call,
+                instruction: None,
+                after: true,
+                delay,
+            };
             let preemptions = (1..20).map(at).collect();
             control::set_schedule(machine, Schedule { preemptions, ..Schedule::default() });
             kernel::start(machine, || drop((LOCK.lock(), [(); 20].map(|()| Instant::now()))));

@@ -213,6 +213,8 @@ pub enum Fact {
     Preempted,
     /// It was preempted for long, because of the fault `pause`.
     LongPreemption,
+    /// A program's thread was preempted between two instructions.
+    Stepped,
     /// The case is in the scene of this write of a journey.
     Scene(String),
     /// The case has sent one of a journey's writes.
@@ -361,6 +363,7 @@ impl Fact {
             | LateReading
             | Preempted
             | LongPreemption
+            | Stepped
             | Scene(_)
             | Sent { .. }
             | Matched { .. }

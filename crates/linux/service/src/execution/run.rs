@@ -365,6 +365,10 @@ fn conclude(state: &mut State, verdict: Verdict, stacks: bool) -> Outcome {
     state.add_assumptions();
     state.trace.preemptions = control::preemptions();
     state.trace.preempted_calls = control::preempted_calls();
+    state.trace.preempted_places = control::preempted_places();
+    if state.trace.preemptions.iter().any(|(_, preemption)| preemption.instruction.is_some()) {
+        state.collector.add(Fact::Stepped);
+    }
     state.add_solo_facts();
     state.trace.closings = control::closings(0);
     for machine in &state.machines {

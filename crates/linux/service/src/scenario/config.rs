@@ -1,8 +1,10 @@
 //! A machine's configuration in a case: its name, its thread preemptions, its `buggify` sites and
 //! its disk's behavior.
 
+mod preemption;
 mod settings;
 
+pub(crate) use preemption::{Instruction, Preemption, Stepping, Stops, draw_stepping};
 pub(crate) use settings::{
     Settings, anchors, inherit, scene, set_anchors, set_scene_of, set_values, values,
 };
@@ -59,6 +61,9 @@ pub(crate) struct Choices {
     /// If set instead, each thread has a shorter one after this many calls.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) long_preemption_period: Option<u32>,
+    /// If set, the threads of programs are also preempted between instructions, at random.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) stepping: Option<Stepping>,
     /// Explicit preemptions. The first machine's list also holds the preemptions of the clients'
     /// threads.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -201,41 +206,6 @@ impl Config {
     }
 }
 
-/// A preemption of a thread at one of its system calls.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct Preemption {
-    /// The client that owns the thread, or `None` if the node does.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) client: Option<u16>,
-    /// The incarnation of the thread's process, counted from 1.
-    pub(crate) incarnation: u32,
-    /// The thread, counted from 0 in the order in which the process started them.
-    pub(crate) thread: u32,
-    /// The thread's system call, counted from 1. Call 0 is the start of the thread.
-    pub(crate) call: u32,
-    /// Whether the thread is preempted after the system call, rather than before it.
-    pub(crate) after: bool,
-    /// How long the thread is suspended. With zero, it only yields to the threads that are ready.
-    pub(crate) delay_us: u64,
-}
-
-impl Preemption {
-    /// Describes it, given the name of its system call. A thread's start has none.
-    pub(crate) fn describe(&self, syscall: Option<&str>) -> String {
-        let Self { thread, call, after, delay_us, .. } = self;
-        let time = match delay_us {
-            2000.. if delay_us.is_multiple_of(1000) => format!("{} ms", delay_us / 1000),
-            _ => format!("{delay_us} µs"),
-        };
-        let edge = if *after { "after" } else { "before" };
-        match syscall {
-            Some(name) => format!("preempt thread {thread} for {time} {edge} {name} (call {call})"),
-            None => format!("preempt thread {thread} for {time} at its start"),
-        }
-    }
-}
-
 /// Selects the calls of one `buggify` site that return `true`: either one call, or all of them.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -251,11 +221,13 @@ impl Choices {
         (self.preempt_one_in, self.slow, self.preempt) = (None, false, Vec::new());
         self.long_preemption_rarity = None;
         self.long_preemption_period = None;
+        self.stepping = None;
     }
 
     pub(crate) fn preempts_at_random(&self) -> bool {
         self.preempt_one_in.is_some()
             || self.slow
+            || self.stepping.is_some()
             || self.long_preemption_rarity.or(self.long_preemption_period).is_some()
     }
 

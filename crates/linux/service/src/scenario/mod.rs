@@ -270,6 +270,7 @@ impl Scenario for Service {
         if self.is_solo {
             solo_cases::vary(case, self);
         }
+        config::draw_stepping(case, self);
         self.sweep.iter().for_each(|sweep| sweep.adapt(self, case));
         vary::draw(case, self);
     }

@@ -8,9 +8,12 @@ mod process;
 #[path = "../../../loader/protocol.rs"]
 mod protocol;
 mod spin;
+mod stretch;
 
 pub(crate) use frozen::Frozen;
 pub(crate) use protocol::{CONTEXT_WORDS, VDSO};
+pub use stretch::Instruction;
+pub(crate) use stretch::Stretch;
 
 use super::files::MemoryFile;
 use super::{is_out_of_time, raw};
@@ -27,6 +30,7 @@ use std::ptr::{null_mut, without_provenance_mut};
 use std::sync::atomic::AtomicI32;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use stretch::Outcome;
 
 static LOADER: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/loader"));
 
@@ -98,11 +102,13 @@ pub(crate) struct Thread {
 /// A thread's registers, in the order of `gregset_t`, and the address of its vector registers.
 pub(crate) type Context = [u64; CONTEXT_WORDS];
 
-/// Why a thread has stopped running: a system call (`SIGSYS`), a fault, or a spin.
+/// Why a thread has stopped running: a system call (`SIGSYS`), a fault, a spin, or a stop.
 pub(crate) struct Trap {
     /// Whether the thread is in a loop that only another thread can end. If so, it has not raised a
     /// signal.
     pub(crate) spins: bool,
+    /// The stop of its [`Stretch`] that it has reached instead.
+    pub(crate) stop: Option<Instruction>,
     pub(crate) signal: i32,
     pub(crate) code: i32,
     pub(crate) address: Addr,
@@ -236,6 +242,7 @@ impl Thread {
         clocks: [u64; 2],
         (read_time, max_reads): (u64, u32),
         core: u32,
+        stretch: &mut Stretch,
     ) -> SysResult<Trap> {
         let shared = self.family.shared();
         shared.read_time.store(read_time, Relaxed);
@@ -245,9 +252,14 @@ impl Thread {
             shared.clocks[clock].store(reading, Relaxed);
             shared.reads[clock].store(0, Relaxed);
         }
-        let spins = self.run(context)?;
+        let (spins, stop) = match self.step_through(stretch, context)? {
+            Outcome::Stopped(stop) => (false, Some(stop)),
+            Outcome::Trapped => (false, None),
+            Outcome::Free => (self.run(context)?, None),
+        };
         Ok(Trap {
             spins,
+            stop,
             signal: self.word(0) as i32,
             code: self.word(1) as i32,
             address: Addr(self.word(2) as usize),

@@ -23,7 +23,7 @@ const FIRST_CYCLE: usize = 64;
 const PATIENCE: u64 = 30_000_000;
 
 const R11: usize = 3;
-const RIP: usize = 16;
+pub(super) const RIP: usize = 16;
 const FLAGS: usize = 17;
 /// The error code and the number of the thread's last processor exception.
 const EXCEPTION: std::ops::Range<usize> = 19..21;
@@ -77,7 +77,7 @@ impl Watch {
 
 /// How a thread has stopped.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Stopped {
+pub(super) enum Stopped {
     Interrupted,
     Stepped,
     Trapped,
@@ -184,14 +184,14 @@ impl Thread {
     }
 
     /// Returns the bytes at an address, with zeros for those that cannot be read.
-    fn peek<const N: usize>(&self, address: u64) -> [u8; N] {
+    pub(super) fn peek<const N: usize>(&self, address: u64) -> [u8; N] {
         let mut bytes = [0; N];
         self.read_available(address, &mut bytes);
         bytes
     }
 
     /// Fills `into` up to the first page that cannot be read.
-    fn read_available(&self, address: u64, into: &mut [u8]) {
+    pub(super) fn read_available(&self, address: u64, into: &mut [u8]) {
         const PAGE: u64 = 4096;
         let (head, tail) = into.split_at_mut(into.len().min((PAGE - address % PAGE) as usize));
         if self.read(Addr(address as usize), head).is_ok() && !tail.is_empty() {
@@ -209,7 +209,12 @@ impl Thread {
         }
     }
 
-    fn go_on(&self, context: &mut Context, step: bool, watch: &mut Watch) -> SysResult<Stopped> {
+    pub(super) fn go_on(
+        &self,
+        context: &mut Context,
+        step: bool,
+        watch: &mut Watch,
+    ) -> SysResult<Stopped> {
         context[FLAGS] |= if step { TRAP_FLAG } else { 0 };
         self.set_context(context);
         let signal = self.watched_order(RESUME, &[], Some(watch))? as i32;

@@ -10,6 +10,7 @@ mod shm;
 mod signalfd;
 mod signals;
 mod step;
+mod stretches;
 mod survey;
 mod timers;
 

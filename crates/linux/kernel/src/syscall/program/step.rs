@@ -65,19 +65,26 @@ impl Kernel {
         if self.scheduler.threads[thread].is_stopped {
             return Ok(true);
         }
+        self.plan_stretch(thread);
         let pace @ (read_time, max_reads) = self.vdso_pace(thread);
         let machine = &self.machines[self.scheduler.threads[thread].machine.0];
         let clocks = [machine.monotonic(self.now), machine.clock.wall(self.now)];
         let task = self.programs.task(thread);
         let core = self.scheduler.threads[thread].attributes.core();
-        let trap = task.real.resume(&mut task.registers.0, clocks, pace, core)?;
-        let registers = task.registers;
+        let steps_before = task.stretch.steps;
+        let trap =
+            task.real.resume(&mut task.registers.0, clocks, pace, core, &mut task.stretch)?;
+        let (registers, steps) = (task.registers, task.stretch.steps - steps_before);
         let [monotonic, wall] = trap.clock_reads.map(|reads| reads.min(u32::MAX.into()));
         if monotonic + wall > 0 {
             self.uses.clock |= monotonic > 0;
             self.uses.wall |= wall > 0;
             self.now = machine.after(self.now, (monotonic + wall) * read_time);
             self.use_cpu(thread, (monotonic + wall) * read_time);
+        }
+        self.machines[self.scheduler.threads[thread].machine.0].stepped.steps += steps;
+        if let Some(stop) = trap.stop {
+            return Ok(!self.preempt_at(thread, stop));
         }
         if trap.spins {
             return self.suspend_spinner(thread);

@@ -2,7 +2,7 @@
 
 use crate::execution::state::State;
 use crate::execution::state::trace::RunEvent;
-use crate::scenario::config::{Choices, Preemption};
+use crate::scenario::config::{Choices, Instruction, Preemption, Stops};
 use crate::scenario::event::EventData;
 use crate::scenario::solo_cases::USUAL_PREEMPTION;
 use kernel::{Load, Schedule, control};
@@ -39,14 +39,21 @@ impl State {
         // A failure's printed story shows every `Fault` event. To keep it short, use `Fault` only
         // if the case lists its preemptions explicitly.
         let listed = case.nodes.iter().all(|node| !node.choices.preempts_at_random());
-        let details = self.trace.preemptions.iter().zip(&self.trace.preempted_calls);
-        for (index, ((_, preemption), syscall)) in self.trace.preempted.iter().zip(details) {
-            let kernel::Preemption { incarnation, thread, call, after, delay } = *preemption;
+        for (number, (index, (_, preemption))) in
+            self.trace.preempted.iter().zip(&self.trace.preemptions).enumerate()
+        {
+            let kernel::Preemption { incarnation, thread, call, after, instruction, delay } =
+                *preemption;
+            let instruction = instruction.map(|kernel::Instruction { steps, atomic, address }| {
+                Instruction { steps, atomic, address }
+            });
             let (incarnation, delay_us) = (incarnation + 1, delay.as_micros() as u64);
             let event = &mut events[*index];
             let client = event.node.0.checked_sub(case.nodes.len() as u16);
-            let full = Preemption { client, incarnation, thread, call, after, delay_us };
-            event.text = full.describe(syscall.as_deref());
+            let full =
+                Preemption { client, incarnation, thread, call, after, instruction, delay_us };
+            let code = self.trace.preempted_places.get(&number).map(String::as_str);
+            event.text = full.describe(self.trace.preempted_calls[number].as_deref(), code);
             let is_long = self.settings().solo && delay > USUAL_PREEMPTION;
             event.data = Some(EventData::Preempt(full));
             event.what = if listed || is_long { EventKind::Fault } else { EventKind::Mark };
@@ -62,6 +69,9 @@ impl State {
             thread: it.thread,
             call: it.call,
             after: it.after,
+            instruction: it.instruction.map(|Instruction { steps, atomic, address }| {
+                kernel::Instruction { steps, atomic, address }
+            }),
             delay: Duration::from_micros(it.delay_us),
         };
         let is_slow = choices.slow && client.is_none() && !self.faults.are_over();
@@ -75,6 +85,21 @@ impl State {
         let steady = choices.long_preemption_period.map(|period| Load::Steady { period });
         let load = spikes.or(steady).filter(|_| !self.faults.are_over());
 
-        Schedule { one_in, is_slow, load, preemptions: own.map(convert).collect() }
+        let stepping = choices.stepping.filter(|_| client.is_none() && !self.faults.are_over());
+        let stepping = stepping.map(|stepping| kernel::Stepping {
+            seed: stepping.seed,
+            budget: stepping.budget,
+            only_workers: stepping.only_workers,
+            stretch_one_in: stepping.stretch_one_in,
+            stops: match stepping.stops {
+                Stops::InStep(detours) => kernel::Stops::InStep(detours),
+                Stops::Atomics(one_in) => kernel::Stops::Atomics(one_in),
+                Stops::Anywhere(one_in) => kernel::Stops::Anywhere(one_in),
+                Stops::Only(number) => kernel::Stops::Only(number),
+            },
+            delay: Duration::from_micros(stepping.delay_us.into()),
+        });
+
+        Schedule { one_in, is_slow, load, stepping, preemptions: own.map(convert).collect() }
     }
 }

@@ -60,6 +60,8 @@ pub(in crate::execution) struct Trace {
     pub(in crate::execution) preemptions: Vec<(kernel::Id, kernel::Preemption)>,
     /// The name of the system call of each.
     pub(in crate::execution) preempted_calls: Vec<Option<String>>,
+    /// The code at those that are between two instructions, by their indices.
+    pub(in crate::execution) preempted_places: BTreeMap<usize, String>,
     /// The ends of connections, once the run has ended.
     pub(in crate::execution) closings: Vec<kernel::Closing>,
     /// What was sent on each stream, once the run has ended.

@@ -1,6 +1,7 @@
 //! Tells whether the faults of a saved case still strike where they did.
 
 use super::{Anchor, Timeline};
+use crate::scenario::config::Instruction;
 use crate::scenario::starts::is_wrong_clock;
 use crate::scenario::{ServiceCase, anchors};
 use explorer::engine::Traced;
@@ -66,7 +67,14 @@ pub(crate) fn witnesses(case: &ServiceCase, traced: &Traced) -> BTreeMap<String,
     let is_listed = case.nodes.iter().all(|node| !node.choices.preempts_at_random());
     for (at, node, it) in run.preemptions.iter().filter(|_| is_listed) {
         let name = format!("the preemption of thread {} at its call {}", it.thread, it.call);
-        witnesses.insert(name, last(*at, *node, Some(it.thread)));
+        match it.instruction {
+            None => witnesses.insert(name, last(*at, *node, Some(it.thread))),
+            // A rebuild can move a race without changing any system call.
+            Some(Instruction { steps, atomic, address }) => witnesses.insert(
+                format!("{name} and its instruction {}", atomic.unwrap_or(steps)),
+                format!("{steps} instructions, at {address:#x}"),
+            ),
+        };
     }
     witnesses
 }

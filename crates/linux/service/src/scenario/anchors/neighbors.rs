@@ -3,12 +3,14 @@
 
 use super::derive::hold;
 use super::{Anchor, Effect, Timeline};
+use crate::scenario::config::Stepping;
 use crate::scenario::faults::{self, Effect as FaultEffect, ServiceFault};
 use crate::scenario::starts::is_wrong_clock;
 use crate::scenario::{Config, Service, ServiceCase, anchors, timing};
+use node::Rng;
 use std::time::Duration;
 use world::parts::{Phase, nanos};
-use world::{Edge, Origin, Place};
+use world::{Edge, FaultKind, Origin, Place};
 
 /// A variant, with a description of its change.
 type Neighbor = (String, ServiceCase);
@@ -39,6 +41,7 @@ pub(in crate::scenario) fn neighbors(
     lists.extend([
         service_faults(case),
         preemptions(case, run, service),
+        other_instructions(case, service),
         losses(case),
         spread(case),
     ]);
@@ -204,6 +207,33 @@ fn preemptions(case: &ServiceCase, run: &Timeline, service: &Service) -> Vec<Nei
         Some((text, anchors::with(&calm, anchors::of(&calm).cloned().chain([hold]))))
     };
     holds.into_iter().take(2 * MAX_EVENTS).filter_map(with).collect()
+}
+
+/// Moves a case's preemptions between instructions: to the atomic instructions nearby, and then to
+/// random ones.
+fn other_instructions(case: &ServiceCase, service: &Service) -> Vec<Neighbor> {
+    const RANDOM_CASES: u64 = 10;
+    let is_stepped =
+        |node: &Config| node.choices.preempt.iter().any(|own| own.instruction.is_some());
+    let Some(node) = case.nodes.iter().position(is_stepped) else { return Vec::new() };
+
+    let nearby = COUNTS.into_iter().map(|count| {
+        let mut case = case.clone();
+        let preemptions = case.nodes[node].choices.preempt.iter_mut();
+        for number in preemptions.filter_map(|own| own.instruction.as_mut()?.atomic.as_mut()) {
+            *number = number.saturating_add_signed(count).max(1);
+        }
+        (format!("the preemption moves by {count:+} atomic instructions"), case)
+    });
+    let random = (0..RANDOM_CASES).map(|seed| {
+        let mut case = case.clone();
+        let choices = &mut case.nodes[node].choices;
+        choices.preempt.retain(|own| own.instruction.is_none());
+        let may_pause = service.faults.has(FaultKind::Pause);
+        choices.stepping = Some(Stepping::draw(&mut Rng::new(seed), may_pause));
+        ("threads are preempted before other instructions".to_owned(), case)
+    });
+    nearby.chain(random).collect()
 }
 
 /// Changes which writes a power loss discards.

@@ -92,7 +92,23 @@ impl Shrinker<'_> {
     pub(super) fn list_choices(&mut self) {
         self.minimize_losses();
         self.minimize::<Firing>();
+        self.stop_once();
         self.minimize::<Preemption>();
+    }
+
+    /// Tries one preemption between instructions in place of many. Removing them one by one would
+    /// not get there, because each keeps two threads in step, and shifts the numbers of later ones.
+    fn stop_once(&mut self) {
+        const MAX_PLACES: u32 = 48;
+        let mut nodes = self.best.nodes.iter().enumerate();
+        let stepped = nodes.find_map(|(index, node)| Some((index, node.choices.stepping?)));
+        let Some((index, stepping)) = stepped else { return };
+
+        (1..=MAX_PLACES).any(|number| {
+            let mut nodes = self.best.nodes.clone();
+            nodes[index].choices.stepping = Some(stepping.only(number));
+            self.offer_nodes(nodes)
+        });
     }
 
     /// Replaces all choices of one kind with `list`, and keeps the change if the case still fails.

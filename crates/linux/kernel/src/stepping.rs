@@ -1,0 +1,162 @@
+//! Draws the instructions before which a program's threads are preempted.
+//!
+//! An uncontended lock or an atomic makes no system call, so a race on those has none within its
+//! window. Such a window nearly always ends at an atomic instruction, and a stretch of thousands of
+//! instructions has only a few of those. A race on plain loads and stores needs stops elsewhere.
+//!
+//! Stepping is slow, so a stretch is worth many stops. Two threads that both stop often pass their
+//! windows at about the same time, and shrinking later keeps the one stop that matters.
+
+use crate::os::child::Instruction;
+use node::Rng;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// The most steps of one stretch.
+pub(crate) const LONGEST_STRETCH: u32 = 10_000;
+/// The most stops of one machine in a run, and the most time that they take in all.
+const MAX_STOPS: u32 = 100;
+const MAX_TIME: Duration = Duration::from_millis(200);
+/// The last atomic instruction of a stretch that can have a stop.
+const MAX_ATOMICS: u32 = 100;
+
+/// The random preemptions of a machine's programs between two instructions.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Stepping {
+    /// Makes the choices differ from those of another run with the same seed.
+    pub seed: u32,
+    /// The most steps of the machine in a run.
+    pub budget: u32,
+    /// Whether threads that have started another are left alone. They often only wait for those.
+    pub only_workers: bool,
+    /// One in this many stretches is stepped, of those in which another thread could run. The
+    /// larger this is, the longer the budget lasts.
+    pub stretch_one_in: u32,
+    /// Where a stepped thread stops.
+    pub stops: Stops,
+    /// How long each stop lasts.
+    pub delay: Duration,
+}
+
+/// A rule for the stops within a stretch.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Stops {
+    /// Before each atomic instruction, unless another thread has passed it more often. A thread that
+    /// is behind thus catches up, and two that run the same code enter each window together. On its
+    /// way to the other, it may pass this many of its own, as when it has had to wait for a lock.
+    InStep(u32),
+    /// Before one in this many atomic instructions. Threads drift past each other, which also
+    /// aligns the windows of different code.
+    Atomics(u32),
+    /// After one in this many instructions of any kind.
+    Anywhere(u32),
+    /// Only before the machine's stepped atomic instruction with this number, from 1.
+    Only(u32),
+}
+
+/// Identifies an atomic instruction together with its callers, alike in all threads. Unoptimised
+/// code has only one instruction for all its locks, but reaches it at different depths.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Site {
+    address: u64,
+    depth: u64,
+}
+
+/// What stepping has done on a machine so far.
+#[derive(Default)]
+pub(crate) struct Stepped {
+    pub(crate) steps: u32,
+    pub(crate) stops: u32,
+    atomics: u32,
+    /// How often each site has been passed, by the thread that has done so most often.
+    passed: BTreeMap<Site, u32>,
+    /// Where the thread that is ahead stands, and how many new sites the others have passed since.
+    ahead: Option<Site>,
+    detours: u32,
+}
+
+/// The sites that one thread has reached.
+#[derive(Default)]
+pub(crate) struct Visits {
+    counts: BTreeMap<Site, u32>,
+    /// The one before which it stands.
+    current: Option<Site>,
+}
+
+impl Stepped {
+    /// Notes that a thread has reached one of the places that a rule has drawn. Returns whether it
+    /// stops there.
+    pub(crate) fn arrive(&mut self, rule: Stops, visits: &mut Visits, site: Site) -> bool {
+        self.atomics += 1;
+        visits.current = Some(site);
+        let count = visits.counts.entry(site).or_default();
+        *count += 1;
+        let is_new = self.passed.get(&site).is_none_or(|passed| passed < count);
+
+        match rule {
+            Stops::InStep(_) if self.ahead == Some(site) => {
+                self.ahead = None;
+                true
+            }
+            Stops::InStep(_) if !is_new => false,
+            Stops::InStep(most) if self.ahead.is_some() && self.detours < most => {
+                self.detours += 1;
+                false
+            }
+            Stops::InStep(_) => {
+                (self.ahead, self.detours) = (Some(site), 0);
+                true
+            }
+            Stops::Only(number) => self.atomics == number,
+            Stops::Atomics(_) | Stops::Anywhere(_) => true,
+        }
+    }
+
+    /// Notes that a thread runs on.
+    pub(crate) fn leave(&mut self, visits: &mut Visits) {
+        let Some(site) = visits.current.take() else { return };
+        self.ahead.take_if(|ahead| *ahead == site);
+
+        let passed = self.passed.entry(site).or_default();
+        *passed = visits.counts[&site].max(*passed);
+    }
+}
+
+impl Site {
+    pub(crate) fn new(address: u64, stack_pointer: u64) -> Self {
+        // Each thread's stack begins at the same offset in a page.
+        const PAGE: u64 = 4096;
+        Self { address, depth: stack_pointer % PAGE }
+    }
+}
+
+impl Stepping {
+    /// Returns the steps that a machine has left.
+    pub(crate) fn steps_left(self, done: &Stepped) -> u32 {
+        let max_stops = if matches!(self.stops, Stops::Only(_)) { 1 } else { MAX_STOPS };
+        let may_stop = done.stops < max_stops && self.delay * (done.stops + 1) <= MAX_TIME;
+        if may_stop { self.budget.saturating_sub(done.steps) } else { 0 }
+    }
+}
+
+impl Stops {
+    /// Draws the places in a stretch at which a thread may stop.
+    pub(crate) fn draw(self, rng: &mut Rng) -> Vec<Instruction> {
+        let (one_in, last) = match self {
+            Self::InStep(_) | Self::Only(_) => (1, MAX_ATOMICS),
+            Self::Atomics(one_in) => (one_in, MAX_ATOMICS),
+            Self::Anywhere(one_in) => (one_in, LONGEST_STRETCH),
+        };
+
+        let mut stops = Vec::new();
+        let mut count = 0;
+        loop {
+            count += 1 + rng.below(2 * u64::from(one_in.clamp(1, last)) - 1) as u32;
+            stops.push(match self {
+                _ if count > last => return stops,
+                Self::Anywhere(_) => Instruction { steps: count, ..Instruction::default() },
+                _ => Instruction { atomic: Some(count), ..Instruction::default() },
+            });
+        }
+    }
+}

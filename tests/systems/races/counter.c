@@ -1,0 +1,28 @@
+/* Two threads add to a plain integer, with no atomic instruction in the window. */
+
+#include <pthread.h>
+#include <stdio.h>
+
+static volatile int count;
+
+static void *add(void *unused) {
+    for (int round = 0; round < 100; round++) {
+        count++;
+    }
+    return unused;
+}
+
+int main(void) {
+    pthread_t threads[2];
+    for (int index = 0; index < 2; index++) {
+        pthread_create(&threads[index], NULL, add, NULL);
+    }
+    for (int index = 0; index < 2; index++) {
+        pthread_join(threads[index], NULL);
+    }
+
+    if (count != 200) {
+        fputs("an update was lost\n", stderr);
+    }
+    return count != 200;
+}
