@@ -1,4 +1,4 @@
-"""Commits an upload's row, and then moves its file into place. Nothing repeats that after a crash."""
+"""Commits an upload's row, and then moves its file into place. A crash can separate the two."""
 
 import os
 import sqlite3
