@@ -97,7 +97,7 @@ fn a_client_gets_a_duplicate_in_the_middle_of_its_request() {
         final = '[ $($GET/orders | grep -o key | wc -l) = $TRIBUNAL_OPERATIONS ]'"#;
     let project = shop("racy-key", "duplicate_request", workload);
     project.expect(
-        "test --seed 0x57e9000000000001",
+        "test --seed 0x57e9000000000002",
         1,
         &["duplicate of GET /buy", "step     1 of"],
     );
