@@ -101,7 +101,6 @@ pub fn install_claims(handler: Handler) {
 }
 
 #[inline]
-#[expect(clippy::disallowed_methods, reason = "a program learns from this that it is under test")]
 fn handler() -> Option<Handler> {
     let has_file = || std::env::var_os(FILE_VARIABLE).is_some_and(|path| path == FILE);
     HANDLER.get().copied().or_else(|| HAS_FILE.get_or_init(has_file).then_some(write_to_file))

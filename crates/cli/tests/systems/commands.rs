@@ -282,7 +282,7 @@ fn junit_has_all_programs_of_one_cargo_command() {
     let doctests = "//! ```\n//! assert!(true);\n//! ```\n".repeat(2);
     let project = package("#[test] fn first() {}")
         .with("tests/other.rs", "#[test] fn second() {}")
-        .with("src/lib.rs", &doctests.replace("```\n//! a", "```standalone_crate\n//! a"));
+        .with("src/lib.rs", doctests.replace("```\n//! a", "```standalone_crate\n//! a"));
     let count = |junit: &str, files: &str| {
         let runner = format!("tribunal test --seeds 1 --junit {junit} --");
         let line = format!("CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_RUNNER='{runner}' cargo test");

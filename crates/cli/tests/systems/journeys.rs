@@ -245,7 +245,7 @@ fn a_call_is_named_by_its_method_and_keeps_its_former_name() {
     let saved = files(&project.path("tests")).remove(0);
     let text = fs::read_to_string(&saved).expect("a case");
     fs::write(&saved, text.replace("/rpc addTag", "/rpc")).expect("a case");
-    let replay = format!("replay {}", super::images::saved_case(&project));
+    let replay = format!("replay {}", saved_case(&project));
     project.expect(&replay, 1, &["addTag / race"]);
 
     project.set("ignore = [{ signature = 'serial / wrong state / POST /rpc + POST /rpc / race' }]");

@@ -64,10 +64,10 @@ impl<'a> Campaigns<'a> {
         }
 
         let is_runner = program.target.is_some() || cargo::is_doctest(&program.path);
-        let name = match std::env::var("CARGO_PKG_NAME") {
+        let name = match std::env::var_os("CARGO_PKG_NAME") {
             _ if !is_runner => junit::SUITE.to_owned(),
-            Ok(package) => format!("{package}::{}", program.name()),
-            Err(_) => program.name(),
+            Some(package) => format!("{}::{}", package.display(), program.name()),
+            None => program.name(),
         };
         let suite = junit::Suite {
             name,
