@@ -85,7 +85,7 @@ impl Suite {
     }
 
     fn append(&self, path: &Path, invocation: &str) -> io::Result<()> {
-        // nextest runs several programs at once. The file itself is replaced, so it cannot be locked.
+        // nextest runs several programs at once. The file is replaced, so it cannot be locked.
         let lock = || {
             let directory = std::path::absolute(path)?.with_file_name("");
             std::fs::create_dir_all(&directory)?;

@@ -41,9 +41,9 @@ pub struct Stepping {
 /// A rule for the stops within a stretch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Stops {
-    /// Before each atomic instruction, unless another thread has passed it more often. A thread that
-    /// is behind thus catches up, and two that run the same code enter each window together. On its
-    /// way to the other, it may pass this many of its own, as when it has had to wait for a lock.
+    /// Before each atomic instruction, unless another thread has passed it more often. A thread
+    /// that is behind thus catches up, and two with the same code enter each window together. On
+    /// its way to the other, it may pass this many of its own, as after a wait for a lock.
     InStep(u32),
     /// Before one in this many atomic instructions. Threads drift past each other, which also
     /// aligns the windows of different code.

@@ -14,6 +14,7 @@ use checkers::Verdict;
 use explorer::Data;
 use explorer::Outcome;
 use node::NodeId;
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
@@ -36,6 +37,8 @@ pub(crate) fn hide_outputs(_: Vec<PathBuf>) {}
 pub(crate) fn mask_signature(_: &Options, signature: &str) -> String {
     signature.to_owned()
 }
+
+pub(crate) fn mask_credentials(_: &BTreeSet<String>, _: [&mut String; 1]) {}
 
 pub(crate) async fn sleep(_: Duration) {}
 

@@ -6,6 +6,14 @@ use std::time::Duration;
 use world::parts::{DiskModel, SERVICE_DEFAULT, parse_kinds};
 use world::{FaultKind, Faults};
 
+/// A setting, as its test declares it.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct Varied {
+    pub(crate) name: String,
+    /// The text of each value. There is at least one.
+    pub(crate) values: Vec<String>,
+}
+
 /// Further settings of a trial. `#[tribunal::test]` has an option for each.
 ///
 /// A time that is `None` has its default, which may vary from case to case.

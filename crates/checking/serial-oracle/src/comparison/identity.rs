@@ -294,7 +294,7 @@ impl<'a> Identities<'a> {
         self.all.push(id);
     }
 
-    /// Returns the occurrence that a change replaces, if its letters stay, as in `INV2` and `INV34`.
+    /// Returns the occurrence that a change replaces, if its letters stay: `INV2` and `INV34`.
     pub(super) fn number_at(
         &self,
         result: &Comparison,

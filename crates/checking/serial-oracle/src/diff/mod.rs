@@ -193,14 +193,13 @@ impl<'a> Side<'a> {
     /// Names the line of HTML that has a word by its first fixed words, as in `<p comments p>`.
     fn html_line(&self, word: &Word) -> Option<String> {
         const MAX_WORDS: usize = 6;
-        let Output { text, words, .. } = self.output;
-        let start = text[..word.bytes.start].rfind('\n').map_or(0, |index| index + 1);
-        let line = text[start..].lines().next()?;
-        line.trim_start().strip_prefix('<')?;
+        let Output { text, words, rows, .. } = self.output;
+        let own = &words[rows.get(word.row)?.clone()];
+        let first = &own.first()?.bytes;
+        text.as_bytes()[first.start.saturating_sub(2)..first.end].contains(&b'<').then_some(())?;
 
-        let own = words[words.partition_point(|other| other.bytes.start < start)..].iter();
         let fixed = own
-            .take_while(|other| other.bytes.start < start + line.len())
+            .iter()
             .filter(|other| other.form == Form::Plain && self.learned.placeholder(other).is_none())
             .map(|other| self.output.spell(other))
             .filter(|word| word.chars().all(char::is_alphabetic));

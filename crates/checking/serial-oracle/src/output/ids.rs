@@ -43,7 +43,7 @@ pub(crate) fn is_own(key: &str) -> bool {
     OWN_KEYS.contains(&key)
 }
 
-/// Returns the label that makes a number an id, given the text before it: `orders` after `/orders/`.
+/// Returns the label that makes a number an id, given the text before: `orders` after `/orders/`.
 pub(super) fn name_before(before: &str) -> Option<&str> {
     let start = before.char_indices().rev().take(MAX_CONTEXT).last()?.0;
     let before = &before[start..];

@@ -45,8 +45,8 @@ impl Test {
     }
 }
 
-/// Returns the subject that runs these tests in one process, as a plain `cargo test` does. `all` are
-/// the program's tests.
+/// Returns the subject that runs these tests in one process, as a plain `cargo test` does. `all`
+/// are the program's tests.
 pub(crate) fn together<'a>(program: &'a Program, tests: &[&Test], all: &[Test]) -> Subject<'a> {
     let mut arguments = vec!["--test-threads=4".into(), "--nocapture".into()];
     let names = Vec::from_iter(tests.iter().map(|test| test.name.as_str()));

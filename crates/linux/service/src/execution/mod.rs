@@ -41,7 +41,7 @@ pub(crate) use kernel::{disable_aslr, fork_each, gaps, hide_outputs};
 pub(crate) use machines::jobs::exec_here;
 pub(crate) use machines::setup::{disk_hashes, export_disks, import_disks, map_disks, store_disks};
 pub(crate) use run::{declare, run};
-pub use secrets::mask_signature;
+pub use secrets::{mask_credentials, mask_signature};
 pub(crate) use state::{Body, SharedRun};
 pub(crate) use story::logs::capture_logs;
 pub(crate) use tokio::time::sleep;

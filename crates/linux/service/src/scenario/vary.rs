@@ -7,18 +7,11 @@
 
 use super::config::{Config, set_values, values};
 use super::{Service, ServiceCase, starts};
+pub(crate) use crate::options::Varied;
 use node::{Rng, mix};
 
 /// The salt that makes this module's random choices independent of other uses of a seed.
 const KEY: u64 = u64::from_be_bytes(*b"settings");
-
-/// A setting, as its test declares it.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Varied {
-    pub(crate) name: String,
-    /// The text of each value. There is at least one.
-    pub(crate) values: Vec<String>,
-}
 
 impl Varied {
     /// Returns the index of its value in a case. One that is no longer listed counts as the usual.

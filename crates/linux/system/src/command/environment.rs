@@ -2,8 +2,8 @@
 //!
 //! It gets all but the *volatile* ones, which describe the terminal or the tool that has started
 //! the test. They would change its system calls, by which a saved case finds its places: libtest
-//! opens the file that `TERM` names, and with `RUST_BACKTRACE` a panic reads debug information. Nor does
-//! it get those that name a proxy.
+//! opens the file that `TERM` names, and with `RUST_BACKTRACE` a panic reads debug information. Nor
+//! does it get those that name a proxy.
 
 use crate::shell;
 use process_pool::command::PROXY_VARIABLES;

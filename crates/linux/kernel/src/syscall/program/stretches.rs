@@ -1,7 +1,7 @@
 //! Preempts a program's thread between two instructions, where its machine's schedule says so.
 //!
-//! That is sound anywhere, because a program's process has no state of the simulation. A thread that
-//! waits for the stopped one either makes a system call, or is found to spin.
+//! That is sound anywhere, because a program's process has no state of the simulation. A thread
+//! that waits for the stopped one either makes a system call, or is found to spin.
 
 use crate::id::ThreadId;
 use crate::machine::Preemption;

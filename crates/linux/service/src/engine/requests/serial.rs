@@ -4,10 +4,10 @@
 //! they continue from the snapshot of a *start*: the time in which the machines get ready.
 
 use super::judging::{Judge, Rehearsals, Ruling, Run, Runs};
-use crate::driver::mask_credentials;
 use crate::engine::processes::{Processes, hash};
 use crate::engine::reruns::{case_as_run, idle};
 use crate::evidence::Fact;
+use crate::execution::mask_credentials;
 use crate::protocol::{Attempt, Course, Detail, Patience, Ran, Request, Snapshots};
 use crate::scenario::config::Settings;
 use crate::scenario::sweep::{self, Insight};

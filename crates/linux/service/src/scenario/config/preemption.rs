@@ -105,7 +105,7 @@ impl Stepping {
         Self { stops: Stops::Only(number), delay_us: self.delay_us.max(USUAL_DELAY_US), ..self }
     }
 
-    /// Draws one of a few settings. Most look at a test's first stretches, where its race usually is.
+    /// Draws one of a few settings. Most look at the first stretches, where a test's race is.
     pub(crate) fn draw(rng: &mut Rng, may_pause: bool) -> Self {
         let (stops, only_workers, stretch_one_in) = match rng.below(10) {
             0..4 => (Stops::InStep(pick(rng, &[1, 2, 3])), true, 1),
@@ -126,7 +126,7 @@ impl Stepping {
     }
 }
 
-/// Lets some cases preempt programs between instructions. A solo test always has such cases, because
+/// Lets some cases preempt programs between instructions. A solo test always has some, because
 /// its cases differ in little else. Any other has them under `pause`.
 pub(crate) fn draw_stepping(case: &mut ServiceCase, service: &Service) {
     let rng = &mut Rng::new(mix(case.seed.0, KEY));

@@ -191,7 +191,7 @@ impl Journey {
         self.step_of(request).is_some_and(|step| self.exchange(step).request.method == "GET")
     }
 
-    /// Returns the indices of the refused requests among the test's. That of [`READS`] is their end.
+    /// Returns the indices of the refused requests among the test's. [`READS`] comes next.
     pub(crate) fn refused_requests(&self) -> Range<usize> {
         self.writes.len()..self.writes.len() + self.refused.len()
     }

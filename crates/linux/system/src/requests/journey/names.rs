@@ -124,7 +124,7 @@ fn title(request: &Request, made: &BTreeSet<String>) -> String {
     one_line(&format!("{} {}", request.method, path.join("/")))
 }
 
-/// Returns the method of a JSON-RPC call, or the name of a GraphQL operation. Of a batch, the first.
+/// Returns the method of the first JSON-RPC call, or the name of the first GraphQL operation.
 fn operation(request: &Request) -> Option<String> {
     const MAX_LEN: usize = 60;
 

@@ -108,7 +108,8 @@ fn steps_are_classified_and_named() {
 
     let writes = journey.named_writes();
     let names = Vec::from_iter(writes.iter().map(|name| name.own.as_str()));
-    assert_eq!(names, ["POST /v1/posts/", "POST /v1/posts/ #2", "GET /v1/posts/*/publish"]);
+    assert_eq!(names[..3], ["POST /v1/posts/", "POST /v1/posts/ #2", "GET /v1/posts/*/publish"]);
+    assert_eq!(names[3..], ["DELETE /v1/posts/other (refused)"]);
     assert_eq!(writes[1].kind, writes[0].own);
 
     assert_eq!(Vec::from_iter(journey.reads.iter().map(|read| &read.name)), ["GET /jobs/*"]);

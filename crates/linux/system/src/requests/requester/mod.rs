@@ -57,7 +57,7 @@ impl Requester<'_> {
         }
     }
 
-    /// Masks the credentials in the traffic of `setup` since the last call, such as a login's token.
+    /// Masks the credentials in the traffic of `setup` since the last call, such as a token.
     pub(crate) fn hide_recent_credentials(self) {
         for connection in self.run.driver.commands().take_transcripts(None) {
             self.hide(&credentials::of_transcript(&connection));
