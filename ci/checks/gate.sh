@@ -195,8 +195,10 @@ check_saved() {
   done
 
   # A released signature in `ignore` must still match. The second search shows that it was needed.
+  step "$tribunal" test requests/ignore
+  # Its own seven seeds end within the cases of its second write, which makes the verdict unknown.
+  step "$tribunal" test --seeds 12 journeys/ignore
   for system in {requests,journeys}/ignore; do
-    step "$tribunal" test "$system"
     sed -i '/^ignore = /d' "$system/tribunal.toml"
     finds "$tribunal" test --first --no-shrink "$system"
   done
