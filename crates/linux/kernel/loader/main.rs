@@ -232,7 +232,7 @@ unsafe extern "C" fn on_trap(signal: i32, info: &[u64; 4], context: *mut Context
 }
 
 /// Counts a single step against [`Shared::steps_left`], and returns whether the thread goes on to
-/// the instruction at `next`. Reporting each step would take twice as long.
+/// the instruction at `next`. Reporting each step would add two switches of process.
 fn counts_step(next: usize) -> bool {
     const NULL_PAGE: usize = 4096;
     let Some(left) = shared().steps_left.load(Relaxed).checked_sub(1) else { return false };

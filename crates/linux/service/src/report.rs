@@ -503,7 +503,7 @@ impl Campaign<'_> {
     /// Returns report lines that list what trials never test, or what this host cannot.
     pub(crate) fn limits(&self) -> Vec<String> {
         let disk = self.options.disk_model();
-        let [_, posix, statics, corruption] = NOT_EXERCISED.map(|it| Some(it.to_owned()));
+        let [_, posix, statics, corruption] = NOT_EXERCISED.map(|text| Some(text.to_owned()));
         let threads = Some(self.untested_races().to_owned());
         let posix = posix.filter(|_| disk != DiskModel::Posix);
         let statics = statics.filter(|_| self.totals.has(&Fact::Closure));

@@ -42,7 +42,8 @@ pub fn preempted_places() -> BTreeMap<usize, String> {
     /// Each takes about 0.1 s, and a story shows no more.
     const MAX_PLACES: usize = 6;
     with_kernel(|kernel| {
-        let (mut symbols, project) = (Symbols::default(), kernel.fs.host_path("".as_ref()));
+        let mut symbols = Symbols::default();
+        let project = kernel.fs.host_path("".as_ref());
         let stacks = kernel.scheduler.preempted_stacks.iter().rev().take(MAX_PLACES);
         stacks
             .filter_map(|(index, stack)| Some((*index, symbols.describe(stack, &project)?)))

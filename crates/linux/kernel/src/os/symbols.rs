@@ -14,8 +14,8 @@ type Elf<'a> = ElfFile64<'a, object::LittleEndian>;
 const MAX_FRAMES: usize = 24;
 
 /// The beginnings of the names of functions, and the parts of paths, that belong to a language.
-const RUNTIME_FUNCTIONS: [&str; 8] =
-    ["core::", "std::", "alloc::", "hashbrown::", "__", "_ZNSt", "runtime.", "sync"];
+const RUNTIME_FUNCTIONS: [&str; 9] =
+    ["core::", "std::", "alloc::", "hashbrown::", "__", "_ZNSt", "runtime.", "sync.", "sync/"];
 const RUNTIME_PATHS: [&str; 6] =
     ["/rustc/", "/rust/library/", "/usr/include/", "/libc.so", "/libstdc++", "/ld-linux"];
 

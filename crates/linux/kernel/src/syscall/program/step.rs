@@ -74,7 +74,8 @@ impl Kernel {
         let steps_before = task.stretch.steps;
         let trap =
             task.real.resume(&mut task.registers.0, clocks, pace, core, &mut task.stretch)?;
-        let (registers, steps) = (task.registers, task.stretch.steps - steps_before);
+        let registers = task.registers;
+        let steps = task.stretch.steps - steps_before;
         let [monotonic, wall] = trap.clock_reads.map(|reads| reads.min(u32::MAX.into()));
         if monotonic + wall > 0 {
             self.uses.clock |= monotonic > 0;

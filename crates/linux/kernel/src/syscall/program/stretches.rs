@@ -1,7 +1,7 @@
 //! Preempts a program's thread between two instructions, where its machine's schedule says so.
 //!
 //! That is sound anywhere, because a program's process has no state of the simulation. A thread
-//! that waits for the stopped one either makes a system call, or is found to spin.
+//! that waits for the stopped one makes a system call or is found to spin, unless it counts.
 
 use crate::id::ThreadId;
 use crate::machine::Preemption;
@@ -22,7 +22,8 @@ impl Kernel {
         let scheduled = &self.scheduler.threads[thread];
         self.machines[scheduled.machine.0].stepped.leave(&mut self.programs.task(thread).visits);
 
-        let (machine, call) = (&self.machines[scheduled.machine.0], scheduled.calls);
+        let machine = &self.machines[scheduled.machine.0];
+        let call = scheduled.calls;
         let stepping = machine.schedule.stepping;
         let steps_left = stepping.map(|stepping| stepping.steps_left(&machine.stepped));
 
@@ -39,14 +40,15 @@ impl Kernel {
         // Other threads may have used up the budget while this one was stopped.
         if let Some(steps_left) = steps_left {
             let stretch = &mut self.programs.task(thread).stretch;
-            stretch.limit = stretch.limit.min(stretch.steps + steps_left);
+            stretch.limit = stretch.limit.min(stretch.steps.saturating_add(steps_left));
         }
     }
 
     /// Preempts a thread that has reached a stop. Returns whether it has.
     pub(super) fn preempt_at(&mut self, thread: ThreadId, stop: Instruction) -> bool {
         let scheduled = &self.scheduler.threads[thread];
-        let (task, machine) = (self.programs.task(thread), &mut self.machines[scheduled.machine.0]);
+        let task = self.programs.task(thread);
+        let machine = &mut self.machines[scheduled.machine.0];
         let site = Site::new(stop.address, task.registers[Rsp]);
         if let Some(Stepping { stops, .. }) = machine.schedule.stepping
             && !machine.stepped.arrive(stops, &mut task.visits, site)

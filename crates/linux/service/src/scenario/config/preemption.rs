@@ -11,7 +11,7 @@ use world::FaultKind;
 const KEY: u64 = u64::from_be_bytes(*b"stepping");
 
 /// The most steps of a case, which take about 0.2 s. Two new threads of an unoptimised Rust test
-/// need up to 20,000 for a race on a `HashMap`.
+/// need most of them for a race on a `HashMap`.
 const BUDGET: u32 = 24_000;
 
 /// A stop of this length outlasts the other preemptions of a test without `pause`.

@@ -172,7 +172,8 @@ impl JourneySweep {
     fn rest(&self, service: &Service) -> &Stage {
         self.rest.get_or_init(|| {
             let first = self.first_meetings(service);
-            let (scenes, pairs) = (self.scenes.usable(service), &self.pairs.left_out);
+            let scenes = self.scenes.usable(service);
+            let pairs = &self.pairs.left_out;
 
             self.outlook.set_stage(Some("planning: the other pairs".to_owned()));
             let later = process_pool::parallel_map(self.jobs, &scenes, |scene| {
