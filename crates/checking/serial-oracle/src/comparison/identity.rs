@@ -131,8 +131,8 @@ impl Oracle<'_> {
         Ok(dangling)
     }
 
-    /// Returns whether a token also repeats in a serial run without pauses. It then depends on the
-    /// time and is not random, like an ETag that hashes a row with its date.
+    /// Returns whether a token also repeats in a serial run that makes its requests twice, without
+    /// pauses. It then depends on the time, like an ETag that hashes a row with its date.
     fn may_repeat(&self, id: &Occurrence<'_>, effort: Effort) -> Result<bool, Verdict> {
         if !id.is_random || id.word.form == Form::Uuid || id.word.id.is_some() {
             return Ok(false);
@@ -141,6 +141,7 @@ impl Oracle<'_> {
             return Ok(true);
         }
 
+        let order = id.comparison.position.serial.order.repeat(2);
         let count_repeats = |position: &Position| -> Result<usize, Verdict> {
             let serial = &position.serial;
             let replies = (1..).zip(&serial.order).map(|(count, request)| {
@@ -157,8 +158,8 @@ impl Oracle<'_> {
             }
             Ok(values.len() - BTreeSet::from_iter(&values).len())
         };
-        let usual = &id.comparison.position;
-        Ok(count_repeats(&usual.with_wait(Some(Duration::ZERO)))? > count_repeats(usual)?)
+        let usual = self.state_after(&order);
+        Ok(count_repeats(&usual.with_wait(Some(Duration::ZERO)))? > count_repeats(&usual)?)
     }
 
     /// Returns whether an id refers to a new row in the model, and not to that row in the case.
