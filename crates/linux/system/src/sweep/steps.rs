@@ -113,8 +113,8 @@ pub(crate) fn find(
     finder.steps
 }
 
-/// Returns the indices of a call's commits. Without any, its last message to a store stands in, or
-/// else each of its writes to a disk.
+/// Returns the indices of a call's commits and renames. Without any commit, its last message to a
+/// store stands in, or else each of its writes to a disk.
 pub(crate) fn commits(steps: &[Step]) -> Vec<usize> {
     let indices = |selects: &dyn Fn(&Step) -> bool| {
         Vec::from_iter((0..steps.len()).filter(|index| selects(&steps[*index])))
@@ -125,10 +125,6 @@ pub(crate) fn commits(steps: &[Step]) -> Vec<usize> {
     let logs = || steps.iter().filter_map(|step| Some((&step.effect, step.effect.side_file()?.0)));
     let is_commit = |step: &Step| {
         let own = &step.effect;
-        // A rename publishes a file, such as an upload whose row has just been committed.
-        if own.label.starts_with("rename") {
-            return true;
-        }
         let Some((database, _)) = own.side_file() else {
             return step.is_commit && logs().all(|(_, database)| own.file() != Some(database));
         };
@@ -143,15 +139,19 @@ pub(crate) fn commits(steps: &[Step]) -> Vec<usize> {
         let is_first = same_lock.next().is_some_and(|(first, _)| std::ptr::eq(first, own));
         own.label.starts_with("write") && (is_first || never_unlocks && step.is_commit)
     };
-    let commits = indices(&is_commit);
-    if !commits.is_empty() {
-        return commits;
+    let mut commits = indices(&is_commit);
+    if commits.is_empty() {
+        commits = match requests(steps).last() {
+            Some(last_message) => vec![last_message],
+            None => indices(&|step| step.peer().is_none()),
+        };
     }
 
-    match requests(steps).last() {
-        Some(last_message) => vec![last_message],
-        None => indices(&|step| step.peer().is_none()),
-    }
+    // A rename publishes a file, such as an upload whose row has just been committed.
+    commits.extend(indices(&|step| step.effect.label.starts_with("rename")));
+    commits.sort_unstable();
+    commits.dedup();
+    commits
 }
 
 /// Returns the indices of the messages with which a server asks another.
