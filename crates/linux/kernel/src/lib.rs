@@ -71,6 +71,7 @@ mod sources;
 mod space;
 mod state;
 mod stepping;
+mod stretches;
 mod syscall;
 mod timerfd;
 mod trigger;
@@ -83,8 +84,8 @@ pub use fs::container::{Container, Contents, ImageEntry, ImageNode, Storage, Vol
 pub use fs::lookups::Lookup;
 pub use fs::sharing::FileChange;
 pub use host::{
-    Forked, Halt, Paused, call_site, disable_aslr, exit, exited, fork_each, gaps, here,
-    is_stuck_on_static, next_stop, now, offer_snapshot, on_thread_start, simulate,
+    Forked, Halt, Paused, call_site, disable_aslr, end_stepping, exit, exited, fork_each, gaps,
+    here, is_stuck_on_static, next_stop, now, offer_snapshot, on_thread_start, simulate,
     simulate_with_snapshots, sleep_until, source_lines, start, start_with, thread_dump,
     uninterrupted,
 };

@@ -2,15 +2,17 @@
 //!
 //! By default a thread runs until it blocks or its time slice ends, and ready threads run in the
 //! order in which they became ready. A machine's [`Schedule`] can also preempt its threads at
-//! system calls, and those of a program between two instructions.
+//! system calls, and between two instructions.
 
 use crate::id::{FileId, Id, Ino, Pid, ThreadId};
 use crate::log::Activity;
 use crate::machine::{Preemption, Schedule};
 use crate::memory::Addr;
+use crate::os::child::Stretch;
 use crate::os::symbols::Stack;
 use crate::resources::{Attributes, Resources};
 use crate::state::{Event, Kernel, TimerId};
+use crate::stepping::Visits;
 use node::Rng;
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -129,6 +131,10 @@ pub(crate) struct Thread {
     pub(crate) cpu_at_work: u64,
     /// The number of short sleeps since its last other call.
     pub(crate) short_sleeps: usize,
+    /// What it runs until its next system call, and the number of the call that has begun that.
+    pub(crate) stretch: Stretch,
+    pub(crate) stretch_call: Option<u32>,
+    pub(crate) visits: Visits,
 }
 
 #[derive(Default)]
@@ -185,6 +191,9 @@ impl Kernel {
             idle_calls: 0,
             cpu_at_work: 0,
             short_sleeps: 0,
+            stretch: Stretch::default(),
+            stretch_call: None,
+            visits: Visits::default(),
         });
         self.scheduler.ready.push_back(id);
         self.scheduler.last_readied = Some(id);
@@ -400,6 +409,11 @@ impl Kernel {
         let time = Duration::from_nanos(delay);
         let text = format!("preempt thread {ordinal} for {time:?} before: {label}");
         self.record(machine, Activity::Hold, None, text, &[]);
+        self.set_aside(id, delay);
+    }
+
+    /// Blocks a thread for a time, at a place where it may hold any lock.
+    pub(crate) fn set_aside(&mut self, id: ThreadId, delay: u64) {
         self.block(id, &[], Some(self.now.saturating_add(delay)));
         self.scheduler.threads[id].interrupted = self.programs.find(id).is_none();
     }

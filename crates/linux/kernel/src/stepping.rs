@@ -1,4 +1,4 @@
-//! Draws the instructions before which a program's threads are preempted.
+//! Draws the instructions before which threads are preempted.
 //!
 //! An uncontended lock or an atomic makes no system call, so a race on those has none within its
 //! window. Such a window nearly always ends at an atomic instruction, and a stretch of thousands of
@@ -20,7 +20,7 @@ const MAX_TIME: Duration = Duration::from_millis(200);
 /// The last atomic instruction of a stretch that can have a stop.
 const MAX_ATOMICS: u32 = 100;
 
-/// The random preemptions of a machine's programs between two instructions.
+/// The random preemptions of a machine's threads between two instructions.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Stepping {
     /// Makes the choices differ from those of another run with the same seed.

@@ -1,12 +1,12 @@
-//! Preempts a program's thread between two instructions, where its machine's schedule says so.
+//! Preempts a thread between two instructions, where its machine's schedule says so.
 //!
-//! That is sound anywhere, because a program's process has no state of the simulation. A thread
-//! that waits for the stopped one makes a system call or is found to spin, unless it counts.
+//! In a program that is sound anywhere, because its process has no state of the simulation. For
+//! closures, `host::steps` chooses the safe places. A thread that waits for the stopped one makes a
+//! system call or is found to spin, unless it counts its iterations.
 
 use crate::id::ThreadId;
 use crate::machine::Preemption;
 use crate::os::child::{Instruction, Stretch};
-use crate::program::registers::Register::Rsp;
 use crate::scheduler::Status;
 use crate::state::Kernel;
 use crate::stepping::{LONGEST_STRETCH, Site, Stepping};
@@ -18,17 +18,17 @@ const LONGEST_LISTED: u32 = 4 * LONGEST_STRETCH;
 
 impl Kernel {
     /// Chooses the stops of a thread that is about to run, if a call has begun a new stretch.
-    pub(super) fn plan_stretch(&mut self, thread: ThreadId) {
-        let scheduled = &self.scheduler.threads[thread];
-        self.machines[scheduled.machine.0].stepped.leave(&mut self.programs.task(thread).visits);
+    pub(crate) fn plan_stretch(&mut self, thread: ThreadId) {
+        let scheduled = &mut self.scheduler.threads[thread];
+        self.machines[scheduled.machine.0].stepped.leave(&mut scheduled.visits);
 
         let machine = &self.machines[scheduled.machine.0];
         let call = scheduled.calls;
         let stepping = machine.schedule.stepping;
         let steps_left = stepping.map(|stepping| stepping.steps_left(&machine.stepped));
 
-        if self.programs.task(thread).stretch_call.replace(call) != Some(call) {
-            self.programs.task(thread).stretch = match stepping {
+        if scheduled.stretch_call.replace(call) != Some(call) {
+            self.scheduler.threads[thread].stretch = match stepping {
                 Some(stepping) => Stretch::new(self.draw_stops(thread, stepping), LONGEST_STRETCH),
                 None => {
                     let stops = self.listed_stops(thread).filter_map(|listed| listed.instruction);
@@ -39,23 +39,32 @@ impl Kernel {
 
         // Other threads may have used up the budget while this one was stopped.
         if let Some(steps_left) = steps_left {
-            let stretch = &mut self.programs.task(thread).stretch;
-            stretch.limit = stretch.limit.min(stretch.steps.saturating_add(steps_left));
+            self.scheduler.threads[thread].stretch.end_within(steps_left);
         }
     }
 
     /// Preempts a thread that has reached a stop. Returns whether it has.
-    pub(super) fn preempt_at(&mut self, thread: ThreadId, stop: Instruction) -> bool {
-        let scheduled = &self.scheduler.threads[thread];
-        let task = self.programs.task(thread);
+    pub(crate) fn preempt_at(
+        &mut self,
+        thread: ThreadId,
+        stop: Instruction,
+        stack_pointer: u64,
+    ) -> bool {
+        let scheduled = &mut self.scheduler.threads[thread];
         let machine = &mut self.machines[scheduled.machine.0];
-        let site = Site::new(stop.address, task.registers[Rsp]);
+        // A paused machine's thread runs only to release its locks.
+        if machine.paused {
+            return false;
+        }
+
+        let site = Site::new(stop.address, stack_pointer);
         if let Some(Stepping { stops, .. }) = machine.schedule.stepping
-            && !machine.stepped.arrive(stops, &mut task.visits, site)
+            && !machine.stepped.arrive(stops, &mut scheduled.visits, site)
         {
             return false;
         }
 
+        let scheduled = &self.scheduler.threads[thread];
         let machine = &self.machines[scheduled.machine.0];
         let is_stop = |listed: Instruction| {
             listed.atomic == stop.atomic && (stop.atomic.is_some() || listed.steps == stop.steps)
@@ -74,12 +83,6 @@ impl Kernel {
             delay,
         };
         self.machines[scheduled.machine.0].stepped.stops += 1;
-
-        if self.config.backtraces {
-            let task = self.programs.task(thread);
-            let stack = task.real.capture(&task.registers.0);
-            self.scheduler.preempted_stacks.push((self.scheduler.preempted.len(), stack));
-        }
         self.suspend(thread, Some(preemption), false)
     }
 

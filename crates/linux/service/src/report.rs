@@ -97,7 +97,7 @@ impl Campaign<'_> {
 
     fn untested_races(&self) -> &'static str {
         let [between_instructions, ..] = NOT_EXERCISED;
-        match self.totals.has(&Fact::Stepped) && !self.totals.has(&Fact::Closure) {
+        match self.totals.has(&Fact::Stepped) {
             true => "two threads at once: one runs at a time, so memory orderings have no effect",
             false => between_instructions,
         }

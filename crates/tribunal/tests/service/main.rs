@@ -28,6 +28,8 @@ mod effects;
 mod evidence;
 mod exits;
 mod green;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod instructions;
 mod invariants;
 mod limits;
 mod long;

@@ -16,7 +16,7 @@ use tribunal::{Trial, plain};
 const SECOND: Duration = Duration::from_secs(1);
 
 /// Runs a function that must fail, and returns the report.
-fn failure<T: Judgement + 'static>(
+pub(super) fn failure<T: Judgement + 'static>(
     name: &'static str,
     faults: &'static str,
     function: fn() -> T,
@@ -30,7 +30,7 @@ fn failure<T: Judgement + 'static>(
 }
 
 #[track_caller]
-fn assert_has(report: &str, parts: &[&str]) {
+pub(super) fn assert_has(report: &str, parts: &[&str]) {
     for part in parts {
         assert!(report.contains(part), "no {part:?} in:\n{report}");
     }

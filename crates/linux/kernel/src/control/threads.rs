@@ -45,9 +45,11 @@ pub fn preempted_places() -> BTreeMap<usize, String> {
         let mut symbols = Symbols::default();
         let project = kernel.fs.host_path("".as_ref());
         let stacks = kernel.scheduler.preempted_stacks.iter().rev().take(MAX_PLACES);
-        stacks
-            .filter_map(|(index, stack)| Some((*index, symbols.describe(stack, &project)?)))
-            .collect()
+        let mut places = BTreeMap::from_iter(
+            stacks.filter_map(|(index, stack)| Some((*index, symbols.describe(stack, &project)?))),
+        );
+        places.extend(crate::host::stop_places(&project, MAX_PLACES));
+        places
     })
 }
 

@@ -1,8 +1,8 @@
 //! Runs one system call of a simulated thread to completion.
 
 use super::simulation::{Reason, halt};
-use super::stacks;
 use super::threads::{InKernel, Locked, current, with_kernel};
+use super::{stacks, steps};
 use crate::errno::{Errno, Stop};
 use crate::os::{is_out_of_time, memory::LocalMemory, raw};
 use crate::progress::Progress;
@@ -32,6 +32,7 @@ pub(super) unsafe fn system_call(inside: InKernel, number: i64, registers: [usiz
         simulation = simulation.preempt(true);
     }
     simulation.threads[thread].call = None;
+    steps::plan(&mut simulation, preemptible);
     let has_signals = !simulation.kernel.signals.pending.is_empty();
     drop(simulation);
     drop(inside);

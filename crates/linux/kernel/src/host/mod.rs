@@ -8,6 +8,7 @@
 //! - `traps` catches every other system call: those of `rustix`, and those that glibc makes
 //!   internally, as in `pthread_mutex_lock`. It needs x86-64 or arm64.
 //!
+//! `steps` preempts a thread between two instructions.
 //! `snapshot` forks a running simulation, and `parked` starts its threads again in the fork.
 //!
 //! While the simulated kernel itself runs, a thread's calls go to the real kernel.
@@ -25,6 +26,9 @@ mod process;
 mod simulation;
 mod snapshot;
 mod stacks;
+#[cfg_attr(target_arch = "x86_64", path = "steps/mod.rs")]
+#[cfg_attr(not(target_arch = "x86_64"), path = "steps/none.rs")]
+mod steps;
 mod threads;
 #[cfg_attr(not(any(target_arch = "x86_64", target_arch = "aarch64")), path = "traps/none.rs")]
 mod traps;
@@ -32,7 +36,9 @@ mod traps;
 pub use process::{disable_aslr, exit, fork_each, gaps};
 pub use simulation::{Halt, simulate, simulate_with_snapshots};
 pub use snapshot::{Forked, Paused};
+pub(crate) use stacks::stop_places;
 pub use stacks::{call_site, source_lines, thread_dump};
+pub use steps::end_stepping;
 pub use threads::{
     exited, here, is_stuck_on_static, next_stop, now, offer_snapshot, on_thread_start, sleep_until,
     start, start_with, uninterrupted,

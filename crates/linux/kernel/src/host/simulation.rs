@@ -2,7 +2,7 @@
 
 use super::snapshot::Paused;
 use super::threads::{Locked, RUNNING, Routine, SIMULATION, run_first};
-use super::{interpose, stacks, traps};
+use super::{interpose, stacks, steps, traps};
 use crate::id::ThreadId;
 use crate::os::{HAS_PROGRESSED, OUT_OF_TIME, is_out_of_time, raw};
 use crate::state::{Config, Kernel};
@@ -149,6 +149,7 @@ pub(super) fn prepare(config: &Config) {
     interpose::keep();
     resolve_symbols();
     stacks::prepare();
+    steps::prepare();
     traps::prepare(!config.interpose_only);
     OUT_OF_TIME.store(false, Ordering::Relaxed);
     HAS_PROGRESSED.store(false, Ordering::Relaxed);

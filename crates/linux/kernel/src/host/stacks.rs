@@ -4,6 +4,7 @@
 
 use super::threads::{InKernel, RUNNING, SIMULATION};
 use crate::os::raw;
+use crate::os::symbols::{Place, name_first_own};
 use crate::scheduler::{Channel, Status};
 use crate::sources::is_harness_source;
 use crate::state::Kernel;
@@ -29,6 +30,8 @@ type Stack = [usize; MAX_FRAMES];
 static LOGGED: Mutex<Vec<(u64, Stack)>> = Mutex::new(Vec::new());
 /// The stack of each call that has changed a disk, with the numbers of its changes.
 static CHANGED: Mutex<Vec<(RangeInclusive<u64>, Stack)>> = Mutex::new(Vec::new());
+/// The stack at each preemption between two instructions, with the preemption's index.
+static STOPS: Mutex<Vec<(usize, Stack)>> = Mutex::new(Vec::new());
 /// The reply to the latest request for a thread's stack.
 static REPLY: Mutex<Option<Stack>> = Mutex::new(None);
 /// Whether a thread blocks forever after it has replied with its stack.
@@ -52,6 +55,9 @@ pub(super) fn prepare() {
     let mut changed = lock(&CHANGED);
     changed.clear();
     changed.reserve(50_000);
+    let mut stops = lock(&STOPS);
+    stops.clear();
+    stops.reserve(1000);
 }
 
 fn capture() -> Stack {
@@ -85,6 +91,29 @@ pub(super) fn remember_changes(kernel: &Kernel, before: u64) {
             changed.push((before + 1..=kernel.fs.changes, capture()));
         }
     }
+}
+
+/// Saves this thread's stack for the last preemption, if stacks are wanted.
+#[cfg(target_arch = "x86_64")]
+pub(super) fn remember_stop(kernel: &Kernel) {
+    let mut stops = lock(&STOPS);
+    if kernel.config.backtraces && stops.len() < stops.capacity() {
+        stops.push((kernel.scheduler.preempted.len() - 1, capture()));
+    }
+}
+
+/// Names the code at the last `count` of those preemptions, by index.
+pub(crate) fn stop_places(project: &Path, count: usize) -> BTreeMap<usize, String> {
+    let place = |Frame { function, source }| {
+        let (file, line) = source.unzip();
+        Place { function, file: file.unwrap_or_default().display().to_string(), line }
+    };
+    let name = |(index, stack): &(usize, Stack)| {
+        let frames = stack.iter().copied().flat_map(resolve).filter(Frame::is_informative);
+        let places = frames.map(place).filter(|place| !is_harness_source(&place.file));
+        Some((*index, name_first_own(&Vec::from_iter(places), project)?))
+    };
+    lock(&STOPS).iter().rev().take(count).filter_map(name).collect()
 }
 
 /// Replies with this thread's stack. The thread is parked, or spins outside the kernel, so it holds

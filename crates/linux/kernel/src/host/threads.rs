@@ -2,6 +2,7 @@
 
 use super::simulation::{Event, Reason, halt, report};
 use super::stacks::{self, object_at};
+use super::steps;
 use crate::errno::Stop;
 use crate::id::{Id, ThreadId};
 use crate::os::is_out_of_time;
@@ -118,6 +119,11 @@ impl Locked {
     /// Runs other threads until this one is scheduled again. Never returns if this thread is
     /// killed.
     pub(super) fn switch(self) -> Self {
+        self.switch_with(Gate::pass)
+    }
+
+    /// Like [`switch`](Self::switch), with the function that passes this thread's gate.
+    pub(super) fn switch_with(self, pass: fn(&Gate)) -> Self {
         let (simulation, next) = self.pick();
         if next == current() {
             return simulation;
@@ -126,7 +132,7 @@ impl Locked {
         let ours = simulation.threads[current()].gate.clone();
         drop(simulation);
         theirs.open();
-        resume(&ours)
+        resume(&ours, pass)
     }
 
     /// Lets other threads run, if this one is due for preemption before or after its call.
@@ -197,7 +203,7 @@ impl Locked {
         let gate = self.threads[current()].gate.clone();
         drop(self);
         report(Event::Offer(current()));
-        resume(&gate)
+        resume(&gate, Gate::pass)
     }
 
     /// Blocks this thread until a channel is woken, or until the deadline.
@@ -208,8 +214,8 @@ impl Locked {
 }
 
 /// Waits for this thread's turn.
-fn resume(gate: &Gate) -> Locked {
-    gate.pass();
+fn resume(gate: &Gate, pass: fn(&Gate)) -> Locked {
+    pass(gate);
     // An exiting thread returns its stack and its arena to the C library. Wait for that, or later
     // addresses would depend on a race.
     let exiting = EXITING.swap(0, Ordering::Relaxed);
@@ -298,9 +304,11 @@ pub(super) unsafe fn create(
     unsafe { libc::pthread_getcpuclockid(handle, &raw mut clock) };
     // The id of a thread's CPU clock encodes the thread's id.
     simulation.kernel.scheduler.threads[thread].host_id = !(clock >> 3);
-    if simulation.kernel.begin_call(current(), libc::SYS_clone, [0; 6]) {
-        drop(simulation.preempt(true));
+    let is_counted = simulation.kernel.begin_call(current(), libc::SYS_clone, [0; 6]);
+    if is_counted {
+        simulation = simulation.preempt(true);
     }
+    steps::plan(&mut simulation, is_counted);
     0
 }
 
@@ -312,11 +320,16 @@ unsafe extern "C-unwind" fn run(launch: *mut c_void) -> *mut c_void {
     // SAFETY: the caller vouches for it. The box is freed only once this thread has its turn.
     let launch = unsafe { Box::from_raw(launch.cast::<Launch>()) };
     CURRENT.set(launch.thread);
-    drop(resume(&launch.gate).preempt(false));
+    drop(resume(&launch.gate, Gate::pass).preempt(false));
     let (routine, argument) = (launch.routine, launch.argument);
     drop(launch);
     finish_in_round(1);
     begin(false);
+
+    if let Some(inside) = InKernel::enter() {
+        steps::plan(&mut inside.lock(), true);
+    }
+    steps::resume();
     // SAFETY: the caller of `pthread_create` vouched for both.
     unsafe { routine(argument) }
 }

@@ -38,11 +38,11 @@ struct Frame {
     bp: u64,
 }
 
-struct Place {
-    function: String,
+pub(crate) struct Place {
+    pub(crate) function: String,
     /// Its source file and line, or else its binary.
-    file: String,
-    line: Option<u32>,
+    pub(crate) file: String,
+    pub(crate) line: Option<u32>,
 }
 
 /// The binaries that have been read, by their paths.
@@ -61,15 +61,7 @@ impl Symbols {
             }
             frame = caller;
         }
-
-        let Some(Place { function, file, line }) = places.iter().find(|place| place.is_own())
-        else {
-            return Some(format!("in {}", places.first()?.function));
-        };
-        let file = Path::new(file);
-        let file = file.strip_prefix(project).unwrap_or(file).display();
-        let source = line.map(|line| format!("at {file}:{line} ")).unwrap_or_default();
-        Some(format!("{source}in {function}"))
+        name_first_own(&places, project)
     }
 
     /// Adds the places of a frame, innermost first, and returns its caller.
@@ -86,6 +78,17 @@ impl Symbols {
         places.extend(inlined.unwrap_or_else(|| Vec::from_iter(symbol_place(&elf, address, path))));
         caller(&elf, address, frame, stack)
     }
+}
+
+/// Names the first of a stack's places that does not belong to the language.
+pub(crate) fn name_first_own(places: &[Place], project: &Path) -> Option<String> {
+    let Some(Place { function, file, line }) = places.iter().find(|place| place.is_own()) else {
+        return Some(format!("in {}", places.first()?.function));
+    };
+    let file = Path::new(file);
+    let file = file.strip_prefix(project).unwrap_or(file).display();
+    let source = line.map(|line| format!("at {file}:{line} ")).unwrap_or_default();
+    Some(format!("{source}in {function}"))
 }
 
 impl Place {

@@ -44,7 +44,6 @@ use crate::scheduler::{Channel, FutexKey};
 use crate::signal::Action;
 use crate::space::{Remote, Space};
 use crate::state::Kernel;
-use crate::stepping::Visits;
 use node::{Map, Set};
 use registers::{Register, Registers};
 use signals::{Info, SignalStack};
@@ -160,10 +159,6 @@ pub(crate) struct Task {
     pub(crate) state: State,
     /// How often it has been found spinning since its last trap.
     pub(crate) spins: u32,
-    /// What it runs until its next system call, and the number of the call that has begun that.
-    pub(crate) stretch: child::Stretch,
-    pub(crate) stretch_call: Option<u32>,
-    pub(crate) visits: Visits,
     /// The call that has failed with `EMFILE` and not succeeded since, and the number of failures.
     pub(crate) descriptor_failures: Option<(i64, u32)>,
     /// Whether a stop of its process has interrupted its current call.
@@ -224,9 +219,6 @@ impl Task {
             registers,
             state: State::New,
             spins: 0,
-            stretch: child::Stretch::default(),
-            stretch_call: None,
-            visits: Visits::default(),
             descriptor_failures: None,
             was_stopped: false,
             name: [0; 16],

@@ -213,7 +213,7 @@ pub enum Fact {
     Preempted,
     /// It was preempted for long, because of the fault `pause`.
     LongPreemption,
-    /// A program's thread was preempted between two instructions.
+    /// A thread was preempted between two instructions.
     Stepped,
     /// The case is in the scene of this write of a journey.
     Scene(String),

@@ -61,7 +61,7 @@ pub(crate) struct Choices {
     /// If set instead, each thread has a shorter one after this many calls.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) long_preemption_period: Option<u32>,
-    /// If set, the threads of programs are also preempted between instructions, at random.
+    /// If set, its threads are also preempted between instructions, at random.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) stepping: Option<Stepping>,
     /// Explicit preemptions. The first machine's list also holds the preemptions of the clients'

@@ -2,6 +2,7 @@
 
 use super::call;
 use crate::host::simulation::{Reason, halt};
+use crate::host::steps;
 use crate::host::threads::{self, InKernel, Routine};
 use crate::id::Id;
 use crate::net::dns::LookupError;
@@ -72,7 +73,10 @@ replace! {
         argument: *mut c_void
     ) -> c_int {
         // SAFETY: the caller keeps the contract of `pthread_create`.
-        unsafe { threads::create(&inside, handle, attributes, routine, argument) }
+        let error = unsafe { threads::create(&inside, handle, attributes, routine, argument) };
+        drop(inside);
+        steps::resume();
+        error
     }
 
     fn pthread_join(inside, handle: pthread_t, value: *mut *mut c_void) -> c_int {

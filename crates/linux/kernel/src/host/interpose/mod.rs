@@ -8,6 +8,7 @@ mod library;
 mod wrappers;
 
 use super::entry::system_call;
+use super::steps;
 use super::threads::InKernel;
 use crate::os::raw;
 
@@ -19,13 +20,16 @@ unsafe fn call(inside: InKernel, number: i64, arguments: &[usize]) -> isize {
     let mut registers = [0; 6];
     registers[..arguments.len()].copy_from_slice(arguments);
     // SAFETY: the caller vouches for the call.
-    match unsafe { system_call(inside, number, registers) } {
+    let result = match unsafe { system_call(inside, number, registers) } {
         error @ -4095..0 => {
             raw::set_errno(-error as i32);
             -1
         }
         result => result,
-    }
+    };
+
+    steps::resume();
+    result
 }
 
 /// Makes the linker keep these modules, which nothing else refers to by path.

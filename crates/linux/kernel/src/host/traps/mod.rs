@@ -19,6 +19,7 @@ mod seccomp;
 mod vdso;
 
 use super::entry::system_call;
+use super::steps;
 use super::threads::{InKernel, SELECTOR, current};
 use crate::os::raw::{self, PR_SET_SYSCALL_USER_DISPATCH};
 use libc::{c_int, c_void, siginfo_t, ucontext_t};
@@ -153,13 +154,15 @@ unsafe extern "C" fn on_syscall(_: c_int, info: *mut siginfo_t, context: *mut c_
     }
 
     let (number, arguments) = cpu::call(context);
-    // SAFETY: this thread was about to make this very call on Linux.
-    unsafe {
-        match inside {
-            Some(inside) => cpu::set_result(context, system_call(inside, number, arguments)),
-            None => seccomp::forward(context),
-        }
-    }
+    let Some(inside) = inside else {
+        // SAFETY: this thread was about to make this very call on Linux.
+        return unsafe { seccomp::forward(context) };
+    };
+
+    steps::enter_trap();
+    // SAFETY: as above.
+    cpu::set_result(context, unsafe { system_call(inside, number, arguments) });
+    steps::leave_trap(context);
 }
 
 /// Handles `SIGSEGV`, which a read of the CPU's counter raises on simulated threads.

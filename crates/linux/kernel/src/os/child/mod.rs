@@ -11,6 +11,8 @@ mod spin;
 mod stretch;
 
 pub(crate) use frozen::Frozen;
+#[cfg(target_arch = "x86_64")]
+pub(crate) use protocol::Opcode;
 pub(crate) use protocol::{CONTEXT_WORDS, VDSO};
 pub use stretch::Instruction;
 pub(crate) use stretch::Stretch;

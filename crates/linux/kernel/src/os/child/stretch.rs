@@ -26,9 +26,9 @@ pub struct Instruction {
 /// How far a thread has got in a stretch, and where it will stop.
 #[derive(Default)]
 pub(crate) struct Stretch {
-    pub(crate) stops: Vec<Instruction>,
+    stops: Vec<Instruction>,
     /// After this many steps, the thread runs freely, even if some stops remain.
-    pub(crate) limit: u32,
+    limit: u32,
     pub(crate) steps: u32,
     atomics: u32,
 }
@@ -47,15 +47,20 @@ impl Stretch {
         Self { stops, limit, steps: 0, atomics: 0 }
     }
 
+    /// Lowers the limit, so that at most this many steps remain.
+    pub(crate) fn end_within(&mut self, steps: u32) {
+        self.limit = self.limit.min(self.steps.saturating_add(steps));
+    }
+
     /// Returns the number of steps to the limit or to the next stop that is no atomic instruction.
-    fn allowance(&self) -> Option<u32> {
+    pub(crate) fn allowance(&self) -> Option<u32> {
         let ends = self.stops.iter().map(|stop| stop.atomic.map_or(stop.steps, |_| self.limit));
         let next = ends.filter(|end| (self.steps + 1..=self.limit).contains(end)).min()?;
         Some(next - self.steps)
     }
 
     /// Removes the stop at which the thread now stands, if there is one.
-    fn take_stop(&mut self, is_atomic: bool) -> Option<Instruction> {
+    pub(crate) fn take_stop(&mut self, is_atomic: bool) -> Option<Instruction> {
         self.atomics += u32::from(is_atomic);
         let index = self.stops.iter().position(|stop| match stop.atomic {
             Some(number) => is_atomic && number == self.atomics,
@@ -74,7 +79,7 @@ impl Thread {
         let steps_left = &self.family.shared().steps_left;
         while let Some(allowance) = stretch.allowance() {
             if self.opcode(context) == Opcode::Barrier {
-                stretch.stops.clear();
+                stretch.end_within(0);
                 break;
             }
 

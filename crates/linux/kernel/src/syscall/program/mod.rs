@@ -10,7 +10,6 @@ mod shm;
 mod signalfd;
 mod signals;
 mod step;
-mod stretches;
 mod survey;
 mod timers;
 

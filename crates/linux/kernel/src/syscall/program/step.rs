@@ -6,7 +6,7 @@ use crate::errno::{Errno, Stop, SysResult, unsupported};
 use crate::id::ThreadId;
 use crate::memory::Memory;
 use crate::os::child::Trap;
-use crate::program::registers::Register::{Rax, Rcx, Rdx, Rip};
+use crate::program::registers::Register::{Rax, Rcx, Rdx, Rip, Rsp};
 use crate::program::signals::{Effect, Info};
 use crate::program::{Pending, ProgramCall, State};
 use crate::progress::Progress;
@@ -71,11 +71,11 @@ impl Kernel {
         let clocks = [machine.monotonic(self.now), machine.clock.wall(self.now)];
         let task = self.programs.task(thread);
         let core = self.scheduler.threads[thread].attributes.core();
-        let steps_before = task.stretch.steps;
-        let trap =
-            task.real.resume(&mut task.registers.0, clocks, pace, core, &mut task.stretch)?;
+        let stretch = &mut self.scheduler.threads[thread].stretch;
+        let steps_before = stretch.steps;
+        let trap = task.real.resume(&mut task.registers.0, clocks, pace, core, stretch)?;
         let registers = task.registers;
-        let steps = task.stretch.steps - steps_before;
+        let steps = stretch.steps - steps_before;
         let [monotonic, wall] = trap.clock_reads.map(|reads| reads.min(u32::MAX.into()));
         if monotonic + wall > 0 {
             self.uses.clock |= monotonic > 0;
@@ -85,7 +85,12 @@ impl Kernel {
         }
         self.machines[self.scheduler.threads[thread].machine.0].stepped.steps += steps;
         if let Some(stop) = trap.stop {
-            return Ok(!self.preempt_at(thread, stop));
+            let is_preempted = self.preempt_at(thread, stop, registers[Rsp]);
+            if is_preempted && self.config.backtraces {
+                let stack = self.programs.task(thread).real.capture(&registers.0);
+                self.scheduler.preempted_stacks.push((self.scheduler.preempted.len() - 1, stack));
+            }
+            return Ok(!is_preempted);
         }
         if trap.spins {
             return self.suspend_spinner(thread);

@@ -60,6 +60,7 @@ struct Panic {
 }
 
 fn panics() -> MutexGuard<'static, Panics> {
+    kernel::end_stepping();
     PANICS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 

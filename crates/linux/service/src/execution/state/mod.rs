@@ -185,6 +185,7 @@ impl SharedRun {
 
     /// Returns the run in progress.
     pub(super) fn current() -> Option<Self> {
+        kernel::end_stepping();
         CURRENT.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
@@ -198,6 +199,7 @@ impl SharedRun {
     }
 
     pub(super) fn state(&self) -> MutexGuard<'_, State> {
+        kernel::end_stepping();
         self.0.1.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

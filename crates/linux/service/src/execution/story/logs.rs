@@ -24,6 +24,7 @@ fn install() {
 }
 
 fn push(text: String) {
+    kernel::end_stepping();
     if let Some(machine) = kernel::here() {
         let line = LogLine { at: kernel::now(), machine, text };
         LINES.lock().unwrap_or_else(PoisonError::into_inner).push(line);

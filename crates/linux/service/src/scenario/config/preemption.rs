@@ -126,13 +126,18 @@ impl Stepping {
     }
 }
 
-/// Lets some cases preempt programs between instructions. A solo test always has some, because
-/// its cases differ in little else. Any other has them under `pause`.
+/// Lets some cases preempt threads between instructions. A solo test always has some, because its
+/// cases differ in little else. Any other has them under `pause`.
 pub(crate) fn draw_stepping(case: &mut ServiceCase, service: &Service) {
     let rng = &mut Rng::new(mix(case.seed.0, KEY));
     let may_pause = service.faults.has(FaultKind::Pause);
-    let one_in = if service.is_solo { 3 } else { 6 };
-    if !service.runs_programs || !(service.is_solo || may_pause) || rng.below(one_in) > 0 {
+    // A case of closures is cheap, and their tests have many, so a smaller share is enough.
+    let one_in = match (service.runs_programs, service.is_solo) {
+        (true, true) => 3,
+        (true, false) => 6,
+        (false, _) => 12,
+    };
+    if !(service.is_solo || may_pause) || rng.below(one_in) > 0 {
         return;
     }
 

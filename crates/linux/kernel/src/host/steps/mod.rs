@@ -1,0 +1,231 @@
+//! Single-steps a closure's thread, to preempt it between two instructions.
+//!
+//! With the processor's *trap flag* set, each instruction raises `SIGTRAP`. The handler counts it,
+//! and at a stop it switches threads as a system call would. The simulated kernel lives in the same
+//! process and uses the same allocator, so these rules keep that sound and repeatable:
+//!
+//! - Only the executable's own instructions count, and only those have stops. So no thread stops
+//!   in `malloc` or the dynamic loader, and the state of the heap moves no stop.
+//! - Nothing is stepped if the executable has an allocator of its own.
+//! - Stepping ends where the harness takes a lock. See [`end_stepping`].
+//! - A stopped thread has its rivals checked for [spinning](spins).
+
+mod spins;
+
+use super::stacks;
+use super::threads::{InKernel, Locked, current};
+use crate::os::child::{Instruction, Opcode};
+use crate::os::raw;
+use libc::{REG_EFL, REG_RIP, REG_RSP, c_int, c_void, siginfo_t, ucontext_t};
+use std::cell::Cell;
+use std::hint::black_box;
+use std::ops::Range;
+use std::sync::OnceLock;
+
+const TRAP_FLAG: i64 = 1 << 8;
+/// A longer visit to a library, such as a large `memcpy` or a panic's unwinding, ends the stretch.
+const LONGEST_VISIT: u32 = 1500;
+
+/// The addresses of the executable's code, or `None` if this process cannot be stepped.
+static OWN_CODE: OnceLock<Option<Range<u64>>> = OnceLock::new();
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Mode {
+    Free,
+    /// It was stepped until it entered the kernel.
+    Suspended,
+    Stepped,
+}
+
+thread_local! {
+    // As in `threads`, none of these has a destructor.
+    static MODE: Cell<Mode> = const { Cell::new(Mode::Free) };
+    /// The steps after which the stretch must be consulted, even without an atomic instruction.
+    static ALLOWANCE: Cell<u32> = const { Cell::new(0) };
+    /// The instructions since the thread has left the executable's code.
+    static VISIT: Cell<u32> = const { Cell::new(0) };
+}
+
+/// Installs the handlers, unless this process cannot be stepped.
+pub(super) fn prepare() {
+    OWN_CODE.get_or_init(|| {
+        let code = own_code().filter(|code| raw::has_user_dispatch() && uses_libc_malloc(code))?;
+        // SAFETY: only the trap flag raises the signal, and the handler stops only at safe places.
+        // `SA_NODEFER`, because a check for spinning can begin within the handler.
+        unsafe { raw::install(libc::SIGTRAP, on_step, libc::SA_NODEFER) };
+        spins::prepare();
+        Some(code)
+    });
+}
+
+fn own_code() -> Option<Range<u64>> {
+    // SAFETY: Linux passes the address and the number of the executable's headers, which stay
+    // mapped and never change.
+    let (address, headers) = unsafe {
+        let address = libc::getauxval(libc::AT_PHDR);
+        let first = std::ptr::with_exposed_provenance::<libc::Elf64_Phdr>(address as usize);
+        (address, std::slice::from_raw_parts(first, libc::getauxval(libc::AT_PHNUM) as usize))
+    };
+
+    let base = address - headers.iter().find(|header| header.p_type == libc::PT_PHDR)?.p_vaddr;
+    let code = headers
+        .iter()
+        .find(|header| header.p_type == libc::PT_LOAD && header.p_flags & libc::PF_X != 0)?;
+    Some(base + code.p_vaddr..base + code.p_vaddr + code.p_memsz)
+}
+
+/// Returns whether Rust allocates from the C library, which hands out the block freed last.
+fn uses_libc_malloc(own_code: &Range<u64>) -> bool {
+    const SIZE: usize = 200;
+    let block = black_box(Box::new([0_u8; SIZE]));
+    let freed = block.as_ptr().addr();
+    drop(block);
+
+    // SAFETY: the block is not used, and is freed once.
+    let next = unsafe {
+        let block = black_box(libc::malloc(SIZE));
+        libc::free(block);
+        block.addr()
+    };
+    next == freed && !own_code.contains(&(libc::malloc as *const () as u64))
+}
+
+fn is_own_code(address: u64) -> bool {
+    OWN_CODE.get().and_then(Option::as_ref).is_some_and(|code| code.contains(&address))
+}
+
+/// Decides whether this thread is stepped after its current call. A call that is not counted, such
+/// as one of a logger, is part of the stretch around it.
+pub(super) fn plan(simulation: &mut Locked, is_counted: bool) {
+    spins::forget();
+    let machine = simulation.machine();
+    let schedule = &simulation.kernel.machines[machine.0].schedule;
+    let is_wanted = schedule.stepping.is_some()
+        || schedule.preemptions.iter().any(|listed| listed.instruction.is_some());
+
+    let may_step = is_wanted
+        && (is_counted || MODE.get() == Mode::Suspended)
+        && !simulation.kernel.scheduler.threads[current()].shielded
+        && super::traps::are_enabled()
+        && OWN_CODE.get().is_some_and(Option::is_some);
+    if is_counted {
+        VISIT.set(0);
+    }
+    if may_step { continue_stretch(simulation) } else { MODE.set(Mode::Free) }
+}
+
+fn continue_stretch(simulation: &mut Locked) {
+    simulation.kernel.plan_stretch(current());
+    let allowance = simulation.kernel.scheduler.threads[current()].stretch.allowance();
+    ALLOWANCE.set(allowance.unwrap_or(0));
+    MODE.set(if allowance.is_some() { Mode::Stepped } else { Mode::Free });
+}
+
+/// Begins the stepping that has been planned. The thread must have left the kernel.
+#[inline]
+pub(super) fn resume() {
+    if MODE.get() == Mode::Stepped {
+        // SAFETY: this sets one flag and restores the stack. In this mode, `on_step` is installed.
+        unsafe { std::arch::asm!("pushfq", "or qword ptr [rsp], {}", "popfq", const TRAP_FLAG) };
+    }
+}
+
+/// Notes that a system call has trapped. Unlike a function of the C library, it takes no step in
+/// the kernel.
+pub(super) fn enter_trap() {
+    MODE.set(if MODE.get() == Mode::Stepped { Mode::Suspended } else { Mode::Free });
+}
+
+/// Like [`resume`], for a thread that returns from a signal's handler.
+pub(super) fn leave_trap(context: &mut ucontext_t) {
+    set_trap_flag(context, MODE.get() == Mode::Stepped);
+}
+
+fn set_trap_flag(context: &mut ucontext_t, is_set: bool) {
+    let flags = &mut context.uc_mcontext.gregs[REG_EFL as usize];
+    *flags = if is_set { *flags | TRAP_FLAG } else { *flags & !TRAP_FLAG };
+}
+
+/// Keeps this thread from being preempted between instructions, until its next system call. The
+/// harness calls this before it touches its own state.
+#[inline]
+pub fn end_stepping() {
+    MODE.set(Mode::Free);
+}
+
+/// Handles `SIGTRAP`.
+///
+/// # Safety
+/// Only the real kernel may call it.
+unsafe extern "C" fn on_step(_: c_int, info: *mut siginfo_t, context: *mut c_void) {
+    // SAFETY: the real kernel passes `info` for the duration of the handler.
+    let code = unsafe { (*info).si_code };
+    // SAFETY: the context is valid for as long, and `info`, which it overlaps, is not read again.
+    let context = unsafe { &mut *context.cast::<ucontext_t>() };
+
+    let inside = InKernel::enter();
+    if code != libc::TRAP_TRACE {
+        // The code under test has run into a breakpoint, which is fatal by default.
+        std::process::abort()
+    }
+
+    let errno = raw::errno();
+    let goes_on = match (&inside, MODE.get()) {
+        (Some(inside), Mode::Stepped) => step(inside, context),
+        (Some(inside), _) => spins::step(inside, context),
+        (None, mode) => {
+            MODE.set(if mode == Mode::Stepped { Mode::Suspended } else { mode });
+            false
+        }
+    };
+    set_trap_flag(context, goes_on);
+    raw::set_errno(errno);
+}
+
+/// Counts one instruction, and preempts the thread if it has reached a stop. Returns whether the
+/// stepping goes on.
+fn step(inside: &InKernel, context: &ucontext_t) -> bool {
+    let registers = &context.uc_mcontext.gregs;
+    let address = registers[REG_RIP as usize] as u64;
+    let is_own = is_own_code(address);
+    VISIT.set(if is_own { 0 } else { VISIT.get() + 1 });
+    if !is_own && VISIT.get() < LONGEST_VISIT {
+        return true;
+    }
+
+    // A library may be in the middle of `malloc`, so nothing below allocates on its behalf.
+    let mut simulation = inside.lock();
+    let machine = simulation.machine();
+    let kernel = &mut simulation.kernel;
+    kernel.machines[machine.0].stepped.steps += VISIT.get().max(1);
+    let stretch = &mut kernel.scheduler.threads[current()].stretch;
+
+    let code = std::ptr::with_exposed_provenance::<u8>(address as usize);
+    // SAFETY: the address is in the executable's code, which is readable, and `Opcode::of` stays
+    // within the instruction there.
+    let opcode = is_own.then(|| Opcode::of(|offset| unsafe { *code.add(offset) }));
+    let Some(opcode @ (Opcode::Plain | Opcode::Atomic)) = opcode else {
+        stretch.end_within(0);
+        MODE.set(Mode::Free);
+        return false;
+    };
+
+    stretch.steps += 1;
+    ALLOWANCE.set(ALLOWANCE.get() - 1);
+    if opcode == Opcode::Plain && ALLOWANCE.get() > 0 {
+        return true;
+    }
+
+    let logged = kernel.log.len();
+    let stack_pointer = registers[REG_RSP as usize] as u64;
+    if let Some(stop) = stretch.take_stop(opcode == Opcode::Atomic)
+        && kernel.preempt_at(current(), Instruction { address, ..stop }, stack_pointer)
+    {
+        stacks::remember(kernel, logged);
+        stacks::remember_stop(kernel);
+        simulation = simulation.switch_with(spins::wait);
+    }
+
+    continue_stretch(&mut simulation);
+    MODE.get() == Mode::Stepped
+}

@@ -1,0 +1,17 @@
+//! Stands in for single-stepping on processors that do not let a thread step itself.
+
+use super::threads::Locked;
+use libc::ucontext_t;
+
+pub(super) fn prepare() {}
+
+pub(super) fn plan(_: &mut Locked, _is_counted: bool) {}
+
+pub(super) fn resume() {}
+
+pub(super) fn enter_trap() {}
+
+pub(super) fn leave_trap(_: &mut ucontext_t) {}
+
+/// Keeps this thread from being preempted between instructions, until its next system call.
+pub fn end_stepping() {}

@@ -1,0 +1,90 @@
+//! Preemptions between two instructions, in plain tests and in the closures of a trial.
+
+use super::solo::{assert_has, failure};
+use super::{asks, count, counted, named};
+use std::hint::spin_loop;
+use std::sync::Mutex;
+use std::sync::atomic::Ordering::{Acquire, Relaxed, Release, SeqCst};
+use std::sync::atomic::{AtomicBool, AtomicU32};
+use std::thread;
+use tribunal::prelude::Verdict;
+use tribunal::service::Test;
+use tribunal::{Trial, plain};
+
+/// Runs a function on two threads, with the numbers 0 and 1.
+fn both(work: impl Fn(usize) + Sync) {
+    let work = &work;
+    thread::scope(|threads| (0..2).for_each(|number| drop(threads.spawn(move || work(number)))));
+}
+
+#[inline(never)]
+fn take_seat(guests: &Mutex<Vec<usize>>, guest: usize) {
+    if guests.lock().expect("no guest panics").is_empty() {
+        guests.lock().expect("no guest panics").push(guest);
+    }
+}
+
+fn give_one_seat() {
+    let guests = Mutex::new(Vec::new());
+    both(|guest| take_seat(&guests, guest));
+    assert!(guests.into_inner().is_ok_and(|guests| guests.len() == 1), "two guests have the seat");
+}
+
+/// Runs a function that must hold, although some cases stop it between instructions.
+fn holds_when_stepped(name: &'static str, function: fn()) {
+    let test = Test { faults: "", seeds: 100, ..named(name) };
+    let report = plain::report(&test, &plain::options(), function).expect("the test passes");
+    assert_has(&report, &["HOLDS", " between instructions)"]);
+}
+
+#[test]
+fn a_check_and_an_act_under_two_locks_shrink_to_one_preemption() {
+    let name = "service::instructions::a_check_and_an_act_under_two_locks_shrink_to_one_preemption";
+    let report = failure(name, "", give_one_seat);
+    assert_has(&report, &["two guests have the seat", ", 1 preemption ", "take_seat"]);
+}
+
+#[test]
+fn a_closure_of_a_trial_is_stepped_under_pause() {
+    let name = "service::instructions::a_closure_of_a_trial_is_stepped_under_pause";
+    let test = Test { faults: "pause", seeds: 200, ..named(name) };
+    let report = super::failure(&test, async |trial: Trial| {
+        trial.node("seats").serve(async |address| {
+            give_one_seat();
+            count(address).await
+        });
+        trial.clients(1, asks, counted).await;
+        Verdict::Holds
+    });
+    assert_has(&report, &["two guests have the seat"]);
+}
+
+#[test]
+fn a_thread_that_spins_on_a_stopped_one_gives_way() {
+    let name = "service::instructions::a_thread_that_spins_on_a_stopped_one_gives_way";
+    holds_when_stepped(name, || {
+        let is_locked = AtomicBool::new(false);
+        let count = AtomicU32::new(0);
+        both(|_| {
+            while is_locked.swap(true, Acquire) {
+                spin_loop();
+            }
+            count.swap(count.load(Relaxed) + 1, SeqCst);
+            is_locked.store(false, Release);
+        });
+        assert_eq!(count.into_inner(), 2);
+    });
+}
+
+#[test]
+fn no_thread_stops_in_the_allocator() {
+    holds_when_stepped("service::instructions::no_thread_stops_in_the_allocator", || {
+        let blocks = Mutex::new(Vec::new());
+        both(|_| {
+            for size in 0..8 {
+                blocks.lock().expect("no thread panics").push(vec![1_u8; 100 << size]);
+            }
+        });
+        assert!(blocks.into_inner().is_ok_and(|blocks| blocks.len() == 16));
+    });
+}
