@@ -73,7 +73,7 @@ check_raft_bugs() {
   for bug in "${bugs[@]}"; do
     printf '\n== %s\n' "$bug"
     report=$work/$bug.txt
-    if RAFT_BUG=$bug TRIBUNAL_SEEDS=200 cargo test --test trial -- --nocapture &>"$report"; then
+    if RAFT_BUG=$bug TRIBUNAL_SEEDS=200 TRIBUNAL_VERBOSE=1 cargo test --test trial &>"$report"; then
       rows+=("| \`$bug\` | not found in 200 | |")
       missed=$((missed + 1))
       continue

@@ -80,9 +80,7 @@ impl From<subject::Error> for Failure {
             subject::Error::Invalid(message) => Self::bad_input(message),
             subject::Error::Unsupported(message) => Self::usage(message),
             subject::Error::Internal(message) => Self::internal(message),
-            subject::Error::NotStarted(why) => {
-                Self { code: UNKNOWN, message: format!("{why}\n{}", subject::UNKNOWN_HELP) }
-            }
+            subject::Error::NotStarted(message) => Self { code: UNKNOWN, message },
             subject::Error::Interrupted => Self { code: UNKNOWN, message: error.to_string() },
         }
     }

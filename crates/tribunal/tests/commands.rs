@@ -226,7 +226,7 @@ impl Package {
     /// Runs the command line, checks its exit code, and returns its output.
     #[track_caller]
     fn run(&self, words: &str, code: i32, expected: &str) -> String {
-        let output = self.command(words).output().expect("it runs");
+        let output = self.command(words).env("TRIBUNAL_VERBOSE", "1").output().expect("it runs");
         let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
         let is_right = output.status.code() == Some(code) && text.contains(expected);
         assert!(

@@ -81,5 +81,5 @@ fn main() {
     println!("  HOLDS      {}, in {} cases", correct.name(), report.cases);
     println!("\n`cargo test` runs Tribunal's own tests, and reuses this build.");
     println!("`cargo run -- init ../my-protocol` starts a protocol of your own.");
-    println!("`cargo run --release` searches the whole catalog, after an optimised build.");
+    println!("`cargo run --release` searches the whole catalog, after an optimized build.");
 }

@@ -148,7 +148,9 @@ impl Check {
         let Finding { mut verdict, evidence, vacuous, latest, .. } = finding;
         let mut checked = latest.map(|line| line as usize).ok_or_else(|| match &verdict {
             Verdict::Unknown(reason) => reason.clone(),
-            _ => "no operation returned a result that depends on another".to_owned(),
+            _ => "no operation returned a result that depends on another: read the state at the \
+                 end, and retry on errors"
+                .to_owned(),
         });
         match &mut verdict {
             Verdict::Unknown(_) if vacuous => verdict = Verdict::Holds,
@@ -203,7 +205,7 @@ fn combine(mut objects: Judgement, ids: Judgement) -> Judgement {
         (_, unknown @ Verdict::Unknown(_)) => objects.verdict = unknown,
         _ => {
             let reason = "the verdict depends on whether keys name objects or requests, so the \
-                          check needs keys that repeat";
+                 check needs keys that repeat: use fewer keys";
             (objects.verdict, objects.checked) = (Verdict::Holds, Err(reason.to_owned()));
         }
     }

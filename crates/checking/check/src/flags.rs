@@ -22,7 +22,7 @@ pub struct Arguments {
     /// Print the verdict as a line of JSON
     #[arg(long)]
     pub(crate) json: bool,
-    /// Also write an HTML page that shows the history
+    /// Also write an HTML report that shows the history
     #[arg(long, value_name = "FILE")]
     pub(crate) html: Option<PathBuf>,
 }

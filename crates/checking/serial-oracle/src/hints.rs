@@ -22,7 +22,7 @@ const MAX_KEYS: usize = 4;
 pub(crate) const CANCELED_HINT: &str = "if this is a saga that may be undone, say in \
     [workload] what its row then looks like, as in `canceled = { status = \"canceled\" }`";
 const HARMLESS_HINT: &str = "use `mask` only if the value records how the work was done, as a \
-    worker's id does: see \"Intended differences\" in docs/guides/requests.md";
+     worker's id does, and no caller relies on it";
 
 impl Oracle<'_> {
     /// Suggests the changes to the test that would accept a difference.

@@ -49,8 +49,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<u8, Failure> {
     }
     let folder = folder.canonicalize().unwrap_or_else(|_| folder.clone());
     print_line(match broken {
-        0 => format!("{}: nothing that breaks a trial", folder.display()),
-        some => format!("{}: problems that break a trial: {some}", folder.display()),
+        0 => format!("{}: nothing that breaks a service test", folder.display()),
+        some => format!("{}: problems that break a service test: {some}", folder.display()),
     })?;
     Ok(if broken == 0 { exit::HOLDS } else { exit::VIOLATED })
 }

@@ -25,9 +25,9 @@ const MAX_SECONDS: u64 = 1 << 32;
 pub(crate) struct Arguments {
     /// A saved case: its path, or a prefix of its file name
     repro: String,
-    /// The machine, as the story names it
+    /// The machine, as the trace names it
     machine: String,
-    /// Stop just before the story's lines with this time, such as 1390.1ms [default: the end]
+    /// Stop just before the trace's lines with this time, such as 1390.1ms [default: the end]
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     at: Option<Duration>,
     /// Use the container images that the case has recorded, not those that their names mean now
@@ -45,7 +45,7 @@ pub(crate) struct Arguments {
 fn parse_time(text: &str) -> Result<Duration, &'static str> {
     match humantime::parse_duration(&text.replace(' ', "")) {
         Ok(time) if time.as_secs() < MAX_SECONDS => Ok(time),
-        _ => Err("expected a time of the story, such as 1390.1ms or 34s"),
+        _ => Err("expected a time of the trace, such as 1390.1ms or 34s"),
     }
 }
 

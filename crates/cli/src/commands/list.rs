@@ -16,11 +16,11 @@ use world::{FaultKind, Faults};
 /// The most planted bugs that are listed without a scenario's name. More are only counted.
 const MAX_LISTED_BUGS: usize = 10;
 
-/// Show scenarios, planted bugs (mutants), engines and kinds of faults
+/// Show scenarios, mutants, engines and kinds of faults
 #[derive(Args)]
 #[command(after_help = "Examples:\n  tribunal list\n  tribunal list two_phase_commit")]
 pub(crate) struct Arguments {
-    /// Show only this scenario, with its planted bugs
+    /// Show only this scenario, with its mutants
     #[arg(conflicts_with = "names")]
     scenario: Option<String>,
     /// Print only the scenarios' names, one per line
@@ -52,7 +52,7 @@ pub(crate) fn run(registry: &Registry, arguments: &Arguments) -> Result<u8, Fail
         print_own_bugs(&scenarios)?;
     } else {
         let command = paste::line(&["list", "NAME"]);
-        let count = format!("{bugs} planted bugs (mutants) belong to one scenario each");
+        let count = format!("{bugs} mutants belong to one scenario each");
         print_line(wrap(&format!("\n{count}; `{command}` shows a scenario's")))?;
     }
 
@@ -83,7 +83,7 @@ fn print_own_bugs(scenarios: &[&dyn AnyScenario]) -> Result<(), Failure> {
     }
 
     let columns = "rarity, the expected signature, the bug";
-    print_line(wrap(&format!("\nplanted bugs (mutants) of one scenario: {columns}")))?;
+    print_line(wrap(&format!("\nmutants of one scenario: {columns}")))?;
     print_line(wrap(
         "  rarity E: at least 1 case in 20 finds it; M: 1 in 500; H: 1 in 20,000; V: fewer",
     ))?;
@@ -101,7 +101,7 @@ fn print_own_bugs(scenarios: &[&dyn AnyScenario]) -> Result<(), Failure> {
 
 fn print_generic_bugs() -> Result<(), Failure> {
     let variant_hint = "NAME(Variant) plants one for a single kind of record, message or timer";
-    print_line(wrap(&format!("\nplanted bugs (mutants) of any scenario; {variant_hint}")))?;
+    print_line(wrap(&format!("\nmutants of any scenario; {variant_hint}")))?;
     for kind in MutationKind::ALL {
         print_line(entry(&format!("  {:<40}", kind.name()), kind.describe()))?;
     }

@@ -46,6 +46,9 @@ use std::ffi::OsString;
 struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
+    /// Print a report's details too, such as statistics and further commands
+    #[arg(long, global = true, display_order = 900)]
+    verbose: bool,
 }
 
 #[derive(Subcommand)]
@@ -105,7 +108,12 @@ fn help_template() -> String {
 /// Parses a command line. If there is nothing to run, prints why and returns the exit code.
 pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Command, u8> {
     match Arguments::try_parse_from(arguments) {
-        Ok(parsed) => Ok(parsed.command.unwrap_or_else(|| Command::Explore(Default::default()))),
+        Ok(parsed) => {
+            if parsed.verbose {
+                explorer::verbosity::enable();
+            }
+            Ok(parsed.command.unwrap_or_else(|| Command::Explore(Default::default())))
+        }
         Err(error) => {
             usage::print(&error, &Arguments::command());
             // `--help` and `--version` arrive as errors too.

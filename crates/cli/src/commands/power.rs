@@ -1,4 +1,4 @@
-//! `tribunal power`: measures how fast each strategy finds planted bugs.
+//! `tribunal power`: measures how fast each strategy finds mutants.
 
 mod measured;
 mod table;
@@ -24,24 +24,24 @@ use std::time::Duration;
 use table::Table;
 use world::Mutant;
 
-/// Measure how soon each strategy finds planted bugs
+/// Measure how soon each strategy finds mutants
 #[derive(Args)]
 #[command(after_help = "Examples:\n  tribunal power login product_page\n  \
     tribunal power raft_register --mutants C2,C5 --strategies portfolio --campaigns 10")]
 pub(crate) struct Arguments {
     /// Scenarios by name [default: all that are expected to hold]
     scenarios: Vec<String>,
-    /// Planted bugs, separated by commas [default: the scenario's own, or else the generic ones]
+    /// Mutants, separated by commas [default: the scenario's own, or else the generic ones]
     #[arg(long, value_name = "IDS", value_delimiter = ',')]
     mutants: Vec<String>,
     /// Strategies, separated by commas
     #[arg(long, value_name = "NAMES", value_delimiter = ',', default_value = "random,portfolio")]
     #[arg(value_parser = super::values::strategy)]
     strategies: Vec<Strategy>,
-    /// How many campaigns to run per bug; a version that should hold gets one
+    /// How many searches to run per mutant; a version that should hold gets one
     #[arg(long, allow_negative_numbers = true, value_name = "N", default_value = "3")]
     campaigns: NonZero<u16>,
-    /// The maximum number of cases per campaign
+    /// The maximum number of cases per search
     #[arg(long, allow_negative_numbers = true, value_name = "N", default_value_t = 60_000)]
     seeds: u64,
     /// Print JSON lines instead of a table
@@ -146,7 +146,7 @@ fn measure_row(
     };
     let speeds: Vec<_> = arguments.strategies.iter().enumerate().map(speed).collect();
     let (name, about) = match bug.map(ToString::to_string) {
-        None => (scenario.name(), "without a planted bug"),
+        None => (scenario.name(), "without a mutant"),
         Some(id) => {
             let own = scenario.mutants().into_iter().find(|(own, _)| *own == id);
             (format!("{} + {id}", scenario.name()), own.map_or("fits every protocol", |own| own.1))

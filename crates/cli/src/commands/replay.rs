@@ -20,7 +20,7 @@ use world::{EventKind, TraceEvent};
 pub(crate) struct Arguments {
     /// A saved case: its path, or a prefix of its file name
     repro: String,
-    /// Print every event, not only the story
+    /// Print the full trace, with every event
     #[arg(long)]
     trace: bool,
     /// Print every event up to the one with this number

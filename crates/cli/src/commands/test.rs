@@ -70,7 +70,7 @@ pub(crate) struct Arguments {
     /// Do not build the images of the Compose file's services first
     #[arg(long)]
     no_build: bool,
-    /// Print JSON lines instead of stories
+    /// Print JSON lines instead of traces
     #[arg(long)]
     json: bool,
     /// Write the JSON lines to a file too

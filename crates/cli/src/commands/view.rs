@@ -20,7 +20,7 @@ use explorer::page::{Inside, Run, origin_facts};
 use explorer::{Replay, repro, story};
 use std::path::{Path, PathBuf};
 
-/// Write a page that shows what happens in a saved case, or in a recorded history
+/// Write an HTML report that shows what happens in a saved case, or in a recorded history
 #[derive(Args)]
 #[command(after_help = "Examples:\n  tribunal view 4f1c --as mermaid\n  \
     tribunal view history.edn --model cas-register --out failure.html")]
@@ -41,9 +41,9 @@ pub(crate) struct Arguments {
 /// The output formats.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
 enum Format {
-    /// A self-contained HTML page
+    /// A self-contained HTML report
     Html,
-    /// The story that `replay` prints
+    /// The trace that `replay` prints
     Story,
     /// A trace that Perfetto and Chrome open
     Perfetto,
@@ -51,7 +51,7 @@ enum Format {
     Shiviz,
     /// A sequence diagram for an issue, of at most 60 arrows
     Mermaid,
-    /// All data of the HTML page
+    /// All data of the HTML report
     Json,
 }
 

@@ -4,6 +4,7 @@ use crate::resolve::repros;
 use crate::terminal::paste;
 use crate::terminal::width::{truncate, width};
 use explorer::story::{size, system_title, title};
+use explorer::verbosity::is_verbose;
 use explorer::{Counterexample, Finding, Report, Swept, repro};
 use node::MutationKind;
 use std::path::Path;
@@ -102,8 +103,8 @@ fn tolerates_duplicates(report: &Report) -> bool {
     mutant == Some(twice) && report.verdict().holds()
 }
 
-/// Formats a campaign's faults, marks and metrics. `seeds` is the planned number of cases.
-pub(crate) fn details(report: &Report, seeds: Option<u64>) -> String {
+/// Formats a campaign's faults, marks, metrics and digest.
+fn statistics(report: &Report) -> String {
     let mut text = String::new();
     let faults: Vec<String> = report
         .faults
@@ -124,6 +125,14 @@ pub(crate) fn details(report: &Report, seeds: Option<u64>) -> String {
     ));
     let cases = if report.cases == 1 { "" } else { " of all cases" };
     text.push_str(&format!("  digest {}{cases}\n", repro::hex(report.digest)));
+    text
+}
+
+/// Formats what a campaign has and has not shown. `seeds` is the planned number of cases.
+pub(crate) fn details(report: &Report, seeds: Option<u64>) -> String {
+    // The digest is the only result of a single case that passes.
+    let has_statistics = is_verbose() || report.cases == 1 && report.findings.is_empty();
+    let mut text = if has_statistics { statistics(report) } else { String::new() };
     if let Some(swept) = report.swept {
         let kinds: Vec<String> = swept.kinds.iter().map(|kind| kind.to_string()).collect();
         text.push_str(&format_list("faults of the sweep", &kinds));
@@ -238,6 +247,11 @@ pub(crate) fn rerun_command(exhibit: &Counterexample, system: Option<&Path>) -> 
     Some(paste::line(words.strip_suffix(&["--engine", "service"]).unwrap_or(&words)))
 }
 
+/// Returns whether a failure's report has the command for its seed. CI discards the saved case.
+fn shows_seed(saved: Option<&Path>) -> bool {
+    is_verbose() || saved.is_none() || repro::in_ci()
+}
+
 /// Formats a failure: the verdict, the story, and the commands to run next.
 pub(crate) fn failure(
     exhibit: &Counterexample,
@@ -249,12 +263,17 @@ pub(crate) fn failure(
         Some(folder) => exhibit.headline_as(&system_title(folder, scenario)) + "\n",
         None => exhibit.headline() + "\n",
     };
-    text.extend(rerun_command(exhibit, system).map(|command| format!("  rerun    {command}\n")));
+    let rerun = rerun_command(exhibit, system).filter(|_| shows_seed(saved));
+    text.extend(rerun.iter().map(|command| format!("  rerun    {command}\n")));
     for line in story {
         text.push_str(line);
         text.push('\n');
     }
-    if *runs > 0 {
+    text.push_str(&format!("  signature  {}\n", exhibit.anomaly.signature()));
+
+    if !is_verbose() {
+        // The headline has the size.
+    } else if *runs > 0 {
         // The original size lacks the holds, so a case that only has those would seem to grow.
         let after = exhibit.size();
         let seems_to_grow = *before == exhibit.after && size(*before) != after;
@@ -276,7 +295,11 @@ pub(crate) fn failure(
                 saved.display()
             ),
         });
-        text.push_str(&format!("  replay   {}\n", repros::command(&["replay"], saved)));
+        if rerun.is_none() || is_verbose() {
+            text.push_str(&format!("  replay   {}\n", repros::command(&["replay"], saved)));
+        }
+    }
+    if let Some(saved) = saved.filter(|_| is_verbose()) {
         text.push_str(&format!("  view     {}\n", repros::command(&["view"], saved)));
         if repro::header(saved, &exhibit.repro).is_ok_and(|header| header.engine.is_none()) {
             text.push_str(&format!("  why      {}\n", repros::command(&["why"], saved)));
@@ -289,9 +312,12 @@ pub(crate) fn failure(
 pub(crate) fn short_failure(exhibit: &Counterexample, saved: Option<&Path>) -> String {
     let Counterexample { scenario, mutant, anomaly, .. } = exhibit;
     let mut text = format!("{}   VIOLATED   {anomaly}\n", title(scenario, mutant.as_deref()));
-    text.extend(rerun_command(exhibit, None).map(|command| format!("  rerun    {command}\n")));
+    let rerun = rerun_command(exhibit, None).filter(|_| shows_seed(saved));
+    text.extend(rerun.map(|command| format!("  rerun    {command}\n")));
     if let Some(saved) = saved {
         text.push_str(&format!("  replay   {}\n", repros::command(&["replay"], saved)));
+    }
+    if let Some(saved) = saved.filter(|_| is_verbose()) {
         text.push_str(&format!("  shrink   {}\n", repros::command(&["shrink"], saved)));
     }
     text

@@ -29,7 +29,7 @@ pub(crate) enum Part {
 pub(crate) fn reexec_with(part: Part, scenarios: &[&dyn AnyScenario]) -> Result<u8, Failure> {
     let (feature, about) = match part {
         Part::Real => ("real", "support for real processes"),
-        Part::Copies => ("copies", "the planted bugs"),
+        Part::Copies => ("copies", "the mutants"),
         #[cfg(feature = "built-in")]
         Part::Client(server) => (server, "the client of a real server"),
     };

@@ -115,7 +115,9 @@ pub(crate) fn check_writable(directory: &Path) -> Result<(), Failure> {
     let existing = existing.unwrap_or(Path::new("."));
     tempfile::tempfile_in(existing).map(drop).map_err(|error| {
         let shown = directory.display();
-        Failure::file(format!("{shown}: {error}: expected a directory for repros, see --repros"))
+        Failure::file(format!(
+            "{shown}: {error}: expected a directory for saved cases, see --repros"
+        ))
     })
 }
 
@@ -169,12 +171,12 @@ pub(crate) fn resolve(name: &str) -> Result<PathBuf, Failure> {
     match found.as_slice() {
         [one] => Ok(one.clone()),
         [] => Err(Failure::file(format!(
-            "no repro {name:?} under {COMMITTED} or {TEMPORARY}, and no such file: expected a \
-             path or an id"
+            "no saved case {name:?} under {COMMITTED} or {TEMPORARY}, and no such file: \
+             expected a path or an id"
         ))),
         several => {
             let list: Vec<String> = several.iter().map(|path| path.display().to_string()).collect();
-            Err(Failure::usage(format!("{name:?} names several repros: {}", list.join(", "))))
+            Err(Failure::usage(format!("{name:?} names several saved cases: {}", list.join(", "))))
         }
     }
 }

@@ -116,14 +116,16 @@ fn the_doctor_names_what_breaks_a_trial() {
     let made = scratch_dir("ill").join("own-service");
     init(&made, &["--service"]);
     let healthy = doctor(&made).exits(0);
-    assert!(healthy.out.contains("nothing that breaks a trial"), "{}", healthy.out);
+    assert!(healthy.out.contains("nothing that breaks a service test"), "{}", healthy.out);
     let source = "//! Ill.\nuse std::process::Command;\n// block_in_place is only named\n\
         use tokio::net::UnixListener;\nstatic LAST: Mutex<u8> = Mutex::new(0);\n";
     fs::write(made.join("src/ill.rs"), source).expect("a source");
     let ill = doctor(&made).exits(1);
-    for what in
-        ["ill.rs:2: process::Command", "verdict is unknown", "problems that break a trial: 1"]
-    {
+    for what in [
+        "ill.rs:2: process::Command",
+        "verdict is unknown",
+        "problems that break a service test: 1",
+    ] {
         assert!(ill.out.contains(what), "expected {what:?} in {}", ill.out);
     }
     assert!(ill.out.contains("note    ") && ill.out.contains("ill.rs:5: static"));

@@ -92,7 +92,7 @@ fn a_data_file_is_created_and_its_rows_are_replaced() {
     assert_eq!(rows[0][..4], ["planted bug", "about", "aimed.found", "aimed.campaigns"]);
     assert_eq!(
         rows[1][..7],
-        ["register", "without a planted bug", "0", "1", "0-79", "holds, as expected", "-"]
+        ["register", "without a mutant", "0", "1", "0-79", "holds, as expected", "-"]
     );
     assert!(rows[1][7].parse::<f64>().is_ok(), "{rows:?}");
     assert_eq!(rows[2][0], "register + drop_force");

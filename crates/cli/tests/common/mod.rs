@@ -78,6 +78,8 @@ pub fn command(program: impl AsRef<Path>, arguments: &[&str]) -> Command {
     for name in ["CI", "RUST_LOG", "NO_COLOR", "CLICOLOR_FORCE", "GITHUB_ACTIONS"] {
         command.env_remove(name);
     }
+    // Most tests check details too. `systems::brief` checks the reports without them.
+    command.env("TRIBUNAL_VERBOSE", "1");
     // Hide this clone's origin, which `init` would prefer to its path.
     command.env("GIT_DIR", Path::new(env!("CARGO_TARGET_TMPDIR")).join("no repository"));
     command

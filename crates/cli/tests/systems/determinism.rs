@@ -33,7 +33,11 @@ code.write(bytes.fromhex('0fc7f0c3'))
 print(c.CFUNCTYPE(c.c_uint)(c.addressof(c.c_char.from_buffer(code)))())";
     let project = Project::of_client("python3 -S rdrand.py; checked", "").with("rdrand.py", script);
     let ran = project.run("test --seeds 20").exits(75);
-    assert!(ran.out.contains("When two runs differ") && !ran.out.contains("doctor"), "{}", ran.out);
+    assert!(
+        ran.out.contains("a variable that changes") && !ran.out.contains("doctor"),
+        "{}",
+        ran.out
+    );
 }
 
 #[test]

@@ -5,6 +5,7 @@
 
 #[path = "../common/blocks.rs"]
 mod blocks;
+mod brief;
 #[path = "../../../linux/image/tests/common/mod.rs"]
 mod builder;
 mod builds;
@@ -156,6 +157,7 @@ impl Project {
         let mut command = tribunal(&[]);
         command.args(line.split(' ')).env_clear().env("PATH", "").current_dir(&self.0);
         command.env("TRIBUNAL_CACHE", self.path("target/tribunal/cache"));
+        command.env("TRIBUNAL_VERBOSE", "1");
         command
     }
 

@@ -126,7 +126,7 @@ fn serial_runs_that_are_no_model_give_unknown_with_a_remedy() {
 #[test]
 fn the_settings_in_a_report_accept_its_difference() {
     let counted = "'echo a >>/tmp/state; sleep 1; echo done count=$(wc -l </tmp/state)'";
-    let hints = ["no serial run gives this reply", "Intended differences", "reply = false"];
+    let hints = ["no serial run gives this reply", "no caller relies on it", "reply = false"];
     local(counted, SHOW).expect("test", 1, &hints);
     local(counted, &format!("{SHOW}\nmask = ['count']")).expect("test", 0, &["add.count"]);
     local(&format!("{{ run = {counted}, reply = false }}"), SHOW).expect(

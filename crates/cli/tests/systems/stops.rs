@@ -41,7 +41,7 @@ fn a_finding_is_reported_without_another_run() {
         let project = project();
         let flags = "--budget 1h --junit target/junit.xml --out target/out.jsonl";
         let ran = stop_after(&project, flags, "not shrunk yet", signal).exits(1);
-        for words in ["VIOLATED", "nonzero exit", "a replay shows its story", "interrupted after"] {
+        for words in ["VIOLATED", "nonzero exit", "a replay shows its trace", "interrupted after"] {
             assert!(ran.out.contains(words), "no {words:?} in:\n{}", ran.out);
         }
 

@@ -86,8 +86,8 @@ pub use fs::sharing::FileChange;
 pub use host::{
     Forked, Halt, Paused, call_site, disable_aslr, end_stepping, exit, exited, fork_each, gaps,
     here, is_stuck_on_static, next_stop, now, offer_snapshot, on_thread_start, simulate,
-    simulate_with_snapshots, sleep_until, source_lines, start, start_with, thread_dump,
-    uninterrupted,
+    simulate_with_snapshots, sleep_until, source_lines, start, start_with, stepping_gap,
+    thread_dump, uninterrupted,
 };
 pub use id::{ContainerId, Id};
 pub use load::Load;

@@ -4,8 +4,8 @@
 //! window. Such a window nearly always ends at an atomic instruction, and a stretch of thousands of
 //! instructions has only a few of those. A race on plain loads and stores needs stops elsewhere.
 //!
-//! Stepping is slow, so a stretch is worth many stops. Two threads that both stop often pass their
-//! windows at about the same time, and shrinking later keeps the one stop that matters.
+//! Stepping is slow, so most rules make many stops in a stretch. Two threads that both stop
+//! often pass their windows at about the same time, and shrinking keeps the one stop that matters.
 
 use crate::os::child::Instruction;
 use node::Rng;
@@ -48,6 +48,9 @@ pub enum Stops {
     /// Before one in this many atomic instructions. Threads drift past each other, which also
     /// aligns the windows of different code.
     Atomics(u32),
+    /// Before one of the first so many atomic instructions, and nowhere else. An earlier stop would
+    /// often let the rival finish before the window opens, as when it steals a task.
+    Once(u32),
     /// After one in this many instructions of any kind.
     Anywhere(u32),
     /// Only before the machine's stepped atomic instruction with this number, from 1.
@@ -108,7 +111,7 @@ impl Stepped {
                 true
             }
             Stops::Only(number) => self.atomics == number,
-            Stops::Atomics(_) | Stops::Anywhere(_) => true,
+            Stops::Atomics(_) | Stops::Once(_) | Stops::Anywhere(_) => true,
         }
     }
 
@@ -146,6 +149,10 @@ impl Stops {
             Self::InStep(_) | Self::Only(_) => (1, MAX_ATOMICS),
             Self::Atomics(one_in) => (one_in, MAX_ATOMICS),
             Self::Anywhere(one_in) => (one_in, LONGEST_STRETCH),
+            Self::Once(last) => {
+                let number = 1 + rng.below(last.max(1).into()) as u32;
+                return vec![Instruction { atomic: Some(number), ..Instruction::default() }];
+            }
         };
 
         let mut stops = Vec::new();

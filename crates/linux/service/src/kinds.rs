@@ -40,7 +40,8 @@ pub const DESTRUCTIVE: Faults =
 pub const NOT_EXERCISED: [&str; 4] = [
     "two threads at once: they switch at system calls, so races between instructions are missed",
     "directory operations that reach the disk in any order: for those, set `posix = true`",
-    "a process's own statics: closures share them, also across a crash; `machine.run` does not",
+    "a process's own statics: in-process nodes share them, also across a crash; `machine.run` \
+     does not",
     "data corruption: connections deliver what was sent, and only `bit_rot` damages files",
 ];
 

@@ -81,6 +81,6 @@ pub use world::parts::DiskModel;
 pub fn supported() -> Result<(), String> {
     match cfg!(all(target_os = "linux", target_env = "gnu", target_pointer_width = "64")) {
         true => Ok(()),
-        false => Err("service trials need 64-bit Linux with glibc: use a container".to_owned()),
+        false => Err("service tests need 64-bit Linux with glibc: use a container".to_owned()),
     }
 }

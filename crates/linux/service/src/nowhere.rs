@@ -26,7 +26,7 @@ use std::time::Duration;
 pub(crate) type Body<'a> =
     &'a (dyn Fn(SharedRun) -> Pin<Box<dyn Future<Output = Verdict> + 'a>> + Sync);
 
-const WHY: &str = "trials of services need Linux with glibc: use a container";
+const WHY: &str = "service tests need Linux with glibc: use a container";
 
 pub use std::process::exit;
 
@@ -78,6 +78,10 @@ pub(crate) async fn exec_here(_: &Command) -> std::io::Result<Output> {
 
 pub(crate) fn gaps() -> Vec<&'static str> {
     Vec::new()
+}
+
+pub(crate) fn stepping_gap() -> Option<&'static str> {
+    None
 }
 
 pub(crate) fn disable_aslr(_: &mut Command) {}

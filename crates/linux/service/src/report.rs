@@ -10,6 +10,7 @@ use crate::kinds::{AIMED_KINDS, ALL_KINDS, LATENCY, NOT_EXERCISED, REPEATS};
 use crate::options::{ClientKind, Options};
 use crate::scenario::sweep::Size;
 use explorer::story::plural;
+use explorer::verbosity::{details, is_verbose};
 use explorer::{Counterexample, Report};
 use serde_json::{Value, json};
 use world::parts::DiskModel;
@@ -86,13 +87,21 @@ impl Campaign<'_> {
 
     /// Returns report lines that list what a test without machines has not tested.
     pub(crate) fn untested_alone(&self) -> Vec<String> {
-        let mut untested = vec![self.untested_races()];
+        let mut untested = Vec::from_iter(details([self.untested_races()]));
         if !self.kinds.has(FaultKind::Pause) {
             untested.push("long preemptions, as on a loaded host: the fault `pause` adds them");
         } else if !self.totals.has(&Fact::LongPreemption) {
             untested.push("pause: it took effect in no case");
         }
-        untested.iter().map(|what| format!("  not exercised   {what}")).collect()
+        let untested = untested.iter().map(|what| format!("  not exercised   {what}"));
+        untested.chain(self.stepping_gap()).collect()
+    }
+
+    /// Says so if a test should have had preemptions between instructions, and cannot.
+    fn stepping_gap(&self) -> Option<String> {
+        let is_wanted = self.options.may_be_solo() || self.kinds.has(FaultKind::Pause);
+        let gap = execution::stepping_gap().filter(|_| is_wanted)?;
+        Some(format!("  not exercised   races between instructions: {gap}"))
     }
 
     fn untested_races(&self) -> &'static str {
@@ -150,6 +159,15 @@ impl Campaign<'_> {
         lines.into_iter().chain((!paths.is_empty()).then_some(later))
     }
 
+    fn serial_results(&self) -> impl Iterator<Item = String> {
+        self.serial_lines().filter(|line| !line.starts_with("masked "))
+    }
+
+    /// Iterates over what was not compared, which could hide a bug.
+    fn mask_lines(&self) -> impl Iterator<Item = String> {
+        self.serial_lines().filter(|line| line.starts_with("masked "))
+    }
+
     /// Formats how long after their faults the cases have looked at the state.
     fn late_line(&self) -> Option<String> {
         let count = self.totals.facts.get(&Fact::LateReading)?;
@@ -159,6 +177,17 @@ impl Campaign<'_> {
             self.options.requests?.late_wait,
             plural(count.cases as usize, "case")
         ))
+    }
+
+    fn fault_period_line(&self) -> Option<String> {
+        let Self { totals, options, .. } = self;
+        let [last, end] = [totals.last_fault, totals.faults_end].map(|nanos| nanos as f64 / 1e9);
+        (last > 0.0 && end > 0.0 && options.client_kind.is_system()).then(|| {
+            format!(
+                "  faults   began up to {last:.1} s into a case, and had ended by {end:.1} s; \
+                 `fault_period` sets that"
+            )
+        })
     }
 
     fn failovers(&self) -> Failovers {
@@ -252,8 +281,9 @@ impl Campaign<'_> {
         if !checks.is_empty() {
             lines.push(format!("  checked  {}", checks.join(", ")));
         }
-        lines.extend(self.serial_lines().map(|line| format!("  {line}")));
-        lines.extend(self.late_line());
+        lines.extend(details(self.serial_results().map(|line| format!("  {line}"))));
+        lines.extend(self.mask_lines().map(|line| format!("  {line}")));
+        lines.extend(details(self.late_line()));
         lines.extend(self.failover_line());
         lines.extend(self.unfamiliar_line());
         if self.has_sagas() {
@@ -263,13 +293,7 @@ impl Campaign<'_> {
                 report.cases
             ));
         }
-        if totals.last_fault > 0 && totals.faults_end > 0 && self.options.client_kind.is_system() {
-            let [last, end] = [totals.last_fault, totals.faults_end].map(|it| it as f64 / 1e9);
-            lines.push(format!(
-                "  faults   began up to {last:.1} s into a case, and had ended by {end:.1} s; \
-                 `fault_period` sets that"
-            ));
-        }
+        lines.extend(details(self.fault_period_line()));
         if let Some((Count { cases, seed }, all)) = totals.unchecked(&None) {
             let why = self.commonest_cause();
             lines.push(format!("  unchecked  {cases} of {all} cases, such as seed {seed}: {why}"));
@@ -323,7 +347,10 @@ impl Campaign<'_> {
         });
         let assumed = totals.facts.keys().filter_map(Fact::assumption);
         let Failovers { cases, longest_ms } = self.failovers();
+        let limits = self.late_line().into_iter().chain(self.fault_period_line());
+        let limits = limits.chain(self.untested()).map(|line| line.trim_start().to_owned());
         json!({
+            "limits": Value::from_iter(limits.chain(self.general_limits())),
             "failovers": { "cases": cases, "longest_ms": longest_ms },
             "settings": self.settings_json(),
             "invariants": Value::from_iter(self.compared()),
@@ -356,7 +383,7 @@ impl Campaign<'_> {
                 lines.push(format!("  {title} (cases): {}", list.join(", ")));
             }
         }
-        if let Some(latency) = report.metrics.get(LATENCY) {
+        if let Some(latency) = report.metrics.get(LATENCY).filter(|_| is_verbose()) {
             let [median, tail, max] = [50, 99, 100].map(|it| latency.show(latency.percentile(it)));
             let messages = report.deliveries as f64 / report.operations.0.max(1) as f64;
             lines.push(format!(
@@ -503,16 +530,22 @@ impl Campaign<'_> {
     /// Returns report lines that list what trials never test, or what this host cannot.
     pub(crate) fn limits(&self) -> Vec<String> {
         let disk = self.options.disk_model();
-        let [_, posix, statics, corruption] = NOT_EXERCISED.map(|text| Some(text.to_owned()));
-        let threads = Some(self.untested_races().to_owned());
-        let posix = posix.filter(|_| disk != DiskModel::Posix);
-        let statics = statics.filter(|_| self.totals.has(&Fact::Closure));
+        let [_, _, statics, _] = NOT_EXERCISED;
+        let statics = self.totals.has(&Fact::Closure).then(|| statics.to_owned());
         let is_narrowed = !matches!(disk, DiskModel::Default | DiskModel::Posix);
         let states =
             is_narrowed.then(|| format!("disk states that were observed, but not on {disk}"));
-        let always = [threads, posix, statics, corruption, states].into_iter().flatten();
+        let always = details(self.general_limits()).chain(statics).chain(states);
         let here = execution::gaps().into_iter().map(|gap| format!("  not on this host   {gap}"));
-        always.map(|what| format!("  not exercised   {what}")).chain(here).collect()
+        let always = always.map(|what| format!("  not exercised   {what}"));
+        always.chain(self.stepping_gap()).chain(here).collect()
+    }
+
+    /// Iterates over the limits that nearly all trials share.
+    fn general_limits(&self) -> impl Iterator<Item = String> {
+        let [_, posix, _, corruption] = NOT_EXERCISED;
+        let posix = (self.options.disk_model() != DiskModel::Posix).then_some(posix);
+        [self.untested_races()].into_iter().chain(posix).chain([corruption]).map(str::to_owned)
     }
 }
 

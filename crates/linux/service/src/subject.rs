@@ -13,6 +13,7 @@ use explorer::page::Inside;
 use explorer::subject::{
     Cases, Checked, Error, Export, OnEngine, RERUN_EVERY, SavedCase, Subject, Summary,
 };
+use explorer::verbosity::is_verbose;
 use explorer::{
     Broken, Budget, CaseOptions, Counterexample, Drafts, Effort, Expected, Finding, Progress,
     Replay, Replayed, Report, Rerun, Scenario as _, SeedToken, Shard, Share, Why,
@@ -255,10 +256,14 @@ impl Subject for Trials<'_> {
             lines.push(report::COUNTED_CALLS.to_owned());
         }
         let is_alone = self.service.has_only_tester();
-        lines.push(if is_alone { campaign.tried_alone() } else { campaign.tried() });
+        // After a failure, it matters little what else the search has covered.
+        let shows_coverage = report.findings.is_empty() || is_verbose();
+        let tried = if is_alone { campaign.tried_alone() } else { campaign.tried() };
+        lines.extend(shows_coverage.then_some(tried));
+
         // A single seed says nothing about the other writes.
         let account = self.account(report, totals);
-        let table = account.iter().filter(|_| report.cases > 1);
+        let table = account.iter().filter(|_| report.cases > 1 && shows_coverage);
         lines.extend(table.flat_map(|account| account.lines.clone()));
 
         let has_swept = totals.facts.keys().any(|fact| matches!(fact, Fact::Swept(_)));
@@ -273,9 +278,11 @@ impl Subject for Trials<'_> {
                 ));
             }
         }
-        lines.extend(campaign.settings());
-        lines.extend(campaign.invariants());
-        lines.extend(campaign.coverage());
+        if shows_coverage {
+            lines.extend(campaign.settings());
+            lines.extend(campaign.invariants());
+            lines.extend(campaign.coverage());
+        }
         lines.extend(campaign.options.notes.iter().map(|note| format!("  note     {note}")));
         if let runs @ 1.. = self.service.ledger.verified.load(Ordering::Relaxed) {
             lines

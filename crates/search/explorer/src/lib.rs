@@ -52,6 +52,8 @@ pub use case::value::Data;
 #[doc(hidden)]
 pub use html_report::printable;
 #[doc(hidden)]
+pub use report::verbosity;
+#[doc(hidden)]
 pub use report::{invocation, json, output, unclaimed};
 pub use report::{story, why};
 #[doc(hidden)]

@@ -351,7 +351,3 @@ impl Subject for OnEngine<'_> {
         }
     }
 }
-
-/// The line of a report that leads to the causes of an unknown verdict.
-pub const UNKNOWN_HELP: &str =
-    "  help     \"When the verdict is unknown\" in the manual: docs/guides/unknown.md";

@@ -286,6 +286,7 @@ impl TestProgram {
         if !self.outputs.is_empty() {
             command.envs(std::env::join_paths(&self.outputs).map(|list| (OUTPUTS, list)));
         }
+        command.envs(explorer::verbosity::details([(explorer::verbosity::VARIABLE, "1")]));
         command.envs(self.pinned.as_ref().map(|path| (PINNED, path))).env(ROLE, role.name());
         command
     }

@@ -2,7 +2,8 @@
 
 use crate::saved::{package, shown};
 use explorer::page::folder::Folder;
-use explorer::{SeedToken, invocation};
+use explorer::verbosity::details;
+use explorer::{SeedToken, invocation, repro};
 use std::path::{Path, PathBuf};
 
 #[cfg_attr(not(feature = "processes"), expect(dead_code, reason = "only scenarios run"))]
@@ -89,7 +90,9 @@ impl Caller {
     /// Returns a report's lines about a folder. Failing to write it is not a second failure.
     pub(crate) fn folder_lines(&self, folder: std::io::Result<Folder>) -> Vec<String> {
         match folder {
-            Ok(folder) => folder.describe(&self.shown(&folder.path), &self.program()),
+            Ok(folder) => {
+                details(folder.describe(&self.shown(&folder.path), &self.program())).collect()
+            }
             Err(error) => vec![format!("  files    not written: {error}")],
         }
     }
@@ -97,6 +100,12 @@ impl Caller {
     /// Returns whether the user has a command line that can run the saved cases.
     pub(crate) fn has_commands(&self) -> bool {
         !self.is_scenario() || package().join("src/main.rs").is_file()
+    }
+
+    /// Returns whether a failure is best repeated from its seed. CI discards its saved case, and
+    /// the user of `cargo test` may lack the command line.
+    pub(crate) fn prefers_seeds(&self) -> bool {
+        repro::in_ci() || !matches!(self, Self::Command { .. })
     }
 
     /// Formats the command or the call that replays a saved case. A test does not replay the

@@ -9,7 +9,8 @@ use crate::test::Settings;
 use explorer::campaign::Rank;
 use explorer::page::folder::Folder;
 use explorer::story::plural;
-use explorer::subject::{Error, Summary, UNKNOWN_HELP};
+use explorer::subject::{Error, Summary};
+use explorer::verbosity::details;
 use explorer::{Anomaly, Broken, Budget, Counterexample, Replay, Verdict, signature};
 use process_pool::test_program::Searched;
 use serde_json::{Value, json};
@@ -80,7 +81,10 @@ impl Conclusion<'_> {
             (_, Some(problem)) => Verdict::Unknown(problem.clone()),
             (Verdict::Holds, _) if !self.settings.expects_pass => {
                 let cases = plural(report.cases as usize, "case");
-                Verdict::Unknown(format!("expected a violation, but found none in {cases}"))
+                Verdict::Unknown(format!(
+                    "expected a violation, but found none in {cases}: run more cases, or \
+                     remove the expectation if the bug is fixed"
+                ))
             }
             (verdict, _) => verdict,
         }
@@ -195,8 +199,6 @@ impl Conclusion<'_> {
         }
         if verdict.holds() {
             lines.extend(self.summary.limits.iter().cloned());
-        } else if !verdict.is_violated() && !report.interrupted {
-            lines.push(UNKNOWN_HELP.to_owned());
         }
         lines
     }
@@ -248,7 +250,10 @@ impl Conclusion<'_> {
             (Some(how), _) => {
                 let help = match caller {
                     // `doctor` reads Rust packages.
-                    Caller::Command { .. } => "see \"When two runs differ\" in docs/guides/ci.md",
+                    Caller::Command { .. } => {
+                        "look for a host file or a variable that changes, \
+                         or for RDRAND"
+                    }
                     _ => "`tribunal doctor` looks for the cause",
                 };
                 vec![format!("{name}   NONDETERMINISM   {how}: {help}")]
@@ -353,9 +358,11 @@ impl Conclusion<'_> {
                 format!("  saved    {shown} still fails; --keep-going searches nevertheless")
             }
         });
-        lines.push(format!("  why      {}", caller.command("why", shown)));
 
         let again = caller.command("replay", shown);
+        lines.push(format!("  replay   {again}"));
+        lines.extend(details([format!("  why      {}", caller.command("why", shown))]));
+
         let folder = Folder::of_replay(replay, &case.path, &again, &caller.pages());
         lines.extend(caller.folder_lines(folder));
         lines.join("\n")

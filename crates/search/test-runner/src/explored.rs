@@ -9,6 +9,7 @@ use explorer::abandon::unless_abandoned;
 use explorer::page::folder::Folder;
 use explorer::printable;
 use explorer::subject::{OnEngine, SavedCase, Subject};
+use explorer::verbosity::{details, is_verbose};
 use explorer::{
     Broken, Budget, Counterexample, Drafts, Effort, Expected, Finding, Progress, Report,
     ReproError, Scenario, SeedToken, Shard, Swept, Verdict, page, repro,
@@ -526,14 +527,15 @@ impl Explored {
     fn tell_with(&self, exhibit: &Counterexample, inside: &page::Inside) -> String {
         let mut lines = self.show(exhibit);
         if let Some(why) = inside.why().filter(|_| !self.caller.is_scenario()) {
-            lines.splice(1..1, why.needs().into_iter().chain(why.certainty()));
+            lines.splice(1..1, details(why.needs().into_iter().chain(why.certainty())));
         }
-        if let Some(seed) = exhibit.token() {
+
+        let seed = exhibit.token().filter(|_| is_verbose() || self.caller.prefers_seeds());
+        if let Some(seed) = seed {
             lines.insert(1, self.caller.rerun_line(seed));
         }
-        if !self.caller.is_scenario() {
-            lines.push(format!("  signature  {}", exhibit.anomaly.signature()));
-        }
+        lines.push(format!("  signature  {}", exhibit.anomaly.signature()));
+
         let mut again = String::new();
         match self.save_case(exhibit) {
             Ok(path) => {
@@ -554,14 +556,16 @@ impl Explored {
                     true => format!("  saved    {path}"),
                     false => format!("  known    {path}, another case of this signature"),
                 });
-                lines.push(format!("  replay   {again}"));
+                if seed.is_none() || is_verbose() {
+                    lines.push(format!("  replay   {again}"));
+                }
                 if exhibit.cut_short && !self.caller.is_scenario() {
                     lines.push(
                         "  note     shrinking stopped early, so a smaller case may exist".into(),
                     );
                     lines.push(format!("  resume   {}", self.caller.command("shrink", &path)));
                 }
-                if self.caller.has_commands() {
+                if self.caller.has_commands() && is_verbose() {
                     lines.push(format!("  why      {}", self.caller.command("why", &path)));
                 }
             }
@@ -574,7 +578,7 @@ impl Explored {
             let folder = Folder::of_failure(exhibit, inside, &again, pages);
             lines.extend(self.caller.folder_lines(folder));
         } else if let Ok(path) = page::save(exhibit, inside, &again, pages) {
-            lines.push(format!("  view     {}", path.display()));
+            lines.extend(details([format!("  view     {}", path.display())]));
         }
         // Files saved in CI are discarded, so print the repro too.
         if repro::in_ci() {

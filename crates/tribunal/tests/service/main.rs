@@ -65,8 +65,9 @@ use tribunal::prelude::{Deserialize, History, Outcome, Serialize, Strategy, Verd
 use tribunal::service::{KINDS, Options, Target, Test, tell_with};
 use tribunal::{Client, Failure, Trial};
 
-/// Creates the settings that `#[tribunal::test]` would pass.
+/// Creates the settings that `#[tribunal::test]` would pass, and asks for reports with details.
 fn named(name: &'static str) -> Test {
+    tribunal::explorer::verbosity::enable();
     Test {
         name,
         package: env!("CARGO_PKG_NAME"),

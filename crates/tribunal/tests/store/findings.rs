@@ -72,7 +72,7 @@ fn a_case_is_saved_replayed_exported_and_fixed() {
     let package = package(NAME);
     let _absent = fs::remove_dir_all(&package);
     let crashed = package.join("crashed").display().to_string();
-    let (_, report) = again(&[("TRIBUNAL_EXPORT", &crashed)]);
+    let (_, report) = again(&[("TRIBUNAL_EXPORT", &crashed), ("TRIBUNAL_VERBOSE", "1")]);
     let line = |label| report.lines().find_map(|line| line.strip_prefix(label)).expect(&report);
     let (saved, page) = (Path::new(line("  saved    ")), line("  view     "));
     assert_eq!(repro::below(&package.join("tests")), [saved], "{report}");

@@ -153,7 +153,8 @@ fn a_single_seed_saves_its_case_outside_the_source_tree() {
 #[ignore = "slow"]
 fn log_lines_appear_with_node_and_time_and_change_nothing() {
     let _page = PAGE.lock();
-    let (plain, logged) = (run_child(&[]), run_child(&[("RUST_LOG", "info")]));
+    let (plain, logged) =
+        (run_child(&[]), run_child(&[("RUST_LOG", "info"), ("TRIBUNAL_VERBOSE", "1")]));
     let logs: Vec<&str> = logged.lines().filter(|line| line.contains(" │ ")).collect();
     assert_eq!(logs.len(), 2, "{logged}");
     assert!(logs[1].ends_with(" ms │ n0: INFO trial::seeds: added\\nit sum=10"), "{logged}");

@@ -15,7 +15,8 @@ const RING: &str =
     "io_uring is not simulated, so the verdict is unknown: use tokio's files and sockets";
 const RDRAND: &str = "RDRAND is not simulated, so runs that use it differ: use getrandom";
 const POOL: &str = "its global pool does not survive a simulated crash: build a ThreadPool";
-const SIMULATOR: &str = "trials run the real tokio: depend on it directly, without cfg(madsim)";
+const SIMULATOR: &str = "service tests run the real tokio: depend on it directly, without \
+     cfg(madsim)";
 
 const KNOWN: [Known; 7] = [
     ("io-uring", true, RING),

@@ -9,15 +9,15 @@ use std::path::{Path, PathBuf};
 /// advice to print.
 type Name = (&'static str, bool, &'static str);
 
-const PROCESS: &str = "a closure cannot start a process, so the verdict is unknown: start the \
-                       service's binary with `machine.run`";
-const TIMER: &str = "a closure cannot make this call, so the verdict is unknown: use tokio's \
-                     timers, or start the service's binary with `machine.run`";
+const PROCESS: &str = "an in-process node cannot start a process, so the verdict is unknown: \
+     start the service's binary with `machine.run`";
+const TIMER: &str = "an in-process node cannot make this call, so the verdict is unknown: use \
+     tokio's timers, or start the service's binary with `machine.run`";
 const SIGNAL: &str = "this call is not simulated, so the verdict is unknown: use tokio's signals";
 const RDRAND: &str = "this instruction is not simulated, so runs differ: use getrandom";
 const RUNTIME: &str = "this needs `flavor = \"multi_thread\"` in `#[tribunal::test]`";
-const STATIC: &str = "closures share this between machines, and it survives a crash: start the \
-                      service's binary with `machine.run`, or keep state in values that it creates";
+const STATIC: &str = "in-process nodes share this between machines, and it survives a crash: \
+     start the service's binary with `machine.run`, or keep state in values that it creates";
 
 /// The APIs that are a problem in any trial.
 const NAMES: [Name; 6] = [

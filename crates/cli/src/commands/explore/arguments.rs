@@ -54,13 +54,13 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "KINDS", value_parser = faults)]
     #[arg(help_heading = CASES)]
     pub(super) faults: Option<Faults>,
-    /// Report any failure of a built-in naive protocol, not just the flaw that it is named for
+    /// Report any failure of a built-in known-bad protocol, not just the flaw that it is named for
     #[arg(long, help_heading = FAILURES)]
     pub(super) no_focus: bool,
     /// The engine that runs the cases; `tribunal list` shows them [default: heap]
     #[arg(long, value_name = "ENGINE", help_heading = CASES)]
     pub(super) engine: Option<String>,
-    /// Plant this bug; `tribunal list SCENARIO` shows the IDs
+    /// Test this mutant; `tribunal list SCENARIO` shows the IDs
     #[arg(long, value_name = "ID", help_heading = CASES)]
     pub(super) mutant: Option<Mutant>,
     /// Try a different set of cases: any number, decimal or 0x…
@@ -100,7 +100,7 @@ pub(crate) struct Output {
     /// Do not shrink failing cases
     #[arg(long, help_heading = FAILURES)]
     pub(crate) no_shrink: bool,
-    /// Print JSON lines instead of tables and stories
+    /// Print JSON lines instead of tables and traces
     #[arg(long, help_heading = OUTPUT)]
     pub(crate) json: bool,
     /// Write the JSON lines to a file too

@@ -38,7 +38,7 @@ pub use simulation::{Halt, simulate, simulate_with_snapshots};
 pub use snapshot::{Forked, Paused};
 pub(crate) use stacks::stop_places;
 pub use stacks::{call_site, source_lines, thread_dump};
-pub use steps::end_stepping;
+pub use steps::{end_stepping, stepping_gap};
 pub use threads::{
     exited, here, is_stuck_on_static, next_stop, now, offer_snapshot, on_thread_start, sleep_until,
     start, start_with, uninterrupted,

@@ -53,6 +53,26 @@ pub(super) enum Reason {
     Stuck,
 }
 
+impl Reason {
+    /// Says what the user can do about it.
+    fn hint(&self) -> Option<&'static str> {
+        match self {
+            Self::Unsupported(_) => Some(
+                "avoid that call, or run this code with `machine.run`, because programs have more",
+            ),
+            Self::Failure(_) => Some(
+                "if the host is short of memory or processes, lower --jobs. Otherwise report this \
+                 with its seed",
+            ),
+            Self::Stuck => Some(
+                "find the loop or the call in that stack. Yield in a loop, or raise `deadline_s` \
+                 for a long computation",
+            ),
+            Self::Program(_) | Self::Deadlock | Self::TooSlow => None,
+        }
+    }
+}
+
 /// What a simulated thread tells the thread that has started the simulation.
 pub(super) enum Event {
     End(Result<(), Reason>),
@@ -266,6 +286,7 @@ fn describe(reason: Reason, deadline: Option<Duration>) -> Halt {
     let running = RUNNING.load(Ordering::Relaxed);
     let deadline = deadline.unwrap_or_default();
     let only = matches!(reason, Reason::Unsupported(_) | Reason::Failure(_)).then_some(running);
+    let hint = reason.hint().map(|hint| format!("\n  hint     {hint}")).unwrap_or_default();
     let summary = match reason {
         Reason::Unsupported(what) => format!("not simulated: {what}"),
         Reason::Failure(what) => what,
@@ -285,12 +306,14 @@ fn describe(reason: Reason, deadline: Option<Duration>) -> Halt {
             format!("after {deadline:?} of real time, the running thread {what}")
         }
     };
-    Halt { summary, stacks: stacks::dump(only) }
+    Halt { summary, stacks: stacks::dump(only) + &hint }
 }
 
 fn list_missing_calls(calls: &[(String, String)]) -> Option<Halt> {
     let names: Vec<&str> = calls.iter().map(|(what, _)| &**what).collect();
-    let stacks = calls.iter().flat_map(|(_, call)| ["\n  ", call]).collect();
+    let hint = "\n  hint     if the program has a fallback, name the call and its error in \
+        `unsimulated`";
+    let stacks = calls.iter().flat_map(|(_, call)| ["\n  ", call]).chain([hint]).collect();
     (!calls.is_empty())
         .then(|| Halt { summary: format!("not simulated: {}", names.join("; ")), stacks })
 }

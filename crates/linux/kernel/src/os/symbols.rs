@@ -85,7 +85,8 @@ pub(crate) fn name_first_own(places: &[Place], project: &Path) -> Option<String>
     let Some(Place { function, file, line }) = places.iter().find(|place| place.is_own()) else {
         return Some(format!("in {}", places.first()?.function));
     };
-    let file = Path::new(file);
+    let in_registry = file.split_once("/registry/src/").and_then(|(_, rest)| rest.split_once('/'));
+    let file = Path::new(in_registry.map_or(file.as_str(), |(_, in_package)| in_package));
     let file = file.strip_prefix(project).unwrap_or(file).display();
     let source = line.map(|line| format!("at {file}:{line} ")).unwrap_or_default();
     Some(format!("{source}in {function}"))

@@ -283,7 +283,8 @@ impl<'a> Judge<'a> {
         let Parts { clients, checker, .. } = self.parts();
         let is_main = |by: &Role| by.is_client() || *by == Role::Script || !clients;
         if checker && !self.invokers.iter().any(is_main) {
-            let why = "no client wrote to $TRIBUNAL_HISTORY";
+            let why = "no client wrote to $TRIBUNAL_HISTORY: append a line of JSON before and \
+                 after each operation, or remove `check`";
             self.evidence.facts.insert(Fact::Unchecked(why.to_owned()));
         }
         if self.evidence.facts.iter().any(|fact| matches!(fact, Fact::Unchecked(_))) {

@@ -111,12 +111,20 @@ impl Campaign<'_> {
         self.totals.facts.iter().find_map(|(fact, Count { cases, seed })| {
             let of = format!("in {cases} of {} cases", self.report.cases);
             let (name, text) = match fact {
-                Fact::UnjudgedHistory => {
-                    ("history", format!("[workload] has no `check` for the history written {of}"))
-                }
-                Fact::Unjudged(f) => {
-                    (&**f, format!("the checker does not know {f:?}, and skipped its results {of}"))
-                }
+                Fact::UnjudgedHistory => (
+                    "history",
+                    format!(
+                        "[workload] has no `check` for the history written {of}: name a \
+                         checker there"
+                    ),
+                ),
+                Fact::Unjudged(f) => (
+                    &**f,
+                    format!(
+                        "the checker does not know {f:?}, and skipped its results {of}: use \
+                         the names of its functions, or mark the operation as \"admin\""
+                    ),
+                ),
                 _ => return None,
             };
             self.unless_intended(name, *seed, text)
@@ -128,7 +136,8 @@ impl Campaign<'_> {
         let is_spared = self.reach.iter().all(|(_, kinds)| kinds.is_empty());
         (is_spared && !self.kinds.is_empty() && !self.totals.has(&Fact::ScriptedFault)).then(|| {
             format!(
-                "no listed fault can reach any machine: {}",
+                "no listed fault can reach any machine: {}. List them in a machine's own \
+                 `faults` too",
                 self.options.fault_words(self.kinds, ", ")
             )
         })
@@ -248,8 +257,10 @@ impl Campaign<'_> {
         let mut reasons = Vec::new();
         for (kind, &(attempts, successes, seed)) in &self.totals.operations {
             if successes == 0 && attempts >= MIN_ATTEMPTS {
-                let text =
-                    format!("the operation {kind:?} never succeeded, in {attempts} attempts");
+                let text = format!(
+                    "the operation {kind:?} never succeeded, in {attempts} attempts: fix \
+                         the client, or choose arguments that can succeed"
+                );
                 reasons.extend(self.unless_intended(kind, seed, text));
             }
         }
@@ -396,7 +407,10 @@ impl Campaign<'_> {
         };
         if report.cases >= MIN_CASES && !wanted.is_empty() && !has_effect {
             let wanted = wanted.join(", ");
-            Some(format!("no fault took effect, because nothing happened that these hit: {wanted}"))
+            Some(format!(
+                "no fault took effect, because nothing happened that these hit: {wanted}. Run \
+                 more `seeds`, or choose other `faults`"
+            ))
         } else if is_long && kinds.includes(upgrade) && !has_hit(&upgrade) {
             Some("no machine was upgraded: give one a second version, and allow the fault".into())
         } else if is_overdue && self.lacks_availability() {
@@ -427,10 +441,15 @@ impl Campaign<'_> {
         for fact in self.totals.facts.keys() {
             match fact {
                 Fact::Required(id) if !is_reached(id) && !is_accepted(id) => {
-                    reasons.push(format!("the assertion {id:?} was never reached, or never true"));
+                    reasons.push(format!(
+                        "the assertion {id:?} was never reached, or never true: run more \
+                         `seeds`, or add the faults or operations that lead to it"
+                    ));
                 }
                 Fact::Duplicated(what) if !is_reached(what) => {
-                    reasons.push(format!("no request of a client matches {what}"));
+                    reasons.push(format!(
+                        "no request of a client matches {what}: correct `duplicate`"
+                    ));
                 }
                 _ => {}
             }

@@ -219,7 +219,7 @@ impl Subject for Store<'_> {
 
     fn summary(&self, _: &Report, failure: Option<&Counterexample>) -> Summary {
         let mut lines = Vec::new();
-        if failure.is_some() {
+        if failure.is_some() && explorer::verbosity::is_verbose() {
             let command = invocation::cargo_test(Some(libtest_name(self.name)));
             lines.push(format!("  export   TRIBUNAL_EXPORT=crashed {command}"));
         }

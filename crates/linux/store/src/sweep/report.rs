@@ -37,13 +37,19 @@ impl Store<'_> {
         let interrupted = progress.stop.load(Ordering::Relaxed);
         let vacuous = match &sweep.expected {
             _ if interrupted || unknown.is_some() || !violations.is_empty() => None,
-            _ if covered.crash_points == 0 && search.findings.is_empty() => {
-                Some("the store never wrote to the directory that it was given".to_owned())
-            }
-            Some(expected) => Some(format!("no failure matches {expected:?}")),
-            None if covered.images.is_empty() => {
-                Some("the workload itself fails, with a signature that is ignored".to_owned())
-            }
+            _ if covered.crash_points == 0 && search.findings.is_empty() => Some(
+                "the store never wrote to the directory that it was given: keep its files in \
+                     the one that `open` receives"
+                    .to_owned(),
+            ),
+            Some(expected) => Some(format!(
+                "no failure matches {expected:?}: correct that text, or add `workloads`"
+            )),
+            None if covered.images.is_empty() => Some(
+                "the workload itself fails, with a signature that is ignored: fix that \
+                     failure first"
+                    .to_owned(),
+            ),
             None => None,
         };
         let mut lines = unknown.map(|(it, _)| self.story(&it.case).lines()).unwrap_or_default();

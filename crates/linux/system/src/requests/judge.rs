@@ -264,7 +264,7 @@ fn compare(oracle: &mut Oracle<'_>, survey: &Survey, runs: &dyn Runs) -> Result<
 
         // A cart that expires during a long outage is no bug, but the case then proves nothing.
         Finding::Expired(keys) => holds_with(Fact::Unchecked(format!(
-            "the case took so long that time alone changes {keys}"
+            "the case took so long that time alone changes {keys}: set a shorter `fault_period`"
         ))),
 
         Finding::Differs { anomaly, damage, .. }

@@ -81,7 +81,8 @@ impl Run<'_> {
                 Ok(requests) => requests,
                 Err(protocol) => {
                     let name = member.group_name;
-                    let why = "`duplicate` can repeat only plain HTTP/1 requests";
+                    let why = "`duplicate` can repeat only plain HTTP/1 requests, so use those or \
+                         remove it";
                     self.driver
                         .refuse(format!("client {client} uses {protocol} with {name}: {why}"))
                         .await

@@ -70,7 +70,10 @@ fn lacks_evidence(report: &Report, allowed: Faults, unused: Faults) -> Option<St
     // A case with an ignored reply has passed every other check.
     let unchecked = report.known.iter().filter(|known| Rank::of(&known.anomaly) != Rank::Reply);
     if unchecked.map(|finding| finding.count).sum::<u64>() == report.cases {
-        return Some(format!("only ignored failures, and no pass, in {cases}"));
+        return Some(format!(
+            "only ignored failures, and no pass, in {cases}: narrow what is ignored, or avoid \
+             the fault that causes it"
+        ));
     }
     // A client's crash only hides an answer, and does nothing to the system under test.
     let needed = allowed.without(Faults::of(&[world::FaultKind::ClientCrash]));
@@ -302,7 +305,10 @@ impl Stats {
         for (kind, tally) in world::FaultKind::ALL.iter().zip(&self.faults) {
             if tally.drawn >= 100 && tally.effective == 0 && !unused.has(*kind) {
                 let drawn = tally.drawn;
-                reasons.push(format!("{kind} was drawn in {drawn} cases without effect"));
+                reasons.push(format!(
+                    "{kind} was drawn in {drawn} cases without effect: exercise what it hits, \
+                     or leave it out of the faults"
+                ));
             }
         }
         // A strategy that runs no random cases may miss faults or marks that they would cover, so
@@ -314,7 +320,10 @@ impl Stats {
         if let Some(strategy) = alone.filter(|_| allowed != Faults::NONE)
             && self.swept.map_or(calm, |swept| swept.singles == 0)
         {
-            reasons.push(format!("the strategy {strategy} placed none of these faults"));
+            reasons.push(format!(
+                "the strategy {strategy} placed none of these faults: use the default \
+                 strategy"
+            ));
         }
         let engine = budget.narrow.engine.as_ref().map_or(Faults::ALL, |engine| engine.kinds());
         let narrowed = budget.narrow.faults.is_some()
@@ -324,7 +333,10 @@ impl Stats {
         if self.cases >= 1000 && !narrowed {
             let by = alone.map(|name| format!(" by the strategy {name} alone")).unwrap_or_default();
             for mark in shape.marks.iter().filter(|mark| !self.marks.contains_key(**mark)) {
-                reasons.push(format!("mark {mark:?} was never reached{by}"));
+                reasons.push(format!(
+                    "mark {mark:?} was never reached{by}: run more cases, or add the faults \
+                     or operations that lead to it"
+                ));
             }
         }
         reasons

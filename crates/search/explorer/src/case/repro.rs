@@ -135,7 +135,7 @@ pub enum ReproError {
 
 const HEADER: &str = "\
 # A case that Tribunal saved: commit it to git. Its test runs it before anything else, and
-# `tribunal replay` tells its story. An open one must still fail, a fixed one must hold.
+# `tribunal replay` shows its trace. An open one must still fail, a fixed one must hold.
 ";
 
 /// Returns whether the `CI` environment variable is set. In CI, nothing is written to the source

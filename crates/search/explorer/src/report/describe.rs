@@ -14,7 +14,7 @@ use checkers::Anomaly;
 
 /// The line that takes the place of a story.
 const NO_STORY: &str =
-    "  note     the search was stopped before it could record this case; a replay shows its story";
+    "  note     the search was stopped before it could record this case; a replay shows its trace";
 
 /// Describes a campaign of one case, whatever its verdict. `flags` run that case again.
 pub(crate) fn describe_single(runner: Runner<'_>, single: Single, flags: &[String]) -> Rerun {

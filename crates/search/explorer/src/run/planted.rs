@@ -40,7 +40,7 @@ impl<Op: 'static, Config: 'static> Planted<Op, Config> {
         match &self.run {
             Some(run) => run(case, watch),
             None => {
-                let reason = format!("this build does not include the planted bug {}", self.id);
+                let reason = format!("this build does not include the mutant {}", self.id);
                 (Outcome::unknown(reason), Record::default())
             }
         }

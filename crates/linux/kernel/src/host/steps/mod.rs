@@ -49,13 +49,28 @@ thread_local! {
 /// Installs the handlers, unless this process cannot be stepped.
 pub(super) fn prepare() {
     OWN_CODE.get_or_init(|| {
-        let code = own_code().filter(|code| raw::has_user_dispatch() && uses_libc_malloc(code))?;
+        let code = steppable_code().ok()?;
         // SAFETY: only the trap flag raises the signal, and the handler stops only at safe places.
         // `SA_NODEFER`, because a check for spinning can begin within the handler.
         unsafe { raw::install(libc::SIGTRAP, on_step, libc::SA_NODEFER) };
         spins::prepare();
         Some(code)
     });
+}
+
+/// Says why closures cannot be preempted between instructions in this process, if they cannot.
+pub fn stepping_gap() -> Option<&'static str> {
+    steppable_code().err()
+}
+
+fn steppable_code() -> Result<Range<u64>, &'static str> {
+    if !raw::has_user_dispatch() {
+        return Err("single-stepping needs Syscall User Dispatch");
+    }
+    own_code().filter(uses_libc_malloc).ok_or(
+        "this test has its own allocator, in which no thread may stop. Use the default one, or \
+         cargo's runner",
+    )
 }
 
 fn own_code() -> Option<Range<u64>> {

@@ -15,3 +15,8 @@ pub(super) fn leave_trap(_: &mut ucontext_t) {}
 
 /// Keeps this thread from being preempted between instructions, until its next system call.
 pub fn end_stepping() {}
+
+/// Says why closures cannot be preempted between instructions in this process, if they cannot.
+pub fn stepping_gap() -> Option<&'static str> {
+    Some("single-stepping needs x86-64")
+}

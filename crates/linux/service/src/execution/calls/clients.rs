@@ -38,7 +38,7 @@ impl SharedRun {
             let mut state = self.state();
             assert!(
                 state.clients.workload.is_none(),
-                "`clients` was called twice: a trial can call it once"
+                "`clients` was called twice: a test can call it once"
             );
             state.assert_not_solo();
             assert!(!state.groups.is_empty(), "create a node before starting the clients");

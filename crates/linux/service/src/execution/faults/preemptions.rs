@@ -94,6 +94,7 @@ impl State {
             stops: match stepping.stops {
                 Stops::InStep(detours) => kernel::Stops::InStep(detours),
                 Stops::Atomics(one_in) => kernel::Stops::Atomics(one_in),
+                Stops::Once(last) => kernel::Stops::Once(last),
                 Stops::Anywhere(one_in) => kernel::Stops::Anywhere(one_in),
                 Stops::Only(number) => kernel::Stops::Only(number),
             },

@@ -74,7 +74,10 @@ impl SharedRun {
         };
         // With these statuses, the shell could not start the program. No restart will help.
         if may_exit && matches!(status, Some(126 | 127)) {
-            return state.found(Verdict::Unknown(format!("{name} cannot start: it exits {why}")));
+            return state.found(Verdict::Unknown(format!(
+                "{name} cannot start: it exits {why}\n  hint     check its command, and that \
+                 its program is on the PATH"
+            )));
         }
 
         let was_refused = control::was_refused(machine);

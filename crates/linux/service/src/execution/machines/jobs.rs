@@ -27,7 +27,7 @@ impl Drop for Running {
 
 /// Runs a command on the machine of the calling thread.
 pub(crate) async fn exec_here(command: &Command) -> io::Result<Output> {
-    let outside = || io::Error::other("`exec` works only in a trial");
+    let outside = || io::Error::other("`exec` works only in a service test");
     let (shared, machine) = SharedRun::current().zip(kernel::here()).ok_or_else(outside)?;
     Ok(shared.run_job(machine, &Program::new(command, "/tmp".as_ref()), false).await)
 }

@@ -102,7 +102,11 @@ impl SharedRun {
         limit: Duration,
     ) -> String {
         let is_closure = matches!(self.state().machines[node.index()].code, Some(Code::Closure(_)));
-        assert!(!is_closure, "`wait_for_output` needs `machine.run`: in a closure, use a mark");
+        assert!(
+            !is_closure,
+            "`wait_for_output` needs `machine.run`: in an in-process node, use a \
+             mark"
+        );
         control::watch_output();
         self.state().script.awaits_output = true;
         let prints = poll_fn(|cx| {
@@ -180,6 +184,9 @@ impl SharedRun {
                 return T::default();
             }
             text += &state.loss_hint(node);
+            if state.case.is_none() {
+                text += "\n  hint     check what it must do to be ready, or raise `startup_time`";
+            }
 
             // A machine that never gets ready is a mistake in the test. One that does not recover,
             // or a system's that has got ready in the first run, is a finding.

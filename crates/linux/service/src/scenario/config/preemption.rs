@@ -71,6 +71,7 @@ pub(crate) struct Stepping {
 pub(crate) enum Stops {
     InStep(u32),
     Atomics(u32),
+    Once(u32),
     Anywhere(u32),
     Only(u32),
 }
@@ -109,15 +110,16 @@ impl Stepping {
     pub(crate) fn draw(rng: &mut Rng, may_pause: bool) -> Self {
         let (stops, only_workers, stretch_one_in) = match rng.below(10) {
             0..4 => (Stops::InStep(pick(rng, &[1, 2, 3])), true, 1),
-            4 => (Stops::InStep(1), false, 2),
-            5 => (Stops::Atomics(2), true, 1),
-            6 => (Stops::Atomics(2), false, pick(rng, &[1, 2])),
-            7 => (Stops::Atomics(3), false, pick(rng, &[8, 64])),
+            4 => (Stops::Atomics(2), rng.below(3) > 0, 1),
+            5 => (Stops::Once(40), true, 1),
+            6 => (Stops::Once(24), false, pick(rng, &[1, 2])),
+            7 => (Stops::Once(24), false, pick(rng, &[4, 8, 64])),
             8 => (Stops::Anywhere(pick(rng, &[40, 400, SPARSE])), true, 1),
             _ => (Stops::Anywhere(pick(rng, &[100, SPARSE])), false, pick(rng, &[1, 8])),
         };
         let delay_us = match stops {
             Stops::Anywhere(SPARSE) if may_pause => LONG_DELAY_US,
+            Stops::Once(_) => USUAL_DELAY_US,
             _ => pick(rng, &[0, USUAL_DELAY_US]),
         };
 

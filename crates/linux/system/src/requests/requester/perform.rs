@@ -213,7 +213,8 @@ impl Requester<'_> {
                 (None, None) => "on the host".to_owned(),
             };
             return Some(format!(
-                "needs a program that is missing {place}: it ends with {}",
+                "needs a program that is missing {place}: it ends with {}. Install it there, \
+                 or add its directory to `path`",
                 describe_output(output)
             ));
         }

@@ -1,0 +1,50 @@
+//! Reports without `--verbose`.
+
+use super::{IDLE, Project};
+use crate::common::{Ran, json, run};
+
+const COMMANDS: [&str; 5] = ["rerun", "replay", "why", "view", "files"];
+
+fn run_briefly(project: &Project, line: &str) -> Ran {
+    run(project.command(line).env_remove("TRIBUNAL_VERBOSE"))
+}
+
+/// Returns those of `labels` with which a line of a report starts.
+fn present<'a>(labels: &[&'a str], ran: &Ran) -> Vec<&'a str> {
+    let has = |label: &&str| ran.out.contains(&format!("\n  {label}  "));
+    labels.iter().copied().filter(has).collect()
+}
+
+fn failing() -> Project {
+    Project::of_client("exit 3", "")
+}
+
+#[test]
+fn a_failure_has_its_signature_its_file_and_one_command() {
+    let brief = run_briefly(&failing(), "test").exits(1);
+    assert_eq!(present(&["signature", "saved", "tried"], &brief), ["signature", "saved"]);
+    assert_eq!(present(&COMMANDS, &brief), ["replay"], "{}", brief.out);
+
+    let verbose = run_briefly(&failing(), "test --verbose").exits(1);
+    assert_eq!(present(&COMMANDS, &verbose), COMMANDS, "{}", verbose.out);
+}
+
+#[test]
+fn in_ci_that_command_needs_no_file() {
+    let project = failing();
+    let brief = run(project.command("test").env_remove("TRIBUNAL_VERBOSE").env("CI", "true"));
+    assert_eq!(present(&COMMANDS, &brief.exits(1)), ["rerun"]);
+}
+
+#[test]
+fn a_pass_leaves_general_limits_to_its_json() {
+    const LIMIT: &str = "data corruption";
+    let project = Project::of_machines(IDLE, "checked", "");
+
+    let brief = run_briefly(&project, "test").exits(0);
+    assert_eq!(present(&["tried", "checked"], &brief), ["tried", "checked"]);
+    assert!(brief.out.contains("not in `faults`") && !brief.out.contains(LIMIT), "{}", brief.out);
+
+    let report = json(&run_briefly(&project, "test --json").exits(0)).remove(0);
+    assert!(report["evidence"]["limits"].to_string().contains(LIMIT), "{report}");
+}
