@@ -1,4 +1,4 @@
-# Checks that measure the figures of docs/results. They fail on a wrong verdict, and `search`,
+# Checks that measure the figures of docs/results.md. They fail on a wrong verdict, and `search`,
 # `aimed` and `power` also if they find too few bugs. The first two limit each campaign's time, and
 # `benchmarks` has targets for the checkers' times, so those three can fail on a slow machine.
 
@@ -60,7 +60,7 @@ print_speed_ups() {
     }'
 }
 
-# Fails unless FOUND is at least PERCENT of ALL. Each floor is the figure in docs/results, less a
+# Fails unless FOUND is at least PERCENT of ALL. Each floor is the figure in the results, less a
 # margin for chance and for slower machines. Usage: require_share PERCENT FOUND ALL WHAT
 require_share() {
   ((${3:-0} > 0 && 100 * ${2:-0} >= $1 * ${3:-0})) ||

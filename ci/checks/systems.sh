@@ -257,6 +257,50 @@ check_clusters() {
   PATH=$PATH:/usr/sbin step ./nats-bit-rot.sh
 }
 
+# Runs each test of the current package under $2 seeds, with the command line $1. Prints the name of
+# each that fails, with its number of cases.
+failing_races() {
+  local file name program
+  for file in tests/*.rs; do
+    name=$(basename --suffix .rs "$file")
+    program=$(cargo test --quiet --test "$name" --no-run --message-format json | jq -r '.executable | strings')
+    "$1" test --seeds "$2" --no-shrink --out "$work/report" -- "$program" &>"$work/output" || true
+    case $(report "$work/report" .verdict) in
+      holds) ;;
+      violated) echo "$name: found in case $(report "$work/report" .cases)" ;;
+      *) fail "$name has no verdict: $(<"$work/output")" ;;
+    esac
+  done
+}
+
+# Usage: ci/check races [CASES]
+# Within this many cases, by default 300, at least half of the races of tests/systems/races/published
+# must be found, and none in the fixed releases. So must the race in Go.
+check_races() {
+  local tribunal=$target/debug/tribunal cases=${1:-300} tests
+  provision apt-get install golang jq
+  need go jq
+  # shellcheck source=/dev/null
+  source ci/checks/programs.sh
+  cargo build --bin tribunal --locked
+  cp -R tests/systems/races "$work"
+  export CARGO_TARGET_DIR=$target/races
+
+  cd "$work/races/published"
+  tests=(tests/*.rs)
+  failing_races "$tribunal" "$cases" >"$work/found"
+  cat "$work/found"
+  [ $((2 * $(wc -l <"$work/found"))) -ge ${#tests[@]} ] || fail 'fewer than half of the races were found'
+
+  sed -i -f fixed.sed Cargo.toml Cargo.lock
+  failing_races "$tribunal" "$cases" >"$work/found"
+  [ ! -s "$work/found" ] || fail "a fixed release fails: $(<"$work/found")"
+
+  cd ..
+  CGO_ENABLED=0 go build counter.go
+  finds "$tribunal" test --seeds $((2 * cases)) --verbose -- ./counter
+}
+
 # Usage: ci/check snapshots [CASES]
 # Checks that runs from snapshots have the digests of cold ones, in four systems that hold.
 check_snapshots() {

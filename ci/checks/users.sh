@@ -122,7 +122,7 @@ check_documents() {
   # The tutorials, with their output.
   step cargo test -p cli --features long-tests --test documents -- --ignored tutorials
 
-  # Shards in parallel: the command from docs/guides/ci.md, with fewer cases.
+  # Shards in parallel: the command from the guide to CI, with fewer cases.
   mkdir "$work/bin"
   ln -s "$tribunal" "$work/bin/tribunal"
   (
@@ -142,10 +142,10 @@ check_documents() {
     step cargo run -- list
     step cargo test careless -- --nocapture
     TRIBUNAL_SEED=0x29 cargo test no_money -- --nocapture
-    guide_block 'ci.md' 'cargo test' | sed 's/=10m /=2s /' >"$work/jobs.sh"
+    guide_block 'fuzzing-and-ci.md' 'cargo test' | sed 's/=10m /=2s /' >"$work/jobs.sh"
     step bash -e "$work/jobs.sh"
     mkdir -p .config
-    guide_block 'ci.md' '# .config/nextest.toml' >.config/nextest.toml
+    guide_block 'fuzzing-and-ci.md' '# .config/nextest.toml' >.config/nextest.toml
     step cargo nextest run
     step cargo run --release -- explore transfers --seeds 2000
     finds cargo run --release -- explore transfers --mutant persist_instead_of_force

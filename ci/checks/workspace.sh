@@ -14,7 +14,7 @@ check_engines() {
     -- --include-ignored --skip '[unavailable'
   cargo test --workspace --features real,$all --lib real::
 
-  # Installs the madsim worker as docs/reference/engines.md says.
+  # Installs the madsim worker as the README of `explorer` says.
   CARGO_TARGET_DIR=$PWD/target/madsim
   CARGO_BUILD_TARGET=$(rustc -vV | sed -n 's/^host: //p')
   CARGO_INSTALL_ROOT=$work

@@ -1,6 +1,6 @@
 //! Checks the house rules automatically: layering, module docs, columns, leftovers, file
 //! lengths, printing, lints. Each rule is a function from text to a list of violations, so it can
-//! also be tested on a bad sample. CONTRIBUTING.md gives the reasons for the rules.
+//! also be tested on a bad sample. crates/README.md gives the reasons for the rules.
 
 use std::fs;
 use std::path::Path;

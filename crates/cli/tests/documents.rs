@@ -32,7 +32,7 @@ fn the_manual_has_the_table_of_faults() {
         };
         table += &format!("| `{}` | {default} | {description} |\n", names.join("`, `"));
     }
-    let page = include_str!("../../../docs/guides/faults.md");
+    let page = include_str!("../../../docs/reference/faults.md");
     assert!(page.contains(&format!("{table}\n")), "put this in faults.md:\n{table}");
 }
 
@@ -98,14 +98,18 @@ fn documents() -> Vec<(PathBuf, String)> {
         "README.md",
         "CONTRIBUTING.md",
         "ARCHITECTURE.md",
-        "crates/catalog/mutants/README.md",
-        "crates/observe/README.md",
+        "ci/README.md",
+        "examples/clusters/RESULTS.md",
+        "examples/findings/applications.md",
         "examples/README.md",
         "examples/crates/bugs.md",
         "fuzz/README.md",
     ];
     let pages = pages.map(|name| root.join(name));
     let mut docs = Vec::new();
+    names::walk(&root.join("crates"), &mut docs);
+    // The other files there are tests' data.
+    docs.retain(|path| path.ends_with("/README.md") && !path.contains("/tests/"));
     names::walk(&root.join("docs"), &mut docs);
     docs.sort();
     let docs = docs.into_iter().map(PathBuf::from);

@@ -55,8 +55,8 @@
 //!
 //! tokio, axum, hyper, reqwest and embedded databases run unchanged. In a trial, a simulated kernel
 //! answers the system calls for time, randomness, sockets, files and threads from the case's seed.
-//! `docs/reference/services.md` in Tribunal's repository lists the options, and
-//! `docs/reference/linux.md` what is not simulated.
+//! `docs/reference/configuration.md` in Tribunal's repository lists the options, and
+//! `docs/reference/simulation.md` what is not simulated.
 //!
 //! Each case runs in its own process. A failing one is shrunk, saved below `tests/repros`, and run
 //! first from then on. `tribunal replay`, `view` and `shrink` accept its file. `TRIBUNAL_SEED=0x…`

@@ -14,8 +14,13 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::process::Command;
 
 /// The directories whose pages are guides.
-const GUIDES: [&str; 4] =
-    ["docs/guides", "examples/crates", "examples/job-queues", "examples/recipes"];
+const GUIDES: [&str; 5] = [
+    "docs/guides",
+    "docs/reference/faults.md",
+    "examples/crates",
+    "examples/job-queues",
+    "examples/recipes",
+];
 
 /// The paths that a guide can quote. Checks build or run all of their code.
 const QUOTABLE: [&str; 5] = [

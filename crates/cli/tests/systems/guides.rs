@@ -22,7 +22,7 @@ fn follows_the_plan(interpreter: &str, file: &str, client: &str) {
 fn the_python_client_follows_the_plan() {
     let transfer = "import os, random\n\
         def transfer(id, amount): print(id, file=open('/tmp/done', 'a'), flush=True)\n";
-    let client = transfer.to_owned() + &guide_block("any-language.md", "for line in open(");
+    let client = transfer.to_owned() + &guide_block("clients.md", "for line in open(");
     follows_the_plan("python3 -S", "client.py", &client);
 }
 
@@ -55,7 +55,7 @@ fn the_node_client_follows_the_plan() {
 
     let transfer = "import fs from 'node:fs';\n\
         const transfer = (id, seed) => fs.appendFileSync('/tmp/done', seed >= 0 ? `${id}\\n` : '');\n";
-    let client = transfer.to_owned() + &guide_block("any-language.md", "const plan");
+    let client = transfer.to_owned() + &guide_block("clients.md", "const plan");
     follows_the_plan("node", "client.mjs", &client);
 }
 
@@ -63,7 +63,7 @@ fn the_node_client_follows_the_plan() {
 #[test]
 #[ignore = "slow"]
 fn the_history_is_understood() {
-    let lines = guide_block("any-language.md", "{");
+    let lines = guide_block("clients.md", "{");
     for (value, code) in [(3, 0), (4, 0), (5, 1)] {
         let script = format!(
             "while read -r line; do echo \"$line\" >>$TRIBUNAL_HISTORY; done <lines\n\
@@ -77,9 +77,12 @@ fn the_history_is_understood() {
 #[test]
 fn a_missing_call_is_reported_as_shown() {
     let project = Project::of_client("ipcmk -Q; checked", "");
-    assert_shows(&guide_block("programs.md", "tribunal.toml"), &project.run("test").exits(2));
-    project.set(&guide_block("programs.md", "unsimulated"));
-    assert_shows(&guide_block("programs.md", "assumed"), &project.run("test").exits(0));
+    let unknown = guide_block("../reference/simulation.md", "tribunal.toml");
+    assert_shows(&unknown, &project.run("test").exits(2));
+
+    project.set(&guide_block("../reference/simulation.md", "unsimulated"));
+    let assumed = guide_block("../reference/simulation.md", "assumed");
+    assert_shows(&assumed, &project.run("test").exits(0));
 }
 
 #[test]
@@ -89,5 +92,5 @@ fn a_changed_input_is_reported_as_shown() {
     project.edit("client.sh", "false", "false # changed");
     let saved = &files(&project.path("tests/repros"))[0];
     let saved = saved.strip_prefix(&project.0).expect("its own").display();
-    assert_shows(&guide_block("ci.md", "input"), &project.run(&format!("replay {saved}")));
+    assert_shows(&guide_block("failures.md", "input"), &project.run(&format!("replay {saved}")));
 }

@@ -36,7 +36,7 @@ fn from_verdicts(directory: &str, test: &str, program: &str) -> Project {
 fn racy_checkout() -> Project {
     let project = from_verdicts("journey", "refund.toml", "kiosk.py");
     project.edit("tribunal.toml", r#"BUG = "refund""#, r#"BUG = "checkout""#);
-    project.with("journey.sh", guide_block("journeys.md", "set -e"))
+    project.with("journey.sh", guide_block("applications.md", "set -e"))
 }
 
 fn list(script: &str, keys: &str) -> Project {
@@ -52,7 +52,7 @@ fn list(script: &str, keys: &str) -> Project {
 fn a_saved_case_works_with_each_command_and_survives_a_new_request() {
     let project = racy_checkout();
     let ran = project.run("test").exits(1);
-    let table = guide_block("journeys.md", "#  write");
+    let table = guide_block("applications.md", "#  write");
     assert!(matches(&format!("…\n{table}…"), &ran.out), "{}", ran.out);
 
     let saved = saved_case(&project);

@@ -182,7 +182,7 @@ fn the_template_fails_replays_from_a_copy_and_holds_once_fixed() {
     let (first, second) = (Project::empty(), Project::empty());
     first.expect("init --programs", 0, &["test my-system"]);
     let ran = first.run("test my-system").exits(1);
-    assert_shows(&guide_block("any-language.md", "my-system/tribunal.toml"), &ran);
+    assert_shows(&guide_block("clients.md", "my-system/tribunal.toml"), &ran);
     assert!(ran.out.contains("replay my-system/tests/repros/tribunal-toml/"), "{}", ran.out);
     assert!(files(&first.path("my-system/target/tribunal/view")).len() >= 4);
 

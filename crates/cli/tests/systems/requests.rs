@@ -58,7 +58,7 @@ fn a_race_is_found_saved_explained_and_fixed() {
 #[ignore = "slow"]
 fn each_kind_of_fault_finds_its_bug_and_the_correct_shop_holds() {
     let torn = shop("torn", "crash", REQUESTS).run("test").exits(1);
-    assert_shows(&guide_block("requests.md", "… VIOLATED"), &torn);
+    assert_shows(&guide_block("applications.md", "… VIOLATED"), &torn);
     for (bug, faults, words) in [
         ("unsynced", "power_loss", ["power loss", "- {"]),
         ("resent", "reset", ["is reset", "+ {"]),

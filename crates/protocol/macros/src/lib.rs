@@ -27,7 +27,7 @@ use syn::{
 ///
 /// - `seeds = 200`: how many cases to run (default: 200)
 /// - `faults = "crash,cut,pause"`: the kinds of faults, or `"none"`. `"default,reset"` adds a kind
-///   to the default ones, which `docs/guides/faults.md` lists. The verdict is unknown if none takes
+///   to the default ones, which the manual lists. The verdict is unknown if none takes
 ///   effect
 /// - `calls = 20`: the most calls per case (default: 20)
 /// - `deadline_s = 20`: the limit on real time per case, in seconds (default: 20)

@@ -1,4 +1,4 @@
-//! The format of a `tribunal.toml`. `docs/reference/tribunal-toml.md` describes each key.
+//! The format of a `tribunal.toml`. `docs/reference/configuration.md` describes each key.
 
 use super::compose::{Composed, Managed};
 use super::vary::Values;

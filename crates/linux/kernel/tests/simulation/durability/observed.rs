@@ -1,5 +1,5 @@
 //! Runs the experiments of `../power-cut` on the simulated disk, and compares its states with what
-//! ext4, XFS and Btrfs kept, and with the table in the manual. `ci/check power-cut` compares the
+//! ext4, XFS and Btrfs kept, and with the table of its README. `ci/check power-cut` compares the
 //! same observations with the real file systems.
 
 // The experiments run as a program.
@@ -13,7 +13,7 @@ use world::parts::{DiskModel, IoError, Lost, Syscall};
 
 const EXPERIMENTS: &str = include_str!("../../power-cut/experiments.c");
 const OBSERVED: &str = include_str!("../../power-cut/observed.tsv");
-const MANUAL: &str = include_str!("../../../../../../docs/reference/disk.md");
+const MANUAL: &str = include_str!("../../../src/disk/README.md");
 
 const FILE_SYSTEMS: [DiskModel; 3] = [DiskModel::Ext4, DiskModel::Xfs, DiskModel::Btrfs];
 

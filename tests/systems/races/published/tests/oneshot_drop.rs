@@ -1,0 +1,18 @@
+//! https://github.com/faern/oneshot/pull/60: oneshot 0.1.10, fixed in 0.1.11.
+//!
+//! A polled receiver panics if it is dropped while the sender takes its waker.
+
+use std::future::Future;
+use std::pin::Pin;
+use std::task::{Context, Waker};
+use std::thread;
+
+#[test]
+fn a_polled_receiver_can_be_dropped() {
+    let (sender, mut receiver) = oneshot::channel();
+    assert!(Pin::new(&mut receiver).poll(&mut Context::from_waker(Waker::noop())).is_pending());
+    let sending = thread::spawn(move || drop(sender.send(1)));
+    let dropping = thread::spawn(move || drop(receiver));
+    assert!(sending.join().is_ok(), "the sender panicked");
+    assert!(dropping.join().is_ok(), "the receiver panicked");
+}
