@@ -68,7 +68,8 @@ fn kernel_is_layered() {
     let machines =
         ["stepping", "log", "readiness", "eventfd", "resources", "machine", "signal", "trigger"];
     let storage = ["disk", "watch", "file", "space", "aio", "progress", "elf"];
-    let model = "clock descriptor epoll fs net pipe program scheduler state timerfd transcript";
+    let model =
+        "clock descriptor epoll fs net pipe program scheduler state stretches timerfd transcript";
     let layers = [&base[..], &machines, &storage, &[model, "syscall", "host", "control"]].concat();
     assert_layered("linux/kernel", &layers, &[]);
 }

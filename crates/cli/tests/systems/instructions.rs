@@ -75,3 +75,14 @@ fn a_lone_thread_is_never_stepped() {
     assert_eq!(count(&passed, " between instructions)"), 0, "{}", passed.err);
     passed.mentions(&["races between instructions are missed"]);
 }
+
+#[test]
+#[ignore = "slow"]
+fn the_thread_of_rusts_test_harness_is_no_rival() {
+    let project = package(&source("races.rs"));
+    let runner = "tribunal test --json --";
+    let line = format!(
+        "CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_RUNNER='{runner}' cargo test --test suite sound_lone"
+    );
+    shell(&project, &line).exits(0).mentions(&["races between instructions are missed"]);
+}

@@ -19,7 +19,7 @@ fn a_failure_needs_one_value_and_drifts_without_it() {
     let project = replicas("echo $SNAPSHOT_EVERY >/tmp/every");
     let client = ". ./functions.sh; sleep 1; checked; [ $(cat /tmp/every) -gt 5 ]";
     let project = project.with("client.sh", client);
-    let table = guide_block("clients.md", "[vary]");
+    let table = guide_block("clusters.md", "[vary]");
     project.edit(
         "tribunal.toml",
         "[workload]",
@@ -71,7 +71,7 @@ fn a_variable_that_cannot_vary_is_refused() {
 
 #[test]
 fn any_program_can_write_the_claims_of_the_guide() {
-    let claims = guide_block("clients.md", r#"{"tribunal_agree""#);
+    let claims = guide_block("clusters.md", r#"{"tribunal_agree""#);
     let script = String::from_iter(claims.lines().map(|claim| format!("report '{claim}'\n")));
     replicas(&script.repeat(2)).expect("test", 0, &[r#""applied entry" 3, "vote" 3"#]);
 

@@ -146,7 +146,9 @@ fn every_printed_command_runs_as_printed() {
     let outer = Project::empty();
     crate::common::copy(&forgetful().path(""), &outer.path("my system"));
     let shell = |line: &str| {
-        run(Command::new("/bin/sh").args(["-c", line]).env_clear().current_dir(&outer.0))
+        let mut command = Command::new("/bin/sh");
+        command.args(["-c", line]).env_clear().env("TRIBUNAL_VERBOSE", "1");
+        run(command.current_dir(&outer.0))
     };
     let program = env!("CARGO_BIN_EXE_tribunal");
     let found = shell(&format!("{program} test 'my system' --faults crash,pause")).exits(1);

@@ -29,6 +29,8 @@ pub struct Stepping {
     pub budget: u32,
     /// Whether threads that have started another are left alone. They often only wait for those.
     pub only_workers: bool,
+    /// Whether the first thread belongs to a test's harness. It is then no rival, and never stops.
+    pub spares_first: bool,
     /// One in this many stretches is stepped, of those in which another thread could run. The
     /// larger this is, the longer the budget lasts.
     pub stretch_one_in: u32,

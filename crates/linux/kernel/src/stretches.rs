@@ -103,18 +103,21 @@ impl Kernel {
 
         let is_stepped = stepping.steps_left(&machine.stepped) > 0
             && !(stepping.only_workers && scheduled.is_parent)
+            && !(stepping.spares_first && scheduled.ordinal == 0)
             && rng.below(stepping.stretch_one_in.max(1).into()) == 0
-            && self.has_rival(thread, self.now.saturating_add(nanos(stepping.delay)));
+            && self.has_rival(thread, stepping);
         if is_stepped { stepping.stops.draw(&mut rng) } else { Vec::new() }
     }
 
-    /// Returns whether another thread of the same process can run by this time.
-    fn has_rival(&self, thread: ThreadId, time: u64) -> bool {
+    /// Returns whether another thread of the same process can run during a stop.
+    fn has_rival(&self, thread: ThreadId, stepping: Stepping) -> bool {
+        let time = self.now.saturating_add(nanos(stepping.delay));
         let pid = self.pid_of(thread);
         self.threads_on(self.scheduler.threads[thread].machine).any(|other| {
             let rival = &self.scheduler.threads[other];
             let is_due = rival.timer.is_some_and(|timer| timer.at <= time);
             other != thread
+                && !(stepping.spares_first && rival.ordinal == 0)
                 && self.pid_of(other) == pid
                 && (rival.status == Status::Runnable || is_due)
         })

@@ -67,7 +67,7 @@ use tribunal::{Client, Failure, Trial};
 
 /// Creates the settings that `#[tribunal::test]` would pass, and asks for reports with details.
 fn named(name: &'static str) -> Test {
-    tribunal::explorer::verbosity::enable();
+    explorer::verbosity::enable();
     Test {
         name,
         package: env!("CARGO_PKG_NAME"),

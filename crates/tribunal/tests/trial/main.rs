@@ -142,7 +142,7 @@ fn edit(path: &Path, from: &str, to: &str) {
 
 #[test]
 fn a_failure_is_a_story_and_a_file_that_replays() {
-    tribunal::explorer::verbosity::enable();
+    explorer::verbosity::enable();
     let (told, saved) = failed("vault");
     // Continuous integration also prints the file, which it would lose.
     let (story, file) = told.split_once("\n# A case that").unwrap_or((&told, ""));

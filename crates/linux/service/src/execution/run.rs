@@ -183,6 +183,7 @@ fn first_run(
             calls: 0,
             expected: Expected::Holds,
             runs_programs,
+            runs_libtest: false,
             first_run,
             ledger: Default::default(),
             sweep: Default::default(),

@@ -135,6 +135,8 @@ pub struct Service {
     pub expected: Expected,
     /// Whether a node is started with `Machine::run`.
     pub runs_programs: bool,
+    /// Whether that program is a Rust test, whose first thread only waits for the others.
+    pub runs_libtest: bool,
     pub(crate) first_run: FirstRun,
     /// The evidence of the current campaign, which the engine adds to.
     pub(crate) ledger: Arc<Ledger>,

@@ -98,6 +98,8 @@ impl test_runner::Test for Test {
         let (mut service, engine) =
             service::campaign(&self.name, &|trial| Box::pin(self.body(trial)), limits)?;
         set_up(&mut service, budget.narrow.faults)?;
+        // The runner gives this flag to each Rust test.
+        service.runs_libtest = self.command.get_args().any(|word| word == "--nocapture");
 
         let narrow = CaseOptions { engine: Some(engine), ..budget.narrow };
         work(&Trials::new(&service, narrow.clone()), Budget { narrow, ..budget });

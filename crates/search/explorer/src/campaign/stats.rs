@@ -71,7 +71,7 @@ fn lacks_evidence(report: &Report, allowed: Faults, unused: Faults) -> Option<St
     let unchecked = report.known.iter().filter(|known| Rank::of(&known.anomaly) != Rank::Reply);
     if unchecked.map(|finding| finding.count).sum::<u64>() == report.cases {
         return Some(format!(
-            "only ignored failures, and no pass, in {cases}: narrow what is ignored, or avoid \
+            "only ignored failures, and no pass, in {cases}: ignore less, or avoid \
              the fault that causes it"
         ));
     }

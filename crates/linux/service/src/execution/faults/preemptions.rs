@@ -90,6 +90,7 @@ impl State {
             seed: stepping.seed,
             budget: stepping.budget,
             only_workers: stepping.only_workers,
+            spares_first: stepping.spares_first,
             stretch_one_in: stepping.stretch_one_in,
             stops: match stepping.stops {
                 Stops::InStep(detours) => kernel::Stops::InStep(detours),

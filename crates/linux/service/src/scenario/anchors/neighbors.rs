@@ -10,7 +10,7 @@ use crate::scenario::{Config, Service, ServiceCase, anchors, timing};
 use node::Rng;
 use std::time::Duration;
 use world::parts::{Phase, nanos};
-use world::{Edge, FaultKind, Origin, Place};
+use world::{Edge, Origin, Place};
 
 /// A variant, with a description of its change.
 type Neighbor = (String, ServiceCase);
@@ -229,8 +229,7 @@ fn other_instructions(case: &ServiceCase, service: &Service) -> Vec<Neighbor> {
         let mut case = case.clone();
         let choices = &mut case.nodes[node].choices;
         choices.preempt.retain(|own| own.instruction.is_none());
-        let may_pause = service.faults.has(FaultKind::Pause);
-        choices.stepping = Some(Stepping::draw(&mut Rng::new(seed), may_pause));
+        choices.stepping = Some(Stepping::draw(&mut Rng::new(seed), service));
         ("threads are preempted before other instructions".to_owned(), case)
     });
     nearby.chain(random).collect()

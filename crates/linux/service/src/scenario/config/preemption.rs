@@ -60,6 +60,8 @@ pub(crate) struct Stepping {
     pub(crate) seed: u32,
     pub(crate) budget: u32,
     pub(crate) only_workers: bool,
+    #[serde(default)]
+    pub(crate) spares_first: bool,
     pub(crate) stretch_one_in: u32,
     pub(crate) stops: Stops,
     pub(crate) delay_us: u32,
@@ -107,7 +109,7 @@ impl Stepping {
     }
 
     /// Draws one of a few settings. Most look at the first stretches, where a test's race is.
-    pub(crate) fn draw(rng: &mut Rng, may_pause: bool) -> Self {
+    pub(crate) fn draw(rng: &mut Rng, service: &Service) -> Self {
         let (stops, only_workers, stretch_one_in) = match rng.below(10) {
             0..4 => (Stops::InStep(pick(rng, &[1, 2, 3])), true, 1),
             4 => (Stops::Atomics(2), rng.below(3) > 0, 1),
@@ -118,13 +120,14 @@ impl Stepping {
             _ => (Stops::Anywhere(pick(rng, &[100, SPARSE])), false, pick(rng, &[1, 8])),
         };
         let delay_us = match stops {
-            Stops::Anywhere(SPARSE) if may_pause => LONG_DELAY_US,
+            Stops::Anywhere(SPARSE) if service.faults.has(FaultKind::Pause) => LONG_DELAY_US,
             Stops::Once(_) => USUAL_DELAY_US,
             _ => pick(rng, &[0, USUAL_DELAY_US]),
         };
 
         let seed = rng.below(1 << 16) as u32;
-        Self { seed, budget: BUDGET, only_workers, stretch_one_in, stops, delay_us }
+        let spares_first = service.runs_libtest;
+        Self { seed, budget: BUDGET, only_workers, spares_first, stretch_one_in, stops, delay_us }
     }
 }
 
@@ -145,7 +148,7 @@ pub(crate) fn draw_stepping(case: &mut ServiceCase, service: &Service) {
 
     let node = rng.below(case.nodes.len().max(1) as u64) as usize;
     let Some(Config { choices, .. }) = case.nodes.get_mut(node) else { return };
-    let stepping = *choices.stepping.insert(Stepping::draw(rng, may_pause));
+    let stepping = *choices.stepping.insert(Stepping::draw(rng, service));
 
     // Preemptions at system calls would keep two workers from starting side by side.
     choices.preempt_one_in.take_if(|_| service.is_solo && stepping.only_workers);
