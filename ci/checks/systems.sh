@@ -286,7 +286,7 @@ check_races() {
   cp -R tests/systems/races "$work"
   export CARGO_TARGET_DIR=$target/races
 
-  cd "$work/races/published"
+  cd "$work/races/published" || return
   tests=(tests/*.rs)
   failing_races "$tribunal" "$cases" >"$work/found"
   cat "$work/found"
@@ -296,7 +296,7 @@ check_races() {
   failing_races "$tribunal" "$cases" >"$work/found"
   [ ! -s "$work/found" ] || fail "a fixed release fails: $(<"$work/found")"
 
-  cd ..
+  cd "$work/races" || return
   CGO_ENABLED=0 go build counter.go
   finds "$tribunal" test --seeds $((2 * cases)) --verbose -- ./counter
 }
