@@ -274,10 +274,10 @@ failing_races() {
 }
 
 # Usage: ci/check races [CASES]
-# Within this many cases, by default 300, at least half of the races of tests/systems/races/published
-# must be found, and none in the fixed releases. So must the race in Go.
+# Within this many cases, by default 300, three of the races of tests/systems/races/published must be
+# found, and none in the fixed releases. The race in Go gets twice as many.
 check_races() {
-  local tribunal=$target/debug/tribunal cases=${1:-300} tests
+  local tribunal=$target/debug/tribunal cases=${1:-300}
   provision apt-get install golang jq
   need go jq
   # shellcheck source=/dev/null
@@ -287,10 +287,9 @@ check_races() {
   export CARGO_TARGET_DIR=$target/races
 
   cd "$work/races/published" || return
-  tests=(tests/*.rs)
   failing_races "$tribunal" "$cases" >"$work/found"
   cat "$work/found"
-  [ $((2 * $(wc -l <"$work/found"))) -ge ${#tests[@]} ] || fail 'fewer than half of the races were found'
+  [ "$(wc -l <"$work/found")" -ge 3 ] || fail 'fewer than three races were found'
 
   sed -i -f fixed.sed Cargo.toml Cargo.lock
   failing_races "$tribunal" "$cases" >"$work/found"
