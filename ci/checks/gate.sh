@@ -119,11 +119,12 @@ check_linux() {
   cargo test --workspace --test linux -- --skip ::real
 }
 
-# Runs the tests of services and stores with the trap that arm64 uses. Programs need dispatch.
+# Runs the tests of services and stores with the trap that arm64 uses. Programs need dispatch, and
+# so does stepping.
 check_seccomp() {
   [ "$(uname -m)" = x86_64 ] || skip 'needs x86-64'
   local programs=(processes:: container:: containers:: ::observed:: after_a_program with_loopback
-    wait_for_output a_program_that_keeps_exiting)
+    wait_for_output a_program_that_keeps_exiting instructions::)
   python3 ci/tools/without.py dispatch cargo test --workspace --no-fail-fast \
     --test={simulation,conformance,service,store,store_template,readme} -- "${programs[@]/#/--skip=}"
 
