@@ -23,8 +23,9 @@ fn package(name: &str) -> PathBuf {
     Path::new(env!("CARGO_TARGET_TMPDIR")).join("stores").join(name.replace("::", "-"))
 }
 
-/// Runs a sweep, and returns whether it passes and its report.
+/// Runs a sweep, and returns whether it passes and its report, with the details.
 fn run(name: &'static str, sweep: &Sweep) -> (bool, String) {
+    explorer::verbosity::enable();
     let result = tribunal::store::report(name, &package(name), sweep);
     (result.is_ok(), result.unwrap_or_else(|text| text))
 }
