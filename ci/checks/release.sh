@@ -8,7 +8,7 @@ crate_names() { manifests | xargs grep -hm1 '^name = ' | cut -d'"' -f2; }
 
 # Usage: ci/check stage FOLDER [REGISTRY]
 # Writes the crates to a new folder, with names that are free on the registry (default: crates.io),
-# versions, licences and the templates of `tribunal init`. Only manifests change. They name the
+# versions, licenses and the templates of `tribunal init`. Only manifests change. They name the
 # repository of the GitHub workflow, if there is one.
 check_stage() {
   [ $# -ge 1 ] || fail 'usage: ci/check stage FOLDER [REGISTRY]' 64

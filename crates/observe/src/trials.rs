@@ -16,7 +16,7 @@ pub struct Trial {
     pub about: &'static str,
     /// The fault kinds to inject by default.
     pub faults: &'static [Fault],
-    /// The behaviour that the server's manual documents, and where the trial goes beyond it.
+    /// The behavior that the server's manual documents, and where the trial goes beyond it.
     pub manual: &'static str,
     /// Whether the checked property is expected to hold.
     pub holds: bool,

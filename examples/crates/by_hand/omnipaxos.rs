@@ -110,10 +110,10 @@ fn an_accept_sync_that_comes_twice_overwrites_decided_entries() {
     cluster.ticks(40);
     assert_eq!(cluster.servers[0].get_current_leader().map(|(pid, _)| pid), Some(3));
     cluster.append(&[1], "nothing");
-    // Server 1 misses a message, notices the gap at the next one, and is resynchronised.
+    // Server 1 misses a message, notices the gap at the next one, and is resynchronized.
     cluster.append(&[2], "AcceptDecide");
     cluster.append(&[3], "nothing");
-    let old = cluster.sync.clone().expect("it was synchronised");
+    let old = cluster.sync.clone().expect("it was synchronized");
     // Server 2 is down, so servers 1 and 3 decide the values 4 and 5.
     cluster.up = vec![1, 3];
     cluster.append(&[4, 5], "nothing");

@@ -1,6 +1,6 @@
 //! Tests the heap engine with scripted nodes.
 //!
-//! These tests are not in the package `world`, because that one is always optimised, and so its
+//! These tests are not in the package `world`, because that one is always optimized, and so its
 //! tests compile several times as slowly.
 
 mod common;

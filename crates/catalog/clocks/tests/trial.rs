@@ -13,7 +13,7 @@ fn broken<C: Clock>() -> Vec<Property> {
     violations.into_iter().map(|violation| violation.property).collect()
 }
 
-/// Returns a trial that is short enough for a build without optimisation.
+/// Returns a trial that is short enough for a build without optimization.
 fn quick() -> Trial {
     Trial { cases: 100, ..Trial::default() }
 }

@@ -7,7 +7,7 @@ use explorer::{AnyScenario, Budget, Effort, Progress, any::boxed, story};
 
 /// The most cases in which a bug must be found.
 const MAX_CASES: u64 = 20_000;
-/// The cases of the correct protocol. They all run, usually in a build without optimisation.
+/// The cases of the correct protocol. They all run, usually in a build without optimization.
 const CORRECT_CASES: u64 = 2_000;
 
 const INTRODUCTION: &str = "\

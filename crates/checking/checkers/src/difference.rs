@@ -3,7 +3,7 @@
 //!
 //! Earlier signatures are matched against that data, by released functions that get only an anomaly
 //! or a saved case's message. `Anomaly` is released and exhaustive, and its other fields form the
-//! signature. So the data is one labelled field of the message:
+//! signature. So the data is one labeled field of the message:
 //!
 //! ```text
 //!   differs  state / buy, pay / paid, sold

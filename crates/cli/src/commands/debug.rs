@@ -100,7 +100,7 @@ fn find_debugger() -> Result<String, Failure> {
     })
 }
 
-/// Returns the cargo flags that compile `package` and the packages in `others` without optimisation
+/// Returns the cargo flags that compile `package` and the packages in `others` without optimization
 /// and with full debug information. The flags leave all other dependencies alone, so those are not
 /// rebuilt.
 fn debug_flags(package: &Path, others: &[String]) -> Result<Vec<String>, Failure> {

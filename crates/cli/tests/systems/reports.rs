@@ -21,7 +21,7 @@ fn forgetful() -> Project {
 }
 
 /// Returns the value of each line of a report that starts with a label.
-fn labelled<'a>(ran: &'a Ran, label: &str) -> Vec<&'a str> {
+fn labeled<'a>(ran: &'a Ran, label: &str) -> Vec<&'a str> {
     let values = ran.out.lines().filter_map(|line| line.strip_prefix(&format!("  {label} ")));
     values.map(str::trim).collect()
 }
@@ -153,14 +153,14 @@ fn every_printed_command_runs_as_printed() {
     let program = env!("CARGO_BIN_EXE_tribunal");
     let found = shell(&format!("{program} test 'my system' --faults crash,pause")).exits(1);
     assert!(found.out.starts_with("my system/tribunal.toml   VIOLATED"), "{}", found.out);
-    let shrunk = shell(&labelled(&found, "replay")[0].replace(" replay ", " shrink ")).exits(1);
+    let shrunk = shell(&labeled(&found, "replay")[0].replace(" replay ", " shrink ")).exits(1);
     for report in [&found, &shrunk] {
-        let commands = ["rerun", "replay", "history"].map(|label| labelled(report, label));
+        let commands = ["rerun", "replay", "history"].map(|label| labeled(report, label));
         assert!(commands.iter().all(|lines| lines.len() == 1), "{}", report.out);
         commands.concat().into_iter().for_each(|command| drop(shell(command).exits(1)));
     }
-    shell(labelled(&found, "why")[0]).exits(1);
-    shell(labelled(&shrunk, "view")[0]).exits(0);
-    let lines = json(&shell(&format!("{} --json", labelled(&found, "rerun")[0])).exits(1));
+    shell(labeled(&found, "why")[0]).exits(1);
+    shell(labeled(&shrunk, "view")[0]).exits(0);
+    let lines = json(&shell(&format!("{} --json", labeled(&found, "rerun")[0])).exits(1));
     shell(lines[1]["rerun"].as_str().expect("a command")).exits(1);
 }

@@ -1,4 +1,4 @@
-//! Decompresses gzip and zstd, which are recognised by content because media types are unreliable.
+//! Decompresses gzip and zstd, which are recognized by content because media types are unreliable.
 
 use flate2::bufread::MultiGzDecoder;
 use ruzstd::decoding::errors::{FrameDecoderError, ReadFrameHeaderError};

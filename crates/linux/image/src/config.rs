@@ -89,8 +89,8 @@ struct HealthCheck {
 }
 
 impl Settings {
-    /// Normalises the settings, so that the identity does not depend on the tool that wrote them.
-    pub(crate) fn normalise(self) -> Result<Config> {
+    /// Normalizes the settings, so that the identity does not depend on the tool that wrote them.
+    pub(crate) fn normalize(self) -> Result<Config> {
         let shell = self.shell.filter(|shell| !shell.is_empty());
         let shell = shell.unwrap_or_else(|| vec!["/bin/sh".into(), "-c".into()]);
         let check = self.healthcheck.unwrap_or_default();

@@ -173,7 +173,7 @@ impl Search<'_> {
         } else if count > limits::LAYERS {
             bail!("it has more than the limit of {} layers", limits::LAYERS);
         }
-        let config = document.config.unwrap_or_default().normalise()?;
+        let config = document.config.unwrap_or_default().normalize()?;
         Ok(Some(Contents { config, diff_ids, layers }))
     }
 }

@@ -36,7 +36,7 @@ impl Stored {
         match (
             self.engine,
             &self.root["Layers"],
-            Settings::deserialize(&self.config).map(Settings::normalise),
+            Settings::deserialize(&self.config).map(Settings::normalize),
         ) {
             ("docker", Value::Array(layers), Ok(Ok(config))) if !layers.is_empty() => {
                 Digest::of(json!([layers, config]).to_string()).to_string()

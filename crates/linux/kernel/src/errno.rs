@@ -13,7 +13,7 @@ pub(crate) enum Stop {
     Block,
     /// The call cannot affect the simulation, so it is passed to the real kernel.
     Native,
-    /// The call, or this use of it, is not modelled. The text names it, as in `fcntl(F_SETLEASE)`.
+    /// The call, or this use of it, is not modeled. The text names it, as in `fcntl(F_SETLEASE)`.
     Unsupported(String),
     /// The simulation has failed, because of a problem on the host. The text describes it.
     Failure(String),
@@ -35,7 +35,7 @@ pub(crate) fn fail<T, E: From<Errno>>(errno: i32) -> Result<T, E> {
     Err(Errno(errno).into())
 }
 
-/// Ends the simulation, because `what` is not modelled.
+/// Ends the simulation, because `what` is not modeled.
 pub(crate) fn unsupported<T>(what: impl Into<String>) -> SysResult<T> {
     Err(Stop::Unsupported(what.into()))
 }

@@ -69,7 +69,7 @@ pub struct Config {
     pub exact_sleeps: bool,
     /// Whether `io_setup` fails with `ENOSYS`, as in earlier releases.
     pub lacks_aio: bool,
-    /// The calls that fail with an error of this name where they are not modelled. Each is a system
+    /// The calls that fail with an error of this name where they are not modeled. Each is a system
     /// call, or the text with which a [`Halt`](crate::Halt) names the missing part of one.
     pub unsimulated: &'static [(&'static str, &'static str)],
 }

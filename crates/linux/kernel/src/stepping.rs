@@ -59,7 +59,7 @@ pub enum Stops {
     Only(u32),
 }
 
-/// Identifies an atomic instruction together with its callers, alike in all threads. Unoptimised
+/// Identifies an atomic instruction together with its callers, alike in all threads. Unoptimized
 /// code has only one instruction for all its locks, but reaches it at different depths.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Site {

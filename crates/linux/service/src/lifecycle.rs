@@ -143,7 +143,7 @@ impl Lifecycle {
     }
 
     /// Handles the result of a probe that began at this uptime. Only the first decision of a start
-    /// is modelled: that is what dependencies wait for, and Docker restarts no unhealthy container.
+    /// is modeled: that is what dependencies wait for, and Docker restarts no unhealthy container.
     pub(crate) fn probe(&mut self, uptime: Duration, is_healthy: bool) -> Status {
         let HealthTimes { start_period, retries, .. } = self.rules.health;
         self.status = match self.status {

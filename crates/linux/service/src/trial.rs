@@ -297,7 +297,7 @@ impl Machine {
     ///
     /// The command's program, arguments, variables and directory are used. It inherits no variables
     /// of the test's, and starts in [`folder`](Self::folder). A program that cannot be started, or
-    /// that makes a call that is not modelled, makes the verdict unknown.
+    /// that makes a call that is not modeled, makes the verdict unknown.
     ///
     /// This is not a sandbox: run only programs that you would run anyway.
     pub fn run(&self, command: impl Borrow<Command>) {

@@ -113,7 +113,7 @@ impl History {
         self.entries.truncate(self.sealed.unwrap_or(usize::MAX));
     }
 
-    /// Returns one line of JSON for each entry, labelled with the name of its client.
+    /// Returns one line of JSON for each entry, labeled with the name of its client.
     pub(crate) fn text(&self, driver: &Driver) -> String {
         let mut text = String::new();
         for entry in &self.entries {

@@ -47,7 +47,7 @@ pub(crate) fn run(trial: &Trial, plan: &Plan) -> Option<u8> {
 struct Postgres<A>(A);
 
 /// Runs `initdb` in `data`, as the user that will own the database.
-fn initialise(data: &Path) -> io::Result<()> {
+fn initialize(data: &Path) -> io::Result<()> {
     let program = Server::Postgres.program().with_file_name("initdb");
     let mut command = Command::new("setpriv");
     if getuid().is_root() {
@@ -67,7 +67,7 @@ fn initialise(data: &Path) -> io::Result<()> {
 fn server(place: &Place) -> io::Result<Command> {
     let data = place.folder.join("data");
     if !data.exists() {
-        initialise(&data)?;
+        initialize(&data)?;
     }
     let mut command = Command::new(Server::Postgres.program());
     command.arg("-D").arg(data).args(["-p", &place.port.to_string()]);

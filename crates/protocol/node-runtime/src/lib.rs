@@ -7,7 +7,7 @@
 //! | trait | on a real machine | |
 //! |---|---|---|
 //! | [`Transport`] | [`Tcp`](tcp::Tcp) | frames between machines, which may be lost silently |
-//! | [`Disk`] | `Files` | a few files, with defined behaviour on power loss |
+//! | [`Disk`] | `Files` | a few files, with defined behavior on power loss |
 //! | [`Clock`] | `SystemClock` | a monotonic clock, a wall clock, and sleeping |
 //!
 //! An [`Observer`] lets an engine see every effect and intervene. [`Client`] is the client side.

@@ -3,7 +3,7 @@
 //! They save build time. A protocol has a dozen maps of different types, and each `BTreeMap`
 //! compiles to 5,000 lines of machine code; these need a tenth of that. Both iterate in the same
 //! order and serialize identically. `insert` and `remove` move all later keys, so use `BTreeMap`
-//! for many thousands of keys in random order. `collect`, `extend` and deserialisation sort once.
+//! for many thousands of keys in random order. `collect`, `extend` and deserialization sort once.
 
 mod set;
 

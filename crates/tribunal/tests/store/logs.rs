@@ -281,7 +281,7 @@ reports!(
 );
 
 reports!(
-    an_unmodelled_call_is_unknown,
+    an_unmodeled_call_is_unknown,
     false,
     sweep::<SPAWNS>().expect_failure(""),
     ["UNKNOWN   not simulated"]

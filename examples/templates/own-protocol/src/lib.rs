@@ -7,7 +7,7 @@
 //! 3. When money arrives: log it, and confirm.
 //!
 //! Messages can be lost, so rule 2 repeats them. Then a message can arrive twice, so rule 3 must
-//! recognise duplicates. A bank that is not [`Config::careful`] does not.
+//! recognize duplicates. A bank that is not [`Config::careful`] does not.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -9,7 +9,7 @@ fn no_money_is_made_or_lost() {
     explore(&Transfers { careful: true }, Budget::seeds(2_000)).assert_holds();
 }
 
-/// A bank that does not recognise duplicates fails, with just one transfer and one fault.
+/// A bank that does not recognize duplicates fails, with just one transfer and one fault.
 #[test]
 fn a_careless_bank_makes_money() {
     let trial = explore(&Transfers { careful: false }, Budget::seeds(2_000));

@@ -51,7 +51,7 @@ async fn main() -> std::io::Result<()> {
             std::hint::spin_loop();
         },
         // It does not need these calls, but its verdict must not count.
-        "unmodelled" => {
+        "unmodeled" => {
             let _failed = (std::fs::File::open("/dev/ptmx"), std::fs::read("/proc/net/arp"));
             serve(address, folder, durable()).await
         }

@@ -1,4 +1,4 @@
-//! A coordination service modelled on ZooKeeper (Hunt, Konar, Junqueira and Reed, 2010), with
+//! A coordination service modeled on ZooKeeper (Hunt, Konar, Junqueira and Reed, 2010), with
 //! workers that use it to lock items and decide transactions.
 //!
 //! *Servers* replicate a tree of znodes (ZooKeeper's data nodes) with [`Raft`]. *Workers* use the

@@ -2,7 +2,7 @@
 //!
 //! # The bug
 //!
-//! A replica whose clock is behind acknowledges a write and then drops it in favour of the value it
+//! A replica whose clock is behind acknowledges a write and then drops it in favor of the value it
 //! was meant to replace. A Lamport counter fixes that, but without a node id it is not a total
 //! order: two replicas that write with the same count each keep their own value forever. With
 //! either ordering, one of two concurrent writes is acknowledged and silently lost.

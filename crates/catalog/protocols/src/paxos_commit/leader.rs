@@ -111,7 +111,7 @@ impl Leader {
         self.lead(tx, cx);
     }
 
-    /// Starts a ballot higher than any seen so far, and sets a retry timer with randomised
+    /// Starts a ballot higher than any seen so far, and sets a retry timer with randomized
     /// exponential backoff. The jitter lets one of two competing leaders finish. Each ballot costs
     /// every acceptor a sync, so the growing delay keeps ballots from overloading the disks.
     pub(super) fn lead(&mut self, tx: TxId, cx: &mut Cx<PaxosCommit>) {

@@ -28,7 +28,7 @@
 //! - 3.6 The coordinator on a timeout, or any node asked about a transaction that it neither leads
 //!   nor knows the outcome of, sends 1a with a new highest ballot. With a majority of 1b it
 //!   proposes each instance's highest-ballot vote, or Aborted if there is none. It retries with
-//!   randomised exponential backoff.
+//!   randomized exponential backoff.
 //! - 3.7 A leader has no durable state. Ballots include its incarnation, so none is led twice.
 //!
 //! After a restart, a participant retakes its locks and inquires, an acceptor replays its log, and

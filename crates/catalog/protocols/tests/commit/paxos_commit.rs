@@ -327,7 +327,7 @@ fn the_backoff_doubles_with_each_ballot_up_to_a_limit() {
 }
 
 #[test]
-fn the_backoff_is_randomised() {
+fn the_backoff_is_randomized() {
     let first = |seed| backoffs(seed, Duration::from_millis(50), 1)[0].as_millis();
     let waits: Vec<u128> = (0..50).map(first).collect();
     assert!(waits.iter().any(|wait| *wait < 120) && waits.iter().any(|wait| *wait > 180));

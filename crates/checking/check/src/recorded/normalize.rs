@@ -153,7 +153,7 @@ impl Survey {
     }
 }
 
-/// A normalised history, whose lines can be turned into events one by one.
+/// A normalized history, whose lines can be turned into events one by one.
 pub(super) struct Normal<'a> {
     pub(super) lines: Vec<Recorded<'a>>,
     /// Whether values are `[key value]` pairs.
@@ -164,7 +164,7 @@ pub(super) struct Normal<'a> {
     pub(super) other_order: Option<EventOrder>,
 }
 
-/// Normalises a history, given only the lines of its clients. See the module's docs for the steps.
+/// Normalizes a history, given only the lines of its clients. See the module's docs for the steps.
 pub(super) fn normalize<'a>(
     grammar: &Grammar,
     mut lines: Vec<Recorded<'a>>,

@@ -98,7 +98,7 @@ pub(super) fn parse_with<Op: Recording>(
 type Stream<'s, 'a> = &'s mut dyn Iterator<Item = Result<Recorded<'a>, Misread>>;
 
 /// Passes a source's lines to `build`, with whether they have keys. If they turn out to need
-/// normalising, it does so again. This is not generic, so that it is compiled once.
+/// normalizing, it does so again. This is not generic, so that it is compiled once.
 fn read(
     source: &Source<'_>,
     reading: Reading,
@@ -132,7 +132,7 @@ fn read(
     let mut lines = client_lines().peekable();
     let keyed = matches!(lines.peek(), Some(Ok(first)) if grammar.looks_keyed(first));
     let mut survey = Survey::new(keyed);
-    // Stream until a line needs normalising. If that is the first one, nothing is parsed twice.
+    // Stream until a line needs normalizing. If that is the first one, nothing is parsed twice.
     let mut streamed = false;
     let mut plain = std::iter::from_fn(|| {
         let line = lines.next_if(|line| !line.as_ref().is_ok_and(|it| survey.sees(&grammar, it)));
@@ -140,7 +140,7 @@ fn read(
         line
     });
     let built = build(&mut plain, keyed);
-    // With times or keys, an error is not final: normalising may fix it by reordering the lines or
+    // With times or keys, an error is not final: normalizing may fix it by reordering the lines or
     // by reading pairs differently.
     survey.found |= built.as_ref().is_ok_and(|results| results.different.any());
     if !survey.found && (built.is_ok() || !survey.timed && !keyed) {
@@ -197,7 +197,7 @@ impl Results {
 
 type Built<Op> = (ParsedHistory<Of<Op>, <Op as Recording>::Ret>, Results);
 
-/// Builds a history from lines that need no normalising. With `keyed`, values are `[key value]`.
+/// Builds a history from lines that need no normalizing. With `keyed`, values are `[key value]`.
 fn build<'a, Op: Recording>(
     lines: Stream<'_, 'a>,
     keyed: bool,

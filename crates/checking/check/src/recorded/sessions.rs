@@ -1,5 +1,5 @@
 //! Builds a history of transactions directly from a file in the `sessions` or `plume` format. Such
-//! files are long and never need normalising, so they bypass the general parser.
+//! files are long and never need normalizing, so they bypass the general parser.
 
 use super::names::{Name, Names};
 use super::parse::Of;

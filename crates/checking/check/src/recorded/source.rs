@@ -6,7 +6,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 
 /// A history as text or as parsed lines. Text is parsed as a stream, and parsed a second time if it
-/// turns out to need normalising.
+/// turns out to need normalizing.
 pub(crate) enum Lines<'a> {
     Text(Format, Cow<'a, str>),
     Read(Vec<Recorded<'a>>),

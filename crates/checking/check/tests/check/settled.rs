@@ -1,4 +1,4 @@
-//! Tests histories that must be normalised before they can be checked. For example, an argument
+//! Tests histories that must be normalized before they can be checked. For example, an argument
 //! appears only in the completion, invocations are missing, or lines are not in time order. No line
 //! may be skipped silently.
 

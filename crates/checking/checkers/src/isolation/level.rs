@@ -7,7 +7,7 @@ use std::str::FromStr;
 /// The degree to which transactions are isolated from each other.
 ///
 /// These are Adya's levels (PL-1, PL-2, PL-2.99, PL-3), and snapshot isolation as Cerone and
-/// Gotsman characterise it: a dependency cycle is allowed only if it has two adjacent
+/// Gotsman characterize it: a dependency cycle is allowed only if it has two adjacent
 /// anti-dependencies. Histories here have no predicate reads, so repeatable read and serializable
 /// forbid the same cycles.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]

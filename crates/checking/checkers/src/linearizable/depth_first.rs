@@ -49,7 +49,7 @@ struct Entry<'a, M: Model> {
     observes: bool,
 }
 
-/// An operation's neighbours in its list of unplaced operations.
+/// An operation's neighbors in its list of unplaced operations.
 #[derive(Clone, Copy)]
 struct Link {
     next: usize,
@@ -375,7 +375,7 @@ impl<'a, M: Model, T: PlacedSet> Search<'a, M, T> {
             self.memory = self.memory.saturating_sub(bytes);
             self.dead.insert((key, dead));
         }
-        // In the reverse order, so that each finds its neighbours as it left them.
+        // In the reverse order, so that each finds its neighbors as it left them.
         for i in self.placed.drain(placed..).rev() {
             let Link { next, previous } = self.links[i];
             self.links[previous].next = i;

@@ -5,7 +5,7 @@ use super::table::Table;
 use std::borrow::Cow;
 
 /// Decodes UTF-8 or UTF-16, with or without a byte order mark. Accepts any line endings, and
-/// removes ANSI colour codes outside of strings and tables. In any other encoding, each byte
+/// removes ANSI color codes outside of strings and tables. In any other encoding, each byte
 /// becomes one character, which is enough to compare values.
 pub fn decode(bytes: Vec<u8>) -> String {
     let wide = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
@@ -26,7 +26,7 @@ pub fn decode(bytes: Vec<u8>) -> String {
     }
     // Keep escape sequences in a table, where even unquoted cells are data.
     if plain.contains("\u{1b}[") && Table::find(&plain).is_none() {
-        plain = Cow::Owned(colourless(&plain));
+        plain = Cow::Owned(colorless(&plain));
     }
     match plain {
         Cow::Borrowed(plain) if plain.len() == text.len() => text,
@@ -35,7 +35,7 @@ pub fn decode(bytes: Vec<u8>) -> String {
 }
 
 /// Removes ANSI escape sequences such as `ESC [ 3 2 m`, except in quoted strings, which are data.
-fn colourless(text: &str) -> String {
+fn colorless(text: &str) -> String {
     let mut plain = String::with_capacity(text.len());
     for mut rest in text.split_inclusive('\n') {
         // After an unclosed quote, no later quote on the line can start a closed string.

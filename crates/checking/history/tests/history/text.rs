@@ -18,7 +18,7 @@ fn every_way_to_save_a_text() {
         ("UTF-16BE without a mark", wide("", u16::to_be_bytes)),
         ("Latin-1", TEXT.chars().map(|c| c as u8).collect()),
         ("old Macs' lines", TEXT.replace('\n', "\r").into_bytes()),
-        ("colours", TEXT.replace(":f", "\u{1b}[1;32m:f\u{1b}[0m").into_bytes()),
+        ("colors", TEXT.replace(":f", "\u{1b}[1;32m:f\u{1b}[0m").into_bytes()),
     ] {
         assert_eq!(decode(bytes), TEXT, "{name}");
     }

@@ -101,7 +101,7 @@ fn the_identity_covers_only_layers_and_run_settings() {
 }
 
 #[test]
-fn settings_are_normalised() {
+fn settings_are_normalized() {
     let mut settings = json!({
         "Entrypoint": ["run"], "Cmd": ["a", "b"], "User": "app", "WorkingDir": "/app/",
         "Env": ["A=1", "B=x=y", "UNSET", "A=2"], "StopSignal": "SIGINT",

@@ -155,14 +155,14 @@ impl Kernel {
         Ok(directory)
     }
 
-    /// Looks up one component of a path, and refuses the parts of `/proc` that are not modelled.
+    /// Looks up one component of a path, and refuses the parts of `/proc` that are not modeled.
     fn step(&mut self, here: Id, slot: &Slot) -> SysResult<Option<Ino>> {
         if let Some(entry) = self.current().and_then(|pid| self.view(here, pid, slot)) {
             return Ok(entry);
         }
         let entry = self.child(here, slot)?;
         self.note_lookup(here, slot, entry);
-        if entry.is_none() && self.fs.is_unmodelled(slot) {
+        if entry.is_none() && self.fs.is_unmodeled(slot) {
             return unsupported(match &slot.name[..] {
                 b"ptmx" => "a pseudo-terminal (/dev/ptmx)".to_owned(),
                 name => format!("`{}` in /proc", String::from_utf8_lossy(name)),

@@ -76,8 +76,8 @@ const FILES: [(&str, &str); 17] = [
     ("sys/devices/system/cpu/present", "0-1\n"),
 ];
 
-/// The names below `/proc` that are not modelled, but that programs expect on every Linux.
-const UNMODELLED: &str = "cmdline diskstats environ fdinfo hostname io limits net \
+/// The names below `/proc` that are not modeled, but that programs expect on every Linux.
+const UNMODELED: &str = "cmdline diskstats environ fdinfo hostname io limits net \
     random smaps task thread-self version vmstat";
 
 /// A listing of `/proc/self/fd` covers only the descriptors below this.
@@ -117,7 +117,7 @@ impl FileSystem {
     }
 
     /// Returns whether a missing name is one that a real `/proc` or `/dev` would have.
-    pub(super) fn is_unmodelled(&self, slot: &Slot) -> bool {
+    pub(super) fn is_unmodeled(&self, slot: &Slot) -> bool {
         let proc = self.parent(self.parent(self.descriptor_links));
         let mut ancestors =
             std::iter::successors(Some(slot.directory), |it| Some(self.parent(*it)));
@@ -129,7 +129,7 @@ impl FileSystem {
         }
         // This directory has only a few of its real entries.
         let is_partial = self.path(slot.directory) == b"/proc/net";
-        (is_partial || UNMODELLED.split(' ').any(|name| name.as_bytes() == &slot.name[..]))
+        (is_partial || UNMODELED.split(' ').any(|name| name.as_bytes() == &slot.name[..]))
             && ancestors.find(|it| [proc, ROOT].contains(it)) == Some(proc)
     }
 

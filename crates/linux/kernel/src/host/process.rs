@@ -15,7 +15,7 @@ pub(super) const MORE: i32 = 100;
 /// The argument with which `personality` only returns the current value.
 const QUERY: libc::c_ulong = 0xffff_ffff;
 
-/// Turns address randomisation off for this thread's next `exec`. Returns the previous setting.
+/// Turns address randomization off for this thread's next `exec`. Returns the previous setting.
 fn fix_addresses() -> Option<libc::c_ulong> {
     // SAFETY: `personality` touches no memory, and is async-signal-safe.
     unsafe {

@@ -39,7 +39,7 @@ impl fmt::Display for Halt {
 impl std::error::Error for Halt {}
 
 pub(super) enum Reason {
-    /// The named call is not modelled.
+    /// The named call is not modeled.
     Unsupported(String),
     /// The simulation itself has failed.
     Failure(String),
@@ -96,7 +96,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 /// holds, and even starting a thread takes process-wide locks.
 ///
 /// # Errors
-/// If the program makes a call that is not modelled, deadlocks, or exceeds the deadline, or if the
+/// If the program makes a call that is not modeled, deadlocks, or exceeds the deadline, or if the
 /// host cannot trap its calls.
 pub fn simulate<T: Send>(config: Config, body: impl FnOnce() -> T + Send) -> Result<T, Halt> {
     simulate_with_snapshots(config, body, &mut |_| {})

@@ -62,7 +62,7 @@ pub(super) fn prepare() {
 
 fn capture() -> Stack {
     let (mut stack, mut depth) = ([0; MAX_FRAMES], 0);
-    // SAFETY: libgcc's unwinder needs no outside synchronisation.
+    // SAFETY: libgcc's unwinder needs no outside synchronization.
     unsafe {
         backtrace::trace_unsynchronized(|frame| {
             stack[depth] = frame.ip() as usize;

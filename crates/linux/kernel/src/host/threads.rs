@@ -296,7 +296,7 @@ pub(super) unsafe fn create(
         let error = std::io::Error::from_raw_os_error(error);
         halt(simulation, Reason::Failure(format!("the host cannot create a thread: {error}")));
     }
-    // SAFETY: `pthread_create` has just initialised it.
+    // SAFETY: `pthread_create` has just initialized it.
     let handle = unsafe { *handle };
     simulation.threads[thread].handle = Some(handle);
     let mut clock = 0;

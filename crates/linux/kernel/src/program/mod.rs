@@ -6,7 +6,7 @@
 //! code that runs in our process). Their handlers reach its memory through `space::Remote`.
 //!
 //! The real process has only memory and registers. Descriptors, signals, timers, process ids and
-//! addresses are all modelled here. So `exec` simply starts another real process.
+//! addresses are all modeled here. So `exec` simply starts another real process.
 //!
 //! That process starts as `crates/linux/kernel/loader`, a static executable that the build script
 //! compiles and this crate embeds. It traps every call, and passes it on through shared memory.
@@ -93,10 +93,10 @@ pub(crate) struct Programs {
     pub(crate) offers: snapshots::Offers,
 }
 
-/// The calls that programs have made although they are not modelled.
+/// The calls that programs have made although they are not modeled.
 #[derive(Default)]
 pub(crate) struct Missing {
-    /// What is not modelled, and the first call that needed it.
+    /// What is not modeled, and the first call that needed it.
     pub(crate) calls: Vec<(String, String)>,
     /// How often such a call was made.
     pub(crate) count: u32,

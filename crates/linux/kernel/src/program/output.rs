@@ -65,7 +65,7 @@ impl Kernel {
     }
 }
 
-/// Removes colour codes, and replaces other control characters with spaces.
+/// Removes color codes, and replaces other control characters with spaces.
 fn plain_text(line: &str) -> String {
     let mut pieces = line.split("\x1b[");
     let first = pieces.next().unwrap_or_default();
@@ -83,7 +83,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn colours_and_control_characters_are_removed() {
+    fn colors_and_control_characters_are_removed() {
         assert_eq!(plain_text("\x1b[1;32m INFO\x1b[0m up"), " INFO up");
         assert_eq!(plain_text("a\x1b[2Jb\x1b]0;title\x07\r"), "a2Jb ]0;title  ");
     }

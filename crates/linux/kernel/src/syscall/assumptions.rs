@@ -14,7 +14,7 @@ pub fn check_error_name(error: &str) -> Result<(), String> {
 }
 
 impl Call<'_> {
-    /// Replaces the result of a call that is not modelled, if the test assumes an error for it.
+    /// Replaces the result of a call that is not modeled, if the test assumes an error for it.
     pub(super) fn apply_assumptions(&mut self, number: i64, result: SysResult) -> SysResult {
         let Err(Stop::Unsupported(what)) = &result else { return result };
         let (assumed, name) = (&self.kernel.config.unsimulated, name(number));

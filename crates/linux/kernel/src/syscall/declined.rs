@@ -5,7 +5,7 @@ use crate::errno::{SysResult, fail, unsupported};
 use libc::{ENOSYS, EOPNOTSUPP, EPERM};
 
 /// Each kind's error, and its calls as pairs of their number on x86-64 and their name. A call
-/// without an error is not modelled.
+/// without an error is not modeled.
 const KINDS: [(Option<i32>, &str); 7] = [
     // These need a capability.
     (

@@ -5,13 +5,13 @@
 //! Each row defines a constant, whose documentation is the reason for its decision.
 
 use crate::errno::{Errno, SysResult, fail, unsupported};
-use Decision::{Fails, Modelled, NoEffect, Stored};
+use Decision::{Fails, Modeled, NoEffect, Stored};
 use libc::{EINVAL, ENOMEM, ENXIO, EOPNOTSUPP, EPERM};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Decision {
     /// It has its effect.
-    Modelled,
+    Modeled,
     /// It is checked and read back, but cannot change anything else that a program observes.
     Stored,
     /// It succeeds, and there is nothing to do or to read back.
@@ -37,7 +37,7 @@ impl Table {
         self.1.iter().filter(|row| predicate(row.2)).fold(0, |bits, row| bits | row.0)
     }
 
-    /// Reports a use of a value that is not modelled. `usage` says which, as in `on a socket`.
+    /// Reports a use of a value that is not modeled. `usage` says which, as in `on a socket`.
     pub(super) fn unsupported<T>(&self, value: i32, usage: &str) -> SysResult<T> {
         let name = self.1.iter().find(|row| row.0 == value).map_or("?", |row| row.1);
         unsupported(format!("{}({name}) {usage}", self.0))
@@ -57,23 +57,23 @@ macro_rules! tables {
 
 tables! {
     MMAP "mmap" {
-        MAP_SHARED 0x1 Modelled, "Stores reach the file, and other processes.";
-        MAP_PRIVATE 0x2 Modelled, "Stores are copied. Both bits are `MAP_SHARED_VALIDATE`.";
-        MAP_FIXED 0x10 Modelled, "It replaces other maps.";
-        MAP_ANONYMOUS 0x20 Modelled, "It maps zeros.";
-        MAP_32BIT 0x40 Modelled, "The address is in the second GiB.";
-        MAP_GROWSDOWN 0x100 Modelled, "The map has 8 MiB of room to grow into.";
+        MAP_SHARED 0x1 Modeled, "Stores reach the file, and other processes.";
+        MAP_PRIVATE 0x2 Modeled, "Stores are copied. Both bits are `MAP_SHARED_VALIDATE`.";
+        MAP_FIXED 0x10 Modeled, "It replaces other maps.";
+        MAP_ANONYMOUS 0x20 Modeled, "It maps zeros.";
+        MAP_32BIT 0x40 Modeled, "The address is in the second GiB.";
+        MAP_GROWSDOWN 0x100 Modeled, "The map has 8 MiB of room to grow into.";
         MAP_DENYWRITE 0x800 NoEffect, "Linux ignores it.";
         MAP_EXECUTABLE 0x1000 NoEffect, "Linux ignores it.";
-        MAP_LOCKED 0x2000 Modelled, "It acts as `mlock` does.";
-        MAP_NORESERVE 0x4000 Modelled, "Without it, the host could refuse a large reservation.";
+        MAP_LOCKED 0x2000 Modeled, "It acts as `mlock` does.";
+        MAP_NORESERVE 0x4000 Modeled, "Without it, the host could refuse a large reservation.";
         MAP_POPULATE 0x8000 NoEffect, "Page faults take no virtual time.";
         MAP_NONBLOCK 0x1_0000 NoEffect, "It only modifies `MAP_POPULATE`.";
         MAP_STACK 0x2_0000 NoEffect, "It only avoids huge pages.";
         MAP_HUGETLB 0x4_0000 Fails(ENOMEM), "No huge pages are reserved.";
         MAP_SYNC 0x8_0000 Fails(EOPNOTSUPP), "No disk is persistent memory.";
-        MAP_FIXED_NOREPLACE 0x10_0000 Modelled, "It fails if the range is in use.";
-        MAP_UNINITIALIZED 0x400_0000 NoEffect, "Only kernels without an MMU honour it.";
+        MAP_FIXED_NOREPLACE 0x10_0000 Modeled, "It fails if the range is in use.";
+        MAP_UNINITIALIZED 0x400_0000 NoEffect, "Only kernels without an MMU honor it.";
     }
 
     MADVISE "madvise" {
@@ -81,24 +81,24 @@ tables! {
         MADV_RANDOM 1 NoEffect, "Read-ahead takes no virtual time.";
         MADV_SEQUENTIAL 2 NoEffect, "Read-ahead takes no virtual time.";
         MADV_WILLNEED 3 NoEffect, "Read-ahead takes no virtual time.";
-        MADV_DONTNEED 4 Modelled, "It discards private pages, unless they are locked.";
+        MADV_DONTNEED 4 Modeled, "It discards private pages, unless they are locked.";
         MADV_FREE 8 NoEffect, "Linux frees the pages only when memory is short.";
-        MADV_REMOVE 9 Modelled, "It punches a hole.";
-        MADV_DONTFORK 10 Modelled, "A child lacks the range.";
-        MADV_DOFORK 11 Modelled, "It undoes `MADV_DONTFORK`.";
+        MADV_REMOVE 9 Modeled, "It punches a hole.";
+        MADV_DONTFORK 10 Modeled, "A child lacks the range.";
+        MADV_DOFORK 11 Modeled, "It undoes `MADV_DONTFORK`.";
         MADV_MERGEABLE 12 NoEffect, "Merged pages look the same.";
         MADV_UNMERGEABLE 13 NoEffect, "Merged pages look the same.";
         MADV_HUGEPAGE 14 NoEffect, "Huge pages look the same.";
         MADV_NOHUGEPAGE 15 NoEffect, "Huge pages look the same.";
         MADV_DONTDUMP 16 NoEffect, "There are no core dumps.";
         MADV_DODUMP 17 NoEffect, "There are no core dumps.";
-        MADV_WIPEONFORK 18 Modelled, "A child finds zeros.";
-        MADV_KEEPONFORK 19 Modelled, "It undoes `MADV_WIPEONFORK`.";
+        MADV_WIPEONFORK 18 Modeled, "A child finds zeros.";
+        MADV_KEEPONFORK 19 Modeled, "It undoes `MADV_WIPEONFORK`.";
         MADV_COLD 20 NoEffect, "Nothing is swapped out.";
         MADV_PAGEOUT 21 NoEffect, "Nothing is swapped out.";
-        MADV_POPULATE_READ 22 Modelled, "It fails where a load would fault.";
-        MADV_POPULATE_WRITE 23 Modelled, "It fails where a store would fault.";
-        MADV_DONTNEED_LOCKED 24 Modelled, "It discards locked pages too.";
+        MADV_POPULATE_READ 22 Modeled, "It fails where a load would fault.";
+        MADV_POPULATE_WRITE 23 Modeled, "It fails where a store would fault.";
+        MADV_DONTNEED_LOCKED 24 Modeled, "It discards locked pages too.";
         MADV_COLLAPSE 25 Fails(EINVAL), "There are no huge pages to collapse into.";
         MADV_HWPOISON 100 Fails(EPERM), "It needs `CAP_SYS_ADMIN`.";
         MADV_SOFT_OFFLINE 101 Fails(EPERM), "It needs `CAP_SYS_ADMIN`.";
@@ -107,34 +107,34 @@ tables! {
     }
 
     FCNTL "fcntl" {
-        F_DUPFD 0 Modelled, "It duplicates a descriptor.";
-        F_GETFD 1 Modelled, "It reads `FD_CLOEXEC`.";
-        F_SETFD 2 Modelled, "It sets `FD_CLOEXEC`.";
-        F_GETFL 3 Modelled, "It reads the status flags.";
-        F_SETFL 4 Modelled, "It sets the status flags.";
-        F_GETLK 5 Modelled, "It finds a conflicting lock.";
-        F_SETLK 6 Modelled, "It takes a process's record lock.";
-        F_SETLKW 7 Modelled, "It waits for a process's record lock.";
-        F_SETOWN 8 Modelled, "It chooses the process or group that `O_ASYNC` signals.";
-        F_GETOWN 9 Modelled, "It reads the owner.";
-        F_SETSIG 10 Modelled, "It chooses the signal of `O_ASYNC`.";
-        F_GETSIG 11 Modelled, "It reads that signal.";
-        F_SETOWN_EX 15 Modelled, "It can also choose a thread.";
-        F_GETOWN_EX 16 Modelled, "It reads the owner and its kind.";
+        F_DUPFD 0 Modeled, "It duplicates a descriptor.";
+        F_GETFD 1 Modeled, "It reads `FD_CLOEXEC`.";
+        F_SETFD 2 Modeled, "It sets `FD_CLOEXEC`.";
+        F_GETFL 3 Modeled, "It reads the status flags.";
+        F_SETFL 4 Modeled, "It sets the status flags.";
+        F_GETLK 5 Modeled, "It finds a conflicting lock.";
+        F_SETLK 6 Modeled, "It takes a process's record lock.";
+        F_SETLKW 7 Modeled, "It waits for a process's record lock.";
+        F_SETOWN 8 Modeled, "It chooses the process or group that `O_ASYNC` signals.";
+        F_GETOWN 9 Modeled, "It reads the owner.";
+        F_SETSIG 10 Modeled, "It chooses the signal of `O_ASYNC`.";
+        F_GETSIG 11 Modeled, "It reads that signal.";
+        F_SETOWN_EX 15 Modeled, "It can also choose a thread.";
+        F_GETOWN_EX 16 Modeled, "It reads the owner and its kind.";
         F_GETOWNER_UIDS 17 Fails(EINVAL), "The kernel has no checkpoint and restore.";
-        F_OFD_GETLK 36 Modelled, "It finds a conflicting lock.";
-        F_OFD_SETLK 37 Modelled, "It takes an open file's record lock.";
-        F_OFD_SETLKW 38 Modelled, "It waits for an open file's record lock.";
+        F_OFD_GETLK 36 Modeled, "It finds a conflicting lock.";
+        F_OFD_SETLK 37 Modeled, "It takes an open file's record lock.";
+        F_OFD_SETLKW 38 Modeled, "It waits for an open file's record lock.";
         F_SETLEASE 1024 Fails(EINVAL), "Leases are off, as with `fs.leases-enable = 0`.";
-        F_GETLEASE 1025 Modelled, "No file has a lease.";
-        F_NOTIFY 1026 Modelled, "It can only cancel. A request fails as without dnotify.";
+        F_GETLEASE 1025 Modeled, "No file has a lease.";
+        F_NOTIFY 1026 Modeled, "It can only cancel. A request fails as without dnotify.";
         F_DUPFD_QUERY 1027 Fails(EINVAL), "It needs Linux 6.10.";
         F_CREATED_QUERY 1028 Fails(EINVAL), "It needs Linux 6.12.";
-        F_DUPFD_CLOEXEC 1030 Modelled, "It duplicates a descriptor.";
-        F_SETPIPE_SZ 1031 Modelled, "It decides when a writer blocks.";
-        F_GETPIPE_SZ 1032 Modelled, "It reads the capacity.";
-        F_ADD_SEALS 1033 Modelled, "It forbids changes to a memory file.";
-        F_GET_SEALS 1034 Modelled, "It reads the seals.";
+        F_DUPFD_CLOEXEC 1030 Modeled, "It duplicates a descriptor.";
+        F_SETPIPE_SZ 1031 Modeled, "It decides when a writer blocks.";
+        F_GETPIPE_SZ 1032 Modeled, "It reads the capacity.";
+        F_ADD_SEALS 1033 Modeled, "It forbids changes to a memory file.";
+        F_GET_SEALS 1034 Modeled, "It reads the seals.";
         F_GET_RW_HINT 1035 Stored, "It reads the hint.";
         F_SET_RW_HINT 1036 Stored, "The hint only places data on a flash drive.";
         F_GET_FILE_RW_HINT 1037 Fails(EINVAL), "Linux 5.18 removed it.";
@@ -142,32 +142,32 @@ tables! {
     }
 
     PRCTL "prctl" {
-        PR_SET_PDEATHSIG 1 Modelled, "The signal comes when the parent ends.";
-        PR_GET_PDEATHSIG 2 Modelled, "It reads that signal.";
+        PR_SET_PDEATHSIG 1 Modeled, "The signal comes when the parent ends.";
+        PR_GET_PDEATHSIG 2 Modeled, "It reads that signal.";
         PR_GET_DUMPABLE 3 Stored, "It reads the flag.";
         PR_SET_DUMPABLE 4 Stored, "There are no core dumps and no tracers.";
         PR_GET_UNALIGN 5 Fails(EINVAL), "It is for other processors.";
         PR_SET_UNALIGN 6 Fails(EINVAL), "It is for other processors.";
         PR_GET_KEEPCAPS 7 Stored, "It reads the flag.";
-        PR_SET_KEEPCAPS 8 Modelled, "A change of the user then keeps the permitted capabilities.";
+        PR_SET_KEEPCAPS 8 Modeled, "A change of the user then keeps the permitted capabilities.";
         PR_GET_FPEMU 9 Fails(EINVAL), "It is for other processors.";
         PR_SET_FPEMU 10 Fails(EINVAL), "It is for other processors.";
         PR_GET_FPEXC 11 Fails(EINVAL), "It is for other processors.";
         PR_SET_FPEXC 12 Fails(EINVAL), "It is for other processors.";
         PR_GET_TIMING 13 NoEffect, "Linux has only one method, whose number is 0.";
         PR_SET_TIMING 14 Stored, "Linux has only one method.";
-        PR_SET_NAME 15 Modelled, "`/proc` shows the name.";
-        PR_GET_NAME 16 Modelled, "It reads the name.";
+        PR_SET_NAME 15 Modeled, "`/proc` shows the name.";
+        PR_GET_NAME 16 Modeled, "It reads the name.";
         PR_GET_ENDIAN 19 Fails(EINVAL), "It is for other processors.";
         PR_SET_ENDIAN 20 Fails(EINVAL), "It is for other processors.";
         PR_GET_SECCOMP 21 Stored, "It reads the mode.";
         PR_SET_SECCOMP 22 Stored, "A filter is accepted but not enforced. Strict mode fails.";
-        PR_CAPBSET_READ 23 Modelled, "The bounding set is full, or that of Docker.";
-        PR_CAPBSET_DROP 24 Modelled, "It needs `CAP_SETPCAP`.";
-        PR_GET_TSC 25 Modelled, "The time-stamp counter is readable.";
-        PR_SET_TSC 26 Modelled, "It can stay readable. Turning it off is unknown.";
+        PR_CAPBSET_READ 23 Modeled, "The bounding set is full, or that of Docker.";
+        PR_CAPBSET_DROP 24 Modeled, "It needs `CAP_SETPCAP`.";
+        PR_GET_TSC 25 Modeled, "The time-stamp counter is readable.";
+        PR_SET_TSC 26 Modeled, "It can stay readable. Turning it off is unknown.";
         PR_GET_SECUREBITS 27 Stored, "It shows `PR_SET_KEEPCAPS`.";
-        PR_SET_SECUREBITS 28 Modelled, "It needs `CAP_SETPCAP`. Only `SECBIT_KEEP_CAPS` exists.";
+        PR_SET_SECUREBITS 28 Modeled, "It needs `CAP_SETPCAP`. Only `SECBIT_KEEP_CAPS` exists.";
         PR_SET_TIMERSLACK 29 Stored, "A timer may always fire on time.";
         PR_GET_TIMERSLACK 30 Stored, "It reads the slack.";
         PR_TASK_PERF_EVENTS_DISABLE 31 NoEffect, "No process has performance counters.";
@@ -175,8 +175,8 @@ tables! {
         PR_MCE_KILL 33 Stored, "Memory never fails.";
         PR_MCE_KILL_GET 34 Stored, "It reads the policy.";
         PR_SET_MM 35 Fails(EPERM), "It needs `CAP_SYS_RESOURCE`.";
-        PR_SET_CHILD_SUBREAPER 36 Modelled, "The process adopts orphans.";
-        PR_GET_CHILD_SUBREAPER 37 Modelled, "It reads the flag.";
+        PR_SET_CHILD_SUBREAPER 36 Modeled, "The process adopts orphans.";
+        PR_GET_CHILD_SUBREAPER 37 Modeled, "It reads the flag.";
         PR_SET_NO_NEW_PRIVS 38 Stored, "No executable grants privileges.";
         PR_GET_NO_NEW_PRIVS 39 Stored, "It reads the flag.";
         PR_GET_TID_ADDRESS 40 Fails(EINVAL), "The kernel has no checkpoint and restore.";
@@ -186,7 +186,7 @@ tables! {
         PR_MPX_DISABLE_MANAGEMENT 44 Fails(EINVAL), "Linux 5.4 removed it.";
         PR_SET_FP_MODE 45 Fails(EINVAL), "It is for other processors.";
         PR_GET_FP_MODE 46 Fails(EINVAL), "It is for other processors.";
-        PR_CAP_AMBIENT 47 Modelled, "The ambient set survives `execve`.";
+        PR_CAP_AMBIENT 47 Modeled, "The ambient set survives `execve`.";
         PR_SVE_SET_VL 50 Fails(EINVAL), "It is for other processors.";
         PR_SVE_GET_VL 51 Fails(EINVAL), "It is for other processors.";
         PR_GET_SPECULATION_CTRL 52 NoEffect, "The result, 0, is `PR_SPEC_NOT_AFFECTED`.";
@@ -206,8 +206,8 @@ tables! {
         PR_GET_MDWE 66 Fails(EINVAL), "It needs Linux 6.3.";
         PR_SET_MEMORY_MERGE 67 Fails(EINVAL), "It needs Linux 6.4.";
         PR_GET_MEMORY_MERGE 68 Fails(EINVAL), "It needs Linux 6.4.";
-        PR_GET_AUXV 0x4155_5856 Modelled, "`rustix` finds the vDSO with it.";
-        PR_SET_VMA 0x5356_4d41 Modelled, "The name is checked. `/proc` lists no such maps.";
+        PR_GET_AUXV 0x4155_5856 Modeled, "`rustix` finds the vDSO with it.";
+        PR_SET_VMA 0x5356_4d41 Modeled, "The name is checked. `/proc` lists no such maps.";
         PR_SET_PTRACER 0x5961_6d61 Fails(EINVAL), "The kernel has no Yama.";
     }
 }

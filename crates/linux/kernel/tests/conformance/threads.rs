@@ -25,7 +25,7 @@ fn pthread_locks_exclude_and_condition_variables_wake() {
         static mut LOCK: libc::pthread_mutex_t = libc::PTHREAD_MUTEX_INITIALIZER;
         static mut CHANGED: libc::pthread_cond_t = libc::PTHREAD_COND_INITIALIZER;
         let count = AtomicU32::new(0);
-        // SAFETY: the statics are initialised, and the lock is held for every wait and unlock.
+        // SAFETY: the statics are initialized, and the lock is held for every wait and unlock.
         let add = || unsafe {
             libc::pthread_mutex_lock(&raw mut LOCK);
             let before = count.load(SeqCst);

@@ -87,7 +87,7 @@ fn raw_calls_the_vdso_and_the_counter_depend_only_on_the_seed() {
             (random, time, has_counter.then(read_counter), rustix::thread::gettid())
         })
     };
-    // The first run also initialises rustix's statics.
+    // The first run also initializes rustix's statics.
     observe(0).unwrap();
     assert_eq!(observe(1), observe(1));
     assert_ne!(observe(1), observe(2));
@@ -191,7 +191,7 @@ fn a_crash_or_a_pause_does_not_strand_a_lock_in_a_preempted_thread() {
 }
 
 #[isolated::test]
-fn an_unmodelled_call_is_named_with_its_caller() {
+fn an_unmodeled_call_is_named_with_its_caller() {
     #[inline(never)]
     fn set_up_ring() {
         // SAFETY: the simulation never makes this call.

@@ -21,12 +21,12 @@ pub enum Bug {
     /// A recovery read does not fence the ledger. A bookie that missed the fence request can report
     /// an entry as missing, and then accept it from the old writer.
     ///
-    /// Modelled on BookKeeper issue 2614, "Existing fencing not enough to prevent data loss".
+    /// Modeled on BookKeeper issue 2614, "Existing fencing not enough to prevent data loss".
     UnfencedRecoveryRead,
     /// A bookie does not write a fence to its journal. After a restart, it helps the old writer to
     /// confirm entries beyond the end of a closed ledger.
     ///
-    /// Modelled on the lost fenced status in BookKeeper's proposal for running without the journal.
+    /// Modeled on the lost fenced status in BookKeeper's proposal for running without the journal.
     FenceInMemory,
 }
 

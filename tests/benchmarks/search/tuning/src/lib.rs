@@ -1,7 +1,7 @@
 //! Protocols with rare planted bugs, for tuning the search.
 //!
 //! Each protocol implements the same key-value store, and the only check is that the clients'
-//! history is linearizable. Each bug is modelled on a published one, and random cases find it less
+//! history is linearizable. Each bug is modeled on a published one, and random cases find it less
 //! than once in 5,000 tries. `repros` has a shrunk case for each bug.
 
 mod ledger;

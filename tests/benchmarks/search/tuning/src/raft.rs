@@ -17,18 +17,18 @@ pub enum Bug {
     /// A server clears its vote whenever it becomes a follower, even within a term. A late vote
     /// request then elects a second leader of that term.
     ///
-    /// Modelled on akka-raft issue 56, "Nodes should not forget who they voted for".
+    /// Modeled on akka-raft issue 56, "Nodes should not forget who they voted for".
     VoteCleared,
     /// Read IDs start again from 1 after a restart. A late answer to a read of the previous
     /// incarnation then gives a new read a stale index.
     ///
-    /// Modelled on etcd issue 20418, in which late responses match a read context that is used
+    /// Modeled on etcd issue 20418, in which late responses match a read context that is used
     /// again. There the cause of the reuse is a retry, not a restart.
     ReadIdReused,
     /// A leader commits entries of earlier terms as soon as a majority stores them. If a batch ends
     /// before the leader's no-op, another server can still win an election and overwrite them.
     ///
-    /// Modelled on Figure 8 of the Raft paper (Ongaro and Ousterhout, 2014).
+    /// Modeled on Figure 8 of the Raft paper (Ongaro and Ousterhout, 2014).
     OldTermCommit,
 }
 

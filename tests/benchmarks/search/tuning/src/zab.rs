@@ -20,17 +20,17 @@ pub enum Bug {
     /// A follower stores the new epoch before the leader's history. If it crashes in between, it
     /// can win the next election with a log that lacks committed transactions.
     ///
-    /// Modelled on ZOOKEEPER-4643.
+    /// Modeled on ZOOKEEPER-4643.
     EpochBeforeHistory,
     /// A follower acknowledges the leader's history before it has synced it to disk. The leader
     /// commits that history, and a power loss then leaves it on a minority.
     ///
-    /// Modelled on ZOOKEEPER-4646.
+    /// Modeled on ZOOKEEPER-4646.
     AckBeforeSync,
     /// Peers are ranked by their last zxid alone. An uncommitted transaction of one epoch then
     /// outranks an older transaction that a later epoch has committed.
     ///
-    /// Modelled on ZOOKEEPER-1082, which made the election consider the current epoch.
+    /// Modeled on ZOOKEEPER-1082, which made the election consider the current epoch.
     ElectByZxid,
 }
 

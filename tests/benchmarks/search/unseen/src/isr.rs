@@ -21,10 +21,10 @@ const CONTROLLER: NodeId = NodeId(0);
 #[serde(crate = "tribunal::serde")]
 pub enum Bug {
     /// A follower truncates to the offset in the leader's first answer, although the leader does
-    /// not know the follower's last epoch. Modelled on KIP-279 (KAFKA-6361).
+    /// not know the follower's last epoch. Modeled on KIP-279 (KAFKA-6361).
     SingleTruncation,
     /// A follower joins the ISR when it reaches the leader's high watermark, even if that is below
-    /// the start of the leader's epoch. Modelled on KAFKA-7128.
+    /// the start of the leader's epoch. Modeled on KAFKA-7128.
     LaggingWatermark,
 }
 

@@ -11,14 +11,14 @@ use tribunal::prelude::*;
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(crate = "tribunal::serde")]
 pub enum Bug {
-    /// An acceptor accepts a proposal of a higher ballot without raising its promise. Modelled on
+    /// An acceptor accepts a proposal of a higher ballot without raising its promise. Modeled on
     /// the misreading that Marc Brooker describes in "The Bug in Paxos Made Simple" (2021).
     AcceptWithoutPromise,
     /// The response to an earlier heartbeat confirms the leader's ballot for a later read.
-    /// Modelled on etcd issue 20418, "Stale reads caused by process pausing".
+    /// Modeled on etcd issue 20418, "Stale reads caused by process pausing".
     StaleConfirmation,
     /// A new leader proposes the first value that it finds in the promises, instead of the one
-    /// with the highest ballot. Modelled on the Paxos bug in Yabandeh et al., "CrystalBall" (NSDI
+    /// with the highest ballot. Modeled on the Paxos bug in Yabandeh et al., "CrystalBall" (NSDI
     /// 2009), in which the leader took the value of the last promise.
     FirstValue,
 }

@@ -12,15 +12,15 @@ use tribunal::prelude::*;
 #[serde(crate = "tribunal::serde")]
 pub enum Bug {
     /// A replica that hears from a newer view truncates its log to the commit number and adopts
-    /// the view before the state transfer has completed. Modelled on the defect in section 5.2 of
+    /// the view before the state transfer has completed. Modeled on the defect in section 5.2 of
     /// the paper that Jack Vanlightly reports in part 3 of his TLA+ analysis of it (2022).
     EarlyTruncation,
-    /// A replica does not store the view number when it joins a view change. Modelled on the
+    /// A replica does not store the view number when it joins a view change. Modeled on the
     /// defect in the paper's diskless recovery that Michael, Ports, Sharma and Szekeres report in
     /// "Recovering Shared Objects Without Stable Storage" (DISC 2017).
     VolatileView,
     /// A replica that has missed a view change keeps its uncommitted commands, and asks only for
-    /// later ones. Modelled on KAFKA-7164, in which a follower that had missed a leader change did
+    /// later ones. Modeled on KAFKA-7164, in which a follower that had missed a leader change did
     /// not truncate its log.
     KeptSuffix,
 }

@@ -29,20 +29,20 @@ enum Bug {
     None,
     /// A read returns the newest version without first storing it on a majority.
     ///
-    /// Needs a write that reaches one node, then two reads. Modelled on the review of
+    /// Needs a write that reaches one node, then two reads. Modeled on the review of
     /// <https://github.com/scylladb/scylladb/pull/29387>.
     NoWriteBack,
     /// A write goes to the peers before the local log, so a restart can issue its tag again.
     ///
     /// Needs a crash while one peer has a write, then a write whose quorum lacks that peer, then
-    /// two reads. Modelled on a hazard that phxpaxos avoids:
+    /// two reads. Modeled on a hazard that phxpaxos avoids:
     /// <https://github.com/Tencent/phxpaxos/issues/145>.
     TagReused,
     /// A record takes two writes. Recovery leaves half of one in the log, which hides all later
     /// records from the next recovery.
     ///
     /// Needs a crash inside a record, a write that one peer misses, a second crash, then a read.
-    /// Modelled on <https://github.com/pmcfadin/cqlite/issues/1390>.
+    /// Modeled on <https://github.com/pmcfadin/cqlite/issues/1390>.
     TornTailKept,
 }
 

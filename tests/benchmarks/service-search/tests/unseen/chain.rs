@@ -37,7 +37,7 @@ enum Bug {
     /// Needs one fault: a cut or pause of the tail that outlasts a write. A read must then reach
     /// it before the new chain does.
     ///
-    /// Modelled on <https://github.com/etcd-io/etcd/issues/741>.
+    /// Modeled on <https://github.com/etcd-io/etcd/issues/741>.
     LocalRead,
     /// The master does not sync its folder after a change of the chain, so a power loss can bring
     /// back a chain whose head has missed writes.
@@ -45,7 +45,7 @@ enum Bug {
     /// Needs three faults in order: the loss of the head, a power loss of the master before the
     /// head returns, and the loss of another replica, which gives that head a new epoch.
     ///
-    /// Modelled on <https://github.com/ClickHouse/ClickHouse/issues/111348> and
+    /// Modeled on <https://github.com/ClickHouse/ClickHouse/issues/111348> and
     /// <https://github.com/etcd-io/etcd/issues/6368>.
     RenameNotSynced,
     /// After a restart, the master takes every member of the chain to be up to date.
@@ -53,7 +53,7 @@ enum Bug {
     /// Needs three faults in order: the loss of a replica during a write, one cut that
     /// takes the other two just as it rejoins, and a crash of the master before they return.
     ///
-    /// Modelled on <https://github.com/elastic/elasticsearch/issues/14671> and
+    /// Modeled on <https://github.com/elastic/elasticsearch/issues/14671> and
     /// <https://github.com/cloudnative-pg/cloudnative-pg/issues/1688>.
     JoinerTrusted,
 }

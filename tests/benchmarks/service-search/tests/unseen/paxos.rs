@@ -40,7 +40,7 @@ enum Bug {
     /// Needs one fault: a cut that isolates a proposer just after its `accept` has left, during
     /// which clients read its value and overwrite it.
     ///
-    /// Modelled on <https://github.com/atomix/atomix/pull/418> (sessions that a snapshot does not
+    /// Modeled on <https://github.com/atomix/atomix/pull/418> (sessions that a snapshot does not
     /// restore) and <https://github.com/CurvineIO/curvine/issues/676>.
     SnapshotWithoutIds,
     /// Recovery reads the votes for open slots, but leaves them out of the compacted journal.
@@ -48,7 +48,7 @@ enum Bug {
     /// Needs three faults in order: a cut that makes one node miss a write, and two crashes of the
     /// node that only voted for it. The write's proposer must then be the slower peer of a read.
     ///
-    /// Modelled on <https://github.com/Log2n-io/Typhon/issues/715>.
+    /// Modeled on <https://github.com/Log2n-io/Typhon/issues/715>.
     VotesCompacted,
 }
 

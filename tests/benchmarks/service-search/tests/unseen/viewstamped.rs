@@ -37,7 +37,7 @@ enum Bug {
     /// Needs two faults in order: a cut that isolates the primary while it takes a call, and, after
     /// it has rejoined, a cut or crash that leads to a view change which chooses its log.
     ///
-    /// Modelled on <https://github.com/apache/kafka/pull/4882> and
+    /// Modeled on <https://github.com/apache/kafka/pull/4882> and
     /// <https://github.com/ravendb/ravendb/pull/9325>.
     TailKept,
     /// A view is saved only once it has started. A replica that restarts during a view change
@@ -46,7 +46,7 @@ enum Bug {
     /// Needs three faults in order: a cut that isolates the primary, a pause or cut of the next
     /// primary before it announces the view, and a crash of the third replica.
     ///
-    /// Modelled on <https://github.com/vmware/concord-bft/pull/805>, and on the rule in
+    /// Modeled on <https://github.com/vmware/concord-bft/pull/805>, and on the rule in
     /// <https://github.com/tigerbeetle/tigerbeetle/pull/426>.
     ViewForgotten,
     /// A backup saves that its log belongs to the new view before it saves that log.
@@ -55,7 +55,7 @@ enum Bug {
     /// a crash of that backup between the two saves, and the loss of the new primary before it
     /// sends the log again.
     ///
-    /// Modelled on <https://github.com/apache/zookeeper/pull/2028>.
+    /// Modeled on <https://github.com/apache/zookeeper/pull/2028>.
     ViewBeforeLog,
 }
 

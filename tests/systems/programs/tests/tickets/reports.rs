@@ -55,9 +55,9 @@ pub fn assert_has(report: &str, parts: &[&str]) {
 
 #[test]
 #[ignore = "slow"]
-fn one_run_lists_every_unmodelled_call() {
-    let test = test("tickets::reports::one_run_lists_every_unmodelled_call");
-    let report = failure(&test, |trial| one_server(trial, "unmodelled"));
+fn one_run_lists_every_unmodeled_call() {
+    let test = test("tickets::reports::one_run_lists_every_unmodeled_call");
+    let report = failure(&test, |trial| one_server(trial, "unmodeled"));
     assert_has(
         &report,
         &[

@@ -115,7 +115,7 @@ fn a_failed_cas_is_an_observation_only_if_its_error_says_so() {
 }
 
 #[test]
-fn colour_codes_in_values_are_data() {
+fn color_codes_in_values_are_data() {
     for text in ["{:type :ok :value \"\u{1b}[31mred\"}", "type,f,value\nok,read,\u{1b}[31mred"] {
         assert_eq!(decode(text.into()), text);
     }

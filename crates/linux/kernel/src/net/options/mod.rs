@@ -15,7 +15,7 @@ pub(crate) const DEFAULT_BUFFER: usize = 212_992;
 #[derive(Clone, Copy)]
 pub(crate) enum Decision {
     /// An integer that takes effect, with its default.
-    Modelled(i32, Rule),
+    Modeled(i32, Rule),
     /// An integer that is only read back, because it cannot change what a program observes.
     Stored(i32, Rule),
     /// A value that `getsockopt` and `setsockopt` handle themselves.
@@ -60,7 +60,7 @@ impl Opt {
 
     fn default_and_rule(self) -> (i32, Rule) {
         match self.decision() {
-            Decision::Modelled(default, rule) | Decision::Stored(default, rule) => (default, rule),
+            Decision::Modeled(default, rule) | Decision::Stored(default, rule) => (default, rule),
             _ => (0, Rule::Any),
         }
     }

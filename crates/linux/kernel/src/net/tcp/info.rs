@@ -39,7 +39,7 @@ impl Net {
 
 impl Kernel {
     /// Returns the value of `TCP_INFO`. The state and a listener's queue are exact. The rest
-    /// describes a healthy connection, because segment sizes and congestion are not modelled.
+    /// describes a healthy connection, because segment sizes and congestion are not modeled.
     pub(crate) fn tcp_info(&self, id: usize) -> Vec<u8> {
         use State::*;
         const STATES: [State; 11] = [

@@ -14,7 +14,7 @@ use crate::os::raw;
 use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// The length of the longest cycle that is recognised, in instructions.
+/// The length of the longest cycle that is recognized, in instructions.
 const MAX_CYCLE: usize = 2000;
 /// The longest cycle that the first interrupt looks for. Most threads that run long are computing,
 /// and a step costs as much as a system call. Each further interrupt looks four times as far.

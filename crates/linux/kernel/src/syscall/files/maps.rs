@@ -27,7 +27,7 @@ fn pages(call: &Call<'_>, start: Addr, len: usize) -> SysResult<Range<usize>> {
 
 /// Returns the flags for the real `mmap`. Whether pages can be locked depends on the host's limits.
 pub(crate) fn host_flags(flags: i32) -> i32 {
-    flags & (MMAP.bits(|it| it == Decision::Modelled) | libc::MAP_TYPE) & !MAP_LOCKED
+    flags & (MMAP.bits(|it| it == Decision::Modeled) | libc::MAP_TYPE) & !MAP_LOCKED
 }
 
 pub(crate) fn mmap(

@@ -1,4 +1,4 @@
-//! The calls that only separate programs can make, or that are modelled more fully for programs
+//! The calls that only separate programs can make, or that are modeled more fully for programs
 //! than for closures, which run in our own process.
 
 pub(super) mod interrupts;

@@ -1,6 +1,6 @@
 //! Aids for bringing up a new program: the list of the calls that it misses, and a trace of all.
 //!
-//! A call that is not modelled fails, and the program goes on, so that one run finds the others
+//! A call that is not modeled fails, and the program goes on, so that one run finds the others
 //! too. Such a run always ends with a [`Halt`](crate::Halt), whatever the program does next.
 
 use crate::errno::{Errno, SysResult, unsupported};
@@ -43,7 +43,7 @@ impl Kernel {
         (rest.is_empty() || is_member).then_some(Tracer { prefix, mask: self.config.mask })
     }
 
-    /// Records a call that is not modelled, and returns its likeliest error on a kernel without it.
+    /// Records a call that is not modeled, and returns its likeliest error on a kernel without it.
     /// `what` is the missing part, or empty if that is the whole call.
     pub(super) fn survey(
         &mut self,

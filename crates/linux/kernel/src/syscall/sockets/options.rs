@@ -76,7 +76,7 @@ pub(in crate::syscall) fn getsockopt(
             Decision::Fixed(None, _) => return fail(libc::ENOPROTOOPT),
             Decision::Unknown => return unsupported(format!("getsockopt({})", option.name())),
             Decision::Custom => get_custom(call, open, option)?,
-            Decision::Modelled(..) | Decision::Stored(..) => {
+            Decision::Modeled(..) | Decision::Stored(..) => {
                 encoded(&get_integer(call, open, option))
             }
         };
@@ -197,7 +197,7 @@ pub(in crate::syscall) fn setsockopt(
             Decision::Fixed(_, errno) => return fail(errno),
             Decision::Unknown => return unsupported(format!("setsockopt({})", option.name())),
             Decision::Custom => set_custom(call, open, option, value)?,
-            Decision::Modelled(..) | Decision::Stored(..) => {
+            Decision::Modeled(..) | Decision::Stored(..) => {
                 let value = match value.len {
                     1..4 if level == IPPROTO_IP => value.get::<u8>(call)?.into(),
                     _ => value.get::<i32>(call)?,

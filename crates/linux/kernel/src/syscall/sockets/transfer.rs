@@ -73,7 +73,7 @@ fn destination(
     }
 }
 
-/// Refuses the flags that a send cannot honour. Linux ignores those that nothing here mentions,
+/// Refuses the flags that a send cannot honor. Linux ignores those that nothing here mentions,
 /// such as `MSG_CONFIRM`, and `MSG_ZEROCOPY` without `SO_ZEROCOPY`.
 fn check_send_flags(socket: Socket, flags: i32) -> SysResult<()> {
     const MSG_PROBE: i32 = 0x10;

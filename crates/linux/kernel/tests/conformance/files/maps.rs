@@ -143,7 +143,7 @@ fn anonymous_memory_works() {
 #[isolated::test]
 fn a_library_of_the_host_can_be_loaded() {
     let load = |_: &std::path::Path| {
-        // SAFETY: the names have terminating zeros, and this part of glibc is safe to initialise.
+        // SAFETY: the names have terminating zeros, and this part of glibc is safe to initialize.
         unsafe {
             let library = dlopen(c"libresolv.so.2".as_ptr(), RTLD_NOW);
             !library.is_null() && !dlsym(library, c"inet_net_pton".as_ptr()).is_null()

@@ -135,7 +135,7 @@ fn timeouts_and_linger_read_back() {
 }
 
 #[isolated::test]
-fn an_option_that_is_not_modelled_is_named() {
+fn an_option_that_is_not_modeled_is_named() {
     let result =
         simulated(|_| socket(AF_INET6, SOCK_STREAM)?.set(IPPROTO_IPV6, IPV6_ADDRFORM, &[2]));
     let halt = result.expect_err("the option is refused").to_string();

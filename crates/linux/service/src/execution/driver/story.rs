@@ -1,7 +1,7 @@
 //! Adds to a run's story, and to the campaign's statistics.
 //!
 //! A *story* is the account of one run that the user reads. A *campaign* is all the cases of a
-//! test. Its report sums up their *marks*, which count labelled events such as a command's success,
+//! test. Its report sums up their *marks*, which count labeled events such as a command's success,
 //! and their *samples*, which are measurements. A *history* is the list of operations and results
 //! that a checker judges.
 

@@ -10,7 +10,7 @@ use world::FaultKind;
 /// The salt that makes this module's random choices independent of other uses of the case's seed.
 const KEY: u64 = u64::from_be_bytes(*b"stepping");
 
-/// The most steps of a case, which take about 0.2 s. Two new threads of an unoptimised Rust test
+/// The most steps of a case, which take about 0.2 s. Two new threads of an unoptimized Rust test
 /// need most of them for a race on a `HashMap`.
 const BUDGET: u32 = 24_000;
 

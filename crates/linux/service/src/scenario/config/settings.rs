@@ -1,7 +1,7 @@
 //! Reads and writes the settings that apply to a whole case, and not to one of its machines.
 //!
-//! A saved case must replay under the rules with which it was found. So newer behaviour is a
-//! setting that new cases turn on, and a file that omits it gets the old behaviour.
+//! A saved case must replay under the rules with which it was found. So newer behavior is a
+//! setting that new cases turn on, and a file that omits it gets the old behavior.
 //!
 //! [`world::Case`] is released and exhaustive, and cannot gain a field. A file therefore stores the
 //! settings in its first machine's [`Config`], some in `choices` and the rest in `case`. The case's

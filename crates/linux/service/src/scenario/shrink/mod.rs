@@ -1,7 +1,7 @@
 //! The passes of the shrinker that know a service's configurations and events.
 //!
 //! They add to `explorer`'s passes: a quick one for programs, and a last one that derives
-//! *anchors*. An anchor ties a fault, a call or a preemption to a labelled system call, for which
+//! *anchors*. An anchor ties a fault, a call or a preemption to a labeled system call, for which
 //! the kernel has a `Cue`.
 
 mod choices;

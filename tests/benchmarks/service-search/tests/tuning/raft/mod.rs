@@ -23,20 +23,20 @@ enum Bug {
     None,
     /// A leader answers reads from its own state, even if another has replaced it.
     ///
-    /// Needs one fault: A is cut off, B commits a write, and A answers a read. Modelled on
+    /// Needs one fault: A is cut off, B commits a write, and A answers a read. Modeled on
     /// <https://github.com/canonical/go-dqlite/issues/207>.
     LocalRead,
     /// A voter compares the lengths of logs and ignores their last terms.
     ///
     /// Needs two faults in order. A is cut off and logs two calls, and B commits a write. B then
-    /// loses power before it has repaired A's log, so A can win and erase the write. Modelled on
+    /// loses power before it has repaired A's log, so A can win and erase the write. Modeled on
     /// <https://github.com/sile/noraft/pull/22>.
     LongerLogWins,
     /// A follower acknowledges entries at once, and syncs them when it learns of their commit.
     ///
     /// Needs three faults in order. One follower is cut off, so a write commits without it. The
     /// other loses power before the next heartbeat. A then loses power before it has sent the
-    /// write again, and the followers elect a leader that lacks it. Modelled on
+    /// write again, and the followers elect a leader that lacks it. Modeled on
     /// <https://github.com/camunda/camunda/issues/4160>.
     AckBeforeSync,
     /// A follower drops a conflicting suffix only in memory. After a restart the suffix is back,
@@ -44,7 +44,7 @@ enum Bug {
     ///
     /// Needs three faults in order. A is cut off and logs a call, which B's entries later replace.
     /// A restarts, and then skips B's next write because it has an entry of that index and term.
-    /// B stops, and A wins and answers a read. Modelled on the revived entries of
+    /// B stops, and A wins and answers a read. Modeled on the revived entries of
     /// <https://github.com/etcd-io/etcd/issues/22442>.
     TruncationLost,
     /// A follower limits the leader's commit index by the length of its own log, instead of by the
@@ -52,7 +52,7 @@ enum Bug {
     ///
     /// Needs three faults in order. A is cut off and logs two calls, and B commits a write. A
     /// restarts, so it gets a heartbeat before B's entries, and applies its own in their place. B
-    /// stops, and A wins and answers a read. Modelled on
+    /// stops, and A wins and answers a read. Modeled on
     /// <https://github.com/atomix/copycat/issues/265>.
     UnmatchedCommit,
 }
