@@ -89,8 +89,16 @@ fn own_code() -> Option<Range<u64>> {
     Some(base + code.p_vaddr..base + code.p_vaddr + code.p_memsz)
 }
 
-/// Returns whether Rust allocates from the C library, which hands out the block freed last.
+/// Returns whether Rust allocates from the C library.
 fn uses_libc_malloc(own_code: &Range<u64>) -> bool {
+    // An allocation that finds glibc's cache empty may fill it, and a full cache does not take the
+    // freed block. The first try leaves the cache with a block, so the second is reliable.
+    let shares_heap = malloc_reuses_a_box() || malloc_reuses_a_box();
+    shares_heap && !own_code.contains(&(libc::malloc as *const () as u64))
+}
+
+/// Returns whether `malloc` hands out the block that Rust has just freed.
+fn malloc_reuses_a_box() -> bool {
     const SIZE: usize = 200;
     let block = black_box(Box::new([0_u8; SIZE]));
     let freed = block.as_ptr().addr();
@@ -102,7 +110,7 @@ fn uses_libc_malloc(own_code: &Range<u64>) -> bool {
         libc::free(block);
         block.addr()
     };
-    next == freed && !own_code.contains(&(libc::malloc as *const () as u64))
+    next == freed
 }
 
 fn is_own_code(address: u64) -> bool {
@@ -243,4 +251,26 @@ fn step(inside: &InKernel, context: &ucontext_t) -> bool {
 
     continue_stretch(&mut simulation);
     MODE.get() == Mode::Stepped
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_default_allocator_is_recognized_in_a_fragmented_heap() {
+        let code = own_code().expect("an executable");
+        let block = || black_box(Box::new([0_u8; 200]));
+
+        // The kept blocks stop the freed ones from merging, and a large request sorts those.
+        let (freed, _kept): (Vec<_>, Vec<_>) = (0..100).map(|_| (block(), block())).unzip();
+        drop(freed);
+        drop(black_box(vec![1_u8; 50_000]));
+
+        let mut taken = Vec::with_capacity(50);
+        for _ in 0..50 {
+            assert!(uses_libc_malloc(&code), "after {} blocks", taken.len());
+            taken.push(block());
+        }
+    }
 }
