@@ -108,9 +108,6 @@ pub struct Options {
     /// Whether a system's calls can be swept.
     #[doc(hidden)]
     pub has_sweep: bool,
-    /// Whether reports call the fault `cut` by its other name, `partition`.
-    #[doc(hidden)]
-    pub says_partition: bool,
     /// Whether the test is a function without arguments or a command, and so has no machines.
     #[doc(hidden)]
     pub is_plain: bool,
@@ -200,17 +197,6 @@ impl Options {
     /// Returns whether a body that ends without clients is its own client.
     pub(crate) fn may_be_solo(&self) -> bool {
         !self.expects_clients && !self.client_kind.is_system()
-    }
-
-    /// Returns the user's word for the kind of fault with this name.
-    pub(crate) fn fault_word<'a>(&self, name: &'a str) -> &'a str {
-        if self.says_partition && name == FaultKind::Cut.name() { "partition" } else { name }
-    }
-
-    /// Lists kinds of faults in the user's words.
-    pub(crate) fn fault_words(&self, kinds: Faults, separator: &str) -> String {
-        let list = kinds.list(",");
-        Vec::from_iter(list.split(',').map(|name| self.fault_word(name))).join(separator)
     }
 
     /// Returns the kinds of `available_during`. A client that crashes cannot get its answer.

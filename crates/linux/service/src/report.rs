@@ -6,7 +6,9 @@ use crate::evidence::rules::{Campaign, NETWORK_FAULTS, NO_TRAFFIC};
 use crate::evidence::strays::stray_warning;
 use crate::evidence::{Check, Count, Fact, Hit};
 use crate::execution;
-use crate::kinds::{AIMED_KINDS, ALL_KINDS, LATENCY, NOT_EXERCISED, REPEATS};
+use crate::kinds::{
+    AIMED_KINDS, ALL_KINDS, LATENCY, NOT_EXERCISED, REPEATS, fault_word, fault_words,
+};
 use crate::options::{ClientKind, Options};
 use crate::scenario::sweep::Size;
 use explorer::story::plural;
@@ -40,8 +42,7 @@ struct Failovers {
 impl Campaign<'_> {
     /// Formats the number of cases, and how often each kind of fault hit a call.
     pub(crate) fn tried(&self) -> String {
-        let faults =
-            self.report.faults.iter().map(|(kind, tally)| (self.options.fault_word(kind), tally));
+        let faults = self.report.faults.iter().map(|(kind, tally)| (fault_word(kind), tally));
         let faults: Vec<String> =
             faults.map(|(kind, it)| format!("{kind} {}/{}", it.effective, it.drawn)).collect();
         let (begun, ok) = self.report.operations;
@@ -300,9 +301,7 @@ impl Campaign<'_> {
         }
         let faults = self.unchecked_faults_by_kind().into_iter();
         let faults: Vec<_> = faults
-            .map(|(kind, count, all)| {
-                format!("{} {}/{all}", self.options.fault_word(kind), count.cases)
-            })
+            .map(|(kind, count, all)| format!("{} {}/{all}", fault_word(kind), count.cases))
             .collect();
         if !faults.is_empty() {
             lines.push(format!("  unchecked  after a fault (cases): {}", faults.join(", ")));
@@ -492,14 +491,12 @@ impl Campaign<'_> {
         let source = if totals.has(&Fact::ScriptedFault) { "generated " } else { "" };
         let mut untested = Vec::from_iter(self.unreached_failovers());
         for (kind, _) in report.faults.iter().filter(|(_, tally)| tally.effective == 0) {
-            let kind = self.options.fault_word(kind);
+            let kind = fault_word(kind);
             untested.push(format!("{source}{kind}: it took effect in no case"));
         }
         let listed = self.kinds.all().map(world::parts::AnyKind::name);
-        let undrawn: Vec<_> = listed
-            .filter(|kind| !report.faults.contains_key(*kind))
-            .map(|kind| self.options.fault_word(kind))
-            .collect();
+        let undrawn: Vec<_> =
+            listed.filter(|kind| !report.faults.contains_key(*kind)).map(fault_word).collect();
         if !undrawn.is_empty() {
             untested.push(format!("the {source}kinds that no case had: {}", undrawn.join(", ")));
         }
@@ -519,10 +516,8 @@ impl Campaign<'_> {
         let implied = self.options.requests.map_or(Faults::NONE, |_| REPEATS);
         let off = ALL_KINDS.without(self.kinds.and(implied));
         if !off.is_empty() && self.options.client_kind != ClientKind::Maelstrom {
-            untested.push(format!(
-                "the kinds that are not in `faults`: {}",
-                self.options.fault_words(off, ", ")
-            ));
+            untested
+                .push(format!("the kinds that are not in `faults`: {}", fault_words(off, ", ")));
         }
         untested.iter().map(|what| format!("  not exercised   {what}")).collect()
     }

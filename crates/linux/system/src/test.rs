@@ -106,7 +106,6 @@ fn options(file: &File) -> Options {
     options.adapts_deadline = file.deadline_s.is_none();
     let mut conditions = file.machines.values().flat_map(|group| group.managed.conditions.values());
     options.has_plain_dependency = conditions.any(|it| *it == Condition::Started);
-    options.says_partition = !file.text.parse().is_ok_and(|table| lists_cut(&table));
     options.name_server = file.has_name_server();
     options.requests = requests::declared::of(file).map(|it| &*Box::leak(Box::new(it)));
     if file.plain_command().is_some() {
@@ -129,15 +128,6 @@ fn options(file: &File) -> Options {
             has_final: it.has_final(),
         });
     options
-}
-
-/// Returns whether any `faults` in a file has the word `cut`. The parsed kinds have lost their
-/// spelling. Other files get `partition`, which is also the word of scripts and stories.
-fn lists_cut(table: &toml::Table) -> bool {
-    table.iter().any(|(key, value)| match value.as_table() {
-        Some(inner) => lists_cut(inner),
-        None => key == "faults" && value.to_string().contains("cut"),
-    })
 }
 
 /// Prints which machines of the first run are ready.

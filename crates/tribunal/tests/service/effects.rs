@@ -48,8 +48,8 @@ macro_rules! takes_effect {
     )*};
 }
 
-takes_effect!(cut slow_link loss crash restart crash_loop pause power_loss reboot failed_sync);
-takes_effect!(full_disk slow_sync wall_jump retry duplicate_request);
+takes_effect!(partition slow_link loss crash restart crash_loop pause power_loss reboot);
+takes_effect!(failed_sync full_disk slow_sync wall_jump retry duplicate_request);
 
 /// Aborts at its sixth start, if each earlier process has answered a call.
 async fn fragile(address: SocketAddr, folder: PathBuf) -> io::Result<()> {

@@ -15,7 +15,7 @@ struct Buy(u8);
 /// redb trusts pages that never reached the disk, and a power loss then corrupts the database.
 #[tribunal::test(
     seeds = 200,
-    faults = "crash,restart,crash_loop,pause,power_loss,full_disk,slow_sync,cut,delay,\
+    faults = "crash,restart,crash_loop,pause,power_loss,full_disk,slow_sync,partition,delay,\
               loss,slow_link,client_crash,rate,wall_jump"
 )]
 async fn one_ticket_each(trial: Trial) -> Verdict {
@@ -32,7 +32,7 @@ async fn a_lost_update_is_found_out(trial: Trial) -> Verdict {
     tickets(trial, Mistake::LooksThenGives).await
 }
 
-#[tribunal::test(seeds = 200, faults = "crash,cut,delay", expected = "violated")]
+#[tribunal::test(seeds = 200, faults = "crash,partition,delay", expected = "violated")]
 async fn a_second_purchase_is_found_out(trial: Trial) -> Verdict {
     tickets(trial, Mistake::BuysAgain).await
 }

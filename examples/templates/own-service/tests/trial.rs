@@ -19,13 +19,13 @@ fn ops() -> impl Strategy<Value = Op> {
 }
 
 /// A server that writes before it answers is correct.
-#[tribunal::test(seeds = 200, faults = "crash,power_loss,cut,pause,reset,dns,early_crash")]
+#[tribunal::test(seeds = 200, faults = "crash,power_loss,partition,pause,reset,dns,early_crash")]
 async fn what_is_acknowledged_is_there(trial: Trial) -> Verdict {
     acknowledged(trial, Writes::First).await
 }
 
 /// A server that answers before it writes loses data in one crash.
-#[tribunal::test(seeds = 200, faults = "crash,power_loss,cut,pause", expected = "violated")]
+#[tribunal::test(seeds = 200, faults = "crash,power_loss,partition,pause", expected = "violated")]
 async fn an_early_answer_is_found_out(trial: Trial) -> Verdict {
     acknowledged(trial, Writes::Later).await
 }

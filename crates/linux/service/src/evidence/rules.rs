@@ -6,7 +6,7 @@
 use super::recovery::MARK_ADVICE;
 use super::{Check, Count, Fact, Hit, Totals};
 use crate::evidence::strays::stray_warning;
-use crate::kinds::DESTRUCTIVE;
+use crate::kinds::{DESTRUCTIVE, fault_word, fault_words};
 use crate::options::{ClientKind, Options, Varied};
 use explorer::Report;
 use explorer::story::plural;
@@ -99,7 +99,7 @@ impl Campaign<'_> {
 
     /// Returns a reason with its seed, and the setting with which a test accepts it.
     fn unless_intended(&self, name: &str, seed: Seed, text: String) -> Option<Reason> {
-        let word = self.options.fault_word(name);
+        let word = fault_word(name);
         let text = format!(
             "{text}. See seed {seed}. If that is intended, set `allow_unchecked = [{word:?}]`"
         );
@@ -138,7 +138,7 @@ impl Campaign<'_> {
             format!(
                 "no listed fault can reach any machine: {}. List them in a machine's own \
                  `faults` too",
-                self.options.fault_words(self.kinds, ", ")
+                fault_words(self.kinds, ", ")
             )
         })
     }
@@ -296,7 +296,7 @@ impl Campaign<'_> {
                 continue;
             };
             let Hit { kind, group } = hit;
-            let word = self.options.fault_word(kind.name());
+            let word = fault_word(kind.name());
             let advice = advice_for(unchecked.cases);
             let on = group.as_ref().map(|group| format!(" on {group}")).unwrap_or_default();
             let text = format!(
@@ -355,7 +355,7 @@ impl Campaign<'_> {
         };
         for (kind, enough) in MUST_HIT {
             if tally(kind).drawn >= enough && tally(kind).effective == 0 {
-                let word = options.fault_word(kind.name());
+                let word = fault_word(kind.name());
                 reasons.push(format!(
                     "{word} hit no call in {} cases, because no node was serving clients at the \
                      time: {advice}, or leave {word} out of `faults`",

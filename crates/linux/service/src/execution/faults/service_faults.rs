@@ -5,6 +5,7 @@ use crate::evidence::recovery::{Asked, RequiredCall, Response};
 use crate::execution::state::agenda::{Due, FIRST_STOP};
 use crate::execution::state::faults::{ServiceFaults, Started};
 use crate::execution::state::{SharedRun, State, ip};
+use crate::kinds::fault_words;
 use crate::scenario::anchors;
 use crate::scenario::event::EventData;
 use crate::scenario::faults::{self, Effect, ServiceFault};
@@ -340,8 +341,8 @@ impl State {
             .facts
             .extend((!kinds.is_empty() && failure.is_none()).then_some(Fact::Available));
         if let Some(why) = failure {
-            let kinds = self.options.fault_words(kinds, ", ");
-            let required = self.options.fault_words(required, ",");
+            let kinds = fault_words(kinds, ", ");
+            let required = fault_words(required, ",");
             let text = format!(
                 "{} got no answer to call {call}, although `available_during` is {required:?} and \
                  the faults so far are: {kinds}\n  {why}",

@@ -7,6 +7,7 @@
 use crate::execution::faults::exposure::is_stall;
 use crate::execution::state::State;
 use crate::execution::state::trace::RunEvent;
+use crate::kinds::fault_word;
 use crate::scenario::event::EventData;
 use crate::scenario::{anchors, faults};
 use explorer::engine::Meaning;
@@ -50,7 +51,7 @@ impl State {
         let mut named = BTreeSet::new();
         for event in events.iter_mut().filter(|event| event.what == EventKind::Fault) {
             let Some(kind) = self.fault_kind(event) else { continue };
-            let word = self.options.fault_word(kind.name());
+            let word = fault_word(kind.name());
             let is_said = event.text.replace(' ', "_").contains(word);
             if named.insert(event.origin) && !is_said {
                 event.text += &format!(" ({word})");
