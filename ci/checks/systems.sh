@@ -210,7 +210,8 @@ cluster_is() {
   local seconds
   seconds=$(cost "$target/debug/tribunal" test "$2" --seeds "$3" --no-shrink --out "$work/report" "${@:4}")
   report "$work/report" ".verdict == \"$1\"" >/dev/null || fail "$2 is not '$1': $(<"$work/output")"
-  echo "$2: $1 after $(report "$work/report" .cases) cases, in $seconds CPU seconds"
+  echo "$2: $1 after $(report "$work/report" .cases) cases, in $seconds CPU seconds;" \
+    "$(report "$work/report" '.evidence.failovers.cases // 0') had a failover"
 }
 
 # Fails unless the last campaign had a failover in at least the share $1 of its cases.
@@ -235,7 +236,7 @@ check_clusters() {
   cp -r examples/clusters "$work"
   cd "$work/clusters" || return
 
-  for file in etcd.toml:16 etcd-five.toml:8 nats.toml:8 patroni.toml:4; do
+  for file in etcd.toml:16 etcd-five.toml:8 patroni.toml:4; do
     cluster_is holds "${file%:*}" "${file#*:}"
     fails_over 0.25
   done
@@ -252,6 +253,9 @@ check_clusters() {
   cluster_is violated etcd-lease.toml 1
   grep -q "the lease was revoked" "$work/output" || fail "$(<"$work/output")"
   step ./etcd-lease.sh
+  cluster_is violated nats.toml 64
+  fails_with "delivery / lost"
+  PATH=$PATH:/usr/sbin step ./nats-old-leader.sh
   cluster_is violated nats-bit-rot-script.toml 4
   grep -q "messages are missing" "$work/output" || fail "$(<"$work/output")"
   PATH=$PATH:/usr/sbin step ./nats-bit-rot.sh
