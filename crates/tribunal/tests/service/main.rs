@@ -220,6 +220,7 @@ fn every_kind_of_fault_meets_calls() {
     });
     assert!(text.contains("HOLDS"), "{text}");
     for kind in KINDS.iter() {
+        let kind = kind.to_string().replace("cut", "partition");
         let (_, tally) = text.split_once(&format!("{kind} ")).expect(&text);
         assert!(!tally.starts_with("0/"), "{kind} never met a call: {text}");
     }

@@ -9,7 +9,7 @@ async fn request(client: Client, _: FetchAndAddOp) -> Result<Fetched, Failure> {
     Ok(Fetched(TcpStream::connect(client.server).await?.read_i64().await?))
 }
 
-#[tribunal::test(seeds = 20, faults = "crash,power_loss,pause,cut")]
+#[tribunal::test(seeds = 20, faults = "crash,power_loss,pause,partition")]
 #[ignore = "slow"]
 async fn tickets_count_up(trial: Trial) -> Verdict {
     let server = trial.node("server");
