@@ -37,6 +37,8 @@ NOT_LOCAL = re.compile(
     r"test_socket\.(\w*(CAN|ISOTP|J1939|RDS|QIPCRTR|VSOCK|Bluetooth|TIPC)|GeneralModuleTests\."
     r"(testHostnameRes|test_host_resolution|test_idna|test_getfqdn|test_getnameinfo$|testSockName))"
 )
+# Only some builds of Linux have UDP-Lite. The simulated kernel answers as those without it do.
+OPTIONAL = re.compile(r"UDPLITE")
 EVENT = re.compile(r"^(?:machine: )?@@ (-?\d+) (\w+) ?(.*)$", re.MULTILINE)
 TRACE = re.compile(r"^machine \[pid \d+\] [\d.]+ (.*) = (.*)$", re.MULTILINE)
 
@@ -180,6 +182,7 @@ def run_module(module: str, options: argparse.Namespace) -> Results:
             if zlib.crc32(test.encode()) % 100 < percent
             and re.search(options.only, test)
             and not NOT_LOCAL.search(test)
+            and not OPTIONAL.search(test)
         ]
         everything = {"pass", "skip", "differs"}
         linux = update(options.cache / f"{file}.linux", on_linux(), file, tests, everything, False)
